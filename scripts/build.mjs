@@ -61,7 +61,7 @@ async function pack () {
       ...entries.map(entry => relative('dist', entry).replace(/\.js$/, '')).map(name => ({ in: `${sourceOf(name)}.ts`, out: name })),
       // tsx rewrites each file that has a dynamic import, which costs time and memory, and loses its source map. As an
       // entry, this module stays out of the largest file
-      { in: 'src/cluster/discovery/multicast-source.ts', out: 'shared/multicast-source' }
+      { in: 'src/discovery/multicast-source.ts', out: 'shared/multicast-source' }
     ],
     outdir: 'dist',
     bundle: true,

@@ -17,7 +17,7 @@
 import './util/polyfills.js'
 import { outside } from './util/outside.js'
 import * as security from './transport/cluster-security.js'
-import type { GroupcacheOptions, StandaloneGroupcache } from './api/types/groupcache.js'
+import type { GroupcacheOptions, StandaloneGroupcache } from './base/types/groupcache.js'
 import type { ClusterSecurity, ClusterSecurityInit } from './transport/cluster-security.js'
 
 export { gossipsubSettings } from './transport/gossipsub.js'
@@ -25,10 +25,10 @@ export { groupcache } from './api/groupcache-service.js'
 export { stopOnSignals } from './api/stop-on-signals.js'
 export type { Stoppable } from './api/stop-on-signals.js'
 export type { StopOptions } from './api/web-server.js'
-export { bootstrap } from './cluster/discovery/bootstrap.js'
-export { dns } from './cluster/discovery/dns.js'
-export { host, mdns } from './cluster/discovery/mdns.js'
-export { pull } from './cluster/discovery/pull.js'
+export { bootstrap } from './discovery/bootstrap.js'
+export { dns } from './discovery/dns.js'
+export { host, mdns } from './discovery/mdns.js'
+export { pull } from './discovery/pull.js'
 export { bytes, json } from './store/codec/built-in.js'
 export { messagePack } from './store/codec/message-pack.js'
 export {
@@ -47,14 +47,14 @@ export {
   PeerUnreachableError,
   ProtocolViolationError,
   ValueTooLargeError
-} from './api/errors.js'
+} from './base/errors.js'
 export type { Clock, Timer } from './util/clock.js'
-export type { BootstrapInit } from './cluster/discovery/bootstrap.js'
-export type { DnsInit } from './cluster/discovery/dns.js'
-export type { HostInit, MdnsInit } from './cluster/discovery/mdns.js'
-export type { NameResolver } from './cluster/discovery/name-records.js'
-export type { PullFunction, PullInit } from './cluster/discovery/pull.js'
-export type { KeyErrorInit } from './api/errors.js'
+export type { BootstrapInit } from './discovery/bootstrap.js'
+export type { DnsInit } from './discovery/dns.js'
+export type { HostInit, MdnsInit } from './discovery/mdns.js'
+export type { NameResolver } from './discovery/name-records.js'
+export type { PullFunction, PullInit } from './discovery/pull.js'
+export type { KeyErrorInit } from './base/errors.js'
 export type {
   Codec,
   Claim,
@@ -77,8 +77,8 @@ export type {
   Duration,
   ManyKey,
   Size
-} from './api/types/group.js'
-export type { MemoizeOptions, Memoized } from './api/types/memoize.js'
+} from './base/types/group.js'
+export type { MemoizeOptions, Memoized } from './base/types/memoize.js'
 export type {
   Discovery,
   DiscoveryContext,
@@ -99,7 +99,7 @@ export type {
   OldValues,
   Timing,
   TimingPreset
-} from './api/types/groupcache.js'
+} from './base/types/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }
 
 // This function imports libp2p lazily, so a process that starts no node does not load it.

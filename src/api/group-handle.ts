@@ -2,26 +2,26 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { inspect } from 'node:util'
-import { GET, GET_MANY, REMOVE, traced, type GetTrace, type RemoveTrace } from '../observability/tracing.js'
-import { Batch, getOne, type GetReport, type WaitOptions } from '../read/batch.js'
-import { jittered } from '../read/load-run.js'
-import { warnOfMissingReturn } from '../read/loader-warnings.js'
-import { ageOf, keysOf, locate } from '../read/locate.js'
+import { GET, GET_MANY, REMOVE, traced, type GetTrace, type RemoveTrace } from '../base/tracing.js'
+import { Batch, getOne, type GetReport, type WaitOptions } from '../group/batch.js'
+import { jittered } from '../group/load-run.js'
+import { warnOfMissingReturn } from '../group/loader-warnings.js'
+import { ageOf, keysOf, locate } from '../group/locate.js'
 import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { Cancellation } from '../util/cancellation.js'
 import { within } from '../util/clock.js'
-import { GroupNotFoundError, show } from './errors.js'
+import { GroupNotFoundError, show } from '../base/errors.js'
 import {
   checkKey, durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption,
   tagOption, tagsOption
-} from './validation.js'
-import type { CacheGroup } from '../read/cache-group.js'
-import type { ObtainedClaim } from '../read/claimant.js'
+} from '../base/validation.js'
+import type { CacheGroup } from '../group/cache-group.js'
+import type { ObtainedClaim } from '../group/claimant.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
-} from './types/group.js'
+} from '../base/types/group.js'
 
 /** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
 const AGE_PATIENCE = 1_000

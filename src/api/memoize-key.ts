@@ -7,8 +7,8 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { isDate } from 'node:util/types'
 import { MAX_KEY_BYTES } from '../util/constants.js'
-import { show } from './errors.js'
-import { refuse } from './validation.js'
+import { show } from '../base/errors.js'
+import { refuse } from '../base/validation.js'
 
 /** Also ends the descent into a circular structure. */
 const MAX_DEPTH = 100

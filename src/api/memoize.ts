@@ -1,9 +1,9 @@
 // Turns a function into a group whose keys are the function's arguments.
 
-import { functionOption, objectOption, refuse, tagsOption } from './validation.js'
+import { functionOption, objectOption, refuse, tagsOption } from '../base/validation.js'
 import { decodeArguments, encodeArguments } from './memoize-key.js'
-import type { Group, GroupOptions } from './types/group.js'
-import type { MemoizeOptions, Memoized } from './types/memoize.js'
+import type { Group, GroupOptions } from '../base/types/group.js'
+import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
 
 /** See Groupcache.memoize. @param createGroup - creates the group that has the function's name */
 export function memoize<Args extends unknown[], V> (

@@ -3,13 +3,13 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { homedir } from 'node:os'
 import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
-import { bootstrap } from '../cluster/discovery/bootstrap.js'
-import { dns } from '../cluster/discovery/dns.js'
-import { host, mdns } from '../cluster/discovery/mdns.js'
-import { pull } from '../cluster/discovery/pull.js'
+import { bootstrap } from '../discovery/bootstrap.js'
+import { dns } from '../discovery/dns.js'
+import { host, mdns } from '../discovery/mdns.js'
+import { pull } from '../discovery/pull.js'
 import { warnOnce } from '../util/warnings.js'
-import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../cluster/membership/member-record.js'
-import { TIMINGS } from '../cluster/membership/timings.js'
+import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../membership/member-record.js'
+import { TIMINGS } from '../membership/timings.js'
 import {
   booleanOption,
   durationOption,
@@ -19,14 +19,14 @@ import {
   optionsObject,
   refuse,
   sizeOption
-} from './validation.js'
+} from '../base/validation.js'
 import type {
   Discovery,
   GroupcacheInit,
   GroupcacheLog,
   Timing,
   TimingPreset
-} from './types/groupcache.js'
+} from '../base/types/groupcache.js'
 
 /** Bytes handed over at a stop, keys and bookkeeping counted. */
 const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024

@@ -16,7 +16,7 @@ import { newsTopicOf } from '../rpc/news-topic.js'
 import { secureCluster } from '../transport/cluster-security.js'
 import { settingsOf, INIT_OPTIONS } from './settings.js'
 import { StandaloneService } from './standalone-service.js'
-import { functionOption, optionsObject, refuse } from './validation.js'
+import { functionOption, optionsObject, refuse } from '../base/validation.js'
 import { listenByDefault, parseAddress } from '../transport/addresses.js'
 import { isLoopback } from '../transport/ip-ranges.js'
 import { warnOnce } from '../util/warnings.js'
@@ -26,7 +26,7 @@ import type {
   GroupcacheInit,
   GroupcacheOptions,
   StandaloneGroupcache
-} from './types/groupcache.js'
+} from '../base/types/groupcache.js'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
 
 /**

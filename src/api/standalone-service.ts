@@ -8,7 +8,7 @@ import { GonePeers } from '../transport/gone-peers.js'
 import { leftoverTimers } from '../transport/leftover-timers.js'
 import { EventLoopHold } from '../transport/event-loop-hold.js'
 import { GroupcacheService } from './groupcache-service.js'
-import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from './types/groupcache.js'
+import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from '../base/types/groupcache.js'
 
 /**
  * libp2p's queues report that they are idle by 1 ms timers. A stopping node waits for this many such timers in a row:

@@ -1,8 +1,8 @@
 // Shuts down an application's web server. It has to end before the cache, which its requests need.
 
 import { nextRound } from '../util/clock.js'
-import { durationOption, optionsObject, refuse } from './validation.js'
-import type { Duration } from './types/group.js'
+import { durationOption, optionsObject, refuse } from '../base/validation.js'
+import type { Duration } from '../base/types/group.js'
 import type { Server } from 'node:http'
 
 /**

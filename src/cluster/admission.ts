@@ -1,18 +1,18 @@
 // Adds, replaces and removes peers that the user or a discovery source names by address.
 
 import { InvalidParametersError, type Connection, type PeerId } from '@libp2p/interface'
-import { HandshakeRefusedError, PeerUnreachableError, messageOf, notStarted } from '../api/errors.js'
-import { refuse } from '../api/validation.js'
+import { HandshakeRefusedError, PeerUnreachableError, messageOf, notStarted } from '../base/errors.js'
+import { refuse } from '../base/validation.js'
 import { isName, isPeerId, parseAddress, parsePeerId, peerIdIn } from '../transport/addresses.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS } from '../util/constants.js'
 import { Concurrency } from '../util/concurrency.js'
 import { putLast, shared } from '../util/limits.js'
-import type { Member, SignalOptions } from '../api/types/group.js'
+import type { Member, SignalOptions } from '../base/types/group.js'
 import type { Dialler } from '../rpc/dialler.js'
 import type { TableExchange } from '../rpc/table-exchange.js'
 import type { Network } from '../rpc/network.js'
-import type { MemberRecord } from './membership/member-record.js'
+import type { MemberRecord } from '../membership/member-record.js'
 import type { View } from './view.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

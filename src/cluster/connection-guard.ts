@@ -2,11 +2,11 @@
 // connection may hold.
 
 import { MAX_PEER_CONNECTIONS } from '../util/constants.js'
-import { ConnectionLostError, ProtocolViolationError } from '../api/errors.js'
+import { ConnectionLostError, ProtocolViolationError } from '../base/errors.js'
 import { hangUp, limitConnection } from '../transport/yamux.js'
 import { consumeAtOnce } from '../transport/lists.js'
 import { limitUpgrades } from '../transport/early-limits.js'
-import type { GroupcacheComponents } from '../api/types/groupcache.js'
+import type { GroupcacheComponents } from '../base/types/groupcache.js'
 import type { Network } from '../rpc/network.js'
 import type { Connection } from '@libp2p/interface'
 

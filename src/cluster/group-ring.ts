@@ -1,8 +1,8 @@
 // The ring of one group: only members that have the group own its keys, and if some of them load it, only those.
 
 import { tagOf } from './group-terms.js'
-import { HashRing, hash32, type RingPeer } from './ring/hash-ring.js'
-import type { GroupTerms } from '../read/peers.js'
+import { HashRing, hash32, type RingPeer } from '../ring/hash-ring.js'
+import type { GroupTerms } from '../group/peers.js'
 import type { MemberGroups } from './member-groups.js'
 
 /** What this node knows of its own groups. */

@@ -2,8 +2,8 @@
 // loads the values, and the settings on which results depend.
 
 import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT } from '../util/constants.js'
-import { hash32 } from './ring/hash-ring.js'
-import type { GroupTerms } from '../read/peers.js'
+import { hash32 } from '../ring/hash-ring.js'
+import type { GroupTerms } from '../group/peers.js'
 
 /**
  * Characters of a tag: 24 bits of the name's hash. A member that is taken to have a group by mistake says so when it is

@@ -2,7 +2,7 @@
 // groups of one name load in different ways, they belong to different applications, and neither owns keys of the other.
 // Across processes, this test would keep an old and a new release apart.
 
-import { show } from '../api/errors.js'
+import { show } from '../base/errors.js'
 import { ofProcess } from '../util/of-process.js'
 import { warnOnce } from '../util/warnings.js'
 

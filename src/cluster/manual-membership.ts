@@ -2,8 +2,8 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { every, type Clock } from '../util/clock.js'
-import { describedBy, type MemberRecord } from './membership/member-record.js'
-import type { MemberChange } from './membership/member-states.js'
+import { describedBy, type MemberRecord } from '../membership/member-record.js'
+import type { MemberChange } from '../membership/member-states.js'
 
 /**
  * Nothing probes manual members, so they are pinged at this interval in milliseconds. That finds a silently lost

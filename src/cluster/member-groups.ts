@@ -1,7 +1,7 @@
 // Which groups another member has: what it announces, corrected by what it answers when it is asked.
 
 import { decodeGroups, tagOf } from './group-terms.js'
-import type { GroupTerms } from '../read/peers.js'
+import type { GroupTerms } from '../group/peers.js'
 
 /**
  * What this node assumes of a member's group, in addition to its announcement.

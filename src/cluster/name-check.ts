@@ -2,7 +2,7 @@
 // crash, the next process starts under the name before any member has noticed the death. So this node pings the holder
 // of the name.
 
-import { NameTakenError } from '../api/errors.js'
+import { NameTakenError } from '../base/errors.js'
 import { warnOnce } from '../util/warnings.js'
 import type { Clock, Timer } from '../util/clock.js'
 import type { View } from './view.js'

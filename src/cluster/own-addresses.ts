@@ -2,8 +2,8 @@
 
 import { every, type Clock } from '../util/clock.js'
 import { MAX_ADDRESSES } from '../util/constants.js'
-import { FailureFilter } from '../util/failure-filter.js'
-import type { GroupcacheComponents } from '../api/types/groupcache.js'
+import { FailureFilter } from '../base/failure-filter.js'
+import type { GroupcacheComponents } from '../base/types/groupcache.js'
 import type { Logger } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 

@@ -3,7 +3,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { untilAborted } from '../util/abort-signal.js'
 import { rightAfter, type Clock } from '../util/clock.js'
-import { Search } from './discovery/search.js'
+import { Search } from '../discovery/search.js'
 import type { NameCheck } from './name-check.js'
 import type { View } from './view.js'
 

@@ -5,9 +5,9 @@ import { rightAfter } from '../util/clock.js'
 import { MAX_MEMBERS } from '../util/constants.js'
 import { View, type ViewInit } from './view.js'
 import { dropOldest } from '../util/limits.js'
-import type { Member } from '../api/types/group.js'
-import type { MemberRecord } from './membership/member-record.js'
-import type { MemberChange } from './membership/member-states.js'
+import type { Member } from '../base/types/group.js'
+import type { MemberRecord } from '../membership/member-record.js'
+import type { MemberChange } from '../membership/member-states.js'
 
 export interface RosterInit extends Omit<ViewInit, 'onGroupsChanged'> {
   self: MemberRecord

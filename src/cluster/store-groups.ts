@@ -2,9 +2,9 @@
 // it needs no code for any of them.
 
 import { AnyCodec } from '../store/codec/any-codec.js'
-import { groupSettings, type GroupSettings } from '../read/settings.js'
+import { groupSettings, type GroupSettings } from '../group/settings.js'
 import { announcedFormat } from './group-terms.js'
-import type { GroupTerms } from '../read/peers.js'
+import type { GroupTerms } from '../group/peers.js'
 
 /** More groups than a service has. Beyond this, the store answers that it lacks the group. */
 const MAX_GROUPS = 10_000

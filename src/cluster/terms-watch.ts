@@ -1,9 +1,9 @@
 // Warns once for each group whose settings differ between members.
 
-import { show } from '../api/errors.js'
+import { show } from '../base/errors.js'
 import { warn } from '../util/warnings.js'
 import { announcedFormat } from './group-terms.js'
-import type { GroupTerms } from '../read/peers.js'
+import type { GroupTerms } from '../group/peers.js'
 import type { View } from './view.js'
 
 export class TermsWatch {

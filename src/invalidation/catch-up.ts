@@ -1,7 +1,7 @@
 // A member that was out of contact with a peer asks that peer which removals it missed, before it answers any of the
 // peer's gets: after a partition, after a freeze, and when the two first meet.
 
-import { ConnectionLostError, PeerUnreachableError } from '../api/errors.js'
+import { ConnectionLostError, PeerUnreachableError } from '../base/errors.js'
 import { CATCH_UP } from '../rpc/messages/invalidation.js'
 import { within } from '../util/clock.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, TAKE_OVER_TIMEOUT } from '../util/constants.js'

@@ -10,7 +10,7 @@
 // INVALIDATE to all others, ahead of any GET that a later load sends. So no later load can build on a value that has
 // the tag.
 
-import { ConnectionLostError, GroupNotFoundError } from '../api/errors.js'
+import { ConnectionLostError, GroupNotFoundError } from '../base/errors.js'
 import { SET, removing, type Setting } from '../rpc/messages/invalidation.js'
 import { EVERY_GROUP, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../rpc/wire/removal.js'
 import { INVALIDATION_TIMEOUT, LEASE } from '../util/constants.js'

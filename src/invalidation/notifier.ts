@@ -1,7 +1,7 @@
 // Notifies peers of a removal, and waits until none of them can answer with what was removed.
 
-import { ConnectionLostError } from '../api/errors.js'
-import { hash32 } from '../cluster/ring/hash-ring.js'
+import { ConnectionLostError } from '../base/errors.js'
+import { hash32 } from '../ring/hash-ring.js'
 import { notificationOf } from '../rpc/messages/invalidation.js'
 import { INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/constants.js'
 import type { Announced } from '../rpc/wire/removal.js'

@@ -6,7 +6,7 @@
 //
 // The indexes hold only numbers, so they reach much further back than the text.
 
-import { hash32 } from '../cluster/ring/hash-ring.js'
+import { hash32 } from '../ring/hash-ring.js'
 import { EVERY_GROUP, bytesOf, namesOf, type Announced, type Removal, type Ticket } from '../rpc/wire/removal.js'
 import {
   MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR

@@ -1,7 +1,7 @@
 // Runs the removals and sets of this node's callers: finds the owners, asks them, and retries.
 
 import { NotStartedError } from '@libp2p/interface'
-import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError, notStarted } from '../api/errors.js'
+import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError, notStarted } from '../base/errors.js'
 import { FIGURES } from '../rpc/messages/cluster.js'
 import { SET, STORE, removing, type Setting } from '../rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../rpc/peer.js'

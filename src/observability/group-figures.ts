@@ -1,10 +1,10 @@
 // The figures that the live page shows of one group.
 
-import { ageOfOwned, tierOf } from '../read/locate.js'
-import { prefixesOf } from './usage/key-prefixes.js'
-import { shownKey } from './usage/hot-keys.js'
-import type { GroupStats } from '../api/types/group.js'
-import type { CacheGroup } from '../read/cache-group.js'
+import { ageOfOwned, tierOf } from '../group/locate.js'
+import { prefixesOf } from '../usage/key-prefixes.js'
+import { shownKey } from '../usage/hot-keys.js'
+import type { GroupStats } from '../base/types/group.js'
+import type { CacheGroup } from '../group/cache-group.js'
 import type { GroupFigures, GroupHoldings, HeldKey, RecentCounts } from '../rpc/wire/figures.js'
 
 /**

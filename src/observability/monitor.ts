@@ -1,15 +1,15 @@
 // Reports what happens at a node to everyone who watches it: the metrics, the operator's log and the live page.
 
 import { UnsupportedProtocolError } from '@libp2p/interface'
-import { messageOf, show } from '../api/errors.js'
+import { messageOf, show } from '../base/errors.js'
 import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
 import { systemClock } from '../util/clock.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
 import { NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
-import type { Member } from '../api/types/group.js'
-import type { RingCore } from '../cluster/ring-core.js'
-import type { StaleAnswers } from '../read/group-state.js'
+import type { Member } from '../base/types/group.js'
+import type { RingCore } from '../node/ring-core.js'
+import type { StaleAnswers } from '../group/group-state.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 
 /** Least milliseconds between two warnings that a group serves stale values: a source may fail on and off. */

@@ -8,11 +8,11 @@
 
 import * as messages from '../rpc/messages/all.js'
 import { VERSION } from '../util/constants.js'
-import type { GroupStats } from '../api/types/group.js'
-import type { HandOverProgress } from '../api/types/groupcache.js'
+import type { GroupStats } from '../base/types/group.js'
+import type { HandOverProgress } from '../base/types/groupcache.js'
 import type { GroupFigures } from '../rpc/wire/figures.js'
 import type { Monitored, NodeFigures } from './node-figures.js'
-import type { LoadOutcome, Observer } from './tracing.js'
+import type { LoadOutcome, Observer } from '../base/tracing.js'
 import type { CounterGroup, HistogramGroup, Metrics } from '@libp2p/interface'
 import type { Histogram as PrometheusHistogram, Registry } from 'prom-client'
 

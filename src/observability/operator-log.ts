@@ -5,13 +5,13 @@
 import { isLoopback } from '../transport/ip-ranges.js'
 import { hostAndPort } from '../transport/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
-import { show } from '../api/errors.js'
+import { show } from '../base/errors.js'
 import { warningOf } from '../util/warnings.js'
 import type { Replaced } from './member-events.js'
 import type { RecentlyServed } from './recent.js'
 import type { Clock } from '../util/clock.js'
-import type { Member } from '../api/types/group.js'
-import type { GroupcacheLog } from '../api/types/groupcache.js'
+import type { Member } from '../base/types/group.js'
+import type { GroupcacheLog } from '../base/types/groupcache.js'
 import type { GroupFigures, MemberEvent } from '../rpc/wire/figures.js'
 
 /** Milliseconds for which a group must be healthy before a trouble counts as over, and may be logged again. */

@@ -1,7 +1,7 @@
 // Computes gets, hits and loads per second, and how long callers waited, from the totals at two moments. Works for one
 // member, or for several together.
 
-import { Waits } from './usage/waits.js'
+import { Waits } from '../usage/waits.js'
 import type { Figures, WaitCounts } from '../rpc/wire/figures.js'
 
 /** Rates per second, of all members together. */

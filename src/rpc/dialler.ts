@@ -1,7 +1,7 @@
 // Connections to peers: the only code that dials.
 
 import { CONNECT_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/constants.js'
-import { ConnectionLostError, HandshakeRefusedError } from '../api/errors.js'
+import { ConnectionLostError, HandshakeRefusedError } from '../base/errors.js'
 import { dialQueue, type DialQueue } from './dial-queue.js'
 import { firstOf, untilAborted } from '../util/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from '../transport/addresses.js'

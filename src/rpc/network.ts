@@ -2,14 +2,14 @@
 // matters.
 
 import { MAX_ALL_INCOMING_BYTES, MAX_ALL_LONG_BYTES, MAX_MEMBERS } from '../util/constants.js'
-import { ConnectionLostError } from '../api/errors.js'
+import { ConnectionLostError } from '../base/errors.js'
 import { peerIdOf } from '../transport/addresses.js'
 import { FairTurns } from './fair-turns.js'
 import { within } from '../util/clock.js'
 import { PING, PROBE, type Probed } from './messages/cluster.js'
 import { Relay } from './relay.js'
 import { StreamOpener } from './stream-opener.js'
-import { Reachability, type ReachabilityInit } from '../cluster/membership/reachability.js'
+import { Reachability, type ReachabilityInit } from '../membership/reachability.js'
 import { ByteBudget } from './wire/byte-budget.js'
 import { Peer, type PeerSettings } from './peer.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'

@@ -2,7 +2,7 @@
 
 import { PROTOCOL_VERSION } from '../util/constants.js'
 import { decodeRecord, encodeRecord } from './wire/record-codec.js'
-import type { MemberRecord } from '../cluster/membership/member-record.js'
+import type { MemberRecord } from '../membership/member-record.js'
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import type { Logger } from '@libp2p/interface'
 

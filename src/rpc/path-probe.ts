@@ -9,7 +9,7 @@
 
 import { pause, type Clock } from '../util/clock.js'
 import { BRIEF_FALLBACK } from '../util/constants.js'
-import { ConnectionLostError } from '../api/errors.js'
+import { ConnectionLostError } from '../base/errors.js'
 import { hangUp } from '../transport/yamux.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
 import { ProtocolHandler, type ProtocolInit } from './protocol-handler.js'

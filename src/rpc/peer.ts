@@ -2,7 +2,7 @@
 
 import { AbortError, UnsupportedProtocolError, type PeerId, type Stream } from '@libp2p/interface'
 import { BRIEF_FALLBACK, FEW_TAGS, LEASE, MAX_PEER_STREAMS } from '../util/constants.js'
-import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../api/errors.js'
+import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../base/errors.js'
 import { rightAfter, within } from '../util/clock.js'
 import { PING, PROBE, type Probed } from './messages/cluster.js'
 import { Link, type LinkSettings } from './link.js'
@@ -15,7 +15,7 @@ import type { Lease } from '../store/lease.js'
 import type { Ask, Value } from './wire/ask.js'
 import type { Message } from './messages/message.js'
 import type { PendingRequest, SilenceLimit } from './pending-request.js'
-import type { Reachability } from '../cluster/membership/reachability.js'
+import type { Reachability } from '../membership/reachability.js'
 import type { Abortable } from '../util/cancellation.js'
 
 /** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */

@@ -1,10 +1,10 @@
 // A request for the values of some keys. Every get of another member's key passes here, so it uses no promise, and
 // nothing for each key but one number.
 
-import { RPC, begin, finish, traceOf, type RpcTrace } from '../observability/tracing.js'
+import { RPC, begin, finish, traceOf, type RpcTrace } from '../base/tracing.js'
 import { FrameType, readBare, readValue, type Failure } from './wire/frames.js'
 import { PendingRequest, notOpen, type SilenceLimit } from './pending-request.js'
-import { ProtocolViolationError } from '../api/errors.js'
+import { ProtocolViolationError } from '../base/errors.js'
 import { toError } from './wire/remote-failure.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Lease } from '../store/lease.js'

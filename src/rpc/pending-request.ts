@@ -1,6 +1,6 @@
 // What the asking end of a stream knows of any request, from when it is made until it is answered.
 
-import { ProtocolViolationError } from '../api/errors.js'
+import { ProtocolViolationError } from '../base/errors.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Lease } from '../store/lease.js'
 import type { Failure } from './wire/frames.js'

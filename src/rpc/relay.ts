@@ -6,7 +6,7 @@
 //   asker ◄──── "" ──── relay ◄───── "" ───── member      from now on the relay forwards all bytes
 
 import { rightAfter, within, type Clock } from '../util/clock.js'
-import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../api/errors.js'
+import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../base/errors.js'
 import { parsePeerId, peerIdOf } from '../transport/addresses.js'
 import { BackPressure } from './back-pressure.js'
 import { onEnd } from './streams.js'

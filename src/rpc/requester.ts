@@ -1,7 +1,7 @@
 // The asking end of a stream: many requests in flight, told apart by id.
 
 import { LEASE, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../util/constants.js'
-import { ConnectionLostError, OverloadedError, PeerUnreachableError } from '../api/errors.js'
+import { ConnectionLostError, OverloadedError, PeerUnreachableError } from '../base/errors.js'
 import { Call } from './call.js'
 import { Contact } from './contact.js'
 import { FrameReader } from './wire/frame-reader.js'
@@ -13,7 +13,7 @@ import { PING } from './messages/cluster.js'
 import { Watchdog, type Watched } from './watchdog.js'
 import { onEnd } from './streams.js'
 import type { Clock } from '../util/clock.js'
-import type { Observer } from '../observability/tracing.js'
+import type { Observer } from '../base/tracing.js'
 import type { Stream, PeerId } from '@libp2p/interface'
 import type { ByteBudget } from './wire/byte-budget.js'
 import type { Message } from './messages/message.js'

@@ -3,7 +3,7 @@
 
 import { AbortError, type Stream } from '@libp2p/interface'
 import { DEFAULT_MAX_BATCH, MAX_OUTBOX_BYTES, REJOIN_TIME } from '../util/constants.js'
-import { ProtocolViolationError, messageOf } from '../api/errors.js'
+import { ProtocolViolationError, messageOf } from '../base/errors.js'
 import { rightAfter, type Clock } from '../util/clock.js'
 import { BackPressure } from './back-pressure.js'
 import { CATCH_UP } from './messages/invalidation.js'

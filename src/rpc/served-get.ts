@@ -1,6 +1,6 @@
 // A peer's request for the values of some keys, and the means to answer each key, at once or later.
 
-import { SERVE, traceOf, traced, type Carrier } from '../observability/tracing.js'
+import { SERVE, traceOf, traced, type Carrier } from '../base/tracing.js'
 import { FrameType } from './wire/frames.js'
 import { toFailure } from './wire/remote-failure.js'
 import type { Ask, Value } from './wire/ask.js'

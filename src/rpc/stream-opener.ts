@@ -1,11 +1,11 @@
 // Opens a stream to a peer: on a direct connection, or through a third member that reaches both.
 
 import { within, type Clock } from '../util/clock.js'
-import { messageOf } from '../api/errors.js'
+import { messageOf } from '../base/errors.js'
 import { Concurrency } from '../util/concurrency.js'
 import { isRefusal } from '../transport/error-texts.js'
-import type { Reachability } from '../cluster/membership/reachability.js'
-import type { IndirectReport } from '../cluster/membership/context.js'
+import type { Reachability } from '../membership/reachability.js'
+import type { IndirectReport } from '../membership/context.js'
 import type { Dialler } from './dialler.js'
 import type { Relay } from './relay.js'
 import type { Logger, PeerId, Stream } from '@libp2p/interface'

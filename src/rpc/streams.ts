@@ -5,7 +5,7 @@
 import * as lp from 'it-length-prefixed'
 import { pipe } from 'it-pipe'
 import { concat } from 'uint8arrays/concat'
-import { ConnectionLostError } from '../api/errors.js'
+import { ConnectionLostError } from '../base/errors.js'
 import { BackPressure } from './back-pressure.js'
 import { onAbortOf } from '../util/abort-signal.js'
 import type { Stream } from '@libp2p/interface'

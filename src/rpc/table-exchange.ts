@@ -2,12 +2,12 @@
 // own first, and closes; the answerer takes them in, and only then sends its own.
 
 import { CONNECT_TIMEOUT, MAX_MEMBERS, MAX_RECORD_BYTES, MAX_TABLE_STREAMS } from '../util/constants.js'
-import { ConnectionLostError, ProtocolViolationError } from '../api/errors.js'
+import { ConnectionLostError, ProtocolViolationError } from '../base/errors.js'
 import { onAbortOf, untilAborted } from '../util/abort-signal.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
 import { decodeRecord, encodeRecord } from './wire/record-codec.js'
 import { ProtocolHandler, type ProtocolInit } from './protocol-handler.js'
-import type { MemberRecord } from '../cluster/membership/member-record.js'
+import type { MemberRecord } from '../membership/member-record.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'

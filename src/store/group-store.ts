@@ -5,7 +5,7 @@
 // leaves this folder: a reader gets a decoded value or a copy, or passes a sink that copies the bytes at once.
 // `now` comes from the caller, so that a batch reads the clock once.
 
-import { hash32 } from '../cluster/ring/hash-ring.js'
+import { hash32 } from '../ring/hash-ring.js'
 import { MAX_PACKED_BYTES, MAX_FALLBACKS, FALLBACK_TTL, UNSET_TTL } from '../util/constants.js'
 import { ValueDecoder } from './value-decoder.js'
 import {
@@ -19,7 +19,7 @@ import { RecordReader } from './records.js'
 import { RingChange } from './ring-change.js'
 import { Snapshot, type Selection } from './snapshot.js'
 import { keysPage, survey, type OwnedKeys, type Survey } from './survey.js'
-import type { GroupStats, StaleFor } from '../api/types/group.js'
+import type { GroupStats, StaleFor } from '../base/types/group.js'
 import type { Clock } from '../util/clock.js'
 import type { AnswerSink, Content, Description, Entry, Hit, Invalidation, StoreSettings, Want } from './types.js'
 

@@ -1,6 +1,6 @@
 // What the users of a GroupStore give it, and get from it.
 
-import type { Codec, StaleFor } from '../api/types/group.js'
+import type { Codec, StaleFor } from '../base/types/group.js'
 import type { Clone } from './decoded-value.js'
 import type { Role } from './entry-table.js'
 import type { Lease } from './lease.js'

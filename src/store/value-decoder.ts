@@ -3,7 +3,7 @@
 import { MAX_PACKED_BYTES } from '../util/constants.js'
 import { onlyReads } from './codec/built-in.js'
 import { DecodedValue, type Clone } from './decoded-value.js'
-import type { Codec } from '../api/types/group.js'
+import type { Codec } from '../base/types/group.js'
 import type { EntryTable } from './entry-table.js'
 import type { Eviction } from './eviction.js'
 import type { NodeMemory } from './node-memory.js'

@@ -4,7 +4,7 @@
 
 import { pause } from '../util/clock.js'
 import { TAKE_OVER_TIMEOUT } from '../util/constants.js'
-import { GroupNotFoundError } from '../api/errors.js'
+import { GroupNotFoundError } from '../base/errors.js'
 import { PULL, type Offer, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
 import { untilFenceOpen, type TransferContext } from './context.js'
 import { RemovalCheck, type Request } from './removal-check.js'

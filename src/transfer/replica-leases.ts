@@ -32,7 +32,7 @@ import {
   MISSED_MARGIN,
   REPLICA_HEARTBEAT
 } from '../util/constants.js'
-import { ConnectionLostError } from '../api/errors.js'
+import { ConnectionLostError } from '../base/errors.js'
 import { randomId, type TransferContext } from './context.js'
 
 /**

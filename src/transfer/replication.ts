@@ -1,12 +1,12 @@
-// Keeps a replica of each value of a group with `copies: 2` at the member that cluster/ring/placement.ts names, the
+// Keeps a replica of each value of a group with `copies: 2` at the member that ring/placement.ts names, the
 // holder. It selects the values that are new, those whose holder has changed with the ring, and all values of a holder
 // that has lost its replicas.
 
 import { every, pause, untilNextRound, within, type Timer } from '../util/clock.js'
 import { HAND_OVER_DELAY, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
 import { addTo } from '../util/limits.js'
-import { placement } from '../cluster/ring/placement.js'
-import { hash32, type HashRing } from '../cluster/ring/hash-ring.js'
+import { placement } from '../ring/placement.js'
+import { hash32, type HashRing } from '../ring/hash-ring.js'
 import { SHORT_BACKOFF, type Sender } from './sender.js'
 import type { Snapshot } from '../store/snapshot.js'
 import type { TransferContext } from './context.js'

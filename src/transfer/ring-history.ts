@@ -1,8 +1,8 @@
 // Remembers the recent rings of a group: after a change, values are still at their previous owners for a while.
 
 import { LEASE, MAX_PAST_RINGS, TAKE_OVER_WINDOW } from '../util/constants.js'
-import { HashRing, hash32 } from '../cluster/ring/hash-ring.js'
-import { placement } from '../cluster/ring/placement.js'
+import { HashRing, hash32 } from '../ring/hash-ring.js'
+import { placement } from '../ring/placement.js'
 
 /** The most previous owners that are asked for one key; further back there is hardly ever anything. */
 const MAX_PREVIOUS_OWNERS = 2

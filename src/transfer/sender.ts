@@ -3,7 +3,7 @@
 
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { pause } from '../util/clock.js'
-import { GroupNotFoundError } from '../api/errors.js'
+import { GroupNotFoundError } from '../base/errors.js'
 import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
 import { randomId, untilFenceOpen, type TransferContext } from './context.js'
 import { DECLINED, DEFERRED } from './receiver.js'

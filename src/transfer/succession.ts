@@ -11,7 +11,7 @@
 import { within, type Clock, type Timer } from '../util/clock.js'
 import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
 import { ESTABLISHED, NOMINATE, SUCCEED, type ClusterAge } from '../rpc/messages/transfer.js'
-import type { MemberRecord } from '../cluster/membership/member-record.js'
+import type { MemberRecord } from '../membership/member-record.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { Network } from '../rpc/network.js'
 import type { Message } from '../rpc/messages/message.js'

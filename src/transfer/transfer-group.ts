@@ -2,12 +2,12 @@
 // when the ring changes.
 
 import { TAKE_OVER_WINDOW } from '../util/constants.js'
-import { hash32, type HashRing } from '../cluster/ring/hash-ring.js'
-import { placement } from '../cluster/ring/placement.js'
+import { hash32, type HashRing } from '../ring/hash-ring.js'
+import { placement } from '../ring/placement.js'
 import { RingHistory } from './ring-history.js'
 import { ValueSources } from './value-sources.js'
 import type { View } from '../cluster/view.js'
-import type { GroupParts } from '../read/peers.js'
+import type { GroupParts } from '../group/peers.js'
 import type { Pulled } from '../rpc/messages/transfer.js'
 import type { Network } from '../rpc/network.js'
 import type { Clock } from '../util/clock.js'

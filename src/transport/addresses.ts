@@ -6,7 +6,7 @@ import {
   CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR, CODE_P2P, isMultiaddr, multiaddr, type Multiaddr
 } from '@multiformats/multiaddr'
 import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os'
-import { messageOf, show } from '../api/errors.js'
+import { messageOf, show } from '../base/errors.js'
 import { putLast } from '../util/limits.js'
 
 const NAMES: ReadonlySet<number> = new Set([CODE_DNS, CODE_DNS4, CODE_DNS6, CODE_DNSADDR])

@@ -5,10 +5,10 @@ import { systemClock } from '../util/clock.js'
 import { DEFAULT_CLUSTER } from '../util/constants.js'
 import { LeanEncrypter, noiseCrypto } from './lean-encrypter.js'
 import { isPeerId, parsePeerId } from './addresses.js'
-import { nameOption, optionsObject, refuse } from '../api/validation.js'
+import { nameOption, optionsObject, refuse } from '../base/validation.js'
 import { Gate } from './gate.js'
 import { secretsOption, stretch, type SecretKey } from './secret.js'
-import type { Secret } from '../api/types/groupcache.js'
+import type { Secret } from '../base/types/groupcache.js'
 import type {
   ComponentLogger, ConnectionEncrypter, ConnectionGater, Metrics, PeerId, PrivateKey, Upgrader
 } from '@libp2p/interface'

@@ -7,7 +7,7 @@
 
 import { isUint8ArrayList, type Uint8ArrayList } from 'uint8arraylist'
 import { MAX_NEGOTIATION_BYTES } from '../util/constants.js'
-import { ProtocolViolationError } from '../api/errors.js'
+import { ProtocolViolationError } from '../base/errors.js'
 import { hasMembers, warnUnpatched } from './internals.js'
 import { consumeAtOnce } from './lists.js'
 import { IDENTIFY, Negotiation } from './negotiation.js'

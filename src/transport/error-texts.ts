@@ -1,6 +1,6 @@
 // Classifies errors of libp2p and Noise that differ only in their names and texts.
 
-import { ListenError } from '../api/errors.js'
+import { ListenError } from '../base/errors.js'
 
 /**
  * Noise's message when another peer answers than the expected one. libp2p passes it on as an EncryptionFailedError

@@ -3,7 +3,7 @@
 // yamux's. If a later version keeps them elsewhere, the process runs on until the node is stopped.
 
 import { systemClock } from '../util/clock.js'
-import type { GroupcacheComponents } from '../api/types/groupcache.js'
+import type { GroupcacheComponents } from '../base/types/groupcache.js'
 import type { Connection } from '@libp2p/interface'
 
 /** What Node's servers, sockets and timers have in common. */

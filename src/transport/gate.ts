@@ -4,7 +4,7 @@
 import {
   FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_HANDSHAKE_BYTES, MAX_PENDING_PER_HOST
 } from '../util/constants.js'
-import { ProtocolViolationError } from '../api/errors.js'
+import { ProtocolViolationError } from '../base/errors.js'
 import { LeakyCount } from '../util/leaky-count.js'
 import { putLast } from '../util/limits.js'
 import { RefusalLog } from './refusal-log.js'

@@ -2,7 +2,7 @@
 
 import { Timers } from '../util/timers.js'
 import type { Clock } from '../util/clock.js'
-import type { GroupcacheComponents } from '../api/types/groupcache.js'
+import type { GroupcacheComponents } from '../base/types/groupcache.js'
 import type { Connection, Logger, PeerId } from '@libp2p/interface'
 
 /**

@@ -5,7 +5,7 @@
 // second later.
 
 import { warnUnpatched } from './internals.js'
-import type { GroupcacheComponents } from '../api/types/groupcache.js'
+import type { GroupcacheComponents } from '../base/types/groupcache.js'
 
 /** What is relied on of `@libp2p/gossipsub` 17 and of libp2p 3, besides the public interface. */
 interface Gossipsub { status?: { heartbeatTimeout?: NodeJS.Timeout } }

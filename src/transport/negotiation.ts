@@ -3,7 +3,7 @@
 // chosen protocol.
 
 import { MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../util/constants.js'
-import { ProtocolViolationError } from '../api/errors.js'
+import { ProtocolViolationError } from '../base/errors.js'
 import type { BytesOrList } from './fast-path.js'
 
 /**

@@ -7,7 +7,7 @@
 // internals are as expected. Otherwise, with another muxer for example, it touches nothing.
 
 import { MAX_CONNECTION_BYTES } from '../util/constants.js'
-import { ProtocolViolationError } from '../api/errors.js'
+import { ProtocolViolationError } from '../base/errors.js'
 import { limitNegotiation, type NegotiationLimits } from './early-limits.js'
 import { hasMembers, warnUnpatched, type Members } from './internals.js'
 import { FastPath, type StreamLayer } from './fast-path.js'

@@ -3,14 +3,14 @@
 import { expect } from 'chai'
 import { LoadError, json } from '../../src/index.js'
 import { createTestCluster } from '../../src/integrations/testing/index.js'
-import { RPC } from '../../src/observability/tracing.js'
+import { RPC } from '../../src/base/tracing.js'
 import { settled } from '../support/fake-clock.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import type { Claim, Group } from '../../src/index.js'
 import type { TestCluster } from '../../src/integrations/testing/index.js'
-import type { RpcTrace } from '../../src/observability/tracing.js'
+import type { RpcTrace } from '../../src/base/tracing.js'
 
 describe('values that callers make', () => {
   let cluster: TestCluster

@@ -2,7 +2,7 @@
 
 import { AbortError, InvalidParametersError } from '@libp2p/interface'
 import { expect } from 'chai'
-import { show } from '../../src/api/errors.js'
+import { show } from '../../src/base/errors.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { LEASE } from '../../src/util/constants.js'
-import { show } from '../../src/api/errors.js'
+import { show } from '../../src/base/errors.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

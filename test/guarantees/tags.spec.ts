@@ -1,7 +1,7 @@
 // removeByTag removes exactly the values that have the tag. invalidation.spec.ts has what all removals share.
 
 import { expect } from 'chai'
-import { show } from '../../src/api/errors.js'
+import { show } from '../../src/base/errors.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

@@ -8,25 +8,13 @@ import { fileURLToPath } from 'node:url'
 const SRC = fileURLToPath(new URL('../../src', import.meta.url))
 const TEST = fileURLToPath(new URL('..', import.meta.url))
 
-/** From the top down; what stands in one row may import within the row, as long as there is no cycle. */
-const LAYERS: readonly string[][] = [
-  ['integrations/'],
-  ['index.ts'],
-  ['api/'],
-  ['observability/'],
-  ['cluster/', 'transfer/'],
-  ['read/'],
-  ['invalidation/'],
-  ['cluster/discovery/'],
-  ['rpc/'],
-  ['transport/'],
-  ['cluster/membership/'],
-  ['cluster/ring/', 'store/', 'observability/usage/'],
-  ['api/errors.ts', 'api/validation.ts', 'observability/tracing.ts', 'util/'],
-  ['api/types/']
+/** From the top down. A folder imports only from those that follow it. */
+const LAYERS = [
+  'integrations', 'index.ts', 'api', 'observability', 'node', 'transfer', 'cluster', 'group', 'invalidation',
+  'discovery', 'rpc', 'transport', 'membership', 'store', 'usage', 'ring', 'base', 'util'
 ]
 /** Folders whose rules are pure: nothing of libp2p but its error classes and types. */
-const PURE = ['invalidation/', 'cluster/membership/', 'cluster/ring/', 'store/', 'read/flights.ts']
+const PURE = ['invalidation/', 'membership/', 'ring/', 'store/', 'group/flights.ts']
 const PURE_IMPORTS = ['@libp2p/interface', 'msgpackr/pack', 'node:events', 'node:util', 'node:worker_threads']
 
 interface Import { from: string, to: string, isType: boolean }
@@ -46,9 +34,9 @@ function target ({ from, to }: Import): string | undefined {
 }
 
 function layerOf (file: string): number {
-  const [longest] = LAYERS.flat().filter(name => file.startsWith(name)).sort((a, b) => b.length - a.length)
-  if (longest === undefined) throw new Error(`${file} is in no layer`)
-  return LAYERS.findIndex(names => names.includes(longest))
+  const layer = LAYERS.indexOf(file.split('/')[0] as string)
+  if (layer === -1) throw new Error(`${file} is in no layer`)
+  return layer
 }
 
 /** What is wrong with an import, if anything. */
@@ -89,8 +77,8 @@ describe('the layers', () => {
   })
 
   it('would be told from an upward import', () => {
-    expect(fault({ from: 'store/arena.ts', to: '../read/batch.js', isType: true })).to.include('above')
-    expect(fault({ from: 'cluster/membership/membership.ts', to: 'libp2p', isType: false })).to.include('pure')
+    expect(fault({ from: 'store/arena.ts', to: '../group/batch.js', isType: true })).to.include('above')
+    expect(fault({ from: 'membership/membership.ts', to: 'libp2p', isType: false })).to.include('pure')
   })
 
   it('have no cycle, types included', () => {
@@ -104,13 +92,13 @@ describe('tests outside test/unit/ and test/support/', () => {
   const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file))
   const importing = (path: RegExp): string[] => files.filter(file => path.test(readFileSync(join(TEST, file), 'utf8')))
 
-  it('import nothing from src/read/, src/store/, src/transfer/ or src/cluster/ if they are specs, so that this code can be replaced under them', () => {
+  it('import nothing from the folders that hold a node\'s state if they are specs, so that this code can be replaced under them', () => {
     expect(files.length).to.be.greaterThan(100)
-    expect(importing(/\.\.\/src\/(read|store|transfer|cluster)\//).filter(file => file.endsWith('.spec.ts'))).to.deep.equal([])
+    expect(importing(/\.\.\/src\/(group|store|transfer|node|cluster|discovery|membership|ring)\//).filter(file => file.endsWith('.spec.ts'))).to.deep.equal([])
   })
 
   it('import only the formats and pure rules of those folders if they are programs, such as the fuzzers', () => {
-    expect(importing(/\.\.\/src\/(read|store(?!\/codec)|transfer(?!\/folder)|cluster(?!\/(discovery|membership|ring)))\//)).to.deep.equal([])
+    expect(importing(/\.\.\/src\/(group|store(?!\/codec)|transfer(?!\/folder)|node|cluster)\//)).to.deep.equal([])
   })
 })
 

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { MAX_LOGGED_REMOVALS, REMOVALS_KEPT_FOR } from '../../src/util/constants.js'
-import { ConnectionLostError } from '../../src/api/errors.js'
+import { ConnectionLostError } from '../../src/base/errors.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import { loseRecordsOf } from '../support/sim/lost-messages.js'
 import { rejection } from '../support/thrown.js'

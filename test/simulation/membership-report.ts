@@ -2,7 +2,7 @@
 // node --import tsx test/simulation/membership-report.ts [--sizes 3,5,10,30,100,300,1000] [--seed 1] [--timing lan]
 
 import { parseArgs } from 'node:util'
-import { TIMINGS } from '../../src/cluster/membership/timings.js'
+import { TIMINGS } from '../../src/membership/timings.js'
 import { measureCrashes, measureNews, measureWrongs } from '../support/membership-sim/measure.js'
 import type { Traffic } from '../support/membership-sim/network.js'
 import type { Detection } from '../support/membership-sim/measure.js'

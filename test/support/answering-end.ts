@@ -1,6 +1,6 @@
 // A responder on a stream and a clock of the test's own.
 
-import { ProtocolViolationError } from '../../src/api/errors.js'
+import { ProtocolViolationError } from '../../src/base/errors.js'
 import { FairTurns } from '../../src/rpc/fair-turns.js'
 import { RequestQuota } from '../../src/rpc/request-quota.js'
 import { Answerers } from '../../src/rpc/answerers.js'

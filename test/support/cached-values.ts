@@ -1,6 +1,6 @@
 // What a group does to a value besides calling its codec, for the fuzzer, which has no time to start a member.
 
-import { Encoder } from '../../src/read/encoder.js'
+import { Encoder } from '../../src/group/encoder.js'
 import type { Codec } from '../../src/index.js'
 
 export { freeze } from '../../src/store/freeze.js'

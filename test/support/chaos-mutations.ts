@@ -1,7 +1,7 @@
 // What is taken out, or broken, in the workers on purpose, to show that the checks find it. Nothing unless CHAOS_MUTATION names something.
 
-import { GroupState } from '../../src/read/group-state.js'
-import { Flight, Flights } from '../../src/read/flights.js'
+import { GroupState } from '../../src/group/group-state.js'
+import { Flight, Flights } from '../../src/group/flights.js'
 import { patch } from './patch.js'
 import { MUTATIONS as SAFEGUARDS } from './sim/mutations.js'
 

@@ -1,8 +1,8 @@
 // A context for one part of the membership.
 
-import { TIMINGS } from '../../src/cluster/membership/timings.js'
+import { TIMINGS } from '../../src/membership/timings.js'
 import { Timers } from '../../src/util/timers.js'
-import type { MembershipContext, MembershipTransport } from '../../src/cluster/membership/context.js'
+import type { MembershipContext, MembershipTransport } from '../../src/membership/context.js'
 import type { Clock } from '../../src/util/clock.js'
 
 /** @param transport - the methods that the part calls */

@@ -1,13 +1,13 @@
 // One membership, called 'm', on a clock and a network of the test's own.
 
-import { Membership } from '../../src/cluster/membership/membership.js'
-import { TIMINGS } from '../../src/cluster/membership/timings.js'
+import { Membership } from '../../src/membership/membership.js'
+import { TIMINGS } from '../../src/membership/timings.js'
 import { FakeClock } from './fake-clock.js'
 import { alive } from './records.js'
 import { seeded } from './seeds.js'
-import type { Timing } from '../../src/api/types/groupcache.js'
-import type { MemberRecord } from '../../src/cluster/membership/member-record.js'
-import type { MembershipTransport } from '../../src/cluster/membership/context.js'
+import type { Timing } from '../../src/base/types/groupcache.js'
+import type { MemberRecord } from '../../src/membership/member-record.js'
+import type { MembershipTransport } from '../../src/membership/context.js'
 
 export interface OneMembership {
   membership: Membership

@@ -12,7 +12,7 @@
 
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import { createHash } from 'node:crypto'
-import { HashRing, hash32 } from '../../src/cluster/ring/hash-ring.js'
+import { HashRing, hash32 } from '../../src/ring/hash-ring.js'
 import { buildStandalone } from '../../src/api/standalone-node.js'
 import { MemoryNetwork } from '../../src/integrations/testing/memory-network.js'
 import { networkTransport } from '../../src/integrations/testing/transport.js'

@@ -3,7 +3,7 @@
 import { FakeClock } from './fake-clock.js'
 import { seeded } from './seeds.js'
 import { VirtualNode, lineOf } from './virtual-node.js'
-import type { MemberRecord } from '../../src/cluster/membership/member-record.js'
+import type { MemberRecord } from '../../src/membership/member-record.js'
 
 /** Gossip passes a connection only once it has been open for this long. */
 const GOSSIP_LINK_AFTER = 700

@@ -1,10 +1,10 @@
 // One process of a virtual network: a membership, and the transport it has there.
 
-import { TIMINGS } from '../../src/cluster/membership/timings.js'
-import { Membership } from '../../src/cluster/membership/membership.js'
-import { Reachability } from '../../src/cluster/membership/reachability.js'
-import type { MemberRecord } from '../../src/cluster/membership/member-record.js'
-import type { MembershipParts } from '../../src/cluster/membership/membership.js'
+import { TIMINGS } from '../../src/membership/timings.js'
+import { Membership } from '../../src/membership/membership.js'
+import { Reachability } from '../../src/membership/reachability.js'
+import type { MemberRecord } from '../../src/membership/member-record.js'
+import type { MembershipParts } from '../../src/membership/membership.js'
 import type { VirtualNetwork } from './virtual-network.js'
 
 type Transport = MembershipParts['transport']

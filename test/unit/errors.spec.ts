@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import * as errors from '../../src/api/errors.js'
+import * as errors from '../../src/base/errors.js'
 import { PEER_ID } from './invalidation/fake-network.js'
 
 const cause = new Error('the cause')

@@ -1,7 +1,7 @@
 // The command line: finds the command, parses its flags, and turns a failure into one line and an exit code.
 
 import { parseArgs } from 'node:util'
-import { messageOf } from '../../api/errors.js'
+import { messageOf } from '../../base/errors.js'
 import { VERSION } from '../../util/constants.js'
 import { check } from './check.js'
 import { CliError } from './cli-error.js'

@@ -1,6 +1,6 @@
 // Turns the flags, the environment and the config file of `serve` into options for a member and its HTTP server.
 
-import { defined, portOption } from '../../api/validation.js'
+import { defined, portOption } from '../../base/validation.js'
 import { bootstrap, dns, host, mdns, type Discovery, type GroupcacheOptions } from '../../index.js'
 import { CliError } from './cli-error.js'
 import { Config, fromEnvironment, fromFile } from './config.js'

@@ -3,7 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { Hono } from 'hono'
 import { secureHeaders } from 'hono/secure-headers'
-import { DuplicateGroupError } from '../../api/errors.js'
+import { DuplicateGroupError } from '../../base/errors.js'
 import { MAX_NAME_BYTES, LOCKS_GROUP } from '../../util/constants.js'
 import { HotKeys, internalsOf } from '../internals.js'
 import { serveAssets } from './assets.js'
@@ -17,7 +17,7 @@ import { HttpError, errorResponse } from './http-error.js'
 import { handleKey, handleOperation } from './operations.js'
 import { askOrigin } from './origin/request.js'
 import { applicationGroup, createGroup } from './served-group.js'
-import type { Group } from '../../api/types/group.js'
+import type { Group } from '../../base/types/group.js'
 import type { ServerSettings } from './options.js'
 
 export interface HttpApp {

@@ -2,7 +2,7 @@
 
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
-import type { Group } from '../../api/types/group.js'
+import type { Group } from '../../base/types/group.js'
 import type { HotKeys, MemberInternals } from '../internals.js'
 import type { ServerSettings } from './options.js'
 import type { ServedGroup } from './served-group.js'

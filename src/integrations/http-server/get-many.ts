@@ -1,7 +1,7 @@
 // Answers `POST /v1/{group}:getMany`: the values of many keys as JSON, each with its own outcome.
 
 import { isUtf8 } from 'node:buffer'
-import { LoadError } from '../../api/errors.js'
+import { LoadError } from '../../base/errors.js'
 import { EnvelopeError, bufferOf, type Envelope } from './envelope.js'
 import { valueOf } from './headers.js'
 import { HttpError } from './http-error.js'

@@ -9,7 +9,7 @@ import { valueOf } from './headers.js'
 import { HttpError } from './http-error.js'
 import { applicationGroup, type ServedGroup } from './served-group.js'
 import { deleteValue, forwardToOrigin, getValue, putValue } from './values.js'
-import type { Located, Member } from '../../api/types/group.js'
+import type { Located, Member } from '../../base/types/group.js'
 import type { GroupRequest, KeyRequest, RequestContext, ServerState } from './context.js'
 
 /** Keys that one request may name. */

@@ -3,7 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { checkTemplate } from './origin/origin-urls.js'
 import { MAX_PORT, MAX_VALUE_BYTES } from '../../util/constants.js'
-import { show } from '../../api/errors.js'
+import { show } from '../../base/errors.js'
 import {
   booleanOption,
   durationOption,
@@ -15,10 +15,10 @@ import {
   optionsObject,
   refuse,
   sizeOption
-} from '../../api/validation.js'
+} from '../../base/validation.js'
 import type { Lifetimes } from './origin/freshness.js'
-import type { Duration, Group, Size } from '../../api/types/group.js'
-import type { Groupcache } from '../../api/types/groupcache.js'
+import type { Duration, Group, Size } from '../../base/types/group.js'
+import type { Groupcache } from '../../base/types/groupcache.js'
 
 /** One group that is served. Every member has to serve it with the same options. */
 export interface SideDoorGroup {

@@ -5,7 +5,7 @@ import { DEFAULT_MAX_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
 import { bytes, internalsOf } from '../internals.js'
 import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope } from './envelope.js'
 import { OriginGroup, observedGet, type ProxyResponse } from './origin/origin-group.js'
-import type { Group } from '../../api/types/group.js'
+import type { Group } from '../../base/types/group.js'
 import type { ServedGroupSettings, ServerSettings } from './options.js'
 import type { AskOrigin, OriginRequest } from './origin/request.js'
 

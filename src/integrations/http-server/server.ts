@@ -8,7 +8,7 @@ import { internalsOf } from '../internals.js'
 import { createApp, type HttpApp } from './app.js'
 import { serverSettings, type SideDoorOptions } from './options.js'
 import type { Server, ServerResponse } from 'node:http'
-import type { Group } from '../../api/types/group.js'
+import type { Group } from '../../base/types/group.js'
 
 export interface SideDoor {
   /** For example `http://127.0.0.1:4580`. */

@@ -2,12 +2,12 @@
 
 import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
-import { show } from '../../api/errors.js'
+import { show } from '../../base/errors.js'
 import { ofProcess } from '../../util/of-process.js'
 import { warn } from '../../util/warnings.js'
 import { isForWrap, mayBeFromWrap, withMoreTime } from './cache-manager.js'
-import type { Claim, Group, GroupOptions } from '../../api/types/group.js'
-import type { Groupcache } from '../../api/types/groupcache.js'
+import type { Claim, Group, GroupOptions } from '../../base/types/group.js'
+import type { Groupcache } from '../../base/types/groupcache.js'
 
 /**
  * Milliseconds that others wait for a value that cache-manager makes, or WAIT_FACTOR times its last duration if that is

@@ -1,9 +1,9 @@
 // A `wrap()` that Keyv lacks and cache-manager cannot provide: it makes a value once for the cluster, however long that
 // takes, and waiting callers notice a failure.
 
-import { messageOf } from '../../api/errors.js'
+import { messageOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
-import { refuse } from '../../api/validation.js'
+import { refuse } from '../../base/validation.js'
 import { warn } from '../../util/warnings.js'
 
 /** A Keyv 5 or 6, or one of the `stores` of cache-manager. */

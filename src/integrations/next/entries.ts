@@ -6,11 +6,11 @@
 //                                                         longer than its category usually does
 
 import { LRUCache } from 'lru-cache'
-import { messageOf } from '../../api/errors.js'
+import { messageOf } from '../../base/errors.js'
 import { systemClock, within, type Timer } from '../../util/clock.js'
 import { warn } from '../../util/warnings.js'
-import type { Claim, Group, Size } from '../../api/types/group.js'
-import type { Groupcache } from '../../api/types/groupcache.js'
+import type { Claim, Group, Size } from '../../base/types/group.js'
+import type { Groupcache } from '../../base/types/groupcache.js'
 import type { Revalidations } from './revalidations.js'
 
 /** Milliseconds for which the cluster remembers that an entry was made. */

@@ -3,12 +3,12 @@
 import { constants } from 'node:os'
 import { serveOptions } from '../cli/serve-options.js'
 import { createGroupcache } from '../../index.js'
-import { messageOf } from '../../api/errors.js'
+import { messageOf } from '../../base/errors.js'
 import { endBy, stopListener } from '../../api/stop-on-signals.js'
 import { warn, warnOnce } from '../../util/warnings.js'
 import { BuildSite } from './build-site.js'
 import { Site } from './site.js'
-import type { GroupcacheOptions, StandaloneGroupcache } from '../../api/types/groupcache.js'
+import type { GroupcacheOptions, StandaloneGroupcache } from '../../base/types/groupcache.js'
 
 const SIGNALS = ['SIGTERM', 'SIGINT'] as const
 /**

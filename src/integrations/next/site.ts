@@ -2,8 +2,8 @@
 
 import { Entries } from './entries.js'
 import { Revalidations } from './revalidations.js'
-import type { Size } from '../../api/types/group.js'
-import type { Groupcache } from '../../api/types/groupcache.js'
+import type { Size } from '../../base/types/group.js'
+import type { Groupcache } from '../../base/types/groupcache.js'
 import type { BuildSite } from './build-site.js'
 
 export class Site {

@@ -16,10 +16,10 @@ import {
   ROOT_CONTEXT, SpanKind, propagation, trace, SpanStatusCode, context, type Attributes, type Span,
   type TracerProvider
 } from '@opentelemetry/api'
-import { defined } from '../../api/validation.js'
+import { defined } from '../../base/validation.js'
 import {
   GET, GET_MANY, LOAD, REMOVE, RPC, SERVE, WITHIN, type RpcTrace, type TraceChannels, type Within
-} from '../../observability/tracing.js'
+} from '../../base/tracing.js'
 
 export interface TraceInit {
   /** @default the global tracer provider */

@@ -2,10 +2,10 @@
 // so.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { show } from '../../api/errors.js'
-import { functionOption, numberOption, objectOption, optionsObject, refuse } from '../../api/validation.js'
+import { show } from '../../base/errors.js'
+import { functionOption, numberOption, objectOption, optionsObject, refuse } from '../../base/validation.js'
 import { untilAborted } from '../../util/abort-signal.js'
-import type { LoadContext, ManyContext } from '../../api/types/group.js'
+import type { LoadContext, ManyContext } from '../../base/types/group.js'
 
 export interface FakeOriginOptions<V> {
   /**

@@ -1,8 +1,8 @@
 // The options of a test cluster and its members, with their checks and defaults.
 
-import { defined, functionOption, optionsObject, refuse } from '../../api/validation.js'
-import type { Duration, SignalOptions } from '../../api/types/group.js'
-import type { GroupcacheOptions, MembershipInit, StandaloneGroupcache } from '../../api/types/groupcache.js'
+import { defined, functionOption, optionsObject, refuse } from '../../base/validation.js'
+import type { Duration, SignalOptions } from '../../base/types/group.js'
+import type { GroupcacheOptions, MembershipInit, StandaloneGroupcache } from '../../base/types/groupcache.js'
 
 /**
  * How a partition treats traffic to the other side. 'refused': like a firewall that rejects, it resets connections
@@ -56,7 +56,7 @@ const SHARED_OPTIONS = ['membership', 'rpc', 'handOver', 'maxBytes', 'log'] as c
 export const MEMBER_OPTIONS = ['name', 'weight', 'store', 'metrics', 'privateKey', ...SHARED_OPTIONS] as const
 /**
  * The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see
- * cluster/membership/detector.ts.
+ * membership/detector.ts.
  */
 const FAST_MEMBERSHIP: MembershipInit = {
   preset: 'local',

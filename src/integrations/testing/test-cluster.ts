@@ -3,7 +3,7 @@
 import { InvalidParametersError, NotStartedError, TimeoutError } from '@libp2p/interface'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { buildStandalone } from '../../api/standalone-node.js'
-import { durationOption, numberOption, oneOf, optionsObject, refuse, signalOption } from '../../api/validation.js'
+import { durationOption, numberOption, oneOf, optionsObject, refuse, signalOption } from '../../base/validation.js'
 import { systemClock } from '../../util/clock.js'
 import { outside } from '../../util/outside.js'
 import { DURATION_UNITS } from '../../util/units.js'
@@ -15,8 +15,8 @@ import {
 import { steadyTime } from './steady-clock.js'
 import { TestNode } from './test-node.js'
 import { networkDiscovery, networkTransport } from './transport.js'
-import type { Duration, Group, GroupOptions } from '../../api/types/group.js'
-import type { StandaloneGroupcache } from '../../api/types/groupcache.js'
+import type { Duration, Group, GroupOptions } from '../../base/types/group.js'
+import type { StandaloneGroupcache } from '../../base/types/groupcache.js'
 
 /** Each node connects to each other node, so the connections grow with the square of this number. */
 const MAX_NODES = 32

@@ -9,7 +9,7 @@ import { TypedEventEmitter } from 'main-event'
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { rightAfter } from '../../util/clock.js'
-import type { Discovery } from '../../api/types/groupcache.js'
+import type { Discovery } from '../../base/types/groupcache.js'
 import type { MemoryNetwork } from './memory-network.js'
 import type { MemoryHost } from './memory-socket.js'
 

@@ -1,6 +1,6 @@
 // The requests about members: their health and their figures.
 
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import {
   readFigures, readQuestion, writeFigures, writeQuestion, type Figures, type FiguresQuestion, type LegacyFigures
 } from '../wire/figures.js'

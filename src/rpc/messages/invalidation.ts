@@ -3,7 +3,7 @@
 import {
   MAX_BATCH_KEYS, MAX_LOGGED_REMOVALS, MAX_REMOVAL_BYTES, MAX_SMALL_BYTES, MAX_VALUE_BYTES
 } from '../../util/constants.js'
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import type { FieldReader } from '../wire/field-reader.js'
 import type { FieldWriter } from '../wire/field-writer.js'
 import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeKeys, writeTags } from '../wire/frames.js'

@@ -5,7 +5,7 @@
 // 3. ask: `peer.call(KIND, question)`. A member of version 0.1 ends the stream when it gets an unknown kind, so set
 // `isSince13`.
 
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
 import { FieldWriter } from '../wire/field-writer.js'
 import { HEAD_BYTES } from '../wire/frames.js'

@@ -1,7 +1,7 @@
 // The requests about claims and keys, other than GET.
 
 import { MAX_SMALL_BYTES } from '../../util/constants.js'
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import { readBytes, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
 import { list, shortText, struct, text, u16, u32, whole } from './layout.js'
 import { WHETHER, answer, readTicket, type Message } from './message.js'

@@ -1,7 +1,7 @@
 // Reads the fields of a frame one after the other, and never past its end.
 
 import { isUtf8 } from 'node:buffer'
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 
 /** Every method throws ProtocolViolationError when the frame ends before the field does. */
 export class FieldReader {

@@ -3,7 +3,7 @@
 // readers ignore unknown fields.
 
 import { messagePack } from '../../store/codec/message-pack.js'
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import { FieldReader } from './field-reader.js'
 import type { FieldWriter } from './field-writer.js'
 import type { KeyOfGroup } from '../messages/read.js'
@@ -48,7 +48,7 @@ const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', '
  * the group's limit, and `loadedAgain` counts loads of values that it had evicted. `failedAgo` is the age of `failure`,
  * and `failedGets` counts callers who got an error. `unreached` counts requests to other members that were not
  * answered, while `peerErrors` has those as well that were answered with an error. `failedKeys` to `missed`: see
- * observability/usage/outage.ts. The others are those of GroupStats.
+ * usage/outage.ts. The others are those of GroupStats.
  */
 const OF_GROUP = [
   'gets',
@@ -84,7 +84,7 @@ const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'ca
 
 export type RecentCounts = Numbers<typeof RECENT>
 
-/** Counts of waits, by histogram bucket; see observability/usage/usage.ts. */
+/** Counts of waits, by histogram bucket; see usage/usage.ts. */
 export type WaitCounts = ReadonlyArray<readonly [bucket: number, count: number]>
 const waits = list(list(number)) as Validator<WaitCounts>
 

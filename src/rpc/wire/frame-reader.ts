@@ -1,7 +1,7 @@
 // Finds the frames in a stream of bytes that is cut anywhere.
 
 import { MAX_ALL_INCOMING_BYTES } from '../../util/constants.js'
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import { ByteBudget } from './byte-budget.js'
 import { FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_UNCUT_BYTES, Status, idOf, type Failure } from './frames.js'
 import { OVER_BUDGET, PartAssembler } from './part-assembler.js'

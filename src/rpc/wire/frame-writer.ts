@@ -12,7 +12,7 @@ import { ByteBudget } from './byte-budget.js'
 import { FieldWriter } from './field-writer.js'
 import { LongFrames } from './long-frames.js'
 import { cutText } from './remote-failure.js'
-import type { Carrier } from '../../observability/tracing.js'
+import type { Carrier } from '../../base/tracing.js'
 import type { Ask, Value } from './ask.js'
 
 const BUFFER_BYTES = 64 * 1024

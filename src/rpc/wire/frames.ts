@@ -17,9 +17,9 @@ import {
   DEFAULT_FORMAT, FEW_TAGS, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES,
   MAX_TRACE_BYTES, MAX_VALUE_BYTES, UNSET_TTL
 } from '../../util/constants.js'
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import { FieldReader } from './field-reader.js'
-import type { Carrier } from '../../observability/tracing.js'
+import type { Carrier } from '../../base/tracing.js'
 import type { Ask, Value } from './ask.js'
 import type { Stream } from '@libp2p/interface'
 import type { FieldWriter } from './field-writer.js'

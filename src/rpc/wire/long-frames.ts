@@ -1,7 +1,7 @@
 // The queue of frames that are too long to be sent at once.
 
 import { MAX_LONG_BYTES } from '../../util/constants.js'
-import { OverloadedError } from '../../api/errors.js'
+import { OverloadedError } from '../../base/errors.js'
 import { PIECE_BYTES } from './frames.js'
 import type { ByteBudget } from './byte-budget.js'
 

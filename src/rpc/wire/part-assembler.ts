@@ -1,6 +1,6 @@
 // Puts a long frame together from its PART frames.
 
-import { ProtocolViolationError } from '../../api/errors.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import { FieldReader } from './field-reader.js'
 import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, idOf } from './frames.js'
 import type { ByteBudget } from './byte-budget.js'

@@ -1,7 +1,7 @@
 // Member records as they travel: JSON of a limited size.
 
 import { MAX_RECORD_BYTES } from '../../util/constants.js'
-import { parseRecord, type MemberRecord } from '../../cluster/membership/member-record.js'
+import { parseRecord, type MemberRecord } from '../../membership/member-record.js'
 import { isPeerIdText } from '../../transport/addresses.js'
 
 /** Leaves out the groups if the record would be too long with them. The member is then taken to have every group. */

@@ -5,7 +5,7 @@ import { MAX_MESSAGE_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
 import {
   CodecError, ConnectionLostError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError,
   ValueTooLargeError, messageOf, type HttpFields
-} from '../../api/errors.js'
+} from '../../base/errors.js'
 import { parsePeerId } from '../../transport/addresses.js'
 import { messagePack } from '../../store/codec/message-pack.js'
 import { MAX_DETAILS_BYTES, Status, type Failure } from './frames.js'

@@ -4,7 +4,7 @@
 import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { bytes, formatOf, json } from './built-in.js'
 import { messagePack } from './message-pack.js'
-import type { Codec } from '../../api/types/group.js'
+import type { Codec } from '../../base/types/group.js'
 
 export class AnyCodec implements Codec<unknown> {
   /** The format of the stored values; '' = not known yet, or it has no name. */

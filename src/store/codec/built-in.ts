@@ -2,9 +2,9 @@
 
 import { markAsUntransferable } from 'node:worker_threads'
 import { DEFAULT_FORMAT, MAX_PACKED_BYTES } from '../../util/constants.js'
-import { show } from '../../api/errors.js'
+import { show } from '../../base/errors.js'
 import { ofProcess } from '../../util/of-process.js'
-import type { Codec } from '../../api/types/group.js'
+import type { Codec } from '../../base/types/group.js'
 import type { Report } from './kinds.js'
 
 interface Traits {

@@ -5,7 +5,7 @@ import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { builtIn, onlyReading } from './built-in.js'
 import { MAX_DEPTH, VIEWS, fromPlain, isPlainText, toPlain, type Report } from './kinds.js'
 import { isPlainList } from './plain-list.js'
-import type { Codec } from '../../api/types/group.js'
+import type { Codec } from '../../base/types/group.js'
 
 const FIRST_BUFFER = 8 * 1024
 const MAX_KEPT_BUFFER = 64 * 1024

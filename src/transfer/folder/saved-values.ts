@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within, type Clock } from '../../util/clock.js'
 import { FEW_TAGS, FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.js'
-import { messageOf } from '../../api/errors.js'
+import { messageOf } from '../../base/errors.js'
 import { putLast } from '../../util/limits.js'
 import { PeersSeen, type PeersSeenInit } from './peers-seen.js'
 import { isFull } from './disk.js'
@@ -15,7 +15,7 @@ import {
 } from './runs.js'
 import { readSealed, SealedWriter, type FolderKey, type Storage } from './sealed-file.js'
 import type { Content } from '../../store/types.js'
-import type { Member } from '../../api/types/group.js'
+import type { Member } from '../../base/types/group.js'
 import type { Ticket } from '../../rpc/wire/removal.js'
 
 interface SavedValue extends Required<Omit<Content, 'took'>> { readonly key: string }

@@ -1,7 +1,7 @@
 // One run of a schedule, from the first process to the verdict.
 
 import { writeFileSync } from 'node:fs'
-import { messageOf } from '../../../src/api/errors.js'
+import { messageOf } from '../../../src/base/errors.js'
 import { now } from '../../support/history.js'
 import { obstacle } from '../../support/namespaces.js'
 import { until } from '../../support/until.js'

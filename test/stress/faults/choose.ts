@@ -4,8 +4,8 @@ import type { Place } from './places.js'
 
 export interface Source { file: string, content: string, places: readonly Place[] }
 
-/** `read/batch.ts` is in `read`, and `index.ts` in `.`. The subfolders of `cluster/` and `integrations/` count separately. */
-export const folderOf = (file: string): string => /^(?:(?:cluster|integrations)\/[^/]+|[^/]+)(?=\/)/.exec(file)?.[0] ?? '.'
+/** `group/batch.ts` is in `group`, and `index.ts` in `.`. The subfolders of `integrations/` count separately. */
+export const folderOf = (file: string): string => /^(?:integrations\/[^/]+|[^/]+)(?=\/)/.exec(file)?.[0] ?? '.'
 
 /** How many of `count` each folder gets: its part of the lines, and the largest remainders get what is left. */
 export function quotas (sources: readonly Source[], count: number): Map<string, number> {

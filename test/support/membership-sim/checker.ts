@@ -1,11 +1,11 @@
 // Looks at what the members say, and at what they have found when all is over.
 
-import { isPresent } from '../../../src/cluster/membership/member-record.js'
-import { HashRing, hash32 } from '../../../src/cluster/ring/hash-ring.js'
+import { isPresent } from '../../../src/membership/member-record.js'
+import { HashRing, hash32 } from '../../../src/ring/hash-ring.js'
 import { lineOf } from './sim-process.js'
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { MemberChange } from '../../../src/cluster/membership/member-states.js'
-import type { Timing } from '../../../src/api/types/groupcache.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { MemberChange } from '../../../src/membership/member-states.js'
+import type { Timing } from '../../../src/base/types/groupcache.js'
 import type { Network } from './network.js'
 import type { SimProcess } from './sim-process.js'
 

@@ -1,7 +1,7 @@
 // What befalls a cluster.
 
 import { Lasting } from './lasting.js'
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
 import type { FaultKind, Plan } from './plan.js'
 import type { Network } from './network.js'
 import type { SimProcess, WakeOrder } from './sim-process.js'

@@ -1,7 +1,7 @@
 // Gossip as gossipsub spreads it: to the author's peers at once, from each to those of its mesh, and what got
 // lost by offers to others at each heartbeat.
 
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
 import type { Connections } from './connections.js'
 import type { Scheduler } from '../sim/sim-clock.js'
 import type { SimProcess } from './sim-process.js'

@@ -1,9 +1,9 @@
 // How fast, how surely and at what cost members look after each other.
 
-import { TIMINGS } from '../../../src/cluster/membership/timings.js'
+import { TIMINGS } from '../../../src/membership/timings.js'
 import { WarmCluster } from './warm-cluster.js'
 import { CALM } from './weather.js'
-import type { Timing } from '../../../src/api/types/groupcache.js'
+import type { Timing } from '../../../src/base/types/groupcache.js'
 import type { Traffic } from './network.js'
 import type { Weather } from './weather.js'
 

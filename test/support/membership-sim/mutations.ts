@@ -1,14 +1,14 @@
 // Each mutation takes one safeguard out of the membership, and names the scenario that fails without it.
 
-import { AwakeTime } from '../../../src/cluster/membership/awake-time.js'
-import { ProbeOrder } from '../../../src/cluster/membership/probe-order.js'
-import { Suspicions } from '../../../src/cluster/membership/suspicions.js'
-import { Membership } from '../../../src/cluster/membership/membership.js'
-import { MemberStates } from '../../../src/cluster/membership/member-states.js'
+import { AwakeTime } from '../../../src/membership/awake-time.js'
+import { ProbeOrder } from '../../../src/membership/probe-order.js'
+import { Suspicions } from '../../../src/membership/suspicions.js'
+import { Membership } from '../../../src/membership/membership.js'
+import { MemberStates } from '../../../src/membership/member-states.js'
 import { Timers } from '../../../src/util/timers.js'
 import { all, nothing, patch } from '../patch.js'
 import * as scenarios from './scenarios.js'
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
 import type { Scenario } from './scenario.js'
 
 export interface Mutation {

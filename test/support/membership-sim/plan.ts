@@ -1,7 +1,7 @@
 // What a run is like: everything that is decided before it begins, by its seed.
 
-import { TIMINGS } from '../../../src/cluster/membership/timings.js'
-import type { Timing } from '../../../src/api/types/groupcache.js'
+import { TIMINGS } from '../../../src/membership/timings.js'
+import type { Timing } from '../../../src/base/types/groupcache.js'
 import type { Weather } from './weather.js'
 
 export type FaultKind =

@@ -1,10 +1,10 @@
 // The transport of one process: what its membership rules see of the network.
 
-import { isPresent } from '../../../src/cluster/membership/member-record.js'
-import { Reachability } from '../../../src/cluster/membership/reachability.js'
+import { isPresent } from '../../../src/membership/member-record.js'
+import { Reachability } from '../../../src/membership/reachability.js'
 import { hostOf } from './sim-process.js'
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { MembershipTransport } from '../../../src/cluster/membership/context.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { MembershipTransport } from '../../../src/membership/context.js'
 import type { End } from './connections.js'
 import type { Network } from './network.js'
 import type { SimProcess } from './sim-process.js'

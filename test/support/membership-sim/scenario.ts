@@ -1,10 +1,10 @@
 // A small cluster that a test does something to, and that tells what its members see.
 
-import { isPresent } from '../../../src/cluster/membership/member-record.js'
+import { isPresent } from '../../../src/membership/member-record.js'
 import { Network } from './network.js'
 import { addressOf, lineOf } from './sim-process.js'
 import { CALM } from './weather.js'
-import { TIMINGS } from '../../../src/cluster/membership/timings.js'
+import { TIMINGS } from '../../../src/membership/timings.js'
 import type { SimProcess } from './sim-process.js'
 import type { Weather } from './weather.js'
 

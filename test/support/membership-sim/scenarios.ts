@@ -1,6 +1,6 @@
 // Scripted scenarios for the safeguards of the membership. Each resolves to whether what its name says came true.
 
-import { TIMINGS } from '../../../src/cluster/membership/timings.js'
+import { TIMINGS } from '../../../src/membership/timings.js'
 import { allSee } from './scenario.js'
 import type { Scenario } from './scenario.js'
 import type { SimProcess } from './sim-process.js'

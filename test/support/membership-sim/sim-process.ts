@@ -1,11 +1,11 @@
 // One process: a real membership, with a simulated network around it.
 
-import { isPresent } from '../../../src/cluster/membership/member-record.js'
-import { Membership } from '../../../src/cluster/membership/membership.js'
+import { isPresent } from '../../../src/membership/member-record.js'
+import { Membership } from '../../../src/membership/membership.js'
 import { ProcessClock } from './process-clock.js'
 import { ProcessTransport } from './process-transport.js'
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { Timing } from '../../../src/api/types/groupcache.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { Timing } from '../../../src/base/types/groupcache.js'
 import type { Cause, Host } from '../sim/sim-clock.js'
 import type { End } from './connections.js'
 import type { Message } from './gossip.js'

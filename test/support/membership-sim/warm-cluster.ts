@@ -2,9 +2,9 @@
 
 import { seeded } from '../seeds.js'
 import { Network } from './network.js'
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { MemberChange } from '../../../src/cluster/membership/member-states.js'
-import type { Timing } from '../../../src/api/types/groupcache.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { MemberChange } from '../../../src/membership/member-states.js'
+import type { Timing } from '../../../src/base/types/groupcache.js'
 import type { Traffic } from './network.js'
 import type { SimProcess } from './sim-process.js'
 import type { Weather } from './weather.js'

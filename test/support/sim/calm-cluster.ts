@@ -1,7 +1,7 @@
 // A few simulated nodes on a network without faults of its own: a spec adds those that it is about.
 
 import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.js'
-import { TIMINGS } from '../../../src/cluster/membership/timings.js'
+import { TIMINGS } from '../../../src/membership/timings.js'
 import { seeded } from '../seeds.js'
 import { IDS as MORE_IDS } from './ids.js'
 import { Origin } from './origin.js'

@@ -16,7 +16,7 @@
 //
 // Of what has expired the same holds, but for one thing: it may be answered with as long as nobody takes it for fresh.
 
-import { ageOfOwned } from '../../../src/read/locate.js'
+import { ageOfOwned } from '../../../src/group/locate.js'
 import { AllBars } from './bars.js'
 import { hasOnlyFrozen, longestBesideFrozen } from './coverage.js'
 import { Coverage } from './coverage.js'

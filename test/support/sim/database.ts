@@ -1,7 +1,7 @@
 // The source of values in scripted scenarios: a version for each key, and loads that a script can hold.
 
 import { pause } from '../../../src/util/clock.js'
-import type { LoadContext, ManyContext } from '../../../src/api/types/group.js'
+import type { LoadContext, ManyContext } from '../../../src/base/types/group.js'
 import type { Versioned } from './origin.js'
 import type { SimNode } from './sim-node.js'
 

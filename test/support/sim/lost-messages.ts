@@ -1,7 +1,7 @@
 // Loses chosen messages between members.
 
-import { ConnectionLostError } from '../../../src/api/errors.js'
-import { MemberStates } from '../../../src/cluster/membership/member-states.js'
+import { ConnectionLostError } from '../../../src/base/errors.js'
+import { MemberStates } from '../../../src/membership/member-states.js'
 import { patch } from '../patch.js'
 import type { SimNode } from './sim-node.js'
 

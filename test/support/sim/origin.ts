@@ -1,7 +1,7 @@
 // Where values come from: a version per key, and a record of who read it when.
 
 import { setMaxListeners } from 'node:events'
-import type { LoadContext, Many, ManyContext } from '../../../src/api/types/group.js'
+import type { LoadContext, Many, ManyContext } from '../../../src/base/types/group.js'
 import type { SimNode } from './sim-node.js'
 import type { Trace } from './trace.js'
 

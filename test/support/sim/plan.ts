@@ -1,6 +1,6 @@
 // What a run is like: everything that is decided before it begins, by its seed.
 
-import type { GroupOptions } from '../../../src/api/types/group.js'
+import type { GroupOptions } from '../../../src/base/types/group.js'
 import type { Versioned } from './origin.js'
 import type { Place } from './sim-node.js'
 import type { Weather } from './sim-network.js'

@@ -1,7 +1,7 @@
 // The vocabulary of scripted scenarios: what callers, operators and networks do to a few simulated members.
 // A script is ordinary async code. Virtual time passes whenever it awaits something.
 
-import { TIMINGS } from '../../../src/cluster/membership/timings.js'
+import { TIMINGS } from '../../../src/membership/timings.js'
 import { seeded } from '../seeds.js'
 import { Database, TAG } from './database.js'
 import { IDS } from './ids.js'
@@ -11,8 +11,8 @@ import { SimMachine } from './sim-machine.js'
 import { SimNetwork } from './sim-network.js'
 import { SimNode } from './sim-node.js'
 import { Trace } from './trace.js'
-import type { Group, GroupOptions } from '../../../src/api/types/group.js'
-import type { TimingPreset } from '../../../src/api/types/groupcache.js'
+import type { Group, GroupOptions } from '../../../src/base/types/group.js'
+import type { TimingPreset } from '../../../src/base/types/groupcache.js'
 import type { Versioned } from './origin.js'
 import type { Makers } from './plan.js'
 

@@ -2,8 +2,8 @@
 
 import { peerIdFromString } from '@libp2p/peer-id'
 import { SimStream } from './sim-stream.js'
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
-import type { MembershipTransport } from '../../../src/cluster/membership/context.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { MembershipTransport } from '../../../src/membership/context.js'
 import type { ConnectionEnd } from './sim-connection.js'
 import type { SimNode } from './sim-node.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'

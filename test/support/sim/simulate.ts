@@ -1,6 +1,6 @@
 // One run from its seed: the same seed, the same run, to the last microtask.
 
-import { ageOfOwned } from '../../../src/read/locate.js'
+import { ageOfOwned } from '../../../src/group/locate.js'
 import { Checker } from './checker.js'
 import { Faults } from './faults.js'
 import { IDS } from './ids.js'
@@ -14,11 +14,11 @@ import { SimNode } from './sim-node.js'
 import { Trace } from './trace.js'
 import { Workload } from './workload.js'
 import { REPLICA_DELAY, FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../src/util/constants.js'
-import { hash32 } from '../../../src/cluster/ring/hash-ring.js'
-import { placement } from '../../../src/cluster/ring/placement.js'
-import { TIMINGS } from '../../../src/cluster/membership/timings.js'
+import { hash32 } from '../../../src/ring/hash-ring.js'
+import { placement } from '../../../src/ring/placement.js'
+import { TIMINGS } from '../../../src/membership/timings.js'
 import { seeded } from '../seeds.js'
-import type { TimingPreset } from '../../../src/api/types/groupcache.js'
+import type { TimingPreset } from '../../../src/base/types/groupcache.js'
 import type { Makers, Plan, PlanKind } from './plan.js'
 import type { Place } from './sim-node.js'
 

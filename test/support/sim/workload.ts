@@ -8,7 +8,7 @@ import type { Origin, Source, Versioned } from './origin.js'
 import type { Makers, Plan } from './plan.js'
 import type { SimNetwork } from './sim-network.js'
 import type { SimNode } from './sim-node.js'
-import type { GetOptions } from '../../../src/api/types/group.js'
+import type { GetOptions } from '../../../src/base/types/group.js'
 import type { Get } from './operations.js'
 
 export interface WorkloadInit {

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { applicationOf } from '../../../src/cluster/applications.js'
 import { encodeGroups, tagOf } from '../../../src/cluster/group-terms.js'
-import { hash32 } from '../../../src/cluster/ring/hash-ring.js'
+import { hash32 } from '../../../src/ring/hash-ring.js'
 import { View } from '../../../src/cluster/view.js'
 import { MAX_RECORD_BYTES } from '../../../src/util/constants.js'
 import { decodeRecord, encodeRecord } from '../../../src/rpc/wire/record-codec.js'
 import { A, B, C, record, viewOf } from './view-fixture.js'
-import type { GroupTerms } from '../../../src/read/peers.js'
+import type { GroupTerms } from '../../../src/group/peers.js'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${i}`)
 const ownersIn = (view: View, group?: string): string[] => [...new Set(KEYS.map(key => (group === undefined ? view : view.ringOf(group)).owner(key) ?? 'nobody'))].sort()

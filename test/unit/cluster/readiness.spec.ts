@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { HandshakeRefusedError, NameTakenError } from '../../../src/api/errors.js'
-import { Search } from '../../../src/cluster/discovery/search.js'
+import { HandshakeRefusedError, NameTakenError } from '../../../src/base/errors.js'
+import { Search } from '../../../src/discovery/search.js'
 import { Readiness } from '../../../src/cluster/readiness.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { FakeClock, settled } from '../../support/fake-clock.js'

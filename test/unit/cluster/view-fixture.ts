@@ -1,7 +1,7 @@
 // Views of clusters with members of any names, for the specs beside this file.
 
 import { View } from '../../../src/cluster/view.js'
-import type { MemberRecord } from '../../../src/cluster/membership/member-record.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
 
 /** Ids in their order, so that ties are known. */
 export const [A, B, C, D] = [

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { digestOf } from '../../../src/invalidation/notifier.js'
 import { LEASE, MAX_STANDSTILL } from '../../../src/util/constants.js'
-import { GroupNotFoundError } from '../../../src/api/errors.js'
+import { GroupNotFoundError } from '../../../src/base/errors.js'
 import { settled } from '../../support/fake-clock.js'
 import { rejection, thrownBy } from '../../support/thrown.js'
 import { keys, watch } from './fake-network.js'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { digestOf } from '../../../src/invalidation/notifier.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS } from '../../../src/util/constants.js'
-import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../../../src/api/errors.js'
+import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../../../src/base/errors.js'
 import { LargePacketsLostError } from '../../../src/rpc/peer.js'
 import { rejection } from '../../support/thrown.js'
 import { keys, PEER_ID, watch } from './fake-network.js'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { prefixesOf } from '../../../src/observability/usage/key-prefixes.js'
+import { prefixesOf } from '../../../src/usage/key-prefixes.js'
 
 it('the memory of a group is broken down by key prefix', () => {
   const keys = ['user:1', 'user:2', 'https://shop.example/products/1', 'https://shop.example/products/2?a=b', 'order42', 'order43', '17', '']

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { Waits } from '../../../src/observability/usage/waits.js'
-import { LoadTimes } from '../../../src/observability/usage/load-times.js'
-import { Usage } from '../../../src/observability/usage/usage.js'
+import { Waits } from '../../../src/usage/waits.js'
+import { LoadTimes } from '../../../src/usage/load-times.js'
+import { Usage } from '../../../src/usage/usage.js'
 
 describe('the usage figures', () => {
   it('find the hottest keys and their rates from a small sample of the gets', () => {

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { LEASE, MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
-import { ConnectionLostError, LoadError } from '../../../src/api/errors.js'
+import { ConnectionLostError, LoadError } from '../../../src/base/errors.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { PEER, TIMEOUT, plain, startAskingEnd as start } from '../../support/asking-end.js'
 import { advanceAnswering, answered, miss, pings, standStill, startPatiently } from '../../support/contact.js'

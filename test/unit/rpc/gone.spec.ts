@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { CONNECT_PAUSE, LEASE, MAX_MEMBERS } from '../../../src/util/constants.js'
-import { PeerUnreachableError } from '../../../src/api/errors.js'
+import { PeerUnreachableError } from '../../../src/base/errors.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'

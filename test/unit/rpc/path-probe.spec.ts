@@ -7,7 +7,7 @@ import { BRIEF_FALLBACK } from '../../../src/util/constants.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
-import type { IndirectReport } from '../../../src/cluster/membership/context.js'
+import type { IndirectReport } from '../../../src/membership/context.js'
 import type { Peer } from '../../../src/rpc/peer.js'
 import type { Connection, PeerId, StreamHandler } from '@libp2p/interface'
 

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { LEASE, REJOIN_TIME } from '../../../src/util/constants.js'
-import { ConnectionLostError, PeerUnreachableError } from '../../../src/api/errors.js'
+import { ConnectionLostError, PeerUnreachableError } from '../../../src/base/errors.js'
 import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'

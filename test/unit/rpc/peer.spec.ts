@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { CONNECT_TIMEOUT, LEASE } from '../../../src/util/constants.js'
-import { ConnectionLostError, InvalidationIncompleteError, PeerUnreachableError, ValueTooLargeError } from '../../../src/api/errors.js'
+import { ConnectionLostError, InvalidationIncompleteError, PeerUnreachableError, ValueTooLargeError } from '../../../src/base/errors.js'
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { plain } from '../../support/asking-end.js'

@@ -1,7 +1,7 @@
 // A get of many keys, between two peers.
 
 import { expect } from 'chai'
-import { LoadError } from '../../../src/api/errors.js'
+import { LoadError } from '../../../src/base/errors.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { plain } from '../../support/asking-end.js'

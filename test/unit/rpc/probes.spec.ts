@@ -1,7 +1,7 @@
 // PROBE: a member is asked whether another one answers it.
 
 import { expect } from 'chai'
-import { PeerUnreachableError, ProtocolViolationError } from '../../../src/api/errors.js'
+import { PeerUnreachableError, ProtocolViolationError } from '../../../src/base/errors.js'
 import { Status, readFailure } from '../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { settled } from '../../support/fake-clock.js'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
-import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/api/errors.js'
+import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/base/errors.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { PendingGet } from '../../../src/rpc/pending-get.js'
 import { Cancellation } from '../../../src/util/cancellation.js'

@@ -5,7 +5,7 @@ import { MISS } from '../../../src/store/group-store.js'
 import { NodeMemory } from '../../../src/store/node-memory.js'
 import { content, cost, encoded, start } from './store-fixture.js'
 import type { Fixture, Options } from './store-fixture.js'
-import type { Codec } from '../../../src/api/types/group.js'
+import type { Codec } from '../../../src/base/types/group.js'
 
 const CLONES = [false, 'top', 'light top', true] as const
 const TEXT = encoded('x'.repeat(100))

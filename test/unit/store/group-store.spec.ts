@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { hash32 } from '../../../src/cluster/ring/hash-ring.js'
+import { hash32 } from '../../../src/ring/hash-ring.js'
 import { bytes } from '../../../src/store/codec/built-in.js'
 import { MISS } from '../../../src/store/group-store.js'
 import { ReplicaLease } from '../../../src/store/lease.js'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { hash32 } from '../../../src/cluster/ring/hash-ring.js'
+import { hash32 } from '../../../src/ring/hash-ring.js'
 import { RecordReader } from '../../../src/store/records.js'
 import { UNSET_TTL } from '../../../src/util/constants.js'
 import { batchOf, content, cost, hex, start } from './store-fixture.js'

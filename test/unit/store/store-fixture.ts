@@ -1,6 +1,6 @@
 // A GroupStore with a clock that stands still, for the specs next to this file.
 
-import { hash32 } from '../../../src/cluster/ring/hash-ring.js'
+import { hash32 } from '../../../src/ring/hash-ring.js'
 import { messagePack } from '../../../src/store/codec/message-pack.js'
 import { entryCost, keyFormOf } from '../../../src/store/entry-table.js'
 import { GroupStore } from '../../../src/store/group-store.js'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { HashRing, hash32 } from '../../../src/cluster/ring/hash-ring.js'
+import { HashRing, hash32 } from '../../../src/ring/hash-ring.js'
 import { RingHistory } from '../../../src/transfer/ring-history.js'
 import { LEASE, MAX_PAST_RINGS, TAKE_OVER_WINDOW } from '../../../src/util/constants.js'
 

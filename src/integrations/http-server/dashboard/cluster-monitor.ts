@@ -7,7 +7,7 @@
 //   failed    the monitor has stopped, with this error message
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { messageOf } from '../../../api/errors.js'
+import { messageOf } from '../../../base/errors.js'
 import { MAX_SHOWN, isPresent, type Figures } from '../../internals.js'
 import { isReady, type ServerState } from '../context.js'
 import { sumBy, topKeys } from './aggregate.js'

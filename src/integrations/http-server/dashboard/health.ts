@@ -4,7 +4,7 @@
 import { isPresent, isTooSmall, loaderTrouble, type GroupFacts } from '../../internals.js'
 import { count, duration, percent } from '../page/format.js'
 import { groupBy, median } from './aggregate.js'
-import type { Member } from '../../../api/types/group.js'
+import type { Member } from '../../../base/types/group.js'
 
 /** One sentence of advice, and the anchor of a longer section in docs/troubleshooting.md. */
 export interface Help { advice: string, manual: string }

@@ -4,7 +4,7 @@
 import { HTTP_SERVER_GROUPS } from '../../../util/constants.js'
 import { dropOldest } from '../../../util/limits.js'
 import { sumBy } from './aggregate.js'
-import type { GroupStats, Member } from '../../../api/types/group.js'
+import type { GroupStats, Member } from '../../../base/types/group.js'
 import type { ServerState } from '../context.js'
 import type { SendEvent } from './event-streams.js'
 import type { LocalSnapshot, MemberCounts, MemberView, Status } from './snapshot.js'

@@ -1,7 +1,7 @@
 // The JSON that the HTTP server sends about its member and its cluster. Scripts read it, so its field names are public.
 
-import type { Member } from '../../../api/types/group.js'
-import type { GroupcacheStats } from '../../../api/types/groupcache.js'
+import type { Member } from '../../../base/types/group.js'
+import type { GroupcacheStats } from '../../../base/types/groupcache.js'
 import type { HotKeys, Rates } from '../../internals.js'
 import type { GroupSummary } from './group-summary.js'
 import type { Finding } from './health.js'

@@ -2,7 +2,7 @@
 // a member that has just started.
 
 import { VARIANTS_TAG } from '../origin/origin-group.js'
-import type { Member } from '../../../api/types/group.js'
+import type { Member } from '../../../base/types/group.js'
 import type { MemberInternals, News } from '../../internals.js'
 
 /** An event in the cluster, as the charts mark it. */

@@ -3,7 +3,7 @@
 import { isPresent } from '../../internals.js'
 import { count, percent, plural } from '../page/format.js'
 import { HELP, warning, worstFirst, type Finding, type Help } from './health.js'
-import type { Member } from '../../../api/types/group.js'
+import type { Member } from '../../../base/types/group.js'
 
 export interface ClusterFacts {
   /** The member that serves the page is stopped: its gets fail, and it knows of no others. */

@@ -4,7 +4,7 @@
 import { STATUS_CODES } from 'node:http'
 import { parseDictionary } from 'structured-headers'
 import { randomBytes } from 'node:crypto'
-import { defined } from '../../../api/validation.js'
+import { defined } from '../../../base/validation.js'
 import { MAX_STATUS, type Times, type Envelope, type Notes } from '../envelope.js'
 import {
   appended, areValidTags, endToEnd, matches, selectionOf, tagsOf, valueOf, viaThis, type Fields

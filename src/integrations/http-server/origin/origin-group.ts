@@ -11,7 +11,7 @@
 import { TimeoutError, type PeerId } from '@libp2p/interface'
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
-import { InvalidationIncompleteError, LoadError, messageOf } from '../../../api/errors.js'
+import { InvalidationIncompleteError, LoadError, messageOf } from '../../../base/errors.js'
 import { firstOf } from '../../../util/abort-signal.js'
 import { MAX_KEY_BYTES, MAX_TAGS } from '../../../util/constants.js'
 import {
@@ -23,7 +23,7 @@ import { examine, fits, isPersonal, isPersonalVariant, mayServeOnError, validato
 import { OriginUrls } from './origin-urls.js'
 import { relayOf, type RelayedRequest } from './owner-relay.js'
 import { Spool } from './spool.js'
-import type { GetOptions, Group, GroupOptions, LoadContext } from '../../../api/types/group.js'
+import type { GetOptions, Group, GroupOptions, LoadContext } from '../../../base/types/group.js'
 import type { ServedGroupSettings, ServerSettings } from '../options.js'
 import type { AskOrigin, OriginResponse, OriginRequest } from './request.js'
 

@@ -1,6 +1,6 @@
 // Maps the keys of a group to the URLs of its origin, and back.
 
-import { refuse } from '../../../api/validation.js'
+import { refuse } from '../../../base/validation.js'
 import { textOf } from '../headers.js'
 
 const PLACEHOLDER = /\{(\+?key|group)\}/g

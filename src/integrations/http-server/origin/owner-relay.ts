@@ -9,8 +9,8 @@ import { bytes } from '../../internals.js'
 import { MAX_KEY_BYTES, RELAY_GROUP } from '../../../util/constants.js'
 import { ofProcess } from '../../../util/of-process.js'
 import type { Fields } from '../headers.js'
-import type { Group } from '../../../api/types/group.js'
-import type { Groupcache } from '../../../api/types/groupcache.js'
+import type { Group } from '../../../base/types/group.js'
+import type { Groupcache } from '../../../base/types/groupcache.js'
 
 export interface RelayedRequest {
   key: string

@@ -8,7 +8,7 @@ import { Random } from '../random.js'
 import { isSame } from '../same.js'
 import { must, tried } from '../target.js'
 import { aValue, packed } from './valid-values.js'
-import type { Codec } from '../../../../src/api/types/group.js'
+import type { Codec } from '../../../../src/base/types/group.js'
 import type { Target, Verdict } from '../target.js'
 
 const REFUSED = ['CodecError', 'ValueTooLargeError']

@@ -1,7 +1,7 @@
 // Bytes of the news topic and of tables, into what takes them for a member record, and what is done with the record then.
 
 import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../../src/util/constants.js'
-import { MAX_INCARNATION, isPresent, isSameState, supersedes } from '../../../../src/cluster/membership/member-record.js'
+import { MAX_INCARNATION, isPresent, isSameState, supersedes } from '../../../../src/membership/member-record.js'
 import { memberAddresses, parsePeerId } from '../../../../src/transport/addresses.js'
 import { decodeRecord, encodeRecord } from '../../../../src/rpc/wire/record-codec.js'
 import { mutated } from '../mutate.js'

@@ -1,7 +1,7 @@
 // Member records as they should be, and what is not one.
 
-import type { MemberRecord } from '../../../../src/cluster/membership/member-record.js'
-import type { MemberState } from '../../../../src/api/types/group.js'
+import type { MemberRecord } from '../../../../src/membership/member-record.js'
+import type { MemberState } from '../../../../src/base/types/group.js'
 import type { Random } from '../random.js'
 
 /** Peer ids, written as they are. */

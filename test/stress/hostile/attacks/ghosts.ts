@@ -7,7 +7,7 @@ import { encodeRecord } from '../../../../src/rpc/wire/record-codec.js'
 import { MIB } from '../frames.js'
 import { CLUSTER } from '../values.js'
 import type { GossipSub } from '@libp2p/gossipsub'
-import type { MemberRecord } from '../../../../src/cluster/membership/member-record.js'
+import type { MemberRecord } from '../../../../src/membership/member-record.js'
 import type { Attack, Target } from '../attack.js'
 
 /** What this node would say of itself. */

@@ -1,6 +1,6 @@
 // Mutations of the safeguards for members that cannot reach each other.
 
-import { Reachability } from '../../../../src/cluster/membership/reachability.js'
+import { Reachability } from '../../../../src/membership/reachability.js'
 import { Relay } from '../../../../src/rpc/relay.js'
 import { patch } from '../../patch.js'
 import * as firewalls from '../scenarios/firewalls.js'

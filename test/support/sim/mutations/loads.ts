@@ -1,9 +1,9 @@
 // Mutations of the safeguards for loads and claims.
 
 import { GroupStore } from '../../../../src/store/group-store.js'
-import { Flight, Flights, separately } from '../../../../src/read/flights.js'
-import { Claims } from '../../../../src/read/claims.js'
-import { Loader } from '../../../../src/read/loader.js'
+import { Flight, Flights, separately } from '../../../../src/group/flights.js'
+import { Claims } from '../../../../src/group/claims.js'
+import { Loader } from '../../../../src/group/loader.js'
 import { all, nothing, patch } from '../../patch.js'
 import * as loads from '../scenarios/loads.js'
 import type { Mutation } from '../scenario.js'

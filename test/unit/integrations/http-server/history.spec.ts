@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { Waits } from '../../../../src/observability/usage/waits.js'
+import { Waits } from '../../../../src/usage/waits.js'
 import { History } from '../../../../src/integrations/http-server/dashboard/history.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { Figures } from '../../../../src/rpc/wire/figures.js'

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { MAX_ALL_LONG_BYTES } from '../../../../src/util/constants.js'
-import { OverloadedError } from '../../../../src/api/errors.js'
+import { OverloadedError } from '../../../../src/base/errors.js'
 import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.js'
 import { OVER_BUDGET, PartAssembler } from '../../../../src/rpc/wire/part-assembler.js'
 import { FrameSink } from '../../../support/frame-sink.js'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { MAX_PACKED_BYTES } from '../../../../src/util/constants.js'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_TAGS, MAX_TRACE_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
-import { ProtocolViolationError } from '../../../../src/api/errors.js'
+import { ProtocolViolationError } from '../../../../src/base/errors.js'
 import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, readBare, readFailure, readGet, readValue } from '../../../../src/rpc/wire/frames.js'

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { MAX_LONG_BYTES } from '../../../../src/util/constants.js'
-import { OverloadedError, ProtocolViolationError } from '../../../../src/api/errors.js'
+import { OverloadedError, ProtocolViolationError } from '../../../../src/base/errors.js'
 import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.js'
 import { PartAssembler } from '../../../../src/rpc/wire/part-assembler.js'
 import { FrameSink } from '../../../support/frame-sink.js'

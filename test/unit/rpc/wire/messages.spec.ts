@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
-import { ProtocolViolationError } from '../../../../src/api/errors.js'
+import { ProtocolViolationError } from '../../../../src/base/errors.js'
 import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FieldWriter } from '../../../../src/rpc/wire/field-writer.js'

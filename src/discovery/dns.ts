@@ -1,0 +1,103 @@
+// Discovery by DNS: every record of a name is a member. A Kubernetes headless service, a compose service, Consul.
+
+import { Resolver, lookup } from 'node:dns/promises'
+import {
+  durationOption, functionOption, hostnameOption, objectOption, optionsObject, portOption
+} from '../base/validation.js'
+import { onAbortOf } from '../util/abort-signal.js'
+import { FailureFilter } from '../base/failure-filter.js'
+import { NameRecords, type NameResolver } from './name-records.js'
+import { polling } from './polling.js'
+import { searchNames } from './search-domains.js'
+import type { Duration } from '../base/types/group.js'
+import type { Discovery } from '../base/types/groupcache.js'
+import type { Clock } from '../util/clock.js'
+
+export interface DnsInit {
+  /**
+   * The name whose A and AAAA records list the members; or, in the form `_service._proto.name`, whose SRV records do.
+   * The system's search domains apply, unless the name ends with a dot or a `resolver` is given.
+   */
+  hostname: string
+  /**
+   * The port on which the members listen. Required unless `hostname` is an SRV name; there it overrides the records'
+   * ports.
+   */
+  port?: number | undefined
+  /** Time between two look-ups, give or take a quarter. @default 10_000 */
+  interval?: Duration | undefined
+  /**
+   * Resolves the names.
+   * @default the system's name servers, and for what they do not know, the system itself (/etc/hosts)
+   */
+  resolver?: NameResolver | undefined
+  /** For tests. @default the system clock */
+  clock?: Clock | undefined
+  /** For tests: numbers from 0 to 1. @default Math.random */
+  random?: (() => number) | undefined
+}
+
+/** Milliseconds for one query to one name server, and how often it is sent. */
+const QUERY = { timeout: 2_000, tries: 2 }
+/** `first` is the first delay while no address was found: after a deploy, DNS records may appear a moment later. */
+const EAGER = { jitter: 0.25, first: 500 }
+
+/**
+ * Resolves a name at once and then every `interval`, and connects to all addresses that it has. No peer
+ * ids are needed, and this node's own address among them does no harm. In manual mode the nodes that answer
+ * at the addresses become the peers; otherwise the addresses that are not connected yet are dialled. If the resolver
+ * fails, or returns no address, the known addresses stay.
+ *
+ * @throws InvalidParametersError when an option is wrong, or the port is missing
+ */
+export function dns (init: DnsInit): Discovery {
+  const known = optionsObject<DnsInit>('dns options', objectOption('dns options', init), [
+    'hostname',
+    'port',
+    'interval',
+    'resolver',
+    'clock',
+    'random'
+  ])
+  const hostname = hostnameOption('dns hostname', known.hostname)
+  const port = known.port === undefined && hostname.startsWith('_') ? undefined : portOption('dns port', known.port)
+  const interval = durationOption('dns interval', known.interval, 10_000)
+  const { resolver } = known
+  if (resolver !== undefined) checkResolver(resolver)
+  return context => {
+    const records = new NameRecords(hostname, port)
+    const filter = new FailureFilter()
+    return polling(context, {
+      ...known,
+      what: `dns ${hostname}`,
+      interval,
+      eager: EAGER,
+      query: async ({ signal }) => {
+        const { addresses, failure } = await (resolver === undefined
+          ? withSystemResolver(signal, system => records.addresses(system, searchNames(hostname)))
+          : records.addresses(resolver))
+        if (failure === undefined) filter.recovers()
+        else if (filter.isNew(failure)) {
+          context.log.error('some queries failed, keeping their last answers - %e', failure)
+        }
+        return addresses
+      }
+    })
+  }
+}
+
+/**
+ * Runs `work` with a new resolver, because the system's name servers may have changed. Removes its abort listener
+ * afterwards: Node.js would keep the signal, and so the resolver, alive as long as the listener is there.
+ */
+function withSystemResolver<T> (signal: AbortSignal, work: (resolver: NameResolver) => Promise<T>): Promise<T> {
+  const resolver = Object.assign(new Resolver(QUERY), { lookup })
+  const stopListening = onAbortOf(signal, () => { resolver.cancel() })
+  return work(resolver).finally(stopListening)
+}
+
+function checkResolver (resolver: unknown): void {
+  const methods = objectOption('dns resolver', resolver) as Record<string, unknown>
+  for (const name of ['resolve4', 'resolve6', 'resolveSrv']) functionOption(`dns resolver.${name}`, methods[name])
+  if (methods.lookup !== undefined) functionOption('dns resolver.lookup', methods.lookup)
+}

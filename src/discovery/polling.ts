@@ -1,0 +1,86 @@
+// A discovery source that asks for a list of addresses again and again. When that fails, it passes on the last list.
+
+import { firstOf, untilAborted } from '../util/abort-signal.js'
+import { backoff } from '../util/backoff.js'
+import { systemClock, within, type Clock, type Timer } from '../util/clock.js'
+import { LIST_TIMEOUT } from '../util/constants.js'
+import { FailureFilter } from '../base/failure-filter.js'
+import { readList } from './read-list.js'
+import type { DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
+import type { Multiaddr } from '@multiformats/multiaddr'
+
+interface PollingInit {
+  /** Name of the source in the log. */
+  what: string
+  /** Milliseconds between an answer and the next query. */
+  interval: number
+  /**
+   * `jitter`: the share of the interval by which delays vary. `first`: milliseconds of the first delay while no address
+   * is known. Absent = every delay is the interval.
+   */
+  eager?: { jitter: number, first: number }
+  query: (options: { signal: AbortSignal }) => unknown
+  clock?: Clock | undefined
+  random?: (() => number) | undefined
+}
+
+export function polling (context: DiscoveryContext, init: PollingInit): DiscoverySource {
+  const { what, interval, eager, query, clock = systemClock, random = Math.random } = init
+  const { log } = context
+  const filter = new FailureFilter()
+  let known: readonly Multiaddr[] = []
+  let failures = 0
+  let timer: Timer | undefined
+  let running: AbortController | undefined
+
+  /** Updates `known`, or leaves it if the query fails. */
+  async function refresh (signal: AbortSignal): Promise<void> {
+    const timeout = new AbortController()
+    try {
+      const answer = Promise.resolve(query({ signal: firstOf(signal, timeout.signal) }))
+      // a node that stops does not wait for a registry
+      const list = await within(clock, LIST_TIMEOUT, untilAborted(signal, answer), () => {
+        timeout.abort(new Error(`no answer within ${LIST_TIMEOUT} ms`))
+        timeout.signal.throwIfAborted()
+      })
+      const { addresses, fault } = readList(list, known)
+      if (addresses.length === 0) throw new Error(fault ?? 'it returned no address')
+      if (signal.aborted) return
+      failures = 0
+      known = addresses
+      if (fault === undefined && filter.recovers()) log('%s answers again', what)
+      if (fault !== undefined && filter.isNew(fault)) log.error('%s returned an invalid list - %s', what, fault)
+    } catch (err) {
+      failures++
+      if (!signal.aborted && filter.isNew(err)) log.error('%s failed, keeping the known addresses - %e', what, err)
+    }
+  }
+
+  async function poll (signal: AbortSignal): Promise<void> {
+    const refreshing = refresh(signal)
+    await (context.follow?.(refreshing) ?? refreshing)
+    try {
+      if (!signal.aborted && known.length > 0) await context.replace([...known])
+    } catch (err) {
+      if (!signal.aborted) log.error('could not use the addresses from %s - %e', what, err)
+    }
+    if (!signal.aborted) timer = clock.setTimeout(() => { void poll(signal) }, delay())
+  }
+
+  function delay (): number {
+    if (eager === undefined) return interval
+    if (known.length === 0) return backoff(failures, random, { first: eager.first, max: interval })
+    return interval * (1 + eager.jitter * (2 * random() - 1))
+  }
+
+  return {
+    start () {
+      running = new AbortController()
+      void poll(running.signal)
+    },
+    stop () {
+      running?.abort()
+      clock.clearTimeout(timer)
+    }
+  }
+}

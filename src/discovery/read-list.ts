@@ -1,0 +1,46 @@
+// Parses the lists of addresses that the user and discovery sources supply.
+
+import { messageOf, show } from '../base/errors.js'
+import { parseAddress } from '../transport/addresses.js'
+import { MAX_LISTED_ADDRESSES } from '../util/constants.js'
+import type { Multiaddr } from '@multiformats/multiaddr'
+
+/**
+ * Parses an address without the whitespace and byte order mark that a file or a split string leaves around it.
+ * @throws InvalidParametersError
+ */
+export function listedAddress (item: string | Multiaddr): Multiaddr {
+  return parseAddress(typeof item === 'string' ? item.trim() : item)
+}
+
+/**
+ * Parses a list, which may be endless, up to MAX_LISTED_ADDRESSES items.
+ *
+ * @param known - the previous list. It is appended if the list has a fault, whose items may have named any of these
+ * @returns the addresses in their order, without duplicates, and what is wrong with the other items, if anything
+ * @throws TypeError if the list is a string or not iterable; and whatever the list throws while it is read
+ */
+export function readList (list: unknown, known: readonly Multiaddr[] = []): { addresses: Multiaddr[], fault?: string } {
+  if (list === null || typeof list !== 'object' || !(Symbol.iterator in list)) {
+    throw new TypeError(`expected an iterable of multiaddrs, got ${show(list)}`)
+  }
+  const unique = new Map<string, Multiaddr>()
+  const faults: string[] = []
+  let count = 0
+  for (const item of list as Iterable<string>) {
+    if (++count > MAX_LISTED_ADDRESSES) {
+      faults.push(`only the first ${MAX_LISTED_ADDRESSES} addresses are used`)
+      break
+    }
+    try {
+      const address = listedAddress(item)
+      unique.set(address.toString(), address)
+    } catch (err) {
+      // a single example is enough to find what is wrong
+      faults[0] ??= messageOf(err)
+    }
+  }
+  const addresses = [...unique.values()]
+  if (faults.length === 0) return { addresses }
+  return { addresses: unique.size === 0 ? [] : readList([...addresses, ...known]).addresses, fault: faults.join('; ') }
+}

@@ -1,0 +1,195 @@
+// Runs the discovery sources of a node, and isolates their failures: whatever one source does, the node starts and
+// stops, the other sources go on, and the known peers stay. This file also dials the addresses that a source lists.
+
+import { Concurrency } from '../util/concurrency.js'
+import { dropOldest } from '../util/limits.js'
+import { MAX_LIST_DIALS, MAX_MEMBERS } from '../util/constants.js'
+import { show } from '../base/errors.js'
+import { AddressList, type Whose } from './address-list.js'
+import { readList } from './read-list.js'
+import { FailureFilter } from '../base/failure-filter.js'
+import { warn } from '../util/warnings.js'
+import { within, type Clock, type Timer } from '../util/clock.js'
+import type { Discovery, DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
+import type { SignalOptions } from '../base/types/group.js'
+import type { PeerId } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+
+/** How long a discovery source may delay the start, and the stop, of its node. */
+const SOURCE_TIMEOUT = 1_000
+
+/** What the sources need of the cluster. */
+interface Finds {
+  /**
+   * Whether the members are what the sources list: manual membership. Otherwise lists only say where members may be
+   * found.
+   */
+  readonly isManual: boolean
+  connect: (peer: string | Multiaddr, options?: SignalOptions) => Promise<PeerId>
+  isSettled: (peer: PeerId) => boolean
+  whose: (address: Multiaddr) => Whose | undefined
+  /**
+   * Makes `peers` the peers, and leaves those whose ids are in `keep`.
+   * @throws AggregateError of those that could not be added
+   */
+  replace: (peers: readonly Multiaddr[], keep: ReadonlySet<string>) => Promise<void>
+}
+
+interface SourcesInit {
+  discovery: readonly Discovery[]
+  context: Omit<DiscoveryContext, 'connect' | 'connected' | 'replace'>
+  finds: Finds
+  clock: Clock
+  random: () => number
+}
+
+/** What one source has found; it outlives a restart of the node, as manual members do. */
+interface Findings {
+  /** The source's last list, in manual mode. */
+  list: readonly Multiaddr[]
+  /** Ids of the peers that the source connected to, in manual mode. At most MAX_MEMBERS. */
+  readonly peers: Set<string>
+  readonly filter: FailureFilter
+}
+
+/** An address that does not answer is tried again when its source lists it again, and then less and less often. */
+const RETRY = { first: 1_000, max: 60_000 }
+
+/** Milliseconds in which a member that can reach a listed address has connected to it. */
+const ALONE_AFTER = 5_000
+
+export class Sources {
+  readonly #init: SourcesInit
+  readonly #found: readonly Findings[]
+  readonly #dials = new Concurrency(MAX_LIST_DIALS)
+  readonly #unreached = new FailureFilter()
+  /** Each source with its index. */
+  readonly #running: Array<[number, DiscoverySource]> = []
+  readonly #lists: AddressList[] = []
+  /** The replacement of manual peers that is in progress, and whether a list has changed since it began. */
+  #replacing: Promise<void> | undefined
+  #hasChanged = false
+  #versionCheck: Timer | undefined
+
+  constructor (init: SourcesInit) {
+    this.#init = init
+    this.#found = init.discovery.map(() => ({ list: [], peers: new Set(), filter: new FailureFilter() }))
+  }
+
+  /** Resolves when all have started, failed, or taken too long. */
+  async start (): Promise<void> {
+    const { discovery, context: { log } } = this.#init
+    if (discovery.length === 0) log('there is no discovery source: not looking for members')
+    await Promise.all(discovery.map((create, i) => this.#isolated(i, 'start', async () => {
+      const source: unknown = create(this.#contextOf(this.#found[i] as Findings))
+      if (!isSource(source)) throw new TypeError(`expected an object with start() and stop(), got ${show(source)}`)
+      this.#running.push([i, source])
+      await source.start()
+    })))
+  }
+
+  /** Resolves when all have stopped, failed to, or taken too long. Those that failed to start are stopped, too. */
+  async stop (): Promise<void> {
+    this.#init.clock.clearTimeout(this.#versionCheck)
+    for (const list of this.#lists.splice(0)) list.stop()
+    await Promise.all(
+      this.#running.splice(0).map(([i, source]) => this.#isolated(i, 'stop', async () => source.stop()))
+    )
+  }
+
+  /** Waits for a step of source number `i`, but not for long, and only logs a failure. */
+  async #isolated (i: number, step: string, work: () => Promise<void>): Promise<void> {
+    const { discovery, clock, context: { log } } = this.#init
+    const what = `discovery source ${i + 1} of ${discovery.length}`
+    await within(clock, SOURCE_TIMEOUT, work(), () => { log.error(`${what} is slow to ${step}, continuing`) })
+      .catch((err: unknown) => { log.error(`${what} failed to ${step}, continuing without it - %e`, err) })
+  }
+
+  #contextOf (found: Findings): DiscoveryContext {
+    const { context, finds, clock, random } = this.#init
+    const list = new AddressList({ ...finds, dials: this.#dials, retry: RETRY, clock, random, log: context.log })
+    this.#lists.push(list)
+    return {
+      ...context,
+      connected: finds.isSettled,
+      connect: (peer, options) => {
+        const connecting = this.#connect(found, peer, options)
+        // a source that ignores this promise must not end the process with an unhandled rejection
+        connecting.catch(() => {})
+        return connecting
+      },
+      replace: async peers => {
+        const { addresses, fault = addresses.length === 0 ? 'it is empty' : undefined } = readList(peers, found.list)
+        if (fault === undefined) found.filter.recovers()
+        else if (found.filter.isNew(fault)) context.log.error('invalid list, keeping the known addresses: %s', fault)
+        if (addresses.length === 0) return
+        this.#checkIpVersion(addresses)
+        if (!finds.isManual) {
+          list.set(addresses)
+          return
+        }
+        found.list = addresses
+        this.#hasChanged = true
+        await (this.#replacing ??= this.#replacePeers().finally(() => { this.#replacing = undefined }))
+      }
+    }
+  }
+
+  async #connect (found: Findings, peer: string | Multiaddr, { signal }: SignalOptions = {}): Promise<PeerId> {
+    const { connect, isManual } = this.#init.finds
+    const peerId = await connect(peer, { signal })
+    if (isManual) dropOldest(found.peers.add(peerId.toString()), MAX_MEMBERS)
+    return peerId
+  }
+
+  /**
+   * Warns once if this member stays alone while the listed addresses are all of an IP version that it does not listen
+   * on.
+   */
+  #checkIpVersion (listed: readonly Multiaddr[]): void {
+    const { clock, context } = this.#init
+    const versions = [ipVersionOf(listed), ipVersionOf(context.addresses())]
+    if (this.#versionCheck !== undefined || !versions.includes('4') || !versions.includes('6')) return
+    this.#versionCheck = clock.setTimeout(() => {
+      if (context.components.connectionManager.getConnections().length > 0) return
+      const [theirs, own] = versions
+      const message = `discovery lists only IPv${theirs} addresses, such as ${String(listed[0])}, but this member ` +
+        `listens only on IPv${own} and has found no other: ` +
+        `set \`listen\` to /ip${theirs}/${theirs === '6' ? '::' : '0.0.0.0'}/tcp/PORT`
+      warn('GROUPCACHE_IP_VERSION', message)
+    }, ALONE_AFTER)
+  }
+
+  /**
+   * In manual mode, makes the lists of all sources the peers. Replacements run one after the other, the last one with
+   * the lists as they are by then: two at a time would undo each other.
+   */
+  async #replacePeers (): Promise<void> {
+    const { finds, context: { log } } = this.#init
+    while (this.#hasChanged) {
+      this.#hasChanged = false
+      // a list does not remove the peers that another source has connected to
+      const keep = new Set(this.#found.flatMap(({ peers }) => [...peers]))
+      try {
+        await finds.replace(this.#found.flatMap(({ list }) => list), keep)
+        if (this.#unreached.recovers()) log('all listed peers are reached')
+      } catch (err) {
+        if (this.#running.length > 0 && this.#unreached.isNew(err)) {
+          log.error('not all listed peers are reached, they are tried again - %e', err)
+        }
+      }
+    }
+  }
+}
+
+/** Returns '4' or '6' if there are addresses, and all of them are of that IP version. */
+function ipVersionOf (addresses: readonly Multiaddr[]): string | undefined {
+  return ['4', '6'].find(
+    version => addresses.length > 0 && addresses.every(each => String(each).startsWith(`/ip${version}`))
+  )
+}
+
+function isSource (value: unknown): value is DiscoverySource {
+  const { start, stop } = Object(value) as Record<string, unknown>
+  return typeof value === 'object' && typeof start === 'function' && typeof stop === 'function'
+}

@@ -1,0 +1,83 @@
+// Encodes values, with errors that name the key, and decides whether this member can read the bytes of other members.
+
+import { AnyCodec } from '../store/codec/any-codec.js'
+import { encodeWith, formatOf, isFresh } from '../store/codec/built-in.js'
+import { CodecError, ValueTooLargeError, show } from '../base/errors.js'
+import { warnOnce } from '../util/warnings.js'
+import type { GroupSettings } from './settings.js'
+
+export class Encoder<V> {
+  /** Names the format in which this group writes values. The name travels with each value. */
+  format: string
+  readonly #group: string
+  readonly #settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>
+  #codec: GroupSettings<V>['codec']
+
+  constructor (group: string, settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>) {
+    this.#group = group
+    this.#settings = settings
+    this.#codec = settings.codec
+    this.format = formatOf(settings.codec)
+  }
+
+  /** Call this after the settings have changed. @returns whether the format is the same as before */
+  reconfigure (): boolean {
+    const before = this.format
+    const { codec } = this.#settings
+    // a store's new codec has no format yet, which looks like a format without a name: it would pass off the old values
+    // as those of the format that it adopts
+    const isYetToLearn = codec instanceof AnyCodec && codec !== this.#codec
+    this.#codec = codec
+    this.format = formatOf(codec)
+    return this.format === before && !isYetToLearn
+  }
+
+  /** @throws CodecError | ValueTooLargeError */
+  encode (key: string, value: V): Uint8Array {
+    const encoded = this.#callCodec(key, value)
+    if (this.format === '') this.format = formatOf(this.#settings.codec)
+    const limit = this.#settings.maxValueBytes
+    if (encoded.byteLength > limit) {
+      throw new ValueTooLargeError({ group: this.#group, key, bytes: encoded.byteLength, limit })
+    }
+    // a user's codec may return a view of a large or reused buffer, so cache a copy of exactly the value's bytes
+    return isFresh(this.#settings.codec, encoded) ? encoded : new Uint8Array(encoded)
+  }
+
+  #callCodec (key: string, value: V): Uint8Array {
+    try {
+      const encoded: unknown = encodeWith(this.#settings.codec, value, this.#warn)
+      if (encoded instanceof Uint8Array) return encoded
+      throw new TypeError(`the codec returned ${show(encoded)} instead of a Uint8Array`)
+    } catch (cause) {
+      throw new CodecError({ action: 'encode', group: this.#group, key, cause })
+    }
+  }
+
+  /** Warns once per group, so that a user who counts on the methods of a class learns that they are lost. */
+  readonly #warn = (what: string): void => {
+    const advice = 'Return plain data from the loader, or give the group a codec that makes instances'
+    warnOnce('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.#group)}: ${what}. ${advice}`, this.#group)
+  }
+
+  /** Whether another member's format is this group's. A store adopts the first format that it expects. */
+  acceptFormat (format: string): boolean {
+    const { codec } = this.#settings
+    if (!(codec instanceof AnyCodec)) return format === this.format
+    const isTaken = codec.takes(format)
+    this.format = codec.format
+    return isTaken
+  }
+
+  /** Whether another member's value can be stored here. If the format has no name, this tries to decode the value. */
+  isReadable (format: string, bytes: Uint8Array): boolean {
+    if (!this.acceptFormat(format)) return false
+    if (format !== '' || this.#settings.codec instanceof AnyCodec) return true
+    try {
+      this.#settings.codec.decode(new Uint8Array(bytes))
+      return true
+    } catch {
+      return false
+    }
+  }
+}

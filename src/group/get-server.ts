@@ -1,0 +1,158 @@
+// Answers the gets of other members: what is in memory at once, and the rest when it is loaded, in the same round trip.
+
+import { GroupNotFoundError } from '../base/errors.js'
+import { Cancellation } from '../util/cancellation.js'
+import { NOTHING } from './flights.js'
+import { locationOf } from './locate.js'
+import { checkFailOver, isGone, withoutLoader } from './group-reader.js'
+import { loadForOwner } from './remote-loaders.js'
+import type { ServedGet } from '../rpc/served-get.js'
+import type { Value } from '../rpc/wire/ask.js'
+import type { Content } from '../store/types.js'
+import type { GroupState } from './group-state.js'
+import type { Loads } from './loads.js'
+
+export class GetServer<V> {
+  readonly #group: GroupState<V>
+  readonly #loads: Loads<V>
+
+  constructor (group: GroupState<V>, loads: Loads<V>) {
+    this.#group = group
+    this.#loads = loads
+  }
+
+  serve (request: ServedGet): void | Promise<void> {
+    const group = this.#group
+    const now = group.clock.now()
+    const resyncing = group.resync(now)
+    return resyncing === undefined
+      ? this.#serve(request, now)
+      : resyncing.then(() => this.#serve(request, group.clock.now()))
+  }
+
+  #serve (request: ServedGet, now: number): void | Promise<void> {
+    const group = this.#group
+    const { memory } = group
+    const { ask, keys } = request
+    if (ask === 'get' || ask === 'forwarded') {
+      group.counts.serverGets += keys.length
+      let callers: Cancellation[] | undefined
+      for (let i = 0; i < keys.length; i++) {
+        const hit = memory.serve(keys[i] as string, now, request, i, group.encoder.format)
+        if (hit === 'stale') this.#loads.refresh(keys[i] as string)
+        else if (hit === undefined && request.isOpen(i)) {
+          this.#missing(request, i, (callers ??= callersOf(request))[i] = new Cancellation(), now)
+        }
+      }
+    } else if (ask === 'load' || ask === 'reload') {
+      const callers = callersOf(request)
+      for (const [i, key] of keys.entries()) {
+        if (!request.isOpen(i)) continue
+        loadForOwner(group, this.#loads.loader, request.peer, key, ask === 'reload', callers[i] = new Cancellation())
+          // `mayKeep` distinguishes a group's ttl of 0, whose values serve as stale ones, from a loader's
+          .then(loaded => { request.answer(i, loaded && this.#valueOf(loaded, loaded.isUncacheable !== true)) })
+          .catch((err: unknown) => { request.fail(i, err) })
+      }
+    } else if (ask === 'look' || ask === 'outdated') {
+      for (const [i, key] of keys.entries()) {
+        request.answer(i, ask === 'look' ? locationOf(group, key, now) : this.#expired(key, now))
+      }
+    } else return group.transfer.serve(request, now)
+  }
+
+  #missing (request: ServedGet, index: number, caller: Cancellation, now: number): void {
+    const group = this.#group
+    const key = request.keys[index] as string
+    const load = (): void => {
+      this.#loads.load(key, caller, (result, err) => {
+        if (result === undefined) request.fail(index, err)
+        else if (result === NOTHING) request.answer(index, undefined)
+        else {
+          // only the owner notifies the asker of removals, so only its answer may be kept
+          const isOwner = group.isOwner(key)
+          request.answer(index, this.#valueOf(result, isOwner, isOwner && group.memory.asked(key, now)))
+        }
+      }, { asker: request.peer })
+    }
+    if (request.ask === 'forwarded' || this.#ownerToAsk(key, request.peer) === undefined) {
+      load()
+      return
+    }
+    this.#forward(key, request.peer, caller).then(value => {
+      if (value !== 'load') request.answer(index, value && this.#valueOf(value, false, false, value.format))
+      else if (request.isOpen(index)) load()
+    }).catch((err: unknown) => { request.fail(index, err) })
+  }
+
+  /** The member that owns a key on this member's ring, if that differs from the asker's ring. */
+  #ownerToAsk (key: string, asker: string): string | undefined {
+    const owner = this.#group.remoteOwner(key)
+    return owner === asker && !this.#group.hasLoader ? undefined : owner
+  }
+
+  /** Passes a get on to the owner, once. @returns 'load' if this member has to load */
+  async #forward (
+    key: string,
+    asker: string,
+    caller: Cancellation,
+    isAgain = false
+  ): Promise<Value | undefined | 'load'> {
+    const group = this.#group
+    const { name, peers, ring, counts } = group
+    const owner = this.#ownerToAsk(key, asker)
+    if (owner === undefined) return 'load'
+    counts.peerGets++
+    try {
+      // 1. we have no loader, and the asker takes us for the owner; 2. we have heard who owns the key; 3. the owner
+      // takes us for the owner as well. After a 'get' it asks us, learns that it is the owner, and keeps what it
+      // loads; after a 'forwarded' it would load in our place, and load again later
+      const ask = isAgain || ring.loadedUnder(key) !== undefined ? 'get' : 'forwarded'
+      const value = await peers.network.peer(owner).fetch(name, key, ask, { caller })
+      if (value === undefined && group.hasLoader) throw withoutLoader(group, owner)
+      return value
+    } catch (err) {
+      counts.peerErrors++
+      if (err instanceof GroupNotFoundError) {
+        ring.lacksGroup(owner)
+        if (ring.owner(key) !== owner) return this.#forward(key, asker, caller, true)
+      }
+      checkFailOver(group, err)
+      if (!isGone(err) && peers.members.has(owner)) return 'load'
+    }
+    // the owner's process is gone or off the ring. All others ask the next member now, so a load here would be a
+    // duplicate
+    const next = group.inPlaceOf(key, owner)
+    if (next === undefined || next === peers.self) return 'load'
+    counts.peerGets++
+    try {
+      return await peers.network.peer(next).fetch(name, key, 'forwarded', { caller, waits: 'briefly' }) ?? 'load'
+    } catch (err) {
+      counts.peerErrors++
+      checkFailOver(group, err)
+      return 'load'
+    }
+  }
+
+  /** Answers the mode 'outdated'; see {@link Ask}. */
+  #expired (key: string, now: number): Value | undefined {
+    const { memory } = this.#group
+    const entry = memory.peek(key, now, 'expired')
+    return entry && this.#valueOf({ ...entry, ttl: entry.age }, memory.describe(key, now, 'ifError') !== undefined)
+  }
+
+  #valueOf (
+    { bytes, ttl, tags }: Content,
+    mayKeep: boolean,
+    isPopular = false,
+    format = this.#group.encoder.format
+  ): Value {
+    return { bytes, ttl, tags, format, mayKeep, isPopular }
+  }
+}
+
+/** A list for the callers of a request's open keys, by index. Each aborts when the asker cancels its key. */
+function callersOf (request: ServedGet): Cancellation[] {
+  const callers = new Array<Cancellation>(request.keys.length)
+  request.onCancel = (index, reason) => { callers[index]?.abort(reason) }
+  return callers
+}

@@ -1,0 +1,325 @@
+// Decides where a get of this node's callers goes. Keys that take the same route travel together.
+//
+//   in memory ─────────────► answer, in the caller's tick
+//   this member owns it ───► load it here (loads.ts)
+//   else ask the owner ────► answer, and keep a local copy
+//        unreachable ──────► ask the successor ──► unreachable, or is this member ──► load here, for a few seconds
+//        its load failed ──► load here, or fail with its error (loadLocallyOnLoadError)
+
+import {
+  CodecError, GroupNotFoundError, LoadError, OverloadedError, OwnerUnreachableError, PeerUnreachableError, isAnswer,
+  isCircular, isLoadFailure, messageOf
+} from '../base/errors.js'
+import { LOAD, RPC, inThisContext } from '../base/tracing.js'
+import { MISS } from '../store/group-store.js'
+import { rightAfter } from '../util/clock.js'
+import { MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
+import { NOTHING, type Flight } from './flights.js'
+import type { GetReceiver } from '../rpc/pending-get.js'
+import type { Value } from '../rpc/wire/ask.js'
+import type { GroupCounts, GroupState } from './group-state.js'
+import type { Loads } from './loads.js'
+
+/**
+ * Milliseconds until the others have also given up a member that this node has given up: each judges for itself, within
+ * half a second of the others.
+ */
+const VERDICTS_WITHIN = 600
+
+/** A request to one member. */
+interface RemoteRead {
+  readonly member: string
+  readonly ask: 'get' | 'forwarded'
+  /** 1 for the first member that is asked, 2 for the next, and so on. */
+  readonly turn: number
+  /** The flight of each key, until the key has an outcome. */
+  readonly flights: Array<Flight | undefined>
+  readonly keys: string[]
+}
+
+/** A flight for which a member had no usable answer. */
+interface FailedRead {
+  readonly flight: Flight
+  readonly err: Error
+  /** No other member would do better. */
+  readonly isFinal?: boolean
+}
+
+export class GroupReader<V> {
+  readonly group: GroupState<V>
+  readonly #loads: Loads<V>
+  /** The request to each owner that the gets of this tick share, and the number of keys in them all. */
+  #unsent = new Map<string, RemoteRead>()
+  #unsentKeys = 0
+
+  constructor (group: GroupState<V>, loads: Loads<V>) {
+    this.group = group
+    this.#loads = loads
+  }
+
+  /** Counts a get of a valid key, and looks it up in memory. @throws NotStartedError | CodecError */
+  lookUp (key: string, now: number, counts: GroupCounts): V | typeof MISS {
+    const { group } = this
+    const { memory, host: { usage } } = group
+    group.checkOpen()
+    counts.gets++
+    if (--usage.left < 0) usage.look(group.name, key)
+    let value
+    try {
+      value = memory.get(key, now)
+    } catch (cause) {
+      throw new CodecError({ action: 'decode', group: group.name, key, cause })
+    }
+    if (value === MISS) return value
+    if (memory.hit === 'copy') counts.hotHits++
+    else counts.mainHits++
+    if (memory.hit === 'stale') {
+      counts.staleHits++
+      this.#loads.refresh(key)
+    }
+    return value
+  }
+
+  /** Does the work of at most MAX_BATCH_KEYS new flights: loads this member's own keys, and asks for the others. */
+  fetch (flights: readonly Flight[]): void {
+    if (this.#unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
+    for (const flight of flights) {
+      const owner = this.group.remoteOwner(flight.key)
+      if (owner === undefined) this.#loadHere(flight)
+      else {
+        addRead(this.#unsent, owner, 'get', 1, flight)
+        if (this.#unsentKeys++ === 0) rightAfter(this.sendAll)
+      }
+    }
+    // a request belongs to one trace, so traced gets cannot share it
+    if (RPC.start.hasSubscribers || LOAD.start.hasSubscribers) this.sendAll()
+  }
+
+  /** Sends the requests of this tick now. Call it before a write, which must not overtake an earlier get. */
+  readonly sendAll = (): void => {
+    const reads = this.#unsent
+    this.#unsent = new Map()
+    this.#unsentKeys = 0
+    for (const read of reads.values()) this.#send(read)
+  }
+
+  #send (read: RemoteRead): void {
+    const { group } = this
+    const { flights } = read
+    let now: number | undefined
+    let failures: FailedRead[] = []
+    // in the get's trace context, not in the context of the code that opened the stream
+    const failOver = inThisContext((failed: FailedRead[]) => { this.#failed(read, failed) })
+    const receiver: GetReceiver = {
+      isOnlyThere: !group.hasLoader,
+      waits: read.turn > 1 ? 'briefly' : 'long',
+      answered: (index, value) => {
+        const flight = flights[index] as Flight
+        flights[index] = undefined
+        const failure = this.#answered(read.member, flight, value, now ??= group.clock.now())
+        if (failure !== undefined) failures.push(failure)
+      },
+      failed: (index, err) => {
+        failures.push({ flight: flights[index] as Flight, err })
+        flights[index] = undefined
+      },
+      flush: () => {
+        now = undefined
+        if (failures.length === 0) return
+        const failed = failures
+        failures = []
+        failOver(failed)
+      }
+    }
+    group.counts.peerGets += flights.length
+    const request = group.peers.network.peer(read.member).get(group.name, read.keys, read.ask, receiver)
+    for (let i = 0; i < flights.length; i++) {
+      flights[i]?.whenAborted(reason => {
+        if (flights[i] === undefined) return
+        group.counts.peerErrors++
+        group.times.unreached++
+        request.cancel(i, reason)
+      })
+    }
+  }
+
+  /** Lands a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
+  #answered (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
+    const { group } = this
+    if (value === undefined) {
+      if (group.hasLoader) {
+        const err = withoutLoader(group, member)
+        return { flight, err, isFinal: !(err instanceof GroupNotFoundError) }
+      }
+      void this.#askLoaders(flight)
+      return undefined
+    }
+    const { memory, encoder, settings: { hot } } = group
+    const { key } = flight
+    const { bytes, ttl, tags } = value
+    if (value.format !== encoder.format && !encoder.acceptFormat(value.format)) {
+      return { flight, err: new Error(`${member} writes values of this group in another format`), isFinal: true }
+    }
+    // check the owner again, or else: 1. the ring changes; 2. the previous owner answers, and has not heard of that;
+    // 3. the new owner removes the value, and waits for no lease of the previous owner
+    const isKept = value.mayKeep && hot !== false && (hot.promote === 'always' || value.isPopular) &&
+      flight.mayKeep(tags) && group.ring.owner(key) === member
+    let id, decoded
+    try {
+      id = isKept ? memory.put(key, value, now, 'copy', value.lease) : 0
+      decoded = memory.decode(key, bytes, id)
+    } catch (cause) {
+      if (id === undefined) {
+        // there was no memory for the copy
+        flight.settle(undefined, cause)
+        return undefined
+      }
+      // newer code wrote the value, or another codec without a name did
+      memory.remove(key)
+      const err = new Error(`what ${member} answered cannot be decoded: ${messageOf(cause)}`, { cause })
+      return { flight, err, isFinal: true }
+    }
+    if (flight.isCounted) group.counts.peerHits++
+    flight.settle({ bytes, ttl, tags, id, decoded })
+    return undefined
+  }
+
+  #failed (read: RemoteRead, failures: readonly FailedRead[]): void {
+    const { peers, ring, clock, times } = this.group
+    this.group.counts.peerErrors += failures.length
+    times.unreached += failures.filter(({ err }) => !isLoadFailure(err)).length
+    if (failures.some(({ err }) => err instanceof GroupNotFoundError)) ring.lacksGroup(read.member)
+    const isSilent = failures.some(({ err }) => err instanceof PeerUnreachableError && !err.refused)
+    if (read.turn > 1 || !isSilent || peers.members.has(read.member)) {
+      this.#failOver(read, failures)
+      return
+    }
+    // wait, or else: 1. this node gives the owner up; 2. the successor, which has not yet, loads a fallback value;
+    // 3. the successor gives the owner up too, and loads again as the owner
+    const timer = clock.setTimeout(() => { this.#failOver(read, failures) }, VERDICTS_WITHIN)
+    let waiting = failures.length
+    for (const { flight } of failures) flight.whenAborted(() => { if (--waiting === 0) clock.clearTimeout(timer) })
+  }
+
+  /** Sends each flight to the next member in line, or loads its key here. */
+  #failOver ({ member, turn }: RemoteRead, failures: readonly FailedRead[]): void {
+    const { group } = this
+    const now = group.clock.now()
+    const reads = new Map<string, RemoteRead>()
+    for (const { flight, err, isFinal } of failures) {
+      if (flight.isOver) continue
+      try {
+        checkFailOver(group, err)
+      } catch (reason) {
+        flight.settle(undefined, reason)
+        continue
+      }
+      const next = isFinal === true ? undefined : this.#next(member, turn, flight.key, err)
+      const isOwner = next !== undefined && next === group.ring.owner(flight.key)
+      flight.strayedAt = isOwner ? undefined : flight.strayedAt ?? now
+      // the value may have been loaded here for others, while this get waited for a member that could not answer
+      if (!group.isMissing(flight, now)) continue
+      if (next === undefined || next === group.peers.self) this.#loadHere(flight, err)
+      else addRead(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : 'forwarded', turn + 1, flight)
+    }
+    for (const read of reads.values()) this.#send(read)
+  }
+
+  /**
+   * Chooses the member to ask after `member` has failed. A successor that is merely silent ends the search: waiting in
+   * vain for a third member would take longer than a load. If `member` is off the ring by now, the key's new owner is
+   * asked, because that owner's successor must not load.
+   */
+  #next (member: string, turn: number, key: string, err: unknown): string | undefined {
+    const { group } = this
+    if (isLoadFailure(err) || turn === MAX_ASKED) return undefined
+    if (turn === 1 || !group.peers.members.has(member)) return group.inPlaceOf(key, member)
+    return err instanceof GroupNotFoundError || isGone(err) ? group.after(key, member) : undefined
+  }
+
+  /** @param earlier - why the members asked before could not answer */
+  #loadHere (flight: Flight, earlier?: Error): void {
+    this.#loads.load(flight.key, flight, (result, err) => {
+      if (flight.isOver) return
+      if (result === NOTHING) {
+        void this.#askLoaders(flight, earlier)
+        return
+      }
+      if (result !== undefined && flight.isCounted) this.group.counts.loaded++
+      if (err instanceof LoadError && err !== earlier) err.earlier ??= earlier
+      flight.settle(result, err)
+    }, earlier !== undefined && isLoadFailure(earlier) ? { earlier } : undefined)
+  }
+
+  /**
+   * Asks the members that may load the group, when this node has no loader and the owner that it knows had nothing.
+   * They may have opened the group in the same moment, as processes of one deploy do. They know, or find out, which of
+   * them owns the key. Never rejects.
+   *
+   * @param earlier - why the members asked before could not answer
+   */
+  async #askLoaders (flight: Flight, earlier?: Error): Promise<void> {
+    const { name, peers, ring, encoder, counts } = this.group
+    const { key } = flight
+    try {
+      for (const member of ring.mayLoad().slice(0, MAX_ASKED)) {
+        const value = await peers.network
+          .peer(member)
+          .fetch(name, key, 'get', { caller: flight })
+          .catch((err: unknown) => {
+            if (isLoadFailure(err) || flight.isOver) throw err
+            if (err instanceof GroupNotFoundError) ring.lacksGroup(member)
+          })
+        if (value === undefined || !encoder.isReadable(value.format, value.bytes)) continue
+        if (flight.isCounted) counts.peerHits++
+        flight.settle(value)
+        return
+      }
+      // the members that load the group failed or could not be asked: that is an error, not a miss
+      if (earlier !== undefined && ring.loadedUnder(key) !== undefined) {
+        if (isLoadFailure(earlier)) throw earlier
+        const { peerId, displayName } = this.group.member(ring.owner(key) ?? peers.self)
+        throw new OwnerUnreachableError({ group: name, key, peerId, displayName, cause: earlier })
+      }
+      if (flight.isCounted) counts.misses++
+      flight.settle(NOTHING)
+    } catch (err) {
+      flight.settle(undefined, err)
+    }
+  }
+}
+
+function addRead (
+  reads: Map<string, RemoteRead>,
+  member: string,
+  ask: RemoteRead['ask'],
+  turn: number,
+  flight: Flight
+): void {
+  const route = ask === 'get' ? member : `${ask} ${member}`
+  let read = reads.get(route)
+  if (read === undefined) reads.set(route, read = { member, ask, turn, flights: [], keys: [] })
+  read.flights.push(flight)
+  read.keys.push(flight.key)
+}
+
+/** Returns if a get goes on elsewhere after a member's failure. @throws the error that ends the get */
+export function checkFailOver<V> (group: GroupState<V>, err: unknown): void {
+  group.checkOpen()
+  // sending a busy member's requests elsewhere does not help: they would take the next member down as well
+  if (err instanceof OverloadedError) throw err
+  if (isLoadFailure(err) && (!group.settings.loadLocallyOnLoadError || isCircular(err) || isAnswer(err))) throw err
+  group.host.log('a get in group %s goes on elsewhere - %e', group.name, err)
+}
+
+/** The error for an owner that had no value, because it has no loader and its announcement of that has not arrived. */
+export function withoutLoader<V> ({ name, ring }: GroupState<V>, member: string): Error {
+  return ring.lacksLoader(member)
+    ? new GroupNotFoundError(name)
+    : new Error(`${member} has no value, and found nobody who loads it`)
+}
+
+/** Whether the process that was asked has ended for certain. */
+export function isGone (err: unknown): boolean {
+  return err instanceof PeerUnreachableError && err.refused
+}

@@ -1,0 +1,212 @@
+// What all parts of a group's read path share: its settings, its store, its two tables of flights and its counters.
+
+import { NotStartedError, type Logger } from '@libp2p/interface'
+import { CodecError, PeerUnreachableError } from '../base/errors.js'
+import { LoadTimes } from '../usage/load-times.js'
+import { GroupStore } from '../store/group-store.js'
+import { MAX_ASKED, MAX_STANDSTILL, UNSET_TTL } from '../util/constants.js'
+import { CycleDetector } from './cycle-detector.js'
+import { Encoder } from './encoder.js'
+import { Flights, NOTHING, type Flight, type FlightResult } from './flights.js'
+import { Round } from './round.js'
+import type { Member } from '../base/types/group.js'
+import type { Observer } from '../base/tracing.js'
+import type { Usage } from '../usage/usage.js'
+import type { NodeMemory } from '../store/node-memory.js'
+import type { Clock } from '../util/clock.js'
+import type { KeyOwners, Peers, TransferHooks } from './peers.js'
+import type { GroupSettings } from './settings.js'
+
+/** A group answers with stale values, because loading fails. */
+export interface StaleAnswers {
+  /** Milliseconds of the wall clock since 1970. */
+  readonly since: number
+  readonly reason: Error
+}
+
+/** What a node gives each of its groups. */
+interface GroupHost {
+  /** The cluster's name. */
+  readonly cluster: string
+  readonly clock: Clock
+  /** From 0 to 1, as Math.random. */
+  readonly random: () => number
+  readonly log: Logger
+  readonly usage: Usage
+  readonly observer?: Observer | undefined
+  /** The limit for all groups of the node. */
+  readonly memory?: NodeMemory | undefined
+  /** Called when the group begins to answer with stale values because loading fails, and with undefined at the end. */
+  readonly onStale?: ((stale: StaleAnswers | undefined) => void) | undefined
+}
+
+/**
+ * Milliseconds. A removal waits at least MAX_STANDSTILL for a member that does not acknowledge it, and a value may pass
+ * through two flights: the asker's and the loader's.
+ */
+const MOMENT = MAX_STANDSTILL / 4
+
+export class GroupState<V> {
+  readonly name: string
+  readonly settings: GroupSettings<V>
+  readonly peers: Peers
+  readonly ring: KeyOwners
+  readonly host: GroupHost
+  readonly clock: Clock
+  readonly encoder: Encoder<V>
+  /** The values in memory. The store checks the read fence: while that is closed, it finds nothing. */
+  readonly memory: GroupStore<V>
+  /** The gets of this node's callers. They may wait for other members. */
+  readonly gets = new Flights((key, since) => this.#mayJoinStrayed(key, since))
+  /**
+   * The loads in this process. They wait for no member's get, so a request of another member can join them safely. If
+   * it joined {@link gets} instead: 1. A asks B for k, B being the owner in A's view; 2. B asks A, the owner in its
+   * own; 3. A joins its get of step 1, and both hang.
+   */
+  readonly loads = new Flights((key, since) => this.#mayJoinStrayed(key, since))
+  declare readonly transfer: TransferHooks
+  readonly cycles: CycleDetector
+  readonly round: Round
+  /** See {@link GroupStats}. */
+  readonly counts = {
+    gets: 0,
+    mainHits: 0,
+    staleHits: 0,
+    hotHits: 0,
+    joined: 0,
+    peerHits: 0,
+    loaded: 0,
+    misses: 0,
+    peerGets: 0,
+    peerErrors: 0,
+    serverGets: 0,
+    loads: 0,
+    loadErrors: 0
+  }
+
+  readonly times = new LoadTimes(() => this.counts.gets + this.counts.serverGets)
+  /** The group was closed for good. */
+  isEnded = false
+
+  constructor (name: string, settings: GroupSettings<V>, peers: Peers, host: GroupHost) {
+    this.name = name
+    this.settings = settings
+    this.peers = peers
+    this.ring = peers.ring
+    this.host = host
+    this.clock = host.clock
+    this.encoder = new Encoder(name, settings)
+    this.cycles = new CycleDetector(name, peers, host)
+    this.round = new Round(host.clock)
+    this.memory = new GroupStore({
+      ...settings,
+      clock: host.clock,
+      node: host.memory,
+      fence: peers.fence,
+      onOwned: key => { this.transfer.stored(key) },
+      onDropped: (key, freshUntil) => { this.times.evicted.add(key, freshUntil, this.memory.size) }
+    })
+  }
+
+  get hasLoader (): boolean {
+    return this.settings.load !== undefined || this.settings.loadMany !== undefined
+  }
+
+  /** Whether a value may be answered after its ttl. */
+  get mayAnswerStale (): boolean {
+    return this.settings.staleWhileRevalidate !== 0 || this.settings.staleIfError !== 0
+  }
+
+  /** The ttl for a value that is given none: that of the members that load the group, else this member's own. */
+  defaultTtl (key: string): number {
+    const { ttl } = this.settings
+    return this.ring.loadedUnder(key)?.ttl ?? (ttl === Infinity && !this.hasLoader ? UNSET_TTL : ttl)
+  }
+
+  /** @throws PeerUnreachableError when the member has left */
+  member (id: string): Member {
+    const member = this.peers.members.get(id)
+    if (member === undefined) throw new PeerUnreachableError(id, 'it is no member any more')
+    return member
+  }
+
+  /** The owner of a key, unless that is this member or nobody. */
+  remoteOwner (key: string): string | undefined {
+    const owner = this.ring.owner(key)
+    return owner === this.peers.self ? undefined : owner
+  }
+
+  isOwner (key: string): boolean {
+    return this.ring.owner(key) === this.peers.self
+  }
+
+  /** The member that follows `member` in a key's order; the key's owner if `member` is not in that order. */
+  after (key: string, member: string): string | undefined {
+    const order = this.ring.owners(key, MAX_ASKED + 1)
+    return order[order.indexOf(member) + 1]
+  }
+
+  /** The member that answers when `member` cannot: its successor, or the new owner if the ring has changed. */
+  inPlaceOf (key: string, member: string): string | undefined {
+    const owner = this.ring.owner(key)
+    return owner === member ? this.after(key, member) : owner
+  }
+
+  /**
+   * Call this after a miss. If this process was frozen until a moment ago, it first has to ask the others which
+   * removals it missed. That detaches all flights at once, because no caller may join them now.
+   *
+   * @returns undefined if the read fence is open
+   */
+  resync (now: number): Promise<void> | undefined {
+    return this.peers.fence.isOpen(now) ? undefined : this.peers.fence.resync()
+  }
+
+  /** Lands a flight if its value has come into memory meanwhile. @returns whether the flight still needs a value */
+  isMissing (flight: Flight, now: number): boolean {
+    const held = this.memory.peek(flight.key, now, 'fresh')
+    if (held !== undefined) flight.settle(held)
+    return !flight.isOver
+  }
+
+  /** The value of a result, for one caller. @throws CodecError */
+  decode (key: string, result: FlightResult): V {
+    const { decoded } = result
+    if (decoded !== undefined) {
+      result.decoded = undefined
+      return decoded as V
+    }
+    try {
+      return result === NOTHING ? undefined as V : this.memory.decode(key, result.bytes, result.id)
+    } catch (cause) {
+      this.memory.remove(key)
+      throw new CodecError({ action: 'decode', group: this.name, key, cause })
+    }
+  }
+
+  /** @throws NotStartedError */
+  checkOpen (): void {
+    if (!this.isEnded && this.peers.members.isOpen) return
+    const why = this.isEnded ? 'it was closed' : 'the node is not started, or was stopped'
+    throw new NotStartedError(`group ${this.name}: ${why}`)
+  }
+
+  /**
+   * An answer of the owner counts only as long as there is contact with the owner. But 1. the owner cannot be reached
+   * from here, and the value is loaded in its place; 2. the key is removed, and this member, which does not
+   * acknowledge, is waited out; 3. a get begins here: it must not be answered with the result of that load. So a get
+   * joins such a flight in its first moment, and later only if this member would have been notified of a removal. A
+   * member without a lease is not waited for, and never joins.
+   */
+  #mayJoinStrayed (key: string, strayedAt: number): boolean {
+    const { self, fence, network } = this.peers
+    const now = this.clock.now()
+    if (now < fence.leasedFrom) return false
+    if (now <= strayedAt + MOMENT) return true
+    // if the owner is gone for certain, its successor handles removals
+    const id = this.ring.owners(key, MAX_ASKED).find(id => id === self || !network.peer(id).isGone)
+    return id === self || (id !== undefined && (network.peer(id).lease?.since ?? Infinity) <= strayedAt + MOMENT)
+  }
+}
+
+export type GroupCounts = GroupState<unknown>['counts']

@@ -1,0 +1,169 @@
+// One run of a loader: its timeout, its signal, its values, and what is measured of it.
+
+import { TimeoutError } from '@libp2p/interface'
+import { LoadError, messageOf, show } from '../base/errors.js'
+import { MAX_TAGS, UNSET_TTL } from '../util/constants.js'
+import { outside } from '../util/outside.js'
+import { warnOfLoader } from './loader-warnings.js'
+import type { Abortable } from '../util/cancellation.js'
+import type { FlightResult } from './flights.js'
+import type { GroupState } from './group-state.js'
+
+/** Keys that expire together are reloaded together, so each value lives up to this fraction shorter than its ttl. */
+const TTL_JITTER = 0.1
+
+/** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
+export interface ValueOptions { ttl?: number | undefined, tags?: readonly string[] | undefined }
+
+/** What the loader has said about one key. */
+interface LoadedRow extends ValueOptions { value?: unknown, isError?: boolean }
+
+const NO_TAGS: readonly string[] = []
+
+/** Shortens a ttl a little, at random, so that keys that were loaded together are not reloaded together forever. */
+export function jittered (ttl: number, random: () => number): number {
+  return ttl >= UNSET_TTL ? ttl : ttl * (1 - TTL_JITTER * random())
+}
+
+export class LoadRun<V> {
+  abortedWith: Error | undefined
+  readonly #group: GroupState<V>
+  readonly keys: readonly string[]
+  readonly #rows = new Map<string, LoadedRow>()
+  readonly #callers: Abortable
+  readonly #begunAt: number
+  /** Milliseconds that the loader took for each of its keys. */
+  #took = 0
+  /** This member has no earlier value of the first key, which stands for all keys. */
+  readonly #isNew: boolean
+  /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
+  #controller: AbortController | undefined
+
+  /** The caller must {@link call} the loader, and then {@link end} the run. */
+  constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable) {
+    this.#group = group
+    this.keys = keys
+    this.#callers = callers
+    for (const key of keys) this.#rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
+    this.#begunAt = group.clock.now()
+    this.#isNew = group.memory.roleOf(keys[0] as string) === undefined
+    group.counts.loads++
+    group.times.begun(keys, this.#begunAt)
+  }
+
+  get signal (): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController()
+      if (this.abortedWith !== undefined) this.#controller.abort(this.abortedWith)
+    }
+    return this.#controller.signal
+  }
+
+  /** Adds the signal to the loader's context. A loader may destructure that, so no function in it may need `this`. */
+  context<T extends object> (functions: T): T & { readonly signal: AbortSignal } {
+    return Object.assign(new WithSignal(this), functions)
+  }
+
+  /** @param key - as the loader names it: numeric ids stand for their decimal form */
+  rowOf (key: unknown): LoadedRow {
+    if (typeof key !== 'string' && typeof key !== 'number' && typeof key !== 'bigint') {
+      throw new TypeError(`loadMany: expected keys that are strings or numbers, got ${show(key)}`)
+    }
+    const row = this.#rows.get(String(key))
+    if (row !== undefined) return row
+    warnOfLoader('GROUPCACHE_UNASKED_KEY', this.#group.name, `returned the key ${show(key)}, which was not asked for`)
+    return {}
+  }
+
+  /**
+   * Runs the loader until it settles, it times out, or all callers have left. A later result is ignored.
+   * @throws what the loader throws, which may be anything
+   */
+  call<T> (loader: () => T | Promise<T>): Promise<T> {
+    const { clock, cycles, settings: { loadTimeout } } = this.#group
+    const watched = cycles.begin(this.keys)
+    let isOver = false
+    return new Promise<T>((resolve, reject) => {
+      const ending = <A>(settle: (outcome: A) => void) => (outcome: A): void => {
+        if (isOver) return
+        isOver = true
+        clock.clearTimeout(timer)
+        cycles.end(watched, this.abortedWith instanceof TimeoutError)
+        this.#took = (clock.now() - this.#begunAt) / this.keys.length
+        settle(outcome)
+      }
+      const fail = ending(reject)
+      const stop = (reason: Error): void => {
+        this.abortedWith = reason
+        // the signal's listeners are the loader's code, so they run outside any caller's async context
+        if (this.#controller !== undefined) outside(() => this.#controller?.abort(reason))
+        fail(reason)
+      }
+      const timer = clock.setTimeout(() => {
+        stop(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
+      }, loadTimeout)
+      this.#callers.whenAborted(stop)
+      try {
+        // Promise.resolve() guards against a foreign thenable, which may call back more than once
+        if (!isOver) Promise.resolve(cycles.runIn(watched, loader)).then(ending(resolve), fail)
+      } catch (err) {
+        fail(err)
+      }
+    })
+  }
+
+  /** @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key */
+  encode (key: string): FlightResult {
+    const { name, encoder, settings, host } = this.#group
+    let { value, isError, ttl, tags = NO_TAGS } = this.#rows.get(key) as LoadedRow
+    if (isError === true) throw new LoadError({ group: name, key, cause: value })
+    const bytes = encoder.encode(key, value as V)
+    if (tags.length > MAX_TAGS) {
+      const problem = `gave ${show(key)} ${tags.length} tags, so it is not cached: the limit is ${MAX_TAGS}`
+      warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', name, problem)
+      ttl = 0
+      tags = NO_TAGS
+    }
+    const isUncacheable = ttl === 0
+    return { bytes, ttl: jittered(ttl ?? settings.ttl, host.random), tags, took: this.#took, isUncacheable, id: 0 }
+  }
+
+  /** @param hasValues - the run has brought some values in spite of its failure */
+  end (failure: { cause: unknown } | undefined, hasValues = false): void {
+    const group = this.#group
+    const { times, memory } = group
+    const key = this.keys[0] as string
+    const now = group.clock.now()
+    const { abortedWith } = this
+    const failed = abortedWith === undefined ? 'error' : abortedWith instanceof TimeoutError ? 'timeout' : 'left'
+    const outcome = failure === undefined ? 'ok' : failed
+    let isNew = this.#isNew
+    if (failure !== undefined) {
+      group.counts.loadErrors++
+      if (outcome !== 'left') times.failed(messageOf(failure.cause), now)
+      if (!hasValues) isNew = this.keys.every(key => memory.roleOf(key) === undefined)
+    }
+    times.add(key, now - this.#begunAt, now, hasValues ? 'ok' : outcome, isNew)
+    group.host.observer?.loadEnded(group.isOwner(key), outcome, now - this.#begunAt)
+  }
+}
+
+/**
+ * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one
+ * getter: with a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each load.
+ */
+class WithSignal {
+  declare readonly signal: AbortSignal
+  readonly #run: Pick<LoadRun<unknown>, 'signal'>
+
+  constructor (run: Pick<LoadRun<unknown>, 'signal'>) {
+    this.#run = run
+    Object.defineProperty(this, 'signal', WithSignal.#SIGNAL)
+  }
+
+  static readonly #SIGNAL: PropertyDescriptor = {
+    enumerable: true,
+    configurable: true,
+    get (this: WithSignal) { return this.#run.signal }
+  }
+}

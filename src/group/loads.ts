@@ -1,0 +1,233 @@
+// The loads in this process. All who want a key share one load, which takes the value from a previous owner or a
+// replica if there is one, else from the loader, and then stores it. The loads of one tick begin together.
+
+import { OverloadedError, isLoadFailure } from '../base/errors.js'
+import { FallbackLease, type Lease } from '../store/lease.js'
+import { rightAfter, within } from '../util/clock.js'
+import { UNSET_TTL } from '../util/constants.js'
+import { outsideButTraced } from '../util/outside.js'
+import { NOTHING, type Flight, type FlightResult, type OnResult } from './flights.js'
+import { Loader } from './loader.js'
+import { RemoteLoaders } from './remote-loaders.js'
+import type { Abortable } from '../util/cancellation.js'
+import type { LoadReason } from './back-off.js'
+import type { GroupState } from './group-state.js'
+import type { LoadTask } from './load-calls.js'
+import type { FetchedValues } from './peers.js'
+
+/**
+ * Milliseconds that a value loaded in place of the owner waits for its lease. If the owner's process has just died,
+ * finding that out takes only a moment, unless this member is busy. Without that answer the value is not kept, and the
+ * next get loads again.
+ */
+const TOUCH_TIMEOUT = 1_000
+
+/** The claimant of a key has not made its value, so somebody else may. */
+export class NotMadeError extends Error {}
+
+interface OwnLoad<V> extends LoadTask<V> {
+  /** Of a load in place of the owner: the lease under which the value may be kept; see {@link Peer.touch}. */
+  contact: Promise<Lease | 'dead' | 'lost'> | undefined
+}
+
+export class Loads<V> {
+  readonly loader: Loader<V>
+  readonly remote: RemoteLoaders<V>
+  readonly #group: GroupState<V>
+  /** The loads that begin at the end of this tick. */
+  #starting: Array<OwnLoad<V>> = []
+
+  constructor (group: GroupState<V>) {
+    this.#group = group
+    this.loader = new Loader(group, key => this.#renew(key))
+    this.remote = new RemoteLoaders(group)
+  }
+
+  /** Whether this member has a loader, or may ask a member that has. */
+  get #canLoad (): boolean {
+    return this.#group.hasLoader || this.#group.ring.loaders().length > 0
+  }
+
+  /**
+   * Joins the load of a key, or starts it. The value is stored as owned, or as a fallback if another member owns it.
+   * @param caller - stops waiting when it is aborted
+   */
+  load (key: string, caller: Abortable, callback: OnResult, reason: LoadReason = NO_REASON): void {
+    const flight = this.#group.loads.joinable(key) ?? this.#start(key, reason)
+    if (flight.claim === 0) flight.join(callback, caller)
+    // there is no value yet, and without a loader only claimants wait for a claimed key
+    else if (!this.#canLoad) callback(NOTHING)
+    else {
+      // a set that ends the claim stores its own value right afterwards, which the next load finds
+      flight.join((result, err) => {
+        if (err instanceof NotMadeError) rightAfter(() => { this.load(key, caller, callback, reason) })
+        else callback(result, err)
+      }, caller)
+    }
+  }
+
+  /** Reloads a value in the background, while the stale value is served. */
+  refresh (key: string): void {
+    if (this.#group.loads.joinable(key) !== undefined || !this.#canLoad) return
+    if (this.loader.backOff.refusal(key, NO_REASON) === undefined) this.#renew(key)
+  }
+
+  /** @returns whether a load has begun */
+  #renew (key: string): boolean {
+    const group = this.#group
+    if (
+      !this.#canLoad ||
+      !group.peers.members.isOpen ||
+      !group.isOwner(key) ||
+      group.loads.joinable(key) !== undefined ||
+      group.memory.describe(key, group.clock.now(), 'owned') !== undefined
+    ) { return false }
+    this.#start(key, { isAdmitted: true }).join((result, err) => {
+      if (result === undefined) group.host.log('a value could not be reloaded - %e', err)
+    })
+    return true
+  }
+
+  /**
+   * A load goes on if its key went to another member, but its result is not kept: 1. the load begins; 2. the key goes
+   * to another member, is loaded and removed there; 3. the key comes back. A value loaded in place of an owner that
+   * still is the owner is kept: when two members die together, the ring changes for one of them first.
+   */
+  onRingChange (): void {
+    const { loads, ring, peers } = this.#group
+    for (const flight of loads.all()) {
+      const owner = ring.owner(flight.key)
+      const isOwnLoad = flight.name === flight.key
+      if (isOwnLoad && owner !== peers.self && (owner === undefined || owner !== flight.inPlaceOf)) {
+        flight.isDetached = true
+      }
+    }
+  }
+
+  #start (key: string, reason: LoadReason): Flight {
+    const group = this.#group
+    const queued = group.loads.newest(key)
+    if (queued?.isQueued === true && queued.strayedAt === undefined && group.isOwner(key)) {
+      // a load that has not begun is new enough for any caller. Else each removal of a popular key would queue a load
+      queued.isDetached = false
+      queued.removedTags = undefined
+      return queued
+    }
+    const flight = group.loads.start(key)
+    this.#noteOwner(flight)
+    const load: OwnLoad<V> = {
+      flight,
+      reason,
+      enter: outsideButTraced(),
+      done: (result, err) => { this.#loaded(load, result, err) },
+      contact: undefined
+    }
+    if (this.#starting.push(load) === 1) rightAfter(this.#beginAll)
+    return flight
+  }
+
+  #noteOwner (flight: Flight): void {
+    flight.inPlaceOf = this.#group.remoteOwner(flight.key)
+    if (flight.inPlaceOf !== undefined) flight.strayedAt ??= this.#group.clock.now()
+  }
+
+  readonly #beginAll = (): void => {
+    const loads = this.#starting
+    this.#starting = []
+    this.#begin(loads)
+  }
+
+  #begin (all: ReadonlyArray<OwnLoad<V>>): void {
+    const group = this.#group
+    const { peers, clock } = group
+    const now = clock.now()
+    // a get that asked the owner in vain may continue here in the very tick in which this member gets the value
+    const loads = all.filter(({ flight }) => group.isMissing(flight, now))
+    if (loads.length === 0) return
+    // ask for the leases now, so that the answers come while the loads run
+    const contacts = new Map<string, OwnLoad<V>['contact']>()
+    for (const load of loads) {
+      const owner = load.flight.inPlaceOf
+      if (owner !== undefined && !contacts.has(owner)) {
+        contacts.set(owner, within(clock, TOUCH_TIMEOUT, peers.network.peer(owner).touch(), () => 'lost' as const))
+      }
+      load.contact = owner === undefined ? undefined : contacts.get(owner)
+    }
+    const fetching = group.transfer.fetch(loads.map(({ flight }) => flight.key), now)
+    if (fetching === undefined) for (const load of loads) this.#run(load)
+    else void fetching.then(values => { this.#fetched(loads, values) })
+  }
+
+  #fetched (loads: ReadonlyArray<OwnLoad<V>>, values: FetchedValues): void {
+    const { ring, clock } = this.#group
+    const now = clock.now()
+    const moved: Array<OwnLoad<V>> = []
+    for (const [i, load] of loads.entries()) {
+      const { flight } = load
+      const value = values[i]
+      if (value?.isHeld === true) flight.settle(value)
+      else if (!this.#group.isMissing(flight, now)) continue
+      else if (value !== undefined) this.#loaded(load, value)
+      else if (flight.inPlaceOf === undefined || flight.inPlaceOf === ring.owner(flight.key)) this.#run(load)
+      else {
+        // 1. the others are asked whether a replica counts; 2. its owner is given up, one of many on a machine; 3. the
+        // replica is this member's own now, or waits for the next owner
+        this.#noteOwner(flight)
+        moved.push(load)
+      }
+    }
+    this.#begin(moved)
+  }
+
+  #run (load: OwnLoad<V>, hasContact = false): void {
+    const group = this.#group
+    const { flight, contact } = load
+    if (contact !== undefined && !hasContact && group.memory.roleOf(flight.key) === 'moving') {
+      // the new owner may not have the group yet, and this member still has the value: it only needs contact with that
+      // owner to serve it
+      void contact.then(() => { if (group.isMissing(flight, group.clock.now())) this.#run(load, true) })
+    } else if (group.hasLoader) this.loader.load(load)
+    else this.remote.load(load)
+  }
+
+  #loaded ({ flight, contact }: OwnLoad<V>, result: FlightResult | undefined, err?: unknown): void {
+    const group = this.#group
+    if (result === undefined) {
+      const mayBeStale = (isLoadFailure(err) || err instanceof OverloadedError) && !flight.isDetached
+      flight.settle(mayBeStale ? group.memory.peek(flight.key, group.clock.now(), 'ifError') : undefined, err)
+    } else if (result === NOTHING) flight.settle(result)
+    else if (group.isOwner(flight.key)) this.land(flight, result, 'owned')
+    else if (contact === undefined) flight.settle(result)
+    else {
+      void contact.then(lease => {
+        if (lease === 'lost') flight.settle(result)
+        else {
+          const owner = flight.inPlaceOf as string
+          this.land(flight, result, 'fallback', lease === 'dead' ? new FallbackLease(owner, group.clock.now()) : lease)
+        }
+      })
+    }
+  }
+
+  /** Stores the result of a load, unless it was removed meanwhile, and answers all who wait. */
+  land (flight: Flight, result: FlightResult, role: 'owned' | 'fallback', lease?: Lease): void {
+    const { memory, clock } = this.#group
+    const { key } = flight
+    const now = clock.now()
+    try {
+      if (flight.mayKeep(result.tags)) {
+        // a value that must not be kept still supersedes the stale one
+        if (result.isUncacheable === true) memory.remove(key)
+        else result.id = memory.put(key, result, now, role, lease)
+        // the maker of the value did not know the group's ttl, which the store has applied
+        if (result.ttl === UNSET_TTL) result.ttl = memory.describe(key, now, 'owned')?.ttl ?? UNSET_TTL
+      }
+    } catch (err) {
+      // there was no memory for the value
+      flight.settle(undefined, err)
+    }
+    flight.settle(result)
+  }
+}
+
+const NO_REASON: LoadReason = {}

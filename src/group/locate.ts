@@ -1,0 +1,100 @@
+// Finds out what members hold, without loading anything: where a key is, how old its value is, and which keys exist.
+
+import { GroupNotFoundError } from '../base/errors.js'
+import { HOW_OLD, KEYS, type Age, type KeysPage } from '../rpc/messages/read.js'
+import { nextRound } from '../util/clock.js'
+import { UNSET_TTL } from '../util/constants.js'
+import type { Located } from '../base/types/group.js'
+import type { Value } from '../rpc/wire/ask.js'
+import type { Entry } from '../store/types.js'
+import type { GroupState } from './group-state.js'
+
+/** A member answers the mode 'look' with an index into this list, in one byte. */
+const TIERS = ['main', 'stale', 'hot', 'replica'] as const
+
+/** The public name for the role of a servable entry. */
+export function tierOf ({ role, ttl }: Pick<Entry, 'role' | 'ttl'>): 'main' | 'stale' | 'hot' {
+  return role !== 'owned' ? 'hot' : ttl > 0 ? 'main' : 'stale'
+}
+
+/** Answers the mode 'look': in which tier this member has a key. */
+export function locationOf<V> ({ memory, peers }: GroupState<V>, key: string, now: number): Value | undefined {
+  const entry = memory.describe(key, now, 'servable')
+  if (entry === undefined && !(memory.hasReplica(key) && peers.fence.isOpen(now))) return undefined
+  const bytes = Uint8Array.of(TIERS.indexOf(entry === undefined ? 'replica' : tierOf(entry)))
+  return { bytes, ttl: 0, tags: [], format: '', mayKeep: false, isPopular: false }
+}
+
+/** See {@link Group.locate}. @param timeout - milliseconds that a member has to answer */
+export async function locate<V> (group: GroupState<V>, key: string, timeout = 1_000): Promise<Located> {
+  const { name, peers, ring, clock } = group
+  const [owner = peers.self, successor] = ring.owners(key, 2)
+  const located: Located = {
+    owner: group.member(owner),
+    successor: successor === undefined ? undefined : group.member(successor),
+    cachedAt: [],
+    secondAt: [],
+    unknown: []
+  }
+  await Promise.all(peers.members.ids.map(async id => {
+    const member = group.member(id)
+    try {
+      const answer = id === peers.self
+        ? locationOf(group, key, clock.now())
+        : await peers.network.peer(id).fetch(name, key, 'look', { timeout })
+      const where = answer && TIERS[answer.bytes[0] as number]
+      if (where === 'replica') located.secondAt.push(member)
+      else if (where !== undefined) located.cachedAt.push({ member, where })
+    } catch {
+      // the result lists the members that did not answer
+      located.unknown.push(member)
+    }
+  }))
+  return located
+}
+
+/** How old the value of a key is, and how long it stays fresh, if this member owns it. */
+export function ageOfOwned<V> ({ memory, clock }: GroupState<V>, key: string): Age | undefined {
+  const now = clock.now()
+  const entry = memory.describe(key, now, 'owned') ?? memory.describe(key, now, 'expired')
+  return entry && { age: entry.age, ttl: entry.ttl === UNSET_TTL ? Infinity : entry.ttl }
+}
+
+/** Asks the owner for {@link ageOfOwned}, which a copy does not tell. An owner that has gone gives undefined. */
+export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
+  const owner = group.remoteOwner(key)
+  return owner === undefined
+    ? ageOfOwned(group, key)
+    : group.peers.network.peer(owner).call(HOW_OLD, { group: group.name, key }).catch(() => undefined)
+}
+
+/** See {@link Group.keys}. */
+export async function * keysOf<V> (
+  { name, peers, ring, memory }: GroupState<V>,
+  prefix: string
+): AsyncGenerator<string> {
+  /** Keys listed by a member that is not their owner on this node's ring. The owner may list them as well. */
+  const strays = new Set<string>()
+  const members = peers.members.ids
+  for (const id of members) {
+    const orNone = (err: unknown): KeysPage => {
+      if (err instanceof GroupNotFoundError || !peers.members.has(id)) return { keys: [], next: 0 }
+      throw err
+    }
+    let from = 0
+    do {
+      // the caller's loop may never wait for anything either, so yield to the event loop between pages
+      if (from > 0) await new Promise<void>(nextRound)
+      const page: KeysPage = id === peers.self
+        ? memory.keysFrom(from, prefix)
+        : await peers.network.peer(id).call(KEYS, { group: name, prefix, from }).catch(orNone)
+      for (const key of page.keys) {
+        if (ring.owner(key) === id) yield key
+        else strays.add(key)
+      }
+      from = page.next
+    } while (from !== 0)
+  }
+  // an owner that has joined meanwhile was not asked
+  for (const key of strays) if (!members.includes(ring.owner(key) ?? '')) yield key
+}

@@ -1,0 +1,136 @@
+// Checks the options of a group, and fills in their defaults.
+
+import { InvalidParametersError } from '@libp2p/interface'
+import { markAs } from '../store/codec/built-in.js'
+import { messagePack } from '../store/codec/message-pack.js'
+import {
+  DEFAULT_HOT_MAX_ITEMS,
+  DEFAULT_HOT_TTL,
+  DEFAULT_LOAD_TIMEOUT,
+  DEFAULT_MAX_BATCH,
+  DEFAULT_MAX_BYTES,
+  DEFAULT_MAX_CONCURRENT_LOADS,
+  MAX_VALUE_BYTES
+} from '../util/constants.js'
+import {
+  booleanOption, durationOption, lifetimeOption, methodOption, nameOption, numberOption, oneOf, optionsObject,
+  sizeOption
+} from '../base/validation.js'
+import type { Clone } from '../store/decoded-value.js'
+import type { Codec, GroupOptions, HotOptions, StaleFor } from '../base/types/group.js'
+
+export interface GroupSettings<V> {
+  load: GroupOptions<V>['load']
+  /** The loader as the user gave it. Only its source text is read; it is never called. */
+  source: ((...args: never[]) => unknown) | undefined
+  loadMany: GroupOptions<V>['loadMany']
+  maxBatch: number
+  maxBytes: number
+  maxValueBytes: number
+  ttl: number
+  staleWhileRevalidate: number | StaleFor<V>
+  staleIfError: number | StaleFor<V>
+  errorTtl: number
+  hot: false | { maxItems: number, ttl: number, promote: 'always' | 'popular' }
+  codec: Codec<V>
+  clone: Clone
+  replace: boolean
+  maxConcurrentLoads: number
+  loadTimeout: number
+  loadLocallyOnLoadError: boolean
+  copies: 1 | 2
+}
+
+const KNOWN: ReadonlyArray<keyof GroupOptions<unknown>> = [
+  'load',
+  'loadMany',
+  'maxBatch',
+  'maxBytes',
+  'maxValueBytes',
+  'ttl',
+  'staleWhileRevalidate',
+  'staleIfError',
+  'errorTtl',
+  'hot',
+  'codec',
+  'clone',
+  'replace',
+  'maxConcurrentLoads',
+  'loadTimeout',
+  'loadLocallyOnLoadError',
+  'copies'
+]
+
+/**
+ * @param clone - the default for the option `clone`
+ * @throws InvalidParametersError naming the option, what was expected and what came
+ */
+export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false): GroupSettings<V> {
+  const known = optionsObject<GroupOptions<V>>('group options', options, KNOWN)
+  if (known.load !== undefined && known.loadMany !== undefined) {
+    throw new InvalidParametersError('loadMany: expected one loader, got load and loadMany')
+  }
+  return {
+    load: known.load === undefined ? undefined : methodOption(known, 'load'),
+    // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
+    source: known.load ?? known.loadMany,
+    loadMany: known.loadMany === undefined ? undefined : methodOption(known, 'loadMany'),
+    maxBatch: numberOption('maxBatch', known.maxBatch, { fallback: DEFAULT_MAX_BATCH, min: 1, integer: true }),
+    maxBytes: sizeOption('maxBytes', known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024 }),
+    maxValueBytes: sizeOption('maxValueBytes', known.maxValueBytes, {
+      fallback: MAX_VALUE_BYTES,
+      min: 1,
+      max: MAX_VALUE_BYTES
+    }),
+    ttl: lifetimeOption('ttl', known.ttl, Infinity),
+    staleWhileRevalidate: staleOption('staleWhileRevalidate', known.staleWhileRevalidate),
+    staleIfError: staleOption('staleIfError', known.staleIfError),
+    errorTtl: lifetimeOption('errorTtl', known.errorTtl, 0),
+    hot: hotSettings(known.hot),
+    codec: codecOption(known.codec),
+    clone:
+      known.clone === undefined || known.clone === 'top'
+        ? (known.clone ?? clone)
+        : booleanOption('clone', known.clone, false, 'true, false or "top"'),
+    replace: booleanOption('replace', known.replace, false),
+    maxConcurrentLoads: numberOption('maxConcurrentLoads', known.maxConcurrentLoads, {
+      fallback: DEFAULT_MAX_CONCURRENT_LOADS,
+      min: 1,
+      integer: true
+    }),
+    loadTimeout: durationOption('loadTimeout', known.loadTimeout, DEFAULT_LOAD_TIMEOUT),
+    loadLocallyOnLoadError: booleanOption('loadLocallyOnLoadError', known.loadLocallyOnLoadError, true),
+    copies: numberOption('copies', known.copies, { fallback: 1, min: 1, max: 2, integer: true }) as 1 | 2
+  }
+}
+
+function staleOption<V> (what: string, value: GroupOptions<V>['staleIfError']): number | StaleFor<V> {
+  return typeof value === 'function' ? value : lifetimeOption(what, value, 0)
+}
+
+function hotSettings (hot: GroupOptions<unknown>['hot']): GroupSettings<unknown>['hot'] {
+  if (hot === false) return false
+  const known = optionsObject<HotOptions>('hot', hot, ['maxItems', 'ttl', 'promote'])
+  return {
+    maxItems: numberOption('hot.maxItems', known.maxItems, {
+      fallback: DEFAULT_HOT_MAX_ITEMS,
+      min: 1,
+      max: 2 ** 24,
+      integer: true
+    }),
+    ttl: durationOption('hot.ttl', known.ttl, DEFAULT_HOT_TTL),
+    promote: oneOf('hot.promote', known.promote, ['always', 'popular'], 'always')
+  }
+}
+
+function codecOption<V> (codec: Codec<V> | undefined): Codec<V> {
+  if (codec === undefined) return messagePack<V>()
+  // a codec may have further properties of its own
+  const known = optionsObject<Codec<V>>('codec', codec, Object.keys(codec ?? {}) as Array<keyof Codec<V>>)
+  return markAs(known, {
+    encode: methodOption(known, 'encode', 'codec.encode'),
+    decode: methodOption(known, 'decode', 'codec.decode'),
+    format:
+      typeof known.format === 'string' && known.format !== '' ? nameOption('codec.format', known.format) : undefined
+  })
+}

@@ -1,0 +1,46 @@
+// What the parts of the membership act with. It all comes from outside, so that they also run in virtual time.
+
+import type { Timing } from '../base/types/groupcache.js'
+import type { Clock } from '../util/clock.js'
+import type { Timers } from '../util/timers.js'
+import type { MemberRecord } from './member-record.js'
+
+export interface MembershipContext {
+  clock: Clock
+  /** Cleared when the membership stops. */
+  timers: Timers
+  /** From 0 to 1, as Math.random. */
+  random: () => number
+  transport: MembershipTransport
+  timing: Timing
+}
+
+/**
+ * What the other members report about one: 'heard' = one of them reaches it; 'silent' = its host refuses all of them;
+ * 'unknown' = some of them cannot say.
+ */
+export type IndirectReport = 'heard' | 'silent' | 'unknown'
+
+/** The network, as the membership sees it. Members are named by peer id. */
+export interface MembershipTransport {
+  /** Gossips a record to all members, best effort. */
+  publish (record: MemberRecord): void
+  /** Exchanges whole tables with a member, and passes its table to Membership.learn. Logs and rejects on failure. */
+  exchange (id: string): Promise<void>
+  /** Connects, unless connected. 'refused' = its host answers that nothing listens there, or another peer does. */
+  connect (id: string): Promise<'connected' | 'refused' | 'failed'>
+  isConnected (id: string): boolean
+  /** Whether this process has more connections to make than it has time for. Absent = never. */
+  isCrowded? (): boolean
+  /**
+   * Asks whether other members reach a member that this node could not connect to. See {@link Reachability.unreached}.
+   */
+  unreached (id: string): Promise<IndirectReport>
+  /** Whether a member answers within `timeout` milliseconds. Never rejects. */
+  ping (id: string, timeout: number): Promise<boolean>
+  /**
+   * An indirect probe: has `via` ping another member within `timeout` milliseconds. 'gone' = the pinged member's host
+   * refuses; 'unheard' = `via` itself did not answer. Never rejects.
+   */
+  pingBy (via: string, id: string, timeout: number): Promise<'answers' | 'silent' | 'gone' | 'unheard'>
+}

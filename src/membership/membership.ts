@@ -1,0 +1,335 @@
+// Decides who is in the cluster: SWIM (Das, Gupta, Motivala 2002) with Lifeguard's refinements (Dadgar, Phillips,
+// Currey 2017). This file holds this node's own record, and its exchanges with others. member-states.ts holds the state
+// of the others, and detector.ts finds out who is silent.
+
+import { isDeepStrictEqual } from 'node:util'
+import { Timers } from '../util/timers.js'
+import { Candidates } from './candidates.js'
+import { Connector } from './connector.js'
+import { Detector } from './detector.js'
+import { JoinGossip } from './join-gossip.js'
+import { MAX_INCARNATION, isSameState, type MemberRecord } from './member-record.js'
+import { MemberStates, type MemberChange } from './member-states.js'
+import { MemberTable } from './member-table.js'
+import { redialDead } from './redial-dead.js'
+import type { MembershipContext } from './context.js'
+
+/** Milliseconds for which a node collects its new groups before it announces them: at first, and at most. */
+const GROUPS_DELAY = 50
+const MAX_GROUPS_DELAY = 30_000
+/** How many members get new groups by a table exchange, and not only by gossip. */
+const MAX_DIRECT_UPDATES = 8
+/**
+ * Least milliseconds between two refutations; the next one covers all accusations so far. Far less than a suspicion.
+ */
+const REFUTATION_INTERVAL = 250
+
+export interface MembershipParts extends Omit<MembershipContext, 'timers'> {
+  self: MemberRecord
+  onChange: (change: MemberChange) => void
+  /** Called when another member has declared this node dead, before this node refutes that. */
+  onDeclaredDead?: () => void
+}
+
+export class Membership {
+  /** This node's own record. */
+  self: MemberRecord
+  readonly #context: MembershipParts & MembershipContext
+  readonly #table = new MemberTable()
+  readonly #detector: Detector
+  readonly #states: MemberStates
+  readonly #joins: JoinGossip
+  readonly #candidates: Candidates
+  readonly #sendRefutation: () => void
+  /** Set while the membership runs. */
+  #connector: Connector | undefined
+  /** The highest incarnation at which another member has said something false about this node. */
+  #accusedAt = 0
+  /** This node's record has changed since its last announcement. */
+  #hasChanged = false
+  #groupsDelay = GROUPS_DELAY
+  #groupsAnnouncedAt = 0
+
+  constructor (parts: MembershipParts) {
+    const context = this.#context = { ...parts, timers: new Timers(parts.clock) }
+    const table = this.#table
+    this.self = parts.self
+    const detector = this.#detector = new Detector({
+      ...context,
+      onAnswer: id => { if (states.answered(id)) this.exchange(id) },
+      onSilence: id => { states.silent(id) },
+      onPeriod: () => { states.probeExpired() }
+    })
+    const candidates = this.#candidates = new Candidates(context)
+    const states: MemberStates = this.#states = new MemberStates({
+      ...context,
+      self: parts.self.id,
+      table,
+      detector,
+      candidates,
+      onChange: change => {
+        parts.onChange(change)
+        if (change.kind === 'join') this.#connector?.connect(change.member.id)
+      }
+    })
+    this.#joins = new JoinGossip({
+      ...context,
+      size: () => table.presentCount,
+      pull: () => { this.#antiEntropy() },
+      pullSponsor: () => { this.exchange(this.#connectedSponsor) },
+      broadcast: () => { this.#announce() }
+    })
+    this.#sendRefutation = context.timers.throttled(REFUTATION_INTERVAL, () => {
+      const incarnation = Math.min(Math.max(this.#accusedAt, this.self.incarnation) + 1, MAX_INCARNATION)
+      if (this.self.state !== 'left') this.#update({ incarnation })
+    })
+  }
+
+  /** Peers that members name as present, but that have not sent this node their own record yet. */
+  get candidates (): string[] {
+    return [...this.#candidates.pending.keys()]
+  }
+
+  /** @param addresses - where this node listens, known only now */
+  start (addresses: readonly string[]): void {
+    const context = this.#context
+    const { timers, timing, clock, random, self: { groups: _groups, ...initial } } = context
+    this.#connector = new Connector({
+      ...context,
+      isMember: this.#table.isMember,
+      onDead: id => { this.#states.declareDead(id, true) },
+      onUnreachable: id => { void this.#detector.probe(id) }
+    })
+    // after this node has left, the others accept only a higher incarnation
+    this.#hasChanged = this.self.state === 'left'
+    const incarnation = this.self.incarnation + Number(this.#hasChanged)
+    this.self = { ...this.self, ...initial, addresses, state: 'alive', incarnation }
+    this.#table.merge(this.self, clock.now())
+    this.#joins.announceSoon()
+    timers.every(timing.exchangeInterval, () => { this.#antiEntropy() }, random)
+    redialDead(context, () => this.#table.met().flatMap(({ state, id }) => state === 'dead' ? id : []))
+    this.#detector.start()
+  }
+
+  stop (): void {
+    this.#connector?.stop()
+    this.#connector = undefined
+    this.#context.timers.clear()
+    // a stopped node does not hear what becomes of the others, so it asks again when it restarts
+    this.#states.clear()
+  }
+
+  get #isRunning (): boolean {
+    return this.#connector !== undefined
+  }
+
+  // ---- this node's record ----
+
+  /** This node has new addresses; a new incarnation carries them to the others. */
+  readdress (addresses: readonly string[]): void {
+    if (this.#isRunning && !isDeepStrictEqual(addresses, this.self.addresses)) this.#update({ addresses })
+  }
+
+  /**
+   * Sets this node's groups. One announcement covers groups that are created together. Its delay doubles each time, and
+   * halves for each half minute without a change: members of version 0.1 ignore a member that keeps changing.
+   *
+   * @param groups - see {@link MemberRecord.groups}
+   */
+  setGroups (groups: string | undefined): void {
+    const { clock, timers, transport } = this.#context
+    const { groups: _before, ...self } = this.self
+    this.self = groups === undefined ? self : { ...self, groups }
+    if (!this.#isRunning || timers.has('groups')) return
+    const halvings = Math.floor((clock.now() - this.#groupsAnnouncedAt) / MAX_GROUPS_DELAY)
+    const delay = Math.max(GROUPS_DELAY, this.#groupsDelay / 2 ** halvings)
+    timers.after(
+      delay,
+      () => {
+        this.#groupsAnnouncedAt = clock.now()
+        this.#groupsDelay = Math.min(2 * delay, MAX_GROUPS_DELAY)
+        if (this.self.state === 'left') return
+        this.#update({})
+        // gossip does not cross a connection that has just opened
+        for (const id of this.#detector.order.sample(MAX_DIRECT_UPDATES, id => transport.isConnected(id))) {
+          this.exchange(id)
+        }
+        this.#joins.announceSoon()
+      },
+      'groups'
+    )
+  }
+
+  /** Changes this node's ring position or its lease. Resolves when the connected members have the new record. */
+  take ({ name, weight, lease = this.self.lease }: Pick<MemberRecord, 'name' | 'weight' | 'lease'>): Promise<void> {
+    if (!this.#isRunning || this.self.state === 'left') return Promise.resolve()
+    const sent = this.#pushToAll({ name, weight, lease })
+    this.applyToRing()
+    return sent
+  }
+
+  /**
+   * Announces that this node owns nothing any more, because it is about to leave. It stays on its own ring until
+   * {@link applyToRing}: members that have not heard of the change keep asking it.
+   */
+  announceWithdrawal (): Promise<void> {
+    return this.#pushToAll({ weight: 0 })
+  }
+
+  /** Applies this node's current record to its own ring. */
+  applyToRing (): void {
+    this.#context.onChange({ kind: 'update', member: this.self })
+  }
+
+  /** Announces that this node leaves. */
+  leave (): Promise<void> {
+    return this.#pushToAll({ state: 'left', incarnation: this.self.incarnation })
+  }
+
+  /** Changes this node's record, by default at the next incarnation. */
+  #change (change: Partial<MemberRecord>): void {
+    this.self = { ...this.self, incarnation: this.self.incarnation + 1, ...change }
+    this.#table.merge(this.self, this.#context.clock.now())
+  }
+
+  /** Changes this node's record on its own ring, and gossips it. */
+  #update (change: Partial<MemberRecord>): void {
+    this.#change(change)
+    this.#hasChanged = true
+    this.applyToRing()
+    this.#context.transport.publish(this.self)
+  }
+
+  /** Changes this node's record, gossips it, and sends it to each connected member, which then has it for certain. */
+  async #pushToAll (change: Partial<MemberRecord>): Promise<void> {
+    const { transport } = this.#context
+    this.#change(change)
+    transport.publish(this.self)
+    await Promise.allSettled(this.#connected().map(id => transport.exchange(id)))
+  }
+
+  /**
+   * Gossips this node's record if some member may lack it. A member that has exchanged tables with this node has it;
+   * one that has only just heard of this node has not exchanged them yet.
+   */
+  #announce (): void {
+    const { transport } = this.#context
+    const isKnownTo = (id: string): boolean => this.#table.hasMet(id) && transport.isConnected(id)
+    const isNeeded = this.#hasChanged || !this.#others().every(isKnownTo)
+    this.#hasChanged = false
+    if (isNeeded) transport.publish(this.self)
+  }
+
+  /** A peer has a record of this node that is false, or of an earlier process. A higher incarnation settles that. */
+  #checkOwn (record: MemberRecord): void {
+    const { state, incarnation } = this.self
+    if (state === 'left' || record.incarnation < incarnation) return
+    if (record.incarnation === incarnation && isSameState(record, this.self)) return
+    if (record.state === 'suspect') this.#detector.awareness.worse()
+    if (record.state === 'dead') this.#context.onDeclaredDead?.()
+    this.#accusedAt = Math.max(this.#accusedAt, record.incarnation)
+    this.#sendRefutation()
+  }
+
+  // ---- the table ----
+
+  get (id: string): MemberRecord | undefined {
+    return this.#table.get(id)
+  }
+
+  /** All records, including those of members that died or left recently. */
+  all (): MemberRecord[] {
+    return this.#table.all()
+  }
+
+  /** What this node sends in an exchange: its own record first, then those of the members that it has met. */
+  records (): MemberRecord[] {
+    return [this.self, ...this.#table.met().filter(({ id }) => id !== this.self.id)]
+  }
+
+  /** The known addresses of a peer, whether or not it is a member. */
+  addressesOf (id: string): readonly string[] {
+    return [...new Set([this.#candidates.pending.get(id)?.record, this.get(id)].flatMap(each => each?.addresses ?? []))]
+  }
+
+  // ---- input from the network ----
+
+  /** Applies a gossip message. Only a member itself can say that it is alive, or that it leaves. */
+  hear (author: string, record: MemberRecord): void {
+    const { id, state, incarnation } = record
+    if (!this.#isRunning || author === this.self.id) return
+    if (id === author) {
+      if (this.#states.applyOwn(record)) this.#joins.onNewMember()
+    } else if (state === 'suspect' || state === 'dead') {
+      if (id !== this.self.id) this.#states.applyAccusation(author, record)
+      // the accusation names an old incarnation: its author has missed this node's later records
+      else if (incarnation < this.self.incarnation) this.#sendRefutation()
+      else this.#checkOwn(record)
+    }
+  }
+
+  /** Applies the table of a peer, whose own record comes first. */
+  learn (from: string, records: readonly MemberRecord[]): void {
+    if (!this.#isRunning) return
+    const states = this.#states
+    let isNew = false
+    for (const record of records) {
+      if (record.id === this.self.id) this.#checkOwn(record)
+      else if (record.id !== from) isNew = states.applyRelayed(from, record) || isNew
+      // the sponsor may come to know more; any other new peer has just sent all that it knows, and the candidates that
+      // it names are verified
+      else if (states.applyOwn(record) && from === states.sponsor) isNew = true
+    }
+    this.#table.meet(from)
+    if (isNew) this.#joins.onNewMember()
+    else if (from !== states.sponsor && this.#isBehindSponsor) this.#joins.pullSoon()
+  }
+
+  /** The last connection to a peer has closed. */
+  disconnected (id: string): void {
+    if (!this.#table.isMember(id)) return
+    this.#connector?.reconnect(id)
+    void this.#detector.probe(id)
+  }
+
+  // ---- table exchanges ----
+
+  /** Exchanges tables with a peer in the background. Call this when a connection that this node dialled has opened. */
+  exchange (id: string | undefined): void {
+    // a peer that does not answer is noticed when its connection closes; the transport logs why
+    if (this.#isRunning && id !== undefined) this.#context.transport.exchange(id).catch(() => {})
+  }
+
+  /** Exchanges tables with one random member, and connects to the members that have no connection. */
+  #antiEntropy (): void {
+    const { clock, random } = this.#context
+    const sponsor = this.#connectedSponsor
+    const ids = this.#connected()
+    const id = ids[Math.floor(random() * ids.length)]
+    this.#table.reap(clock.now())
+    // a new member learns most from its sponsor, but many new members may have the same one
+    const isForSponsor = sponsor !== undefined && ids.includes(sponsor) && (this.#isBehindSponsor || random() < 0.5)
+    this.exchange(isForSponsor ? sponsor : id)
+    // a connection may be lost silently
+    for (const id of this.#others()) this.#connector?.connect(id)
+  }
+
+  get #connectedSponsor (): string | undefined {
+    const { sponsor } = this.#states
+    return sponsor !== undefined && this.#context.transport.isConnected(sponsor) ? sponsor : undefined
+  }
+
+  /** Others name members that this node does not know. One table of its sponsor saves verifying each. */
+  get #isBehindSponsor (): boolean {
+    return this.#candidates.pending.size > 0 && this.#connectedSponsor !== undefined
+  }
+
+  /** The ids of the other members that are alive or suspect. */
+  #others (): string[] {
+    return this.#table.present().flatMap(({ id }) => id === this.self.id ? [] : id)
+  }
+
+  #connected (): string[] {
+    return this.#others().filter(id => this.#context.transport.isConnected(id))
+  }
+}

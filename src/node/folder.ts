@@ -1,0 +1,61 @@
+// Connects the values in a folder to a member of a cluster: to the members that it knows, the removals that it has
+// heard of, and the keys that it owns.
+
+import { RecordReader } from '../store/records.js'
+import { SavedValues, type SavedValuesInit } from '../transfer/folder/saved-values.js'
+import type { RingCore } from './ring-core.js'
+import type { CacheGroup } from '../group/cache-group.js'
+
+/** Bytes of the values that are copied out of a group's memory at a time. */
+const BATCH_BYTES = 64 * 1024
+
+interface ValuesOfMemberInit extends Pick<
+  SavedValuesInit,
+  'self' | 'storage' | 'keys' | 'moment' | 'clock' | 'warn'
+> {
+  core: RingCore
+  groups: ReadonlyMap<string, CacheGroup<unknown>>
+  /** Whether this process has looked for other members wherever it can. */
+  hasSearched: () => boolean
+  /** Whether a group was only asked for by name, and may still be given its codec. */
+  awaitsCodec: (group: string) => boolean
+}
+
+export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...init }: ValuesOfMemberInit): SavedValues {
+  const { view, network, coherence } = core
+  return new SavedValues({
+    ...init,
+    groups,
+    * valuesOf (group) {
+      const { clock } = init
+      const snapshot = groups.get(group)?.memory.snapshot(clock.now(), role => role === 'owned' || role === 'moving')
+      for (let batch; (batch = snapshot?.next(clock.now(), BATCH_BYTES)) !== undefined;) {
+        for (const record = new RecordReader(batch.bytes); record.next();) {
+          yield { key: record.key, bytes: record.value, ttl: record.ttl, age: record.age, tags: record.tags }
+        }
+      }
+    },
+    others: () => view.others(),
+    isDead: async id => await network.peer(id).touch() === 'dead',
+    hasLooked: () => hasSearched() || view.others().length > 0,
+    // a member that has ended meanwhile has reported nothing: the next check reads what it left in the folder
+    hear: async (id, elapsed) => await coherence.catchUp.pull(id, elapsed) === true && !network.peer(id).isGone,
+    holdSince: elapsed => { coherence.catchUp.holdSince(elapsed) },
+    removals: () => coherence.heardOf(),
+    isOwn: (key, group) => view.ringOf(group).owner(key) === init.self,
+    mayTake: () => coherence.mayTakeOver(),
+    take: (name, format, values, { heard, since }) => {
+      const group = core.transfers.group(name)
+      const now = init.clock.now()
+      const current = values.filter(({ key, tags }) => coherence.log.isCurrent(name, key, tags, since, heard))
+      // a codec without a format counts as the right one if it can decode a value
+      const readable = current.filter(({ bytes }) => group?.encoder.isReadable(format, bytes))
+      for (const value of readable) {
+        if (group === undefined || group.memory.describe(value.key, now, 'owned') !== undefined) continue
+        group.memory.put(value.key, value, now, 'owned')
+        group.takenOver++
+      }
+      return current.length === 0 || readable.length > 0 || awaitsCodec(name)
+    }
+  })
+}

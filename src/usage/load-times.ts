@@ -1,0 +1,84 @@
+// How the loads of a group went: how long they took, which were slowest, and why the last one failed.
+
+import { messageOf } from '../base/errors.js'
+import { EvictedKeys } from './evicted-keys.js'
+import { Outage } from './outage.js'
+import { SLOW_GET } from './waits.js'
+import type { LoadOutcome } from '../base/tracing.js'
+
+/** Milliseconds for which a slow load, and a failure, is remembered. */
+const REMEMBERED_FOR = 10 * 60_000
+const MAX_SLOW = 3
+/** Characters of a failure that are kept. */
+const MAX_REASON = 200
+
+interface SlowLoad { readonly key: string, readonly ms: number, readonly at: number }
+
+export class LoadTimes {
+  readonly outage: Outage
+  readonly evicted = new EvictedKeys()
+  /** The total milliseconds of all loads that have ended, and their number. */
+  total = 0
+  ended = 0
+  /** Counts the keys for which a caller got an error, or ran out of time. */
+  failedGets = 0
+  /** Counts the keys for which another member sent neither a value nor the failure of a load. */
+  unreached = 0
+  #failure: { readonly reason: string, readonly at: number } | undefined
+  /** The slowest loads, the slowest first. */
+  #slow: SlowLoad[] = []
+
+  /** @param gets - how often this member was asked for values */
+  constructor (gets: () => number) {
+    this.outage = new Outage(gets)
+  }
+
+  begun (keys: readonly string[], now: number): void {
+    for (const key of keys) this.evicted.loaded(key, now)
+    this.outage.begun(now)
+  }
+
+  /** @param isNew - this member has no earlier value for the key */
+  add (key: string, ms: number, now: number, outcome: LoadOutcome = 'ok', isNew = false): void {
+    this.total += ms
+    this.ended++
+    if (outcome === 'ok') this.outage.succeeded(ms, now, isNew)
+    else if (outcome === 'error' && isNew) this.outage.failedNew(key, now)
+    else if (outcome !== 'left' || ms >= SLOW_GET) this.outage.failed(key, outcome !== 'left')
+    else this.outage.left(now)
+    const least = this.#slow[MAX_SLOW - 1]
+    if (least !== undefined && ms <= least.ms && now - least.at < REMEMBERED_FOR) return
+    const others = this.slowest(now).filter(slow => slow.key !== key)
+    const slow = this.slowest(now).find(slow => slow.key === key && slow.ms > ms) ?? { key, ms, at: now }
+    this.#slow = [...others, slow].sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)
+  }
+
+  failed (reason: string, now: number): void {
+    this.#failure = { reason: reason.slice(0, MAX_REASON).toWellFormed(), at: now }
+  }
+
+  /**
+   * A caller has stopped waiting for `keys` keys. A timeout counts as a failure: if callers are less patient than
+   * `loadTimeout`, nothing else reveals a source that hangs.
+   */
+  givenUp (reason: Error, keys: number, now: number): void {
+    if (reason.name !== 'TimeoutError') return
+    this.failedGets += keys
+    // if no load is stuck, the caller has waited for a member, or the loader has reported its own error
+    if (this.outage.isStuck(now)) this.failed(messageOf(reason), now)
+  }
+
+  slowest (now: number): SlowLoad[] {
+    return this.#slow.filter(({ at }) => now - at < REMEMBERED_FOR)
+  }
+
+  /** The reason of the latest failed load; '' if no load failed lately. */
+  lastFailure (now: number): string {
+    return this.#failure === undefined || now - this.#failure.at >= REMEMBERED_FOR ? '' : this.#failure.reason
+  }
+
+  /** Milliseconds since the latest failed load, at least 1; 0 = no load failed lately. */
+  failedAgo (now: number): number {
+    return this.lastFailure(now) === '' ? 0 : Math.max(1, now - (this.#failure?.at ?? now))
+  }
+}

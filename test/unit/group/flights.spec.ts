@@ -1,0 +1,76 @@
+import { expect } from 'chai'
+import { Flights, NOTHING, separately } from '../../../src/group/flights.js'
+import { Cancellation } from '../../../src/util/cancellation.js'
+import { rejection } from '../../support/thrown.js'
+
+describe('a table of flights', () => {
+  let flights: Flights
+  let mayJoinStrayed: boolean
+  beforeEach(() => {
+    mayJoinStrayed = true
+    flights = new Flights(() => mayJoinStrayed)
+  })
+
+  it('gives all waiters the one outcome, in the same tick, and then forgets the flight', () => {
+    const flight = flights.start('k')
+    const outcomes: unknown[] = []
+    for (let i = 0; i < 3; i++) flights.joinable('k')?.join((result, err) => outcomes.push(result ?? err))
+    expect(flights.waiting).to.equal(3)
+    flight.settle(NOTHING)
+    flight.settle(undefined, new Error('too late'))
+    expect([outcomes, flights.waiting, flights.all()]).to.deep.equal([[NOTHING, NOTHING, NOTHING], 0, []])
+  })
+
+  it('keeps no result of a flight that is over, since removals no longer reach it', () => {
+    const flight = flights.start('k')
+    flight.settle(undefined, new Error('a cycle'))
+    expect(flight.mayKeep([])).to.equal(false)
+  })
+
+  it('aborts a flight when its last waiter has left', async () => {
+    const flight = flights.start('k')
+    const [first, second] = [new Cancellation(), new Cancellation()]
+    const waits = [first, second].map(caller => rejection(flight.wait(caller)))
+    first.abort(new Error('first'))
+    expect([flight.reason, flights.waiting]).to.deep.equal([undefined, 1])
+    second.abort(new Error('second'))
+    expect([flight.reason?.name, flights.waiting, flights.joinable('k')]).to.deep.equal(['AbortError', 0, undefined])
+    await Promise.all(waits)
+  })
+
+  it('detaches the flights of removed keys, separate ones included, and no others', () => {
+    const all = [flights.start('k'), flights.start('k', separately('k')), flights.start('other')]
+    flights.detach({ kind: 'keys', group: 'g', keys: ['k'] })
+    expect(all.map(flight => flight.mayKeep([]))).to.deep.equal([false, false, true])
+    expect(all.map(({ name }) => flights.joinable(name))).to.deep.equal([undefined, undefined, all[2]])
+  })
+
+  it('lets nobody join after a tag was removed, and keeps a result unless it has that tag', () => {
+    const flight = flights.start('k')
+    flights.detach({ kind: 'tag', group: 'g', tag: 'red' })
+    expect([flights.joinable('k'), flight.isUntouched]).to.deep.equal([undefined, false])
+    expect([flight.mayKeep(['blue']), flight.mayKeep(['blue', 'red'])]).to.deep.equal([true, false])
+  })
+
+  it('detaches an older flight when a newer one starts, and does not lose the newer one when the older ends', () => {
+    const [older, newer] = [flights.start('k'), flights.start('k')]
+    expect(older.mayKeep([])).to.equal(false)
+    older.settle(NOTHING)
+    expect(flights.joinable('k')).to.equal(newer)
+  })
+
+  it('detaches a flight that has strayed from the owner for too long', () => {
+    const flight = Object.assign(flights.start('k'), { strayedAt: 0 })
+    expect(flights.joinable('k')).to.equal(flight)
+    mayJoinStrayed = false
+    expect([flights.joinable('k'), flight.mayKeep([])]).to.deep.equal([undefined, false])
+  })
+
+  it('aborts all flights, superseded ones included, however many have come and gone', async () => {
+    const waits = [flights.start('k'), flights.start('k')].map(flight => rejection(flight.wait()))
+    for (let i = 0; i < 1_000; i++) flights.start(`${i}`).settle(NOTHING)
+    const reason = new Error('closed')
+    flights.abort(reason)
+    expect([await Promise.all(waits), flights.waiting]).to.deep.equal([[reason, reason], 0])
+  })
+})

@@ -1,0 +1,63 @@
+import { expect } from 'chai'
+import { AwakeTime } from '../../../src/membership/awake-time.js'
+import { MemberStates } from '../../../src/membership/member-states.js'
+import { MemberTable } from '../../../src/membership/member-table.js'
+import { ProbeOrder } from '../../../src/membership/probe-order.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { contextOf } from '../../support/membership-context.js'
+import { alive } from '../../support/records.js'
+import { SEEDS, seeded } from '../../support/seeds.js'
+
+/** Survivors of x, each of which hears what another one publishes 20 ms later. `published` has who did. */
+function survivors (count: number, random: () => number): { clock: FakeClock, published: string[], all: MemberStates[] } {
+  const clock = new FakeClock()
+  const published: string[] = []
+  const ids = Array.from({ length: count }, (_, i) => `m${i}`)
+  const all: MemberStates[] = ids.map(self => {
+    const table = new MemberTable()
+    for (const id of ['x', ...ids]) table.merge(alive(id), 0)
+    return new MemberStates({
+      ...contextOf(clock, random, {
+        publish: record => {
+          published.push(self)
+          clock.setTimeout(() => { for (const other of all) other.applyAccusation(self, record) }, 20)
+        }
+      }),
+      self,
+      table,
+      detector: { order: new ProbeOrder(random), awake: new AwakeTime(clock, 250), probe: async () => {} },
+      candidates: { add: () => {}, pending: new Map() },
+      onChange: () => {}
+    })
+  })
+  return { clock, published, all }
+}
+
+describe('a death that all members notice', () => {
+  for (const seed of SEEDS) {
+    it(`is gossiped by few of many, within half a second, seed ${seed}`, async () => {
+      const { clock, published, all } = survivors(200, seeded(seed))
+      for (const states of all) states.declareDead('x')
+      await clock.advance(500)
+      // those whose time comes in the 20 ms that the first message takes: 200 in 500 ms, so about 8
+      expect(published.length).to.be.within(1, 25)
+      expect(clock.timers).to.equal(0)
+    })
+  }
+
+  it('is gossiped by the only survivor at once: within 5 ms per member', async () => {
+    const { clock, published, all: [only] } = survivors(1, () => 0.999)
+    only?.declareDead('x')
+    await clock.advance(5)
+    expect(published).to.have.length(1)
+  })
+
+  it('is gossiped once if the member comes back and dies again before that', async () => {
+    const { clock, published, all: [only] } = survivors(1, () => 0.5)
+    only?.declareDead('x')
+    only?.applyOwn(alive('x', 1))
+    only?.declareDead('x')
+    await clock.advance(1_000)
+    expect(published).to.have.length(1)
+  })
+})

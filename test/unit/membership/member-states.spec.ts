@@ -1,0 +1,308 @@
+import { expect } from 'chai'
+import { AwakeTime } from '../../../src/membership/awake-time.js'
+import { MemberTable } from '../../../src/membership/member-table.js'
+import { ProbeOrder } from '../../../src/membership/probe-order.js'
+import { TIMINGS } from '../../../src/membership/timings.js'
+import { contextOf } from '../../support/membership-context.js'
+import { SPONSORED_FOR, MemberStates } from '../../../src/membership/member-states.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { alive, dead, left, suspect } from '../../support/records.js'
+import { seeded } from '../../support/seeds.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
+
+interface Started {
+  clock: FakeClock
+  states: MemberStates
+  changes: string[]
+  published: MemberRecord[]
+  probed: string[]
+  /** Those who are to be looked up, and those who need not be any more. */
+  introduced: string[]
+  settled: string[]
+  /** x as it is held here. */
+  x: () => string
+  order: () => string[]
+}
+
+/** Of 'm', which knows the accusers a, b, c, d and x as it is said. */
+function start (known?: MemberRecord): Started {
+  const clock = new FakeClock()
+  const random = seeded(2)
+  const [changes, probed, introduced, settled, published]: [string[], string[], string[], string[], MemberRecord[]] = [[], [], [], [], []]
+  const table = new MemberTable()
+  table.merge(alive('m'), 0)
+  const order = new ProbeOrder(random)
+  const publish = (news: MemberRecord): void => { published.push(news) }
+  const states = new MemberStates({
+    self: 'm',
+    ...contextOf(clock, random, { publish }),
+    table,
+    detector: { order, awake: new AwakeTime(clock, 250), probe: async id => { probed.push(id) } },
+    candidates: { add: ({ id }) => { introduced.push(id) }, pending: Object.assign(new Map(), { delete: (id: string) => settled.push(id) > 0 }) },
+    onChange: ({ kind, member }) => { changes.push(`${kind} ${member.id}`) }
+  })
+  for (const id of ['a', 'b', 'c', 'd']) states.applyOwn(alive(id))
+  if (known !== undefined) states.applyRelayed('a', known)
+  changes.length = 0
+  const x = (): string => {
+    const record = table.get('x')
+    return record === undefined ? 'unknown' : `${record.state} ${record.incarnation}`
+  }
+  return { clock, states, changes, published, probed, introduced, settled, x, order: () => order.sample(9, () => true).sort() }
+}
+
+/** What is told, of whom what is known, and what comes of it. */
+type Row = [known: MemberRecord | undefined, told: MemberRecord, becomes: string, change: string | undefined]
+
+function check (rows: readonly Row[], tell: (states: MemberStates, told: MemberRecord) => void): void {
+  for (const [known, told, becomes, change] of rows) {
+    it(`${known === undefined ? 'unknown' : `${known.state} ${known.incarnation}`}, told ${told.state} ${told.incarnation}: ${becomes}${change === undefined ? '' : `, a ${change}`}`, () => {
+      const { states, x, changes } = start(known)
+      tell(states, told)
+      expect([x(), changes]).to.deep.equal([becomes, change === undefined ? [] : [`${change} x`]])
+    })
+  }
+}
+
+const { suspicionMin: SUSPICION_MIN, suspicionMax: SUSPICION_MAX } = TIMINGS.lan
+
+describe('a record from the member itself, known here as', () => {
+  check([
+    [undefined, alive('x'), 'alive 0', 'join'], [undefined, left('x'), 'left 0', undefined],
+    [alive('x'), alive('x'), 'alive 0', undefined], [alive('x'), alive('x', 1), 'alive 1', 'update'], [alive('x'), left('x'), 'left 0', 'leave'], [alive('x', 2), alive('x', 1), 'alive 2', undefined],
+    [suspect('x'), alive('x'), 'suspect 0', undefined], [suspect('x'), alive('x', 1), 'alive 1', 'update'], [suspect('x'), left('x'), 'left 0', 'leave'],
+    [dead('x'), alive('x'), 'dead 0', undefined], [dead('x'), alive('x', 1), 'alive 1', 'join'], [dead('x'), left('x'), 'left 0', undefined],
+    [left('x'), alive('x'), 'left 0', undefined], [left('x'), alive('x', 1), 'alive 1', 'join'],
+    // however much it claims
+    [alive('x'), alive('x', 2 ** 50), `alive ${2 ** 50}`, 'update']
+  ], (states, told) => { states.applyOwn(told) })
+})
+
+describe('the table of another member, of one that is known here as', () => {
+  check([
+    [undefined, alive('x', 2 ** 40), `alive ${2 ** 40}`, 'join'], [undefined, suspect('x'), 'suspect 0', 'join'], [undefined, dead('x'), 'dead 0', undefined],
+    [alive('x'), alive('x', 1), 'alive 1', 'update'], [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x'), dead('x'), 'suspect 0', 'update'], [alive('x'), left('x', 1), 'suspect 1', 'update'], [alive('x', 1), dead('x'), 'alive 1', undefined],
+    [suspect('x'), dead('x'), 'suspect 0', undefined], [suspect('x'), alive('x', 1), 'alive 1', 'update'],
+    [dead('x'), alive('x'), 'dead 0', undefined], [dead('x'), alive('x', 1), 'alive 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined], [dead('x'), left('x'), 'left 0', undefined],
+    [alive('x'), alive('x', 1_000), 'alive 1000', 'update']
+  ], (states, told) => { states.applyRelayed('a', told) })
+
+  it('that is not present is no reason to take it for a member, unless that one is the first this node has met, a moment ago: it becomes a candidate', async () => {
+    for (const [known, told] of [[undefined, alive('x')], [undefined, suspect('x', 7)], [dead('x'), alive('x', 1)], [left('x'), suspect('x', 1)]] as const) {
+      const { states, clock, x, changes, introduced } = start(known)
+      await clock.advance(SPONSORED_FOR)
+      const before = x()
+      states.applyRelayed('a', told)
+      expect([x(), changes, introduced]).to.deep.equal([before, [], ['x']])
+      states.applyOwn(alive('x', told.incarnation))
+      expect([x(), changes]).to.deep.equal([`alive ${told.incarnation}`, ['join x']])
+    }
+  })
+
+  it('that is not the first one is no reason from the beginning', () => {
+    const { states, x, introduced } = start()
+    states.applyRelayed('b', alive('x'))
+    expect([x(), introduced]).to.deep.equal(['unknown', ['x']])
+  })
+
+  it('that was never heard of, and is dead or gone, is of no interest', async () => {
+    for (const told of [dead('x'), left('x')]) {
+      const { states, clock, x, introduced } = start()
+      await clock.advance(SPONSORED_FOR)
+      states.applyRelayed('a', told)
+      expect([x(), introduced]).to.deep.equal(['unknown', []])
+    }
+  })
+
+  it('that is present is as before', async () => {
+    const { states, clock, x, introduced } = start(alive('x'))
+    await clock.advance(SPONSORED_FOR)
+    states.applyRelayed('a', alive('x', 1))
+    states.applyRelayed('a', dead('x', 1))
+    expect([x(), introduced]).to.deep.equal(['suspect 1', []])
+  })
+
+  it('is trusted again by one that has lost all others', async () => {
+    const { states, clock, x } = start()
+    await clock.advance(SPONSORED_FOR)
+    for (const id of ['a', 'b', 'c', 'd']) states.applyOwn(left(id))
+    states.applyOwn(alive('e'))
+    states.applyRelayed('e', alive('x'))
+    expect(x()).to.equal('alive 0')
+  })
+})
+
+describe('a candidate', () => {
+  it('is dropped when it says that it is there, or that it leaves', () => {
+    for (const told of [alive('x'), left('x')]) {
+      const { states, settled } = start()
+      settled.length = 0
+      states.applyOwn(told)
+      expect(settled).to.deep.equal(['x'])
+    }
+  })
+})
+
+describe('an accusation in gossip, of one that is known here as', () => {
+  check([
+    [undefined, suspect('x'), 'unknown', undefined], [undefined, dead('x'), 'unknown', undefined],
+    [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x', 1), suspect('x'), 'alive 1', undefined],
+    // they are looked into
+    [alive('x'), dead('x'), 'alive 0', undefined], [suspect('x'), dead('x'), 'suspect 0', undefined],
+    [dead('x'), suspect('x'), 'dead 0', undefined], [dead('x'), suspect('x', 1), 'suspect 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined]
+  ], (states, told) => { states.applyAccusation('a', told) })
+
+  it('dead causes a probe', async () => {
+    const { states, clock, x, changes, introduced } = start(dead('x', 1))
+    await clock.advance(SPONSORED_FOR)
+    for (const incarnation of [0, 1, 2]) states.applyAccusation('a', suspect('x', incarnation))
+    expect([x(), changes, introduced]).to.deep.equal(['dead 1', [], ['x']])
+  })
+
+  it('anything is not believed from a non-member, or from one that is gone', () => {
+    for (const gone of [undefined, left('x'), dead('x')]) {
+      const { states, changes, probed } = start(gone)
+      for (const news of [suspect('b'), dead('b')]) states.applyAccusation('x', news)
+      expect([changes, probed]).to.deep.equal([[], []])
+    }
+  })
+})
+
+describe('a reported death', () => {
+  it('causes a probe, and is believed when that finds nobody', () => {
+    const { states, probed, x, changes, published } = start(alive('x'))
+    states.applyAccusation('a', dead('x'))
+    expect(probed).to.deep.equal(['x'])
+    states.silent('x')
+    expect([x(), changes, published]).to.deep.equal(['dead 0', ['fail x'], []])
+  })
+
+  it('is forgotten when the member answers, which is in doubt all the same', () => {
+    const { states, x } = start(alive('x'))
+    expect(states.answered('x')).to.equal(false)
+    states.applyAccusation('a', dead('x'))
+    expect([states.answered('x'), states.answered('x')]).to.deep.equal([true, false])
+    states.silent('x')
+    expect(x()).to.equal('suspect 0')
+    expect(states.answered('x')).to.equal(true)
+  })
+
+  it('that is outdated when the probe has found nobody does not keep the member', async () => {
+    const { clock, states, x } = start(alive('x'))
+    states.applyAccusation('a', dead('x'))
+    states.applyAccusation('b', suspect('x', 1))
+    states.silent('x')
+    expect(x()).to.equal('suspect 1')
+    await clock.advance(SUSPICION_MAX)
+    states.probeExpired()
+    states.silent('x')
+    expect(x()).to.equal('dead 1')
+  })
+
+  it('is forgotten when the member refutes, and of no interest when it has done so before', () => {
+    const { states, x, probed } = start(alive('x'))
+    states.applyAccusation('a', dead('x'))
+    states.applyOwn(alive('x', 1))
+    states.silent('x')
+    expect(x()).to.equal('suspect 1')
+    states.applyAccusation('a', dead('x'))
+    expect(probed).to.deep.equal(['x'])
+  })
+})
+
+describe('a member that nobody hears', () => {
+  it('is a suspect, which is published once; after its time it is probed once more, and dead, which is published as well', async () => {
+    const { clock, states, x, changes, published, probed } = start(alive('x'))
+    states.silent('x')
+    states.silent('x')
+    expect([x(), published]).to.deep.equal(['suspect 0', [suspect('x')]])
+    await clock.advance(SUSPICION_MAX - 1)
+    states.probeExpired()
+    expect(probed).to.deep.equal([])
+    await clock.advance(1)
+    states.probeExpired()
+    expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
+    states.silent('x')
+    await clock.advance(500)
+    expect([x(), changes, published]).to.deep.equal(['dead 0', ['update x', 'fail x'], [suspect('x'), dead('x')]])
+  })
+
+  it('has less time when others say so too; what they pass on in tables does not count', async () => {
+    const { clock, states, probed } = start(alive('x'))
+    states.silent('x')
+    for (const id of ['a', 'b', 'c', 'd']) states.applyRelayed(id, suspect('x'))
+    await clock.advance(SUSPICION_MIN)
+    states.probeExpired()
+    expect(probed).to.deep.equal([])
+    for (const id of ['a', 'b', 'c']) states.applyAccusation(id, suspect('x'))
+    states.probeExpired()
+    expect(probed).to.deep.equal(['x'])
+  })
+
+  it('has its whole time again once it has refuted', async () => {
+    const { clock, states, x, probed } = start(alive('x'))
+    states.silent('x')
+    await clock.advance(SUSPICION_MAX - 200)
+    states.applyOwn(alive('x', 1))
+    states.silent('x')
+    await clock.advance(SUSPICION_MAX - 200)
+    states.probeExpired()
+    expect([x(), probed]).to.deep.equal(['suspect 1', []])
+  })
+
+  it('and answers after all, has its whole time again, to refute, and is told of it', async () => {
+    const { clock, states, x, probed } = start(alive('x'))
+    states.silent('x')
+    await clock.advance(SUSPICION_MAX)
+    states.probeExpired()
+    expect(states.answered('x')).to.equal(true)
+    states.silent('x')
+    await clock.advance(SUSPICION_MIN)
+    states.probeExpired()
+    expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
+  })
+
+  it('is one of many: they are probed a few at a time', async () => {
+    const { clock, states, probed } = start(alive('x'))
+    const ids = Array.from({ length: 40 }, (_, i) => `y${i}`)
+    for (const id of ids) {
+      states.applyOwn(alive(id))
+      states.silent(id)
+    }
+    await clock.advance(2 * SUSPICION_MAX)
+    states.probeExpired()
+    expect(probed).to.have.length(16)
+    for (const id of [...probed]) states.silent(id)
+    states.probeExpired()
+    expect(new Set(probed)).to.have.length(32)
+  })
+
+  it('and is back before its death was told is not said to be dead', async () => {
+    const { clock, states, published } = start(alive('x'))
+    states.declareDead('x')
+    states.applyOwn(alive('x', 1))
+    await clock.advance(1_000)
+    expect(published).to.deep.equal([])
+  })
+
+  it('list nobody who is not known, or dead', () => {
+    for (const known of [undefined, dead('x'), left('x')]) {
+      const { states, changes, published } = start(known)
+      states.silent('x')
+      states.declareDead('x')
+      expect([changes, published]).to.deep.equal([[], []])
+    }
+  })
+})
+
+describe('the members that are probed', () => {
+  it('are those who are present', () => {
+    const { states, order } = start(dead('x'))
+    expect(order()).to.deep.equal(['a', 'b', 'c', 'd'])
+    states.applyOwn(alive('x', 1))
+    states.applyOwn(left('a'))
+    expect(order()).to.deep.equal(['b', 'c', 'd', 'x'])
+    states.clear()
+    expect(order()).to.deep.equal([])
+  })
+})

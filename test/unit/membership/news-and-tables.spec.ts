@@ -1,0 +1,250 @@
+import { expect } from 'chai'
+import { MAX_MEMBERS } from '../../../src/util/constants.js'
+import { settled } from '../../support/fake-clock.js'
+import { SPONSORED_FOR } from '../../../src/membership/member-states.js'
+import { startMembership as start, startWith } from '../../support/one-membership.js'
+import { alive, dead, left, suspect } from '../../support/records.js'
+
+describe('gossip about this node', () => {
+  it('that is outdated is refuted all the same: whoever spreads it has missed what was said since', async () => {
+    const { membership, clock, published } = await startWith(['x', 'y'])
+    membership.hear('x', suspect('m'))
+    await clock.advance(1_000)
+    published.length = 0
+    membership.hear('y', suspect('m'))
+    await clock.advance(1_000)
+    expect(published).to.deep.equal([membership.self])
+    expect(membership.self).to.include({ state: 'alive', incarnation: 2 })
+  })
+})
+
+describe('the groups of this node', () => {
+  it('are announced once for many that begin together, to connected members directly as well, and less and less often', async () => {
+    const { membership, clock, published, exchanged } = await startWith(['x', 'y'])
+    await clock.advance(5_000)
+    const tell = async (...groups: string[]): Promise<Array<string | undefined>> => {
+      published.length = exchanged.length = 0
+      for (const each of groups) membership.setGroups(each)
+      await clock.advance(60)
+      return [...new Set(published.map(({ groups }) => groups))]
+    }
+    expect([await tell('a', 'ab', 'abc'), new Set(exchanged)]).to.deep.equal([['abc'], new Set(['x', 'y'])])
+    expect(membership.self).to.include({ groups: 'abc', incarnation: 1 })
+    for (let i = 0; i < 12; i++) {
+      membership.setGroups(`${i}`)
+      await clock.advance(30_000)
+    }
+    expect([await tell('last'), membership.self.incarnation]).to.deep.equal([[], 13])
+    await clock.advance(30_000)
+    expect(membership.self).to.include({ groups: 'last', incarnation: 14 })
+    await clock.advance(300_000)
+    expect(await tell('after a while')).to.deep.equal(['after a while'])
+  })
+})
+
+describe('the groups of another member', () => {
+  it('are what it says itself, also when others, who may have left them out, were first with the same record', () => {
+    const { membership, changes } = start()
+    membership.learn('x', [alive('x'), { ...alive('y', 1), groups: 'a lie' }])
+    expect(membership.get('y')).to.deep.equal(alive('y', 1))
+    membership.hear('y', { ...alive('y', 1), groups: 'own' })
+    expect([membership.get('y')?.groups, changes]).to.deep.equal(['own', ['join x', 'join y', 'update y']])
+    for (const news of [alive('y', 2), { ...alive('y', 2), groups: 'a lie' }]) membership.learn('x', [alive('x'), news])
+    expect(membership.get('y')).to.deep.equal({ ...alive('y', 2), groups: 'own' })
+    membership.learn('y', [{ ...alive('y', 2), groups: 'newer' }])
+    membership.hear('y', { ...alive('y', 1), groups: 'late' })
+    expect([membership.get('y')?.groups, changes.length]).to.deep.equal(['newer', 5])
+  })
+})
+
+describe('a member whose connection is lost silently', () => {
+  it('is connected to again, or found dead, when tables are compared', async () => {
+    const { clock, connected, outcome, changes } = await startWith(['x', 'y'])
+    connected.delete('x')
+    outcome.next = 'refused'
+    await clock.advance(60_000)
+    expect(changes).to.deep.equal(['fail x'])
+  })
+})
+
+describe('gossip about other members', () => {
+  it('is believed from nobody but the member itself when it says that one is alive, or leaves', () => {
+    const { membership, changes } = start()
+    membership.learn('x', [alive('x')])
+    membership.hear('x', alive('y'))
+    membership.learn('x', [alive('x'), alive('y')])
+    membership.hear('x', left('y'))
+    membership.hear('x', alive('y', 5))
+    expect(changes).to.deep.equal(['join x', 'join y'])
+    expect(membership.get('y')?.incarnation).to.equal(0)
+    membership.hear('y', alive('y', 3))
+    membership.hear('y', left('y', 3))
+    expect(changes).to.deep.equal(['join x', 'join y', 'update y', 'leave y'])
+  })
+
+  it('of a death is verified: not believed while the dead answers, at once when it is silent', async () => {
+    for (const isSilent of [false, true]) {
+      const { membership, clock, silent, changes, pinged, exchanged } = await startWith(['x', 'y'])
+      if (isSilent) silent.add('x')
+      membership.hear('y', dead('x'))
+      expect([changes, pinged.filter(id => id === 'x')]).to.deep.equal([[], ['x']])
+      await clock.advance(1_000)
+      expect(changes).to.deep.equal(isSilent ? ['fail x'] : [])
+      // and it is told, so that it refutes
+      if (!isSilent) expect(exchanged).to.include('x')
+    }
+  })
+
+  it('of a death is verified as well when the member is only suspected', async () => {
+    const { membership, clock, changes } = await startWith(['x', 'y'])
+    membership.hear('y', suspect('x'))
+    membership.hear('y', dead('x'))
+    await settled()
+    await clock.advance(1_000)
+    expect(changes).to.deep.equal(['update x'])
+    membership.hear('x', alive('x', 1))
+    await clock.advance(20_000)
+    expect(changes).to.deep.equal(['update x', 'update x'])
+  })
+
+  it('that is a suspicion makes a suspect, which it stays until it refutes, or is dead after its time', async () => {
+    for (const isSilent of [false, true]) {
+      const { membership, clock, silent, connected, outcome, changes } = await startWith(['x', 'y'])
+      if (isSilent) {
+        silent.add('x')
+        connected.delete('x')
+        outcome.next = 'failed'
+      }
+      membership.hear('y', suspect('x'))
+      expect(membership.get('x')?.state).to.equal('suspect')
+      if (!isSilent) membership.hear('x', alive('x', 1))
+      await clock.advance(10_000)
+      expect(changes).to.deep.equal(['update x', isSilent ? 'fail x' : 'update x'])
+    }
+  })
+
+  it('of a member that nothing is known of says nothing, unless it is its own', () => {
+    const { membership, changes } = start()
+    membership.learn('x', [alive('x')])
+    membership.hear('x', suspect('z'))
+    membership.hear('x', dead('z'))
+    expect([changes, membership.get('z')]).to.deep.equal([['join x'], undefined])
+    membership.hear('z', alive('z'))
+    expect(changes).to.deep.equal(['join x', 'join z'])
+  })
+})
+
+describe('a table', () => {
+  it('that has a present member as dead or gone makes it a suspect', async () => {
+    for (const record of [dead('x'), left('x')]) {
+      const { membership, changes } = await startWith(['x', 'y'])
+      membership.learn('y', [alive('y'), record])
+      expect([changes, membership.get('x')?.state]).to.deep.equal([['update x'], 'suspect'])
+    }
+  })
+
+  it('brings in members that are not known, alive or dead', () => {
+    const { membership, changes } = start()
+    membership.learn('x', [alive('x'), suspect('y', 7), dead('z'), left('w')])
+    expect(changes).to.deep.equal(['join x', 'join y'])
+    expect(['m', 'x', 'y', 'z', 'w'].map(id => membership.get(id)?.state)).to.deep.equal(['alive', 'alive', 'suspect', 'dead', 'left'])
+  })
+
+  it('names nobody that is a member before it has spoken, unless it is that of the first member there was: it is connected to and asked, and so is the first member', async () => {
+    const { membership, clock, changes, dialled, exchanged, published } = await startWith(['first', 'x'])
+    membership.learn('x', [alive('x'), alive('y'), suspect('z')])
+    await clock.advance(2_000)
+    expect([changes, dialled.sort(), exchanged.sort(), published]).to.deep.equal([[], ['y', 'z'], ['first', 'y', 'z'], []])
+    membership.learn('y', [alive('y')])
+    membership.hear('z', alive('z'))
+    expect(changes).to.deep.equal(['join y', 'join z'])
+  })
+
+  it('tells where one listens that is no member yet, or none any more', async () => {
+    const { membership } = await startWith(['first', 'x', 'y'])
+    membership.hear('y', left('y'))
+    membership.learn('x', [alive('x'), alive('z'), { ...alive('y', 1), addresses: ['/elsewhere'] }])
+    expect(['x', 'y', 'z', 'nobody'].map(id => membership.addressesOf(id))).to.deep.equal([['/x'], ['/elsewhere', '/y'], ['/z'], []])
+  })
+
+  it('brings a dead member back when its incarnation has risen', () => {
+    const { membership, changes } = start()
+    membership.learn('x', [alive('x'), dead('y', 3)])
+    membership.learn('x', [alive('x'), alive('y', 3)])
+    expect(changes).to.deep.equal(['join x'])
+    membership.learn('x', [alive('x'), alive('y', 4)])
+    expect(changes).to.deep.equal(['join x', 'join y'])
+  })
+
+  it('of thousands is bounded', async () => {
+    const { membership, clock, outcome } = start()
+    outcome.next = 'failed'
+    membership.learn('x0', Array.from({ length: MAX_MEMBERS + 1_000 }, (_, i) => alive(`x${i}`)))
+    expect(membership.records()).to.have.length.at.most(MAX_MEMBERS + 1)
+    await settled()
+    expect(clock.timers).to.be.lessThan(3 * MAX_MEMBERS)
+    membership.stop()
+    expect(clock.timers).to.equal(0)
+  })
+
+  it('of new members is followed by another one, within a fraction of a second: whoever sent it may know more', async () => {
+    const { membership, exchanged, clock, connected } = start()
+    connected.add('x')
+    membership.learn('x', [alive('x')])
+    await clock.advance(400)
+    expect(exchanged).to.deep.equal(['x'])
+    await clock.advance(5_000)
+    exchanged.length = 0
+    membership.learn('x', [alive('x'), alive('y')])
+    await clock.advance(400)
+    expect(exchanged).to.have.length(1)
+  })
+
+  it('that names candidates is followed by none of another member where the first one is gone', async () => {
+    const { membership, exchanged, clock, connected, outcome } = await startWith(['first', 'x'])
+    outcome.next = 'never'
+    connected.delete('first')
+    membership.learn('x', [alive('x'), alive('stranger')])
+    await clock.advance(1_000)
+    expect(exchanged).to.deep.equal([])
+  })
+
+  it('of a new member that names nobody else is followed by no other one: a deploy would make three exchanges of each', async () => {
+    const { membership, exchanged, clock, connected } = await startWith(['x'])
+    connected.add('y')
+    membership.learn('y', [alive('y'), alive('x')])
+    await clock.advance(5_000)
+    expect(exchanged).to.deep.equal([])
+  })
+
+  it('of new members is followed by an announcement of this one, unless all have exchanged tables with it', async () => {
+    const { membership, clock, published, outcome } = await startWith(['x'])
+    for (const id of ['y', 'z']) membership.learn(id, [alive(id)])
+    await clock.advance(3_000)
+    expect(published).to.deep.equal([])
+    // or the two may have met before the news are due
+    outcome.next = 'never'
+    membership.learn('x', [alive('x'), alive('new')])
+    await clock.advance(3_000)
+    expect(published).to.deep.equal([membership.self])
+  })
+
+  it('is asked for half the time of the first member there was, as long as that one is believed', async () => {
+    for (const [after, from, to] of [[0, 17, 45], [SPONSORED_FOR, 1, 14]] as const) {
+      const { clock, exchanged } = await startWith(['first', 'b', 'c', 'd', 'e', 'f'], { timing: { exchangeInterval: 400 } })
+      await clock.advance(after)
+      exchanged.length = 0
+      await clock.advance(20_000)
+      expect(exchanged.length).to.be.within(45, 55)
+      expect(exchanged.filter(id => id === 'first').length).to.be.within(from, to)
+    }
+  })
+
+  it('is exchanged with a connected member at every interval', async () => {
+    const { clock, exchanged, connected } = await startWith(['x', 'y'], { timing: { exchangeInterval: 1_000 } })
+    await clock.advance(60_000)
+    expect(exchanged.length).to.be.within(50, 70)
+    expect(new Set(exchanged)).to.deep.equal(new Set(['x', 'y']))
+    expect([...connected]).to.have.members(['x', 'y'])
+  })
+})
