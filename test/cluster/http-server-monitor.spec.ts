@@ -43,7 +43,7 @@ describe('the cluster monitor of an HTTP server', () => {
     }
     // not one of the gets is of the member that tells of them
     const { members, whole } = await next(({ whole: { hottest, groups } }) => hottest[0]?.copies === 2 && groups[0]?.copies === 6)
-    expect(members.map(({ name, figures }) => [name, figures?.version])).to.deep.equal([['n0', '0.2.0'], ['n1', '0.2.0'], ['n2', '0.2.0']])
+    expect(members.map(({ name, figures }) => [name, figures?.version])).to.deep.equal([['n0', '0.3.0'], ['n1', '0.3.0'], ['n2', '0.3.0']])
     expect(members.every(({ figures }) => (figures?.gets ?? 0) > 0)).to.equal(true)
     expect(whole.rates.gets).to.be.closeTo(members.reduce((sum, { figures }) => sum + (figures?.gets ?? 0), 0), 1e-6)
     expect(whole.groups.map(({ name, items, copies }) => [name, items, copies])).to.deep.equal([['users', 3, 6]])
