@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process'
 import { chmodSync, cpSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
-import { dirname, join, relative } from 'node:path'
+import { dirname, join, posix, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)))
@@ -38,7 +38,8 @@ try {
 cpSync('src/integrations/http-server/page', 'dist/side-door/page', { recursive: true })
 
 const { bin, exports, dependencies, peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
-await pack()
+const { build } = await import('esbuild')
+await convertToCommonJs(await pack())
 keepPublicTypes()
 // npx runs the program of a clone where it lies
 for (const program of Object.values(bin)) chmodSync(program, 0o755)
@@ -54,7 +55,6 @@ writeFileSync(STAMP, '')
  * such as tsx two: with libp2p there were 480. The entries share what they have in common.
  */
 async function pack () {
-  const { build } = await import('esbuild')
   const entries = [...Object.values(exports).flatMap(entry => [entry.default, entry['edge-light']]), ...Object.values(bin)].filter(entry => entry !== undefined)
   const { metafile } = await build({
     entryPoints: [
@@ -88,6 +88,39 @@ async function pack () {
     }
   }
   writeFileSync('dist/packages.txt', [...packages].sort().map(noticeOf).join('\n'))
+  return metafile.outputs
+}
+
+/**
+ * Writes a `.cjs` file next to each bundled module, for loaders that cannot require an ES module, such as Jest's. The
+ * entries still share their chunks. Node.js and bundlers take the ES modules, by the conditions `module-sync` and
+ * `module`, so that a process has one copy.
+ */
+async function convertToCommonJs (outputs) {
+  const modules = new Set(Object.values(exports).flatMap(entry => entry.require ? posix.join(entry.default) : []))
+  for (const file of modules) {
+    for (const { path, external } of outputs[file].imports) if (!external) modules.add(path)
+  }
+  const common = { bundle: true, format: 'cjs', platform: 'node', target: 'node20', logLevel: 'warning' }
+  // this dependency is published only as an ES module
+  const libp2pInterface = 'dist/shared/libp2p-interface.cjs'
+  const redirect = ({ kind, path, resolveDir }) => {
+    if (kind === 'entry-point') return undefined
+    if (path === '@libp2p/interface') path = `./${relative(resolveDir, libp2pInterface).replaceAll(sep, '/')}`
+    return { path: path.replace(/^(\..*)\.js$/, '$1.cjs'), external: true }
+  }
+  await build({ ...common, entryPoints: ['@libp2p/interface'], outfile: libp2pInterface })
+  await build({
+    ...common,
+    entryPoints: [...modules],
+    outbase: 'dist',
+    outdir: 'dist',
+    outExtension: { '.js': '.cjs' },
+    supported: { 'dynamic-import': false },
+    define: { 'import.meta.url': 'importMetaUrl' },
+    banner: { js: '"use strict";\nconst importMetaUrl = require("node:url").pathToFileURL(__filename).href;' },
+    plugins: [{ name: 'commonjs-paths', setup: ({ onResolve }) => { onResolve({ filter: /./ }, redirect) } }]
+  })
 }
 
 /** Where a path in dist/ has its source. The paths of the entries are public, so they do not follow the folders of src/. */
