@@ -138,9 +138,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       warn: deduplicated(monitor.log.warn, MAX_NETWORK_WARNINGS),
       mayJoin,
       onMember: (kind, member) => {
-        const id = member.peerId.toString()
-        // in version 0.1 a removal resolves without any store, so weight 0 does not make such a member harmless
-        this.#folder?.onMember(id, kind, this.#cluster.isLegacy(id) ? undefined : member.weight)
+        this.#folder?.onMember(member.peerId.toString(), kind, member.weight)
         monitor.onMember(kind, member)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
         this.#readiness.recheck()

@@ -20,8 +20,6 @@ const MAX_LENGTH = 1_000 * TAG_LENGTH
 const BEGIN = '!'
 const BETWEEN = ','
 const END = ';'
-/** Released members expect this many fields at least. */
-const MIN_FIELDS = 5
 
 /** Stands for a time that a function computes for each value. */
 const BY_VALUE = 'f'
@@ -79,7 +77,7 @@ function encodeTerms (terms: GroupTerms): string {
     terms.isOnlyNamed !== true ? '' : terms.makesValues === true ? NAMED_AND_MAKING : ONLY_NAMED
   ]
   const count = fields.findLastIndex(field => field !== '') + 1
-  return count === 0 ? '' : fields.slice(0, Math.max(count, MIN_FIELDS)).join(BETWEEN)
+  return fields.slice(0, count).join(BETWEEN)
 }
 
 function decodeTerms (fields: string): GroupTerms {

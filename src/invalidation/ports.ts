@@ -20,8 +20,6 @@ export interface Ports {
   readonly isClientOnly: (id: string) => boolean
   /** Whether a peer has announced that it keeps no values. */
   readonly lacksLease: (id: string) => boolean
-  /** Whether a member of version 0.1, which ignores the removal of a tag from every group, may hold values. */
-  readonly hasLegacyMembers: () => boolean
   /** Peers that members name as present, but that have not spoken to this node yet. */
   readonly candidates: () => readonly string[]
   /** Called after this process was frozen for `elapsed` milliseconds: the others may have declared it dead. */

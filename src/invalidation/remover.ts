@@ -2,12 +2,9 @@
 
 import { NotStartedError } from '@libp2p/interface'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError, notStarted } from '../base/errors.js'
-import { FIGURES } from '../rpc/messages/cluster.js'
 import { SET, STORE, removing, type Setting } from '../rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../rpc/peer.js'
-import {
-  EVERY_GROUP, namesOf, type Announced, type Hop, type Removal, type NewValue, type Ticket
-} from '../rpc/wire/removal.js'
+import { namesOf, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../rpc/wire/removal.js'
 import { abortReason, onAbortOf } from '../util/abort-signal.js'
 import { pause, rightAfter } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
@@ -19,8 +16,6 @@ import type { SetGate, SetParts } from './set-gate.js'
 
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
-/** The longest chain of groups that load from each other which a removal covers at members of version 0.1. */
-const MAX_CHAIN = 3
 
 /** Whether nobody waits for a removal any more, so that it is not retried. */
 type IsAbandoned = () => boolean
@@ -165,22 +160,9 @@ export class Remover {
   }
 
   /** Removes a tag or a whole group: every member does the owner's part. */
-  async #removeEverywhere (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
-    const { view, network, groups, hasLegacyMembers } = this.#ports
-    const removeFrom = (group: string): Promise<void> => {
-      const announced = { ticket: this.#newTicket(), removal: { ...removal, group } }
-      return this.#atMembers(this.#task(group, isAbandoned, id => this.#askToRemove(id, 'forwarded', announced)))
-    }
-    await removeFrom(removal.group)
-    if (removal.group !== EVERY_GROUP || !hasLegacyMembers()) return
-    // old members need a removal for each group, and only their figures have the names of their groups
-    const names = new Set([EVERY_GROUP, ...groups.keys()])
-    await this.#atMembers(this.#task(EVERY_GROUP, isAbandoned, async id => {
-      if (id === view.self) return
-      for (const { name } of (await network.peer(id).call(FIGURES, { past: false, keys: [] })).groups) names.add(name)
-    }))
-    // 1. the tag is removed from pages; 2. a page is built from an old row; 3. the tag is removed from rows
-    for (let round = 0; round < MAX_CHAIN; round++) await Promise.all([...names].map(removeFrom))
+  #removeEverywhere (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
+    const announced = { ticket: this.#newTicket(), removal }
+    return this.#atMembers(this.#task(removal.group, isAbandoned, id => this.#askToRemove(id, 'forwarded', announced)))
   }
 
   async #set (newValue: NewValue, wait: 'all' | 'owner', isAbandoned: IsAbandoned): Promise<void> {

@@ -36,10 +36,12 @@ export interface MemberRecord {
   /** Host and pid of a member without a name, for display. */
   readonly label?: string
   /**
-   * 'none' = the member keeps no values, so removals do not wait for it; otherwise 'held'. Absent in members of
-   * version 0.1. It also counts when another member passes it on.
+   * 'none' = the member keeps no values, so removals do not wait for it; otherwise 'held'. It also counts when
+   * another member passes it on.
    */
   readonly lease?: string | undefined
+  /** The newest version of the request protocol that the member speaks. Absent in members of version 0.2. */
+  readonly protocol?: string
 }
 
 /** The metadata of a record, each with its limit in bytes. */
@@ -49,7 +51,8 @@ const METADATA = {
   zone: MAX_NAME_BYTES,
   machine: MAX_NAME_BYTES,
   label: MAX_NAME_BYTES,
-  lease: MAX_NAME_BYTES
+  lease: MAX_NAME_BYTES,
+  protocol: MAX_NAME_BYTES
 } as const
 type Metadata = Pick<MemberRecord, keyof typeof METADATA>
 const METADATA_FIELDS = Object.keys(METADATA) as Array<keyof Metadata>
@@ -115,8 +118,8 @@ export function describedBy (source: Metadata | undefined, record: MemberRecord)
   // a label decides nothing, so one that another member relays is better than none
   const fields = { ...source, label: source?.label ?? record.label }
   if (METADATA_FIELDS.every(field => fields[field] === record[field])) return record
-  const { app: _app, groups: _groups, zone: _zone, machine: _machine, label: _label, lease: _lease, ...rest } = record
-  return { ...rest, ...metadataIn(fields) }
+  const { id, name, weight, state, incarnation, since, addresses } = record
+  return { id, name, weight, state, incarnation, since, addresses, ...metadataIn(fields) }
 }
 
 /** Weights outside this range would leave a member with next to nothing, or crowd out the others. */
@@ -137,9 +140,4 @@ export function isSameState (a: MemberRecord, b: MemberRecord): boolean {
     (['state', 'name', 'weight', 'since'] as const).every(field => a[field] === b[field]) &&
     isDeepStrictEqual(a.addresses, b.addresses)
   )
-}
-
-/** Whether a member may run version 0.1, whose records have no `lease`. */
-export function isLegacy (record: Pick<MemberRecord, 'lease'>): boolean {
-  return record.lease === undefined
 }

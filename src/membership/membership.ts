@@ -14,9 +14,8 @@ import { MemberTable } from './member-table.js'
 import { redialDead } from './redial-dead.js'
 import type { MembershipContext } from './context.js'
 
-/** Milliseconds for which a node collects its new groups before it announces them: at first, and at most. */
+/** Milliseconds for which a node collects its new groups before it announces them. */
 const GROUPS_DELAY = 50
-const MAX_GROUPS_DELAY = 30_000
 /** How many members get new groups by a table exchange, and not only by gossip. */
 const MAX_DIRECT_UPDATES = 8
 /**
@@ -47,8 +46,6 @@ export class Membership {
   #accusedAt = 0
   /** This node's record has changed since its last announcement. */
   #hasChanged = false
-  #groupsDelay = GROUPS_DELAY
-  #groupsAnnouncedAt = 0
 
   constructor (parts: MembershipParts) {
     const context = this.#context = { ...parts, timers: new Timers(parts.clock) }
@@ -131,23 +128,18 @@ export class Membership {
   }
 
   /**
-   * Sets this node's groups. One announcement covers groups that are created together. Its delay doubles each time, and
-   * halves for each half minute without a change: members of version 0.1 ignore a member that keeps changing.
+   * Sets this node's groups. One announcement covers groups that are created together.
    *
    * @param groups - see {@link MemberRecord.groups}
    */
   setGroups (groups: string | undefined): void {
-    const { clock, timers, transport } = this.#context
+    const { timers, transport } = this.#context
     const { groups: _before, ...self } = this.self
     this.self = groups === undefined ? self : { ...self, groups }
     if (!this.#isRunning || timers.has('groups')) return
-    const halvings = Math.floor((clock.now() - this.#groupsAnnouncedAt) / MAX_GROUPS_DELAY)
-    const delay = Math.max(GROUPS_DELAY, this.#groupsDelay / 2 ** halvings)
     timers.after(
-      delay,
+      GROUPS_DELAY,
       () => {
-        this.#groupsAnnouncedAt = clock.now()
-        this.#groupsDelay = Math.min(2 * delay, MAX_GROUPS_DELAY)
         if (this.self.state === 'left') return
         this.#update({})
         // gossip does not cross a connection that has just opened

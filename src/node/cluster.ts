@@ -8,7 +8,7 @@ import { Dialler } from '../rpc/dialler.js'
 import { TableExchange } from '../rpc/table-exchange.js'
 import { NewsTopic, newsTopicOf } from '../rpc/news-topic.js'
 import { PathProbe } from '../rpc/path-probe.js'
-import { requestProtocols } from '../rpc/wire/frames.js'
+import { VERSIONS, requestProtocols } from '../rpc/wire/frames.js'
 import { handOver, sayGoodbye } from './leave.js'
 import { GossipLinks } from '../transport/gossip-links.js'
 import { MAX_MEMBERS, PROTOCOL_VERSION } from '../util/constants.js'
@@ -21,7 +21,7 @@ import { LocalCaches } from '../cluster/local-caches.js'
 import { thisMachine } from '../cluster/machine.js'
 import { ManualMembership } from '../cluster/manual-membership.js'
 import { TIMINGS } from '../membership/timings.js'
-import { isLegacy, isPresent, type MemberRecord } from '../membership/member-record.js'
+import { isPresent, type MemberRecord } from '../membership/member-record.js'
 import { Membership } from '../membership/membership.js'
 import { OwnAddresses } from '../cluster/own-addresses.js'
 import { RingCore, type RingCoreInit } from './ring-core.js'
@@ -81,7 +81,7 @@ export class Cluster {
   readonly #shared: SharedAddresses
   readonly #addresses: OwnAddresses
   readonly #guard: ConnectionGuard
-  /** Peers of other applications, and of protocols 1.0 and 1.1. At most MAX_MEMBERS. */
+  /** Peers of other applications, and of protocols before 1.3. At most MAX_MEMBERS. */
   readonly #refused = new Map<string, true>()
   /** Undefined if the user named the cluster, or its members. */
   readonly #localCaches: LocalCaches | undefined
@@ -106,6 +106,7 @@ export class Cluster {
       addresses: [],
       machine: thisMachine(),
       lease: 'held',
+      protocol: VERSIONS[0],
       ...defined({
         groups: isManual || isStore ? undefined : '',
         app,
@@ -383,11 +384,6 @@ export class Cluster {
     return id !== undefined && (this.view.has(id) || this.core.roster.isExcluded(id)) ? 'known' : undefined
   }
 
-  /** Whether a member may run version 0.1. */
-  isLegacy (id: string): boolean {
-    return this.#membership.all().some(record => record.id === id && isLegacy(record))
-  }
-
   /** Puts a peer that this node has reached on the ring. */
   #admit (record: MemberRecord, byUser: boolean): void {
     const { roster } = this.core
@@ -412,10 +408,10 @@ export class Cluster {
    *
    * @returns why the peer is refused; undefined = it may be a member
    */
-  #refusalOf ({ id, name, app, machine }: MemberRecord): string | undefined {
+  #refusalOf ({ id, name, app, lease }: MemberRecord): string | undefined {
     const own = this.#membership.self.app
-    // since protocol 1.2, every member announces its machine
-    const isOutdated = machine === undefined
+    // since protocol 1.3, every member announces whether it holds a lease
+    const isOutdated = lease === undefined
     if (!isOutdated && (own === undefined || app === undefined || app === own)) {
       this.#refused.delete(id)
       return undefined
@@ -425,7 +421,7 @@ export class Cluster {
       this.#init.warn(
         'GROUPCACHE_MEMBER_TOO_OLD',
         `${this.#init.displayName} refuses ${name}, whose release of groupcache is too old: ` +
-          'upgrade all members to commit 34048f29 (version 0.1.0) first, and then to this version'
+          'upgrade all members one release at a time; this version works with 0.2.0 (commit 372fcf3b)'
       )
       // such a peer would take this node for a member as soon as it got a table or gossip from it
       this.#disconnect(id, 'its release is too old')

@@ -6,7 +6,7 @@ import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '.
 import { Answerers } from '../rpc/answerers.js'
 import { Network, type NetworkInit } from '../rpc/network.js'
 import { PING, PROBE, type Probed } from '../rpc/messages/cluster.js'
-import { areClientOnly, isLegacy } from '../membership/member-record.js'
+import { areClientOnly } from '../membership/member-record.js'
 import { handleReads } from '../group/handlers.js'
 import { NameCheck, type NameCheckInit } from '../cluster/name-check.js'
 import { Roster, type RosterInit } from '../cluster/roster.js'
@@ -89,7 +89,7 @@ export class RingCore {
       // a member that this node cannot connect to can neither relay, nor say whether it hears another one
       others: () => view.others().filter(id => !areClientOnly(init.membership().self, init.membership().get?.(id))),
       isWelcome: id => !this.roster.isExcluded(id),
-      isLegacy: id => isLegacy(init.membership().all().find(record => record.id === id) ?? {}),
+      isLegacy: id => init.membership().all().find(record => record.id === id)?.protocol === undefined,
       observer: init.observer,
       answers: answerers,
       onPeer: id => this.coherence.catchUp.with(id)
@@ -102,8 +102,6 @@ export class RingCore {
       isClientOnly: id => (id === self ? init.self : view.get(id))?.weight === 0,
       candidates: () => init.membership().candidates ?? [],
       lacksLease: id => init.membership().get?.(id)?.lease === 'none',
-      // a member that was declared dead may only be frozen, and wake with its values
-      hasLegacyMembers: () => init.membership().all().some(record => isLegacy(record) && record.state !== 'left'),
       ownedLately: (keys, group) => this.transfers.ownedLately(keys, group)
     })
     this.transfers = new Transfers({

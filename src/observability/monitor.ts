@@ -1,6 +1,5 @@
 // Reports what happens at a node to everyone who watches it: the metrics, the operator's log and the live page.
 
-import { UnsupportedProtocolError } from '@libp2p/interface'
 import { messageOf, show } from '../base/errors.js'
 import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
 import { systemClock } from '../util/clock.js'
@@ -40,10 +39,7 @@ export class Monitor {
   /** Registers the handlers of the requests that other monitors send. */
   handleRequests ({ answerers, view }: RingCore): void {
     answerers
-      .on(FIGURES, (_peer, question) => {
-        if (question.isOld === true) throw new Error('version 0.1 cannot read the figures of this member')
-        return this.figures.report(question)
-      })
+      .on(FIGURES, (_peer, question) => this.figures.report(question))
       .on(DAY, (peer, day) => {
         view.checkMember(peer)
         this.figures.day.merge(day)
@@ -99,13 +95,11 @@ export class Monitor {
     }
   }
 
-  /** Asks a member for its figures. Rejects with UnsupportedProtocolError if the member runs version 0.1. */
+  /** Asks a member for its figures. */
   async figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
     const { view, core } = this.#node.cluster()
     if (id === view.self) return this.figures.report(question)
-    const figures = await core.network.peer(id).call(FIGURES, question)
-    if ('isOld' in figures) throw new UnsupportedProtocolError('the member runs version 0.1')
-    return figures
+    return core.network.peer(id).call(FIGURES, question)
   }
 
   /** Records that a dead member is not expected back, and notifies the others: each counts it as missing. */

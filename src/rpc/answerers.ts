@@ -1,7 +1,6 @@
 // What this node does for other members, by the kind of their request.
 
 import { PING } from './messages/cluster.js'
-import { LEGACY_REQUESTS } from './messages/legacy.js'
 import type { Message } from './messages/message.js'
 import type { GetHandler } from './served-get.js'
 
@@ -21,7 +20,7 @@ export class Answerers {
 
   constructor (serveGet: GetHandler) {
     this.serveGet = serveGet
-    for (const message of [PING, ...LEGACY_REQUESTS]) this.on(message, () => {})
+    this.on(PING, () => {})
   }
 
   /** @throws Error when another kind has the same type */

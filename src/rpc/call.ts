@@ -25,9 +25,8 @@ export class Call<Question, Answer> extends PendingRequest {
     return this.kind.mayBeLarge?.(this.#question) === true
   }
 
-  write ({ frames }: Outbox, maxTags: number): void {
-    const { kind } = this
-    writeFrame(frames, this.id, kind.withinTags?.(this.#question, maxTags) ?? kind, this.#question)
+  write ({ frames }: Outbox): void {
+    writeFrame(frames, this.id, this.kind, this.#question)
   }
 
   settle (index: number, answer: Buffer | Failure, lease: Lease, peer: PeerId): void {

@@ -1,7 +1,7 @@
 // One other process: the streams between it and this node, and the contact that they prove. The only way to talk to it.
 
 import { AbortError, UnsupportedProtocolError, type PeerId, type Stream } from '@libp2p/interface'
-import { BRIEF_FALLBACK, FEW_TAGS, LEASE, MAX_PEER_STREAMS } from '../util/constants.js'
+import { BRIEF_FALLBACK, LEASE, MAX_PEER_STREAMS } from '../util/constants.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../base/errors.js'
 import { rightAfter, within } from '../util/clock.js'
 import { PING, PROBE, type Probed } from './messages/cluster.js'
@@ -10,6 +10,7 @@ import { Responder, type ResponderSettings } from './responder.js'
 import { Call } from './call.js'
 import { PendingGet, type GetReceiver } from './pending-get.js'
 import { RequestQuota, type RequestQuotas } from './request-quota.js'
+import { VERSIONS } from './wire/frames.js'
 import type { Dialler } from './dialler.js'
 import type { Lease } from '../store/lease.js'
 import type { Ask, Value } from './wire/ask.js'
@@ -41,7 +42,7 @@ interface FetchOptions extends Pick<CallOptions, 'timeout'> {
 /** What all peers of a node have in common. */
 export interface PeerSettings extends LinkSettings, ResponderSettings {
   dialler: Pick<Dialler, 'openStream' | 'abort' | 'isConnected' | 'tryConnect' | 'isCrowded'>
-  /** Whether a member may run version 0.1, judging by its record; true for a process without one. */
+  /** Whether a member may run version 0.2, judging by its record; true for a process without one. */
   isLegacy: (id: string) => boolean
   /**
    * A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is
@@ -194,7 +195,7 @@ export class Peer {
   #send (request: PendingRequest): void {
     request.onUnanswered = this.#onUnanswered
     const { open } = this.#link
-    if (open === undefined || this.#largeAgainAt > 0 || request.kind.isSince13 === true) {
+    if (open === undefined || this.#largeAgainAt > 0 || request.kind.isSince14 === true) {
       void this.#sendWhenAble(request)
     } else open.send(request)
   }
@@ -204,8 +205,8 @@ export class Peer {
     try {
       if (request.mayBeLarge) this.#checkLarge()
       const requester = link.open ?? await (request.reachesGivenUp ? link.reach() : link.requester())
-      if (request.kind.isSince13 === true && this.isLegacy) {
-        throw new UnsupportedProtocolError(`${this.id} runs version 0.1, which does not know ${request.kind.name}`)
+      if (request.kind.isSince14 === true && this.isLegacy) {
+        throw new UnsupportedProtocolError(`${this.id} runs version 0.2, which does not know ${request.kind.name}`)
       }
       requester.send(request)
     } catch (err) {
@@ -254,10 +255,11 @@ export class Peer {
 
   // ---- the state of contact ----
 
-  /** The peer runs version 0.1: by the protocol of a direct stream, or else by its member record. */
+  /** The peer runs version 0.2: by the protocol of a direct stream, or else by its member record. */
   get isLegacy (): boolean {
     const { open, via } = this.#link
-    return open === undefined || via !== undefined ? this.#settings.isLegacy(this.id) : open.maxTags === FEW_TAGS
+    if (open === undefined || via !== undefined) return this.#settings.isLegacy(this.id)
+    return !open.protocol.endsWith(VERSIONS[0])
   }
 
   /**

@@ -30,15 +30,15 @@ export abstract class PendingRequest {
   /** Called in place of {@link fail} when a stream gives no answer: it may send the request again. */
   onUnanswered: ((request: PendingRequest, err: Error) => void) | undefined
   /** The limits that apply to it, and its name in metrics. */
-  abstract readonly kind: Pick<Message<never, unknown>, 'name' | 'quota' | 'isUrgent' | 'isSince13'>
+  abstract readonly kind: Pick<Message<never, unknown>, 'name' | 'quota' | 'isUrgent' | 'isSince14'>
   waits: SilenceLimit
   /** Whether a peer that was given up is asked all the same. */
   reachesGivenUp = false
   /** Whether the question or the answer may need large packets. */
   abstract readonly mayBeLarge: boolean
 
-  /** Writes the request, or throws, having written nothing. @param maxTags - the most that the peer can read */
-  abstract write (outbox: Outbox, maxTags: number): void
+  /** Writes the request, or throws, having written nothing. */
+  abstract write (outbox: Outbox): void
 
   /**
    * Takes one answer, and counts it in {@link left}.

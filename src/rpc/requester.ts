@@ -5,7 +5,7 @@ import { ConnectionLostError, OverloadedError, PeerUnreachableError } from '../b
 import { Call } from './call.js'
 import { Contact } from './contact.js'
 import { FrameReader } from './wire/frame-reader.js'
-import { FrameType, maxTagsOn, readFailure, type Failure } from './wire/frames.js'
+import { FrameType, readFailure, type Failure } from './wire/frames.js'
 import { PendingGet } from './pending-get.js'
 import { INDEX_BITS, notOpen, type PendingRequest } from './pending-request.js'
 import { Outbox } from './outbox.js'
@@ -48,8 +48,8 @@ const MAX_SLOTS = 2 ** (32 - INDEX_BITS)
 
 export class Requester implements Watched {
   readonly contact: Contact
-  /** The most tags of a value that the other end can read. */
-  readonly maxTags: number
+  /** The protocol id of the stream. */
+  readonly protocol: string
   /** How many answers are outstanding, including those whose caller has left: their ids are taken until they come. */
   pending = 0
   readonly #init: RequesterInit
@@ -76,7 +76,7 @@ export class Requester implements Watched {
     const { stream, peer } = this.#init = init
     const { clock, timeout, outgoing, incoming } = this.#settings = settings
     this.#usedAt = clock.now()
-    this.maxTags = maxTagsOn(stream)
+    this.protocol = stream.protocol
     this.contact = new Contact(peer.toString(), timeout)
     this.#watchdog = new Watchdog(this, clock, timeout)
     this.#outbox = new Outbox(stream, this, outgoing, clock)
@@ -126,7 +126,7 @@ export class Requester implements Watched {
     request.id = slot * 2 ** INDEX_BITS
     request.sentAt = now
     try {
-      request.write(this.#outbox, this.maxTags)
+      request.write(this.#outbox)
     } catch (err) {
       this.#reject(request, err as Error)
       return

@@ -9,7 +9,7 @@ import { BackPressure } from './back-pressure.js'
 import { CATCH_UP } from './messages/invalidation.js'
 import { FRAMES_PER_TURN, framesForHits, type FairTurns } from './fair-turns.js'
 import { FrameReader } from './wire/frame-reader.js'
-import { FrameType, idOf, maxTagsOn, readBare, readGet, readTrace } from './wire/frames.js'
+import { FrameType, idOf, readBare, readGet, readTrace } from './wire/frames.js'
 import { Outbox, type OutboxOwner } from './outbox.js'
 import { ServedGet, type ReplyStream } from './served-get.js'
 import { readFrame, writeFrame, type Message } from './messages/message.js'
@@ -54,7 +54,6 @@ const MAX_SLICE = DEFAULT_MAX_BATCH
 
 export class Responder implements ReplyStream, OutboxOwner {
   readonly peer: string
-  readonly maxTags: number
   readonly outbox: Outbox
   readonly quotas: RequestQuotas
   readonly gets = new Map<number, ServedGet>()
@@ -93,7 +92,6 @@ export class Responder implements ReplyStream, OutboxOwner {
     this.#settings = settings
     this.peer = init.peer
     this.quotas = init.quotas
-    this.maxTags = maxTagsOn(stream)
     this.openedAt = settings.clock.now()
     this.outbox = new Outbox(stream, this, settings.outgoing, settings.clock)
     this.#reader = new FrameReader(settings.incoming, (id, failure) => { this.outbox.frames.failed(id, failure) })

@@ -14,8 +14,6 @@ export type GetHandler = (request: ServedGet) => void | Promise<void>
 export interface ReplyStream {
   /** The peer id of the other end. */
   readonly peer: string
-  /** The most tags of a value that the other end can read. */
-  readonly maxTags: number
   readonly isClosed: boolean
   readonly outbox: Outbox
   readonly quotas: RequestQuotas
@@ -78,12 +76,11 @@ export class ServedGet {
    */
   answer (index: number, value: Value | undefined): void {
     if (this.#isOpen[index] !== true) return
-    const { isClosed, maxTags, outbox } = this.#stream
+    const { isClosed, outbox } = this.#stream
     const id = (this.id + index) >>> 0
-    const sent = value !== undefined && value.tags.length > maxTags ? this.#withoutTags(value) : value
     try {
-      if (!isClosed && sent === undefined) outbox.frames.frame(FrameType.miss, id)
-      if (!isClosed && sent !== undefined) outbox.frames.value(id, sent)
+      if (!isClosed && value === undefined) outbox.frames.frame(FrameType.miss, id)
+      if (!isClosed && value !== undefined) outbox.frames.value(id, value)
     } catch (err) {
       this.fail(index, err)
       return
@@ -140,13 +137,6 @@ export class ServedGet {
     } catch (err) {
       this.failAll(err)
     }
-  }
-
-  /** A peer that cannot read the tags must not keep the value, for it would miss their removal. */
-  #withoutTags (value: Value): Value | undefined {
-    const { ask } = this
-    if (ask === 'get' || ask === 'forwarded') return { ...value, tags: [], mayKeep: false }
-    return ask === 'load' || ask === 'reload' ? { ...value, tags: [], mayKeep: false, ttl: 0 } : undefined
   }
 
   #close (index: number): void {

@@ -173,11 +173,8 @@ export class PreviousValues {
 
   /** Whether another member's values could pass the check. */
   #mayAsk (id: string): boolean {
-    const { network, clock } = this.#context
-    const peer = network.peer(id)
-    // with manual membership, only a stream shows the version
-    return this.#receiver.checks.get(id)?.isPossible(this.#group.history.changedAt(clock.now())) === true &&
-      !(peer.isAsked && peer.isLegacy)
+    const { clock } = this.#context
+    return this.#receiver.checks.get(id)?.isPossible(this.#group.history.changedAt(clock.now())) === true
   }
 
   #ownerOf (key: string): string | undefined {

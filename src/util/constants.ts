@@ -74,8 +74,6 @@ export const MAX_WAITING_GETS = 65_536
 export const UNSET_TTL = Number.MAX_VALUE
 /** Tags of one value. */
 export const MAX_TAGS = 1_024
-/** The most tags that protocol 1.2 carries. A value with more never reaches the memory of such a member. */
-export const FEW_TAGS = 64
 /** A tag travels with an 8-bit length. */
 export const MAX_TAG_BYTES = 255
 

@@ -202,5 +202,5 @@ function lengthPrefix (length: number): number[] {
 }
 
 async function rpcStream (from: StandaloneGroupcache, to: StandaloneGroupcache): Promise<Stream> {
-  return from.libp2p.dialProtocol(to.multiaddrs, '/groupcache/default/rpc/1.2.0')
+  return from.libp2p.dialProtocol(to.multiaddrs, '/groupcache/default/rpc/1.3.0')
 }

@@ -26,7 +26,7 @@ describe('HTTP servers of two versions', function () {
 
   async function openReleased (origin: HttpOrigin, seeds: string[]): Promise<{ url: string, node: StandaloneGroupcache }> {
     const released = await importReleased()
-    const door = await import(new URL('dist/side-door/index.js', await buildReleased()).href) as { createSideDoor: typeof createSideDoor }
+    const door = await import(new URL('dist/integrations/http-server/index.js', await buildReleased()).href) as { createSideDoor: typeof createSideDoor }
     const node = await released.createGroupcache({ cluster: 'doors', name: 'released', discovery: seeds.length === 0 ? [] : [released.bootstrap(seeds)], listen: ['/ip4/127.0.0.1/tcp/0'] })
     others.push(node)
     doors.push(await door.createSideDoor({ cache: node, port: 0, groups: { default: { origin: `${origin.url}/{key}` }, put: {} } }))
@@ -70,7 +70,7 @@ describe('HTTP servers of two versions', function () {
     expect(origin.asked.filter(path => path.startsWith('/plain'))).to.have.length(keys.length)
   })
 
-  it('show each other on their pages without figures, and keep their streams', async () => {
+  it('show each other on their pages with figures, and keep their streams', async () => {
     const origin = await start()
     const released = await openReleased(origin, [])
     const today = await openToday(origin, [addressOf(released.node)])
@@ -84,12 +84,10 @@ describe('HTTP servers of two versions', function () {
       watched.end()
       return members
     }
-    expect((await membersOn(today.url)).map(({ name, findings, figures }) => [name, findings, figures === undefined])).to.deep.equal([
-      ['released', [{ level: 'note', text: 'runs version 0.1, whose figures are not shown here' }], true], ['today', [], false]
-    ])
-    expect((await membersOn(released.url)).map(({ name, state, figures }) => [name, state, figures === undefined])).to.deep.equal([
-      ['released', 'alive', false], ['today', 'alive', true]
-    ])
+    for (const { url } of [today, released]) {
+      expect((await membersOn(url)).map(({ name, figures }) => [name, figures !== undefined]))
+        .to.deep.equal([['released', true], ['today', true]])
+    }
     expect(before.map(({ status }) => status)).to.deep.equal(['open', 'open'])
   })
 })

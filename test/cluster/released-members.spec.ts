@@ -1,7 +1,6 @@
 // Today's members and those of the last release in one cluster: a rolling deploy from the one to the other loses nothing.
 
 import { expect } from 'chai'
-import { DEFAULT_HAND_OVER_TIMEOUT } from '../../src/util/constants.js'
 import { randomUUID } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -140,75 +139,17 @@ describe('members of the last release and of today', function () {
     await expectFresh()
   })
 
-  it('are replaced, the only one without delay though its values are refused: they are loaded again', async () => {
-    const old = await join('released', 'a')
-    await Promise.all(KEYS.map(key => old.group.set(key, 'set')))
-    const { group } = await join('new', 'b')
-    const begin = performance.now()
-    await leave(old)
-    expect(performance.now() - begin).to.be.below(DEFAULT_HAND_OVER_TIMEOUT)
-    expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map(key => origin.get(key)))
-  })
-
-  describe('with values that have more tags than the release accepts', () => {
-    const tags = Array.from({ length: 300 }, (_, i) => `product-${i}`)
-    const keys = KEYS.slice(0, 30)
-    let version: number
-    beforeEach(() => { version = 1 })
-
-    /** The release refuses so many tags, so its own loader caches nothing. */
-    const pagesAt = (node: StandaloneGroupcache, isNew: boolean): Group<number> => node.group<number>('pages', {
-      copies: 2,
-      staleWhileRevalidate: 60_000,
-      load: (_key, { setTags, setTtl }) => {
-        if (isNew) setTags(tags)
-        else setTtl(0)
-        return version
-      }
+  for (const [from, to] of [['released', 'new'], ['new', 'released']] as const) {
+    it(`hand all values over from a ${from} member to a ${to} one`, async () => {
+      const old = await join(from, 'a')
+      await Promise.all(KEYS.map(key => old.group.set(key, 'set')))
+      const { group } = await join(to, 'b')
+      await leave(old)
+      expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map(() => 'set'))
     })
 
-    async function expectRemovable (remover: Group<number>, ...groups: Array<Group<number>>): Promise<void> {
-      version++
-      await remover.removeByTag('product-299')
-      for (const group of groups) expect(await group.getMany(keys)).to.deep.equal(keys.map(() => version))
-    }
-
-    it('answer every get, and none with a removed value, while members come and go', async () => {
-      const first = await join('new', 'a')
-      const today = pagesAt(first.node, true)
-      await today.getMany(keys)
-      const released = pagesAt((await join('released', 'b')).node, false)
-      expect(await released.getMany(keys)).to.deep.equal(keys.map(() => 1))
-      await expectRemovable(today, released, today)
-      await expectRemovable(released, released, today)
-      await leave(first)
-      await expectRemovable(released, released)
-    })
-
-    it('lose the previous value in a set, and keep no value that its tags would not remove', async () => {
-      const released = (await join('released', 'a')).node.group<number>('written')
-      const today = (await join('new', 'b')).node.group<number>('written')
-      const [set, stored, made] = keys.filter(key => today.owner(key).name === 'a') as [string, string, string]
-      await today.setMany([[set, 0], [stored, 0]])
-      await today.set(set, 1, { tags })
-      await today.set(stored, 1, { tags, wait: 'owner' })
-      expect(await today.getOrSet(made, () => 1, { tags })).to.equal(1)
-      expect(await released.getMany([set, stored, made])).to.deep.equal([undefined, undefined, undefined])
-      expect(await released.getOrSet(made, () => 2, { timeout: 10_000 })).to.equal(2)
-    })
-
-    it('get them through a store of the release, which does not keep them', async () => {
-      const listen = ['/ip4/127.0.0.1/tcp/0']
-      await using store = await create.released({ cluster, store: true, discovery: [], listen })
-      const app = await startNode({ cluster, weight: 0, discovery: [bootstrap([addressOf(store)])] })
-      await app.ready({ members: 2 })
-      const today = pagesAt(app, true)
-      expect(await today.getMany(keys)).to.deep.equal(keys.map(() => 1))
-      await expectRemovable(today, today)
-    })
-
-    it('take them from a folder only if they can send their tags', async () => {
-      const folder = await mkdtemp(`${tmpdir()}/groupcache-tags-`)
+    it(`open the folder of a ${from} member whole in a ${to} one`, async () => {
+      const folder = await mkdtemp(`${tmpdir()}/groupcache-released-`)
       const run = async (version: Version, work: (group: Group<number, undefined>) => Promise<void>): Promise<void> => {
         await using node = await create[version]({ cluster, folder, discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'] })
         const group = node.group<number>('written')
@@ -216,49 +157,19 @@ describe('members of the last release and of today', function () {
         await work(group)
       }
       try {
-        await run('new', async group => {
+        await run(from, async group => {
           await group.set('few', 1)
-          await group.setMany([['many', 1], ['removed', 1]], { tags })
-          await group.set('removed', 1, { tags: [...tags, 'last'] })
+          await group.set('many', 2, { tags: KEYS })
         })
-        await run('new', async group => {
-          await until(() => group.stats().items === 3)
-          await group.removeByTag('last')
-          expect(await group.getMany(['few', 'many', 'removed'])).to.deep.equal([1, 1, undefined])
-        })
-        await run('released', async group => {
-          await until(() => group.stats().items > 0)
-          expect(await group.getMany(['few', 'many'])).to.deep.equal([1, undefined])
+        await run(to, async group => {
+          await until(() => group.stats().items === 2)
+          expect(await group.getMany(['few', 'many'])).to.deep.equal([1, 2])
         })
       } finally {
         await rm(folder, { recursive: true })
       }
     })
-  })
-
-  it('keep no values in a folder after meeting an old script, whose removals need no store [long]', async () => {
-    const folder = await mkdtemp(`${tmpdir()}/groupcache-script-`)
-    try {
-      const first = await startNode({ cluster, folder })
-      await first.group<string>('g').set('k', 'old')
-      const options = { cluster, weight: 0, listen: [], discovery: [bootstrap([addressOf(first)])] }
-      const script = await create.released(options)
-      for (const node of [first, script]) await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
-      await script.stop()
-      await until(() => first.members.length === 1)
-      await first.stop()
-      {
-        await using again = await create.released({ ...options, discovery: [] })
-        await again.group('g').remove('k')
-      }
-      await using next = await create.new({ cluster, folder, discovery: [], listen: [] })
-      const group = next.group<string>('g')
-      await next.ready({ members: 1 })
-      expect(await group.get('k')).to.equal(undefined)
-    } finally {
-      await rm(folder, { recursive: true })
-    }
-  })
+  }
 
   it('find values and removals of a group that a third member lacks', async () => {
     const old = await join('released', 'a')
@@ -285,7 +196,7 @@ describe('a member of an earlier release', function () {
   before(function () { if (!hasReleased()) this.skip() })
   afterEach(() => Promise.all([stopNodes(), old?.stop()]))
 
-  for (const commit of ['754fbee', '9a2b0c8']) {
+  for (const commit of ['34048f29']) {
     it(`is refused with one warning, whichever side dials: ${commit}`, async () => {
       const cluster = randomUUID()
       const node = await startNode({ cluster, name: 'new' })
@@ -299,7 +210,7 @@ describe('a member of an earlier release', function () {
         expect((await rejection(node.addPeer(addressOf(other)))).message).to.include('too old')
       })
       expect(warnings).to.have.length(1)
-      expect(warnings[0]).to.include('refuses old').and.include('34048f29')
+      expect(warnings[0]).to.include('refuses old').and.include('372fcf3b')
       expect(joined).to.deep.equal([])
       expect(await node.group('g', { load: key => key }).getMany(KEYS)).to.deep.equal(KEYS)
     })

@@ -8,9 +8,8 @@ import ts from 'typescript'
 import { buildReleased, hasReleased } from '../support/released.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const ENTRIES = ['index', 'keyv/index', 'next/index', 'opentelemetry/index', 'side-door/index', 'testing/index']
-/** Where an entry has its source today. */
-const sourceOf = (entry: string): string => entry === 'index' ? entry : `integrations/${entry.replace('side-door', 'http-server')}`
+const INTEGRATIONS = ['keyv', 'next', 'opentelemetry', 'http-server', 'testing']
+const ENTRIES = ['index', ...INTEGRATIONS.map(name => `integrations/${name}/index`)]
 
 const { options } = ts.parseJsonConfigFileContent(ts.readConfigFile(join(ROOT, 'tsconfig.json'), file => ts.sys.readFile(file)).config, ts.sys, ROOT)
 const settings: ts.CompilerOptions = { ...options, noEmit: true, incremental: false, noUnusedLocals: false, skipLibCheck: true }
@@ -56,10 +55,10 @@ describe('the types of the released version', function () {
         const { typeParameters = [] } = checker.getDeclaredTypeOfSymbol(symbol) as ts.InterfaceType
         return (symbol.flags & ts.SymbolFlags.Class) === 0 ? [] : [{ name: each.name, type: `${each.name}${typeParameters.length === 0 ? '' : `<${typeParameters.map(() => 'string').join()}>`}` }]
       })
-      files[`${entry.replace('/', '-')}.ts`] = [
+      files[`${entry.replaceAll('/', '-')}.ts`] = [
         `import * as released from '${from(released, entry)}'`,
-        `import * as today from '${from(join(ROOT, 'src'), sourceOf(entry))}'`,
-        `import type { ${exported.map(({ name }) => name).join(', ')} } from '${from(join(ROOT, 'src'), sourceOf(entry))}'`,
+        `import * as today from '${from(join(ROOT, 'src'), entry)}'`,
+        `import type { ${exported.map(({ name }) => name).join(', ')} } from '${from(join(ROOT, 'src'), entry)}'`,
         'type Public<T> = { [Name in keyof T]: T[Name] }',
         // a function takes what it took, and returns what can be used as what it returned
         ...values.map(name => `export const ${name}Then: typeof released.${name} = today.${name}`),

@@ -168,7 +168,7 @@ async function inspectKey (request: KeyRequest): Promise<Response> {
   const { cachedAt, secondAt } = located
   const holder = (cachedAt.find(({ where }) => where !== 'hot') ?? cachedAt[0])?.member ?? secondAt[0]
   const question = { past: false, keys: [{ group: group.name, key }] }
-  // a member of version 0.1 reports no figures, nor does a member that has just left
+  // a member that has just left reports no figures
   const figures = holder && await server.internals.figuresOf(String(holder.peerId), question).catch(() => undefined)
   const held = figures?.held[0] ?? null
   return c.json({

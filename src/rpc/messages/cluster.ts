@@ -2,7 +2,7 @@
 
 import { ProtocolViolationError } from '../../base/errors.js'
 import {
-  readFigures, readQuestion, writeFigures, writeQuestion, type Figures, type FiguresQuestion, type LegacyFigures
+  readFigures, readQuestion, writeFigures, writeQuestion, type Figures, type FiguresQuestion
 } from '../wire/figures.js'
 import { shortText, struct } from './layout.js'
 import { DONE, answer, done, type Message } from './message.js'
@@ -51,7 +51,7 @@ export const PROBE: Message<string, Probed> = {
  * Asks a member for its figures, once a second while somebody looks at the asker's page; see
  * observability/node-figures.ts.
  */
-export const FIGURES: Message<FiguresQuestion, Figures | LegacyFigures> = {
+export const FIGURES: Message<FiguresQuestion, Figures> = {
   name: 'figures',
   type: 21,
   write: writeQuestion,

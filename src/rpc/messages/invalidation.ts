@@ -50,15 +50,7 @@ export const SET: Message<Setting, number> = {
   answer: DIGEST,
   quota: 'requests',
   mayBeLarge: ({ newValue }) => newValue.bytes.byteLength > MAX_SMALL_BYTES,
-  withinTags: ({ newValue }, maxTags) => newValue.tags.length > maxTags ? SET_AS_REMOVE : undefined,
   subject: ({ newValue }) => newValue
-}
-
-/** Only removes the previous value. */
-const SET_AS_REMOVE: Pick<typeof SET, 'type' | 'write'> = {
-  type: REMOVE.type,
-  write: (fields, { hop, ticket, newValue: { group, key } }) =>
-    REMOVE.write(fields, { hop, ticket, removal: { kind: 'keys', group, keys: [key] } })
 }
 
 /** As {@link SET}, but answered as soon as the value is stored. */

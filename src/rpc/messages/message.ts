@@ -2,8 +2,8 @@
 // of each area. Only GET, with CANCEL and TRACE, is in wire/frames.ts instead: each of its keys is answered separately.
 //
 // To add a kind: 1. declare it; 2. answer it: `answerers.on(KIND, …)`, next to the other handlers of its area;
-// 3. ask: `peer.call(KIND, question)`. A member of version 0.1 ends the stream when it gets an unknown kind, so set
-// `isSince13`.
+// 3. ask: `peer.call(KIND, question)`. A member of version 0.2 ends the stream when it gets an unknown kind, so set
+// `isSince14`.
 
 import { ProtocolViolationError } from '../../base/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
@@ -52,11 +52,9 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
    */
   mayBeLarge? (question: Question): boolean
   /**
-   * New in version 1.3: a call to a member of the last release sends nothing, and fails with UnsupportedProtocolError.
+   * New in version 1.4: a call to a member of the last release sends nothing, and fails with UnsupportedProtocolError.
    */
-  readonly isSince13?: true
-  /** What to send instead if the question has more than `maxTags` tags, which the peer cannot read. */
-  withinTags? (question: Question, maxTags: number): Pick<FrameBody<Question>, 'type' | 'write'> | undefined
+  readonly isSince14?: true
   /** The group and key to name in errors. @default the question's own `group` and `key` */
   subject? (question: Question): { group: string, key?: string }
 }

@@ -51,10 +51,7 @@ export const SETTLE: Message<Settlement, boolean> = {
   },
   answer: WHETHER,
   quota: 'requests',
-  mayBeLarge: ({ made }) => made !== undefined && made.bytes.byteLength > MAX_SMALL_BYTES,
-  withinTags: ({ group, id, made }, maxTags) => (made?.tags.length ?? 0) > maxTags
-    ? { type: SETTLE.type, write: fields => SETTLE.write(fields, { group, id }) }
-    : undefined
+  mayBeLarge: ({ made }) => made !== undefined && made.bytes.byteLength > MAX_SMALL_BYTES
 }
 
 /** How old a value is, and for how many milliseconds it is fresh; undefined = it is not there. */

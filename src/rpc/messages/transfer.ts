@@ -43,7 +43,6 @@ export const OFFER: Message<Offer, Receipt> = {
   ...struct({ id: whole, group: shortText, role: oneOf(ROLES) }),
   answer: answer(struct({ outcome: oneOf(OUTCOMES), epoch: whole, refused: numbers })),
   quota: 'requests',
-  isSince13: true,
   mayBeLarge: () => true
 }
 
@@ -89,7 +88,6 @@ export const PULL: Message<Pull, Pulled> = {
     onLease: (pulled, lease) => { pulled.lease = lease }
   }),
   quota: 'requests',
-  isSince13: true,
   awaitsCatchUp: true,
   mayBeLarge: () => true
 }
@@ -101,7 +99,6 @@ export const WARM_UP: Message<{ readonly group: string, readonly keys: readonly 
   ...struct({ group: shortText, keys: { write: writeKeys, read: readKeys } }),
   answer: DONE,
   quota: 'requests',
-  isSince13: true,
   mayBeLarge: () => true
 }
 

@@ -4,7 +4,7 @@
 
 import { messagePack } from '../../store/codec/message-pack.js'
 import { ProtocolViolationError } from '../../base/errors.js'
-import { FieldReader } from './field-reader.js'
+import type { FieldReader } from './field-reader.js'
 import type { FieldWriter } from './field-writer.js'
 import type { KeyOfGroup } from '../messages/read.js'
 
@@ -160,9 +160,6 @@ const isFigures = object([], {
   news: optional(isNews)
 })
 
-/** What is read of the figures of version 0.1, which have another form. */
-export interface LegacyFigures { readonly isOld: true, readonly groups: ReadonlyArray<{ readonly name: string }> }
-
 export interface FiguresQuestion {
   /** Whether the last ten minutes are wanted as well. */
   readonly past: boolean
@@ -171,11 +168,9 @@ export interface FiguresQuestion {
   readonly day?: boolean
   /** At most 255. */
   readonly keys: readonly KeyOfGroup[]
-  /** The asker runs version 0.1, which cannot read the answer. */
-  readonly isOld?: boolean
 }
 
-/** The bits of a question's first byte. Version 0.1 neither sets nor reads the last one. */
+/** The bits of a question's first byte. Version 0.2 refuses a question without the last one. */
 const Wanted = { past: 1, news: 2, day: 4, messagePack: 8 } as const
 
 export function writeQuestion (fields: FieldWriter, { past, news = false, day = false, keys }: FiguresQuestion): void {
@@ -188,21 +183,18 @@ export function readQuestion (fields: FieldReader): FiguresQuestion {
   const wanted = fields.u8()
   const has = (bit: number): boolean => (wanted & bit) !== 0
   const keys = Array.from({ length: fields.u8() }, () => ({ group: fields.shortText(), key: fields.text() }))
-  return { past: has(Wanted.past), news: has(Wanted.news), day: has(Wanted.day), keys, isOld: !has(Wanted.messagePack) }
+  return { past: has(Wanted.past), news: has(Wanted.news), day: has(Wanted.day), keys }
 }
 
 const codec = messagePack<unknown>()
-/** The first byte of a MessagePack map is at least this. The figures of version 0.1 begin with a smaller one. */
-const FIRST_MAP_BYTE = 0x80
 
-export function writeFigures (_fields: FieldWriter, figures: Figures | LegacyFigures): Uint8Array {
+export function writeFigures (_fields: FieldWriter, figures: Figures): Uint8Array {
   return codec.encode(figures)
 }
 
 /** @throws ProtocolViolationError */
-export function readFigures (fields: FieldReader): Figures | LegacyFigures {
+export function readFigures (fields: FieldReader): Figures {
   const bytes = fields.rest()
-  if ((bytes[0] ?? 0) < FIRST_MAP_BYTE) return readLegacy(new FieldReader(bytes, 0))
   try {
     const figures = codec.decode(bytes)
     if (isFigures(figures)) return figures
@@ -210,29 +202,4 @@ export function readFigures (fields: FieldReader): Figures | LegacyFigures {
     // reported below
   }
   throw new ProtocolViolationError('figures that cannot be read')
-}
-
-/**
- * Version 0.1 writes its version, runtime, numbers and waits; then for each group its name, numbers, slowest loads and
- * last failure.
- */
-function readLegacy (fields: FieldReader): LegacyFigures {
-  const skipList = (skipKey?: () => unknown): void => {
-    for (let left = fields.u8(); left > 0; left--) {
-      skipKey?.()
-      fields.f64()
-    }
-  }
-  fields.shortText()
-  fields.shortText()
-  skipList()
-  skipList(() => fields.u8())
-  const groups = Array.from({ length: fields.u16() }, () => {
-    const name = fields.shortText()
-    skipList()
-    skipList(() => fields.text())
-    fields.text()
-    return { name }
-  })
-  return { isOld: true, groups }
 }

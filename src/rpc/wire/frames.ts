@@ -14,14 +14,13 @@
 //   tags = count u8 · [count u16, if that is 255] · tag*
 
 import {
-  DEFAULT_FORMAT, FEW_TAGS, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES,
+  DEFAULT_FORMAT, MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_MESSAGE_BYTES, MAX_NAME_BYTES, MAX_TAGS, MAX_TAG_BYTES,
   MAX_TRACE_BYTES, MAX_VALUE_BYTES, UNSET_TTL
 } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../base/errors.js'
 import { FieldReader } from './field-reader.js'
 import type { Carrier } from '../../base/tracing.js'
 import type { Ask, Value } from './ask.js'
-import type { Stream } from '@libp2p/interface'
 import type { FieldWriter } from './field-writer.js'
 import type { Lease } from '../../store/lease.js'
 
@@ -81,7 +80,7 @@ export const MAX_UNCUT_BYTES = 68 * 1024
 /** Bytes of a long frame in each PART but the last. With its headers, a PART fits into one Noise message. */
 export const PIECE_BYTES = 60 * 1024
 
-/** By their codes in a GET. Version 0.1 has four codes for 'moved', which allow asking earlier owners in turn. */
+/** By their codes in a GET. The codes 3 to 5 are not sent. */
 export const ASKS: readonly Ask[] =
   ['get', 'forwarded', 'moved', 'moved', 'moved', 'moved', 'look', 'outdated', 'load', 'reload', 'second']
 
@@ -235,12 +234,7 @@ export function readFailure (frame: Buffer): Failure {
 }
 
 /** The versions of the request protocol, the newest first. A stream's opener offers all, and the peer picks one. */
-const VERSIONS = ['1.3.0', '1.2.0'] as const
-
-/** The most tags of a value on a stream. A relayed stream has version 1.2, because its other end may be that old. */
-export function maxTagsOn ({ protocol }: Pick<Stream, 'protocol'>): number {
-  return protocol.endsWith('/1.2.0') ? FEW_TAGS : MAX_TAGS
-}
+export const VERSIONS = ['1.4.0', '1.3.0'] as const
 
 /**
  * The protocol ids for a cluster's request streams.

@@ -4,7 +4,7 @@
 
 import { createHash } from 'node:crypto'
 import { pause, untilNextRound, within, type Clock } from '../../util/clock.js'
-import { FEW_TAGS, FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.js'
+import { FOLDER_PATIENCE, FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.js'
 import { messageOf } from '../../base/errors.js'
 import { putLast } from '../../util/limits.js'
 import { PeersSeen, type PeersSeenInit } from './peers-seen.js'
@@ -441,10 +441,7 @@ export class SavedValues {
           await file.add(groups.get(group)?.format)
         }
         const before = file.size
-        const { ttl, age, tags } = value
-        // version 0.1 cannot send more than FEW_TAGS, so it is made to skip such a value as expired
-        const rest = tags.length > FEW_TAGS ? [-Infinity, age, tags, ttl] : [ttl, age, tags]
-        const written = file.add([value.key, value.bytes, ...rest])
+        const written = file.add([value.key, value.bytes, value.ttl, value.age, value.tags])
         bytes += file.size - before
         if (written !== undefined) await written
       }

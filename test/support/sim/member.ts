@@ -65,7 +65,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     onNameChecked: () => {},
     onHandOver: init.onHandOver,
     network: {
-      protocols: ['/rpc/1.3.0'],
+      protocols: ['/rpc/1.4.0'],
       relayProtocol: '/relay/1.2.0',
       timeout: init.rpcTimeout,
       dialler: transport,

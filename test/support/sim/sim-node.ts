@@ -114,7 +114,7 @@ export class SimNode implements Host {
     const groupOptions = { ...options, ...loaders[makers] }
     const groups = makers === 'others' ? { groups: announceGroup('g', groupOptions) } : {}
     const member = createMember(this, {
-      self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: 0, addresses: [], lease: 'held', ...place, ...groups },
+      self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: 0, addresses: [], lease: 'held', protocol: '1.4.0', ...place, ...groups },
       mayReplace: isUnnamed && !onlyAsks,
       rpcTimeout,
       timing,

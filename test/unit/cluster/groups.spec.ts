@@ -178,6 +178,6 @@ describe('the keys of a group that some members load', () => {
   it('come with terms that members of the released version read as no group of theirs', () => {
     const text = encodeGroups(['pages', 'jobs'].map(name => [name, { terms: terms(name === 'jobs', 90_000.5) }])) as string
     expect(text.startsWith(['pages', 'jobs'].map(tagOf).sort().join(''))).to.equal(true)
-    expect(text).to.match(/!(.{4}n?,90000.5,,,;){2}$/)
+    expect(text).to.match(/!(.{4}n?,90000.5;){2}$/)
   })
 })

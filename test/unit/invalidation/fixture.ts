@@ -32,7 +32,6 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     ownedLately: () => network.wasOwner,
     isClientOnly: () => false,
     lacksLease: () => false,
-    hasLegacyMembers: () => false,
     candidates: () => network.named,
     onStandstill: () => {}
   }

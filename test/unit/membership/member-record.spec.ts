@@ -54,7 +54,7 @@ describe('a record from the network', () => {
     }))
   })
 
-  const wrong: Record<Exclude<keyof MemberRecord, 'app' | 'groups' | 'zone' | 'machine' | 'label' | 'lease'>, unknown[]> = {
+  const wrong: Record<Exclude<keyof MemberRecord, 'app' | 'groups' | 'zone' | 'machine' | 'label' | 'lease' | 'protocol'>, unknown[]> = {
     id: ['', 'x'.repeat(129), 5, null, undefined, {}],
     name: ['', 'x'.repeat(256), 'é'.repeat(128), 5, null, undefined],
     weight: [-0.001, -1, MIN_WEIGHT / 2, MAX_WEIGHT * 2, NaN, Infinity, '1', null, undefined],

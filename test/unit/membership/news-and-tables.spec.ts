@@ -19,7 +19,7 @@ describe('gossip about this node', () => {
 })
 
 describe('the groups of this node', () => {
-  it('are announced once for many that begin together, to connected members directly as well, and less and less often', async () => {
+  it('are announced once for many that begin together, to connected members directly as well', async () => {
     const { membership, clock, published, exchanged } = await startWith(['x', 'y'])
     await clock.advance(5_000)
     const tell = async (...groups: string[]): Promise<Array<string | undefined>> => {
@@ -30,15 +30,6 @@ describe('the groups of this node', () => {
     }
     expect([await tell('a', 'ab', 'abc'), new Set(exchanged)]).to.deep.equal([['abc'], new Set(['x', 'y'])])
     expect(membership.self).to.include({ groups: 'abc', incarnation: 1 })
-    for (let i = 0; i < 12; i++) {
-      membership.setGroups(`${i}`)
-      await clock.advance(30_000)
-    }
-    expect([await tell('last'), membership.self.incarnation]).to.deep.equal([[], 13])
-    await clock.advance(30_000)
-    expect(membership.self).to.include({ groups: 'last', incarnation: 14 })
-    await clock.advance(300_000)
-    expect(await tell('after a while')).to.deep.equal(['after a while'])
   })
 })
 

@@ -194,7 +194,6 @@ export class ClusterMonitor {
         view,
         poller,
         isMissing: missing.some(({ id }) => id === view.peerId),
-        isOld: poller?.isOld === true,
         silentFor: now - (poller?.answeredAt ?? now),
         measured: poller?.measurements(view.self)
       }

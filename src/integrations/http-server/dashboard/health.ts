@@ -41,8 +41,6 @@ export interface MemberFacts extends Pick<Member, 'state' | 'weight'> {
   share: number
   /** Milliseconds since the member was first seen, or since it left or died. */
   since: number
-  /** The member runs version 0.1, whose figures cannot be read. */
-  isOld: boolean
   /** Milliseconds since the member last reported its figures. */
   silentFor: number
   /** Undefined until the member has reported figures. */
@@ -116,11 +114,10 @@ export function memberFindings (members: readonly MemberFacts[]): (member: Membe
     version: [...groupBy(reports, ({ version }) => version)].sort((a, b) => b[1].length - a[1].length)[0]?.[0]
   }
 
-  function * ofPresence ({ state, weight, share, since, isOld, silentFor, measured }: MemberFacts): Generator<Finding> {
-    if (!isOld && silentFor > SILENT_AFTER) yield warning(`has not answered for ${duration(silentFor)}`, HELP.silent)
+  function * ofPresence ({ state, weight, share, since, silentFor, measured }: MemberFacts): Generator<Finding> {
+    if (silentFor > SILENT_AFTER) yield warning(`has not answered for ${duration(silentFor)}`, HELP.silent)
     // only a note: the member still answers here, and one lost probe is harmless
     else if (state === 'suspect') yield note('did not answer another member in time')
-    if (isOld) yield note('runs version 0.1, whose figures are not shown here')
     if (since < SETTLED_AFTER) return
     if (share === 0 && weight > 0 && present.some(other => other.share > 0)) {
       yield warning('owns no keys, because another member has its name', HELP.name)

@@ -1,6 +1,5 @@
 // Asks one member for its figures, and keeps what is needed of its last answers.
 
-import { UnsupportedProtocolError } from '@libp2p/interface'
 import { median, sumBy } from './aggregate.js'
 import { HIGH_DELAY, type MemberMeasurements } from './health.js'
 import { ratesOf, type History } from './history.js'
@@ -26,8 +25,6 @@ export class MemberPoller {
   news: ReceivedNews | undefined
   /** A performance.now(). */
   answeredAt = performance.now()
-  /** The member runs version 0.1, whose figures cannot be read. */
-  isOld = false
   #isAsking = false
   /** The member's `process.news` counter when `news` was read, and when that was. */
   #newsRead = { counter: 0, at: 0 }
@@ -36,7 +33,7 @@ export class MemberPoller {
 
   /** Never rejects. @param history - gets the member's past with its first answer */
   async poll (id: string, internals: MemberInternals, keys: readonly KeySummary[], history: History): Promise<void> {
-    if (this.#isAsking || this.isOld) return
+    if (this.#isAsking) return
     this.#isAsking = true
     const askedAt = performance.now()
     const before = this.figures
@@ -56,9 +53,8 @@ export class MemberPoller {
       this.answeredAt = performance.now()
       this.#answers.push({ ...process, took: this.answeredAt - askedAt, cpu: process.cpu - (before?.process.cpu ?? 0) })
       if (this.#answers.length > MAX_ANSWERS) this.#answers.shift()
-    } catch (err) {
-      // other errors need no handling: the membership shows that a member has left, and `answeredAt` that it is silent
-      this.isOld = err instanceof UnsupportedProtocolError
+    } catch {
+      // errors need no handling: the membership shows that a member has left, and `answeredAt` that it is silent
     }
     this.#isAsking = false
   }

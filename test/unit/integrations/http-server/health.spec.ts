@@ -8,7 +8,7 @@ import type { Finding, GroupTotal, MemberFacts, MemberMeasurements } from '../..
 import type { ClusterFacts, Verdict } from '../../../../src/integrations/http-server/dashboard/verdict.js'
 
 function member (name: string, facts: Partial<MemberFacts> = {}, measured: Partial<MemberMeasurements> = {}): MemberFacts & { name: string } {
-  return { name, state: 'alive', isMissing: false, weight: 1, share: 0.25, since: 1e6, isOld: false, silentFor: 900, measured: { version: '0.1.0', uptime: 1e6, took: 3, delay: 2, delayedSeconds: 0, isComputing: true, sees: 4, gets: 15_000, errors: 0, ...measured }, ...facts }
+  return { name, state: 'alive', isMissing: false, weight: 1, share: 0.25, since: 1e6, silentFor: 900, measured: { version: '0.1.0', uptime: 1e6, took: 3, delay: 2, delayedSeconds: 0, isComputing: true, sees: 4, gets: 15_000, errors: 0, ...measured }, ...facts }
 }
 
 const others = [member('a', {}, { took: undefined }), member('b'), member('c')]
@@ -26,7 +26,6 @@ describe('what stands out in a cluster', () => {
     ['one that left', member('d', { state: 'left', since: 12_000 }), 'note: left 12 s ago'],
     ['one that is frozen', member('d', { state: 'suspect', silentFor: 4_100 }), 'warn: has not answered for 4.1 s'],
     ['one that a probe has missed', member('d', { state: 'suspect' }), 'note: did not answer another member in time'],
-    ['one that runs version 0.1', member('d', { isOld: true, silentFor: 1e6, measured: undefined }), 'note: runs version 0.1, whose figures are not shown here'],
     ['one that is slow', member('d', {}, { took: 120 }), 'warn: answers 40 times slower than the others, in 120 ms'],
     ['one that has just started', member('d', {}, { took: 120, uptime: 20_000, delay: 900, delayedSeconds: 9 }), ''],
     ['one that blocks its event loop', member('d', {}, { delay: 640, delayedSeconds: 6 }), 'warn: stalls for up to 640 ms: something blocks its event loop'],

@@ -3,14 +3,12 @@ import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX
 import { ProtocolViolationError } from '../../../../src/base/errors.js'
 import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import { FieldWriter } from '../../../../src/rpc/wire/field-writer.js'
 import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { written } from '../../../support/fake-stream.js'
 import { thrownBy } from '../../../support/thrown.js'
 import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
 import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
 import { WARM_UP } from '../../../../src/rpc/messages/transfer.js'
-import { startAnsweringEnd } from '../../../support/answering-end.js'
 import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { FrameBody } from '../../../../src/rpc/messages/message.js'
@@ -71,15 +69,6 @@ describe('frames for many keys', () => {
       })
       expect(readFrame(WARM_UP, frame).keys).to.deep.equal(['a'.repeat(length)])
     }
-  })
-
-  it('of version 0.1 find nothing, and the stream stays open', () => {
-    const { stream } = startAnsweringEnd()
-    // group 'g', the keys 'a' and 'b'
-    const question = Buffer.from('0167' + '0002' + '0001' + '0001' + '00000002' + '6162', 'hex')
-    stream.receive(written(frames => { for (const type of [22, 23]) frames.frame(type, type, question) }))
-    expect(stream.frames.map(({ type, id, rest }) => [type, id, [...rest]])).to.deep.equal([[134, 22, [0, 0, 0]], [134, 23, [0, 0, 0]]])
-    expect(stream.abortedWith).to.equal(undefined)
   })
 })
 
@@ -258,15 +247,8 @@ describe('figures of a member', () => {
     }))
     for (const wanted of [{ past: true }, { past: false }, { past: false, news: true as const }]) {
       const question = { ...wanted, keys: [{ group: 'g', key: 'ké' }] }
-      expect(readFrame(FIGURES, frameOf(frames => { writeFrame(frames, 1, FIGURES, question) }))).to.deep.equal({ news: false, day: false, isOld: false, ...question })
+      expect(readFrame(FIGURES, frameOf(frames => { writeFrame(frames, 1, FIGURES, question) }))).to.deep.equal({ news: false, day: false, ...question })
     }
-  })
-
-  it('of version 0.1 give the names of the groups', () => {
-    const fields = new FieldWriter().shortText('0.1.0').shortText('Node.js').u8(1).f64(5).u8(1).u8(3).f64(2).u16(2)
-    for (const name of ['users', 'pages']) fields.shortText(name).u8(2).f64(1).f64(2).u8(1).text('slow').f64(9).text('failure')
-    const frame = frameOf(frames => { frames.frame(FIGURES.answer.type, 1, fields.u8(0).u8(0).u8(0).bytes) })
-    expect(readFrame(FIGURES.answer, frame)).to.deep.equal({ isOld: true, groups: [{ name: 'users' }, { name: 'pages' }] })
   })
 
   it('are refused when a field is missing or of another type, and not for a field that is unknown', () => {
