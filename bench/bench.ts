@@ -3,8 +3,10 @@
 //
 //   npm run bench -- [--quick] [--only remote,large,batch,cold,start,local] [--json FILE] [--help]
 //   npm run bench -- service [--help]     a whole web service, with each cache
+//   npm run bench -- fleet [--help]       four processes, in the situations where caches differ
 
 import { open, writeFile } from 'node:fs/promises'
+import { runFleet } from './fleet/command.js'
 import { runService } from './service/service.js'
 import { describeMachine, machineLine } from './suite/machine.js'
 import { HELP, readOptions } from './suite/options.js'
@@ -58,7 +60,10 @@ async function chosenOptions (): Promise<BenchOptions | 'help' | undefined> {
 // so that the exit handlers run
 for (const [signal, code] of [['SIGINT', 130], ['SIGTERM', 143]] as const) process.once(signal, () => { process.exit(code) })
 
-const options = process.argv[2] === 'service' ? undefined : await chosenOptions()
 if (process.argv[2] === 'service') await runService(process.argv.slice(3))
-else if (options === 'help') console.log(HELP)
-else if (options !== undefined) await run(options)
+else if (process.argv[2] === 'fleet') await runFleet(process.argv.slice(3))
+else {
+  const options = await chosenOptions()
+  if (options === 'help') console.log(HELP)
+  else if (options !== undefined) await run(options)
+}

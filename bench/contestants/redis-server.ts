@@ -2,25 +2,14 @@
 // disk.
 
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
+import { freePort } from '../suite/free-port.js'
 import type { Answer } from './server-process.js'
 import type { ChildProcess } from 'node:child_process'
-import type { AddressInfo } from 'node:net'
 
 const START_TIMEOUT = 10_000
 /** Somebody else may take the port that was free. */
 const ATTEMPTS = 3
-
-async function freePort (): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const { port } = server.address() as AddressInfo
-  server.close()
-  await once(server, 'close')
-  return port
-}
 
 let redis: ChildProcess | undefined
 

@@ -1,10 +1,9 @@
 // Starts one shop for each cache, in front of one database. Everything runs on loopback, and ends with this process.
 
-import { existsSync } from 'node:fs'
 import { ServerProcess } from '../contestants/server-process.js'
-import { MissingError } from '../contestants/contestant.js'
 import { compile } from '../../examples/demo/compile.js'
 import { fillDatabase, QueryCount } from './database.js'
+import { BENTOCACHE_URL, requireBentocache } from './find-bentocache.js'
 import { RunningShop } from './running-shop.js'
 import type { CacheName } from './caches.js'
 
@@ -17,16 +16,12 @@ export interface Shops {
 
 export const WORKERS = 4
 
-const BENTOCACHE = new URL('./bentocache/', import.meta.url)
-
 /**
  * @param seed - of the traffic; all shops get the same requests
  * @throws MissingError without PostgreSQL, or without what one of the caches needs
  */
 export async function openShops (names: readonly CacheName[], seed: number): Promise<Shops> {
-  if (names.includes('bentocache') && !existsSync(new URL('node_modules/bentocache', BENTOCACHE))) {
-    throw new MissingError('no bentocache; run: npm install --prefix bench/service/bentocache')
-  }
+  if (names.includes('bentocache')) requireBentocache()
   const ends: Array<() => Promise<void>> = []
   const end = async (): Promise<void> => { for (const each of ends.splice(0).reverse()) await each() }
   const startServer = async (name: 'postgres' | 'redis'): Promise<{ address: string, pid: number }> => {
@@ -52,7 +47,7 @@ export async function openShops (names: readonly CacheName[], seed: number): Pro
         workers: WORKERS,
         cluster: `shop-${process.pid}-${i}`,
         redisPort: Number(redis?.address ?? 0),
-        bentocacheUrl: new URL('connect.js', BENTOCACHE).href
+        bentocacheUrl: BENTOCACHE_URL
       }, seed, redis?.pid)
       ends.push(() => shop.end())
       shops.push(shop)

@@ -1,5 +1,6 @@
 // Formats the figures as the Markdown table of docs/performance.md.
 
+import { cpu, markdownTable, ms, whole } from '../suite/markdown.js'
 import { RATE } from './plan.js'
 import type { Figures } from './plan.js'
 
@@ -17,22 +18,5 @@ const ROWS: Array<[string, (figures: Figures) => string]> = [
 
 /** @param shops - the figures of each of `names` */
 export function shopTable (names: readonly string[], shops: readonly Figures[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`
-  return [
-    line(['', ...names]),
-    `|---|${'---:|'.repeat(names.length)}`,
-    ...ROWS.map(([name, cell]) => line([name, ...shops.map(cell)]))
-  ].join('\n')
-}
-
-function whole (figure: number): string {
-  return Math.round(figure).toLocaleString('en')
-}
-
-function cpu (time: number): string {
-  return Number.isNaN(time) ? '–' : `${time.toFixed(2)} ms`
-}
-
-function ms (time: number): string {
-  return `${time < 10 ? time.toFixed(1) : whole(time)} ms`
+  return markdownTable(names, ROWS.map(([name, cell]) => [name, ...shops.map(cell)]))
 }

@@ -8,6 +8,7 @@ export const HELP = `Compares single operations of groupcache with the alternati
 
   npm run bench -- [options]
   npm run bench -- service [--help]    a whole web service instead
+  npm run bench -- fleet [--help]      expensive and large values, a network, writes, a blocked process
 
   --quick              fewer and shorter rounds: less than a minute in all
   --only PARTS         some of ${PARTS.join(',')}; default: all
@@ -62,7 +63,7 @@ const MAX_IN_FLIGHT = 10_000
 const MAX_ROUNDS = 1_000
 const MAX_ROUND_MS = 600_000
 
-function wholeNumber (flag: string, text: string, max: number): number {
+export function wholeNumber (flag: string, text: string, max: number): number {
   if (!/^[1-9]\d*$/.test(text) || Number(text) > max) throw new RangeError(`${flag}: expected whole numbers from 1 to ${max}, got ${JSON.stringify(text)}`)
   return Number(text)
 }
