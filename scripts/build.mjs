@@ -3,10 +3,10 @@
 //     npm run build
 
 import { execFileSync } from 'node:child_process'
-import { chmodSync, cpSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { chmodSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { isBuiltin } from 'node:module'
 import { dirname, join, posix, relative, sep } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 
@@ -21,7 +21,7 @@ const OUTSIDE = [
   // there must be only one in a process
   'prom-client', '@opentelemetry/api'
 ]
-const SOURCES = ['src', 'scripts/build.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
+const SOURCES = ['src', 'docs/troubleshooting.md', 'scripts/build.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
 
 if (existsSync(STAMP) && newest(...SOURCES, 'dist') <= statSync(STAMP).mtimeMs) process.exit()
 if (!existsSync(COMPILER)) {
@@ -35,7 +35,6 @@ try {
 } catch {
   process.exit(1)
 }
-cpSync('src/integrations/http-server/page', 'dist/side-door/page', { recursive: true })
 
 const { bin, exports, dependencies, peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'))
 const { build } = await import('esbuild')
@@ -76,15 +75,15 @@ async function pack () {
     legalComments: 'none',
     chunkNames: 'shared/[name]-[hash]',
     metafile: true,
+    plugins: [{ name: 'page-files', setup: ({ onLoad }) => { onLoad({ filter: /page-files\.js$/ }, evaluated) } }],
     logLevel: 'warning'
   })
-  const packages = new Set()
-  for (const [output, { inputs }] of Object.entries(metafile.outputs)) {
+  // uPlot is among the files of the live page
+  const packages = new Set(['node_modules/uplot'])
+  for (const { inputs } of Object.values(metafile.outputs)) {
     for (const input of Object.keys(inputs)) {
       const [folder] = /^node_modules\/.*node_modules\/(?:@[^/]+\/)?[^/]+|^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(input) ?? []
       if (folder !== undefined) packages.add(folder)
-      const isAtHome = dirname(sourceOf(relative('dist', output))) === dirname(input)
-      if (input.startsWith('src/') && !isAtHome && readFileSync(input, 'utf8').includes('import.meta.url')) throw new Error(`${input} reads files beside it, and was packed into ${output}`)
     }
   }
   writeFileSync('dist/packages.txt', [...packages].sort().map(noticeOf).join('\n'))
@@ -121,6 +120,12 @@ async function convertToCommonJs (outputs) {
     banner: { js: '"use strict";\nconst importMetaUrl = require("node:url").pathToFileURL(__filename).href;' },
     plugins: [{ name: 'commonjs-paths', setup: ({ onResolve }) => { onResolve({ filter: /./ }, redirect) } }]
   })
+}
+
+/** Loads a module as the data that it exports, so that the files which it reads are part of the bundle. */
+async function evaluated ({ path }) {
+  const { default: data } = await import(pathToFileURL(path).href)
+  return { contents: JSON.stringify(data), loader: 'json' }
 }
 
 /** Where a path in dist/ has its source. The paths of the entries are public, so they do not follow the folders of src/. */
