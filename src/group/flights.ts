@@ -100,7 +100,7 @@ export class Flight extends Cancellation {
     if (this.isOver) return
     this.isOver = this.isDetached = true
     this.#table.waiting -= this.#waiters
-    this.#table.delete(this)
+    this.#table.delete(this, result)
     for (const callback of this.#callbacks ?? []) callback(result, err)
   }
 
@@ -131,8 +131,15 @@ export class Flights {
   waiting = 0
   /** The newest flight of each name that is not over. */
   #newest = new Map<string, Flight>()
-  /** Older flights that are not over. They are all detached. */
+  /** Older flights that are not over. They are detached, except those in {@link #earliest}. */
   readonly #superseded = new Set<Flight>()
+  /**
+   * One superseded flight of each name, which removals still reach, so that its result may be kept. Otherwise:
+   * 1. A slow load begins.
+   * 2. Some tag is removed, so the next get starts another load, which supersedes the first.
+   * 3. Step 2 repeats before each load ends. The value is never cached.
+   */
+  readonly #earliest = new Map<string, Flight>()
   #deletions = 0
   readonly #mayJoinStrayed: (key: string, strayedAt: number) => boolean
 
@@ -155,17 +162,17 @@ export class Flights {
     return this.#newest.get(name)
   }
 
-  /** The newest flights of all names. */
+  /** The flights that removals reach. */
   all (): Flight[] {
-    return [...this.#newest.values()]
+    return [...this.#earliest.values(), ...this.#newest.values()]
   }
 
   /** Adds a flight. The caller joins it, and then starts its work. */
   start (key: string, name = key): Flight {
     const older = this.#newest.get(name)
     if (older !== undefined) {
-      // its result must not overwrite the newer one, and no removal would reach it any more
-      older.isDetached = true
+      if (this.#earliest.get(name)?.isDetached === false) older.isDetached = true
+      else this.#earliest.set(name, older)
       this.#superseded.add(older)
     }
     const flight = new Flight(this, key, name)
@@ -174,8 +181,14 @@ export class Flights {
   }
 
   /** Called by a flight that is over. */
-  delete (flight: Flight): void {
-    if (this.#superseded.size > 0 && this.#superseded.delete(flight)) return
+  delete (flight: Flight, result: FlightResult | undefined): void {
+    if (this.#superseded.size > 0) {
+      const earliest = this.#earliest.get(flight.name)
+      if (earliest === flight) this.#earliest.delete(flight.name)
+      if (this.#superseded.delete(flight)) return
+      // an earlier result must not overwrite this one
+      if (earliest !== undefined && result !== undefined) earliest.isDetached = true
+    }
     this.#newest.delete(flight.name)
     if (++this.#deletions < RENEW_AFTER + this.#newest.size) return
     this.#deletions = 0
@@ -184,10 +197,12 @@ export class Flights {
 
   /** Detaches the flights that a removal concerns; without a removal, all flights. */
   detach (removal?: Removal): void {
-    if (this.#newest.size === 0) return
+    if (this.#newest.size + this.#earliest.size === 0) return
     const flights = removal?.kind === 'keys'
-      ? removal.keys.flatMap(key => [this.#newest.get(key), this.#newest.get(separately(key))])
-      : this.#newest.values()
+      ? removal.keys
+        .flatMap(key => [key, separately(key)])
+        .flatMap(name => [this.#earliest.get(name), this.#newest.get(name)])
+      : this.all()
     for (const flight of flights) {
       if (flight === undefined) continue
       if (removal?.kind === 'tag') (flight.removedTags ??= new Set()).add(removal.tag)

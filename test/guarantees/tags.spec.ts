@@ -62,17 +62,25 @@ describe('removeByTag', () => {
     }
   })
 
-  it('lets no later get join a running load, whose tags are not known yet; the later load is the one that is kept', async () => {
-    const origin = new CountingOrigin({ isSlow: true })
-    const { a, b } = await cluster.group({ load: origin.load })
-    const before = a.get(key)
-    await sleep()
-    await a.removeByTag('another tag')
-    const after = a.get(key)
-    await origin.finish(1)
-    expect([await before, b.peek(key)]).to.deep.equal(['v1', undefined])
-    await origin.finish(2)
-    expect([await after, a.peek(key), b.peek(key)]).to.deep.equal(['v2', 'v2', 'v2'])
+  it('makes later gets load again, but caches the first load unless it is removed or overtaken', async () => {
+    const outcomes = { nothing: 'v1', 'its tag': undefined, 'its key': undefined, 'a later load': 'v3' }
+    for (const [event, cached] of Object.entries(outcomes)) {
+      const origin = new CountingOrigin({ isSlow: true })
+      const { a, b } = await cluster.group({ load: origin.load })
+      const gets: Array<Promise<string>> = []
+      for (const tag of ['x', 'y', 'z']) {
+        gets.push(a.get(key))
+        await sleep()
+        await a.removeByTag(tag)
+      }
+      if (event === 'its tag') await a.removeByTag('t')
+      if (event === 'its key') await a.remove(key)
+      if (event === 'a later load') await origin.finish(3)
+      await origin.finish(1)
+      expect([a.peek(key), b.peek(key)], event).to.deep.equal([cached, cached])
+      for (const load of [2, 3]) await origin.finish(load)
+      expect(await Promise.all(gets)).to.deep.equal(['v1', 'v2', 'v3'])
+    }
   })
 
   it('needs valid tags: a loader that gives others fails, and says so', async () => {

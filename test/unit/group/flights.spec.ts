@@ -52,13 +52,6 @@ describe('a table of flights', () => {
     expect([flight.mayKeep(['blue']), flight.mayKeep(['blue', 'red'])]).to.deep.equal([true, false])
   })
 
-  it('detaches an older flight when a newer one starts, and does not lose the newer one when the older ends', () => {
-    const [older, newer] = [flights.start('k'), flights.start('k')]
-    expect(older.mayKeep([])).to.equal(false)
-    older.settle(NOTHING)
-    expect(flights.joinable('k')).to.equal(newer)
-  })
-
   it('detaches a flight that has strayed from the owner for too long', () => {
     const flight = Object.assign(flights.start('k'), { strayedAt: 0 })
     expect(flights.joinable('k')).to.equal(flight)
