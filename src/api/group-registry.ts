@@ -112,6 +112,7 @@ export class GroupRegistry {
     if (options.maxBytes !== undefined) memory.reserve(name, settings.maxBytes)
     else if (replacesAll) memory.reserve(name)
     const given = Object.entries(settings).filter(([option]) => options[option as keyof GroupOptions<V>] !== undefined)
+    if (options.classes !== undefined) given.push(['codec', settings.codec], ['clone', settings.clone])
     group.reconfigure(replacesAll ? settings : { ...group.settings, ...Object.fromEntries(given) })
     cluster.reconfigured(name, isFirst ? settings.source : undefined)
     if (isFirst && group.format !== format) folder?.restore(name)

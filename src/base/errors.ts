@@ -178,12 +178,13 @@ export class CodecError extends KeyError {
 /** A value is larger, when encoded, than the group allows. */
 export class ValueTooLargeError extends KeyError {
   override name = 'ValueTooLargeError'
+  /** The value has at least this size: encoding stops once it exceeds the limit. */
   readonly bytes: number
   /** The group's `maxValueBytes` where it was loaded. */
   readonly limit: number
 
   constructor (init: KeyErrorInit & { bytes: number; limit: number }) {
-    super(`the value of ${keyOf(init)} has ${init.bytes} bytes, the limit is ${init.limit}`, init)
+    super(`the value of ${keyOf(init)} has at least ${init.bytes} bytes, the limit is ${init.limit}`, init)
     this.bytes = init.bytes
     this.limit = init.limit
   }

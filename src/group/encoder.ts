@@ -2,6 +2,7 @@
 
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { encodeWith, formatOf, isFresh } from '../store/codec/built-in.js'
+import { SizeBudget } from '../store/codec/size-budget.js'
 import { CodecError, ValueTooLargeError, show } from '../base/errors.js'
 import { warnOnce } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'
@@ -34,29 +35,29 @@ export class Encoder<V> {
 
   /** @throws CodecError | ValueTooLargeError */
   encode (key: string, value: V): Uint8Array {
-    const encoded = this.#callCodec(key, value)
-    if (this.format === '') this.format = formatOf(this.#settings.codec)
-    const limit = this.#settings.maxValueBytes
-    if (encoded.byteLength > limit) {
-      throw new ValueTooLargeError({ group: this.#group, key, bytes: encoded.byteLength, limit })
-    }
-    // a user's codec may return a view of a large or reused buffer, so cache a copy of exactly the value's bytes
-    return isFresh(this.#settings.codec, encoded) ? encoded : new Uint8Array(encoded)
-  }
-
-  #callCodec (key: string, value: V): Uint8Array {
+    const { codec, maxValueBytes: limit } = this.#settings
+    const budget = new SizeBudget(limit)
     try {
-      const encoded: unknown = encodeWith(this.#settings.codec, value, this.#warn)
-      if (encoded instanceof Uint8Array) return encoded
-      throw new TypeError(`the codec returned ${show(encoded)} instead of a Uint8Array`)
+      const encoded: unknown = encodeWith(codec, value, this.#warn, budget)
+      if (!(encoded instanceof Uint8Array)) {
+        throw new TypeError(`the codec returned ${show(encoded)} instead of a Uint8Array`)
+      }
+      if (this.format === '') this.format = formatOf(codec)
+      // the exact size replaces the estimate
+      budget.spend(encoded.length - budget.bytes)
+      // a user's codec may return a view of a large or reused buffer, so cache a copy of exactly the value's bytes
+      return isFresh(codec, encoded) ? encoded : new Uint8Array(encoded)
     } catch (cause) {
-      throw new CodecError({ action: 'encode', group: this.#group, key, cause })
+      throw budget.isExceeded
+        ? new ValueTooLargeError({ group: this.#group, key, bytes: budget.bytes, limit })
+        : new CodecError({ action: 'encode', group: this.#group, key, cause })
     }
   }
 
-  /** Warns once per group, so that a user who counts on the methods of a class learns that they are lost. */
+  /** Warns once per group, so that a user who counts on a class learns that it is lost. */
   readonly #warn = (what: string): void => {
-    const advice = 'Return plain data from the loader, or give the group a codec that makes instances'
+    const advice = 'Its methods and decorators are lost, so a field that the class hides, such as a password hash ' +
+      'with @Exclude, may be sent to clients. List the class in the option `classes`, or return plain data'
     warnOnce('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.#group)}: ${what}. ${advice}`, this.#group)
   }
 

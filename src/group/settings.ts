@@ -1,9 +1,11 @@
 // Checks the options of a group, and fills in their defaults.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { markAs } from '../store/codec/built-in.js'
-import { messagePack } from '../store/codec/message-pack.js'
+import { formatOf, markAs } from '../store/codec/built-in.js'
+import { classesOption, type Classes } from '../store/codec/classes.js'
+import { messagePackWith } from '../store/codec/message-pack.js'
 import {
+  DEFAULT_FORMAT,
   DEFAULT_HOT_MAX_ITEMS,
   DEFAULT_HOT_TTL,
   DEFAULT_LOAD_TIMEOUT,
@@ -14,7 +16,7 @@ import {
 } from '../util/constants.js'
 import {
   booleanOption, durationOption, lifetimeOption, methodOption, nameOption, numberOption, oneOf, optionsObject,
-  sizeOption
+  refuse, sizeOption
 } from '../base/validation.js'
 import type { Clone } from '../store/decoded-value.js'
 import type { Codec, GroupOptions, HotOptions, StaleFor } from '../base/types/group.js'
@@ -53,6 +55,7 @@ const KNOWN: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'errorTtl',
   'hot',
   'codec',
+  'classes',
   'clone',
   'replace',
   'maxConcurrentLoads',
@@ -70,6 +73,7 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
   if (known.load !== undefined && known.loadMany !== undefined) {
     throw new InvalidParametersError('loadMany: expected one loader, got load and loadMany')
   }
+  const classes = classesOption(known.classes)
   return {
     load: known.load === undefined ? undefined : methodOption(known, 'load'),
     // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
@@ -87,10 +91,11 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
     staleIfError: staleOption('staleIfError', known.staleIfError),
     errorTtl: lifetimeOption('errorTtl', known.errorTtl, 0),
     hot: hotSettings(known.hot),
-    codec: codecOption(known.codec),
+    codec: codecOption(known.codec, classes),
     clone:
       known.clone === undefined || known.clone === 'top'
-        ? (known.clone ?? clone)
+        // an instance cannot be copied part by part, and its methods may not work if it is frozen
+        ? classes.size > 0 || (known.clone ?? clone)
         : booleanOption('clone', known.clone, false, 'true, false or "top"'),
     replace: booleanOption('replace', known.replace, false),
     maxConcurrentLoads: numberOption('maxConcurrentLoads', known.maxConcurrentLoads, {
@@ -123,10 +128,14 @@ function hotSettings (hot: GroupOptions<unknown>['hot']): GroupSettings<unknown>
   }
 }
 
-function codecOption<V> (codec: Codec<V> | undefined): Codec<V> {
-  if (codec === undefined) return messagePack<V>()
+function codecOption<V> (codec: Codec<V> | undefined, classes: Classes): Codec<V> {
+  if (codec === undefined) return messagePackWith(classes)
   // a codec may have further properties of its own
   const known = optionsObject<Codec<V>>('codec', codec, Object.keys(codec ?? {}) as Array<keyof Codec<V>>)
+  if (classes.size > 0) {
+    if (formatOf(known) !== DEFAULT_FORMAT) refuse('codec', 'the default codec, which the option classes needs', codec)
+    return messagePackWith(classes)
+  }
   return markAs(known, {
     encode: methodOption(known, 'encode', 'codec.encode'),
     decode: methodOption(known, 'decode', 'codec.decode'),

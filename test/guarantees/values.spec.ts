@@ -94,7 +94,7 @@ describe('values:', () => {
       for (const group of [b, a]) expect(await group?.getMany(cluster.keys(2, 'b'))).to.deep.equal([[{ id: 1 }], [{ id: 1 }]])
     })
     expect(warnings).to.have.length(1)
-    expect(warnings[0]).to.match(/^group "rows": the value\[0\] is an instance of RowDataPacket/)
+    expect(warnings[0]).to.match(/^group "rows": the value\[0\] is an instance of RowDataPacket.* password .* `classes`/)
   })
 
   it('that cannot be encoded fail with a CodecError that says where, and a failed set leaves the old value', async () => {
@@ -138,6 +138,26 @@ describe('values:', () => {
     expect(await generous.a.get(key), 'the caller loads for itself').to.have.length(101)
     size = 100
     expect(await a.get(key)).to.have.length(100)
+  })
+
+  it('that are too large are refused before they are encoded whole, however often their parts are shared', async () => {
+    let reads = 0
+    const row = (parents: unknown[]): object => ({ parents, get text () { return `read ${++reads}` } })
+    let graph = row([])
+    for (let i = 0; i < 60; i++) graph = row([graph, graph])
+    const rows = Array.from({ length: 20_000 }, () => row([]))
+    for (const codec of [messagePack(), json()]) {
+      const { b } = await cluster.group<unknown>({ codec, maxValueBytes: 50_000 })
+      for (const value of [graph, rows, [new Map(), graph], [new Map(), rows]]) {
+        reads = 0
+        expect(await rejection(b.set(key, value))).to.be.instanceOf(ValueTooLargeError)
+        expect(reads).to.be.below(3_000)
+      }
+    }
+    const { b } = await cluster.group<unknown>({})
+    reads = 0
+    expect(await rejection(b.set(key, [new Map(), graph]))).to.be.instanceOf(ValueTooLargeError)
+    expect(reads).to.be.below(300)
   })
 
   const codecs: Array<[name: string, codec: Codec<unknown>, valueOf: (digits: string) => unknown]> = [

@@ -192,6 +192,12 @@ export interface GroupOptions<V> {
   /** @default messagePack() */
   codec?: Codec<V> | undefined
   /**
+   * Classes whose instances come back as instances, wherever they are in a value: `[User, Decimal, ObjectId]`. Those of
+   * other classes, subclasses included, become plain data. Each caller gets its own copy, unless `clone` is false.
+   * It needs the default codec. Members share values only if they list classes of the same names.
+   */
+  classes?: ReadonlyArray<abstract new (...args: never[]) => object> | undefined
+  /**
    * What a caller may change in a returned value. 'top': each caller gets its own copy of the outer object or array;
    * nested values are shared within the process, and frozen. true: everything; each get decodes the value again, which
    * takes as long as `JSON.parse`. false: nothing.

@@ -4,60 +4,51 @@ import { markAsUntransferable } from 'node:worker_threads'
 import { DEFAULT_FORMAT, MAX_PACKED_BYTES } from '../../util/constants.js'
 import { show } from '../../base/errors.js'
 import { ofProcess } from '../../util/of-process.js'
+import { isPlain, minBytes } from './plain.js'
+import { SizeBudget } from './size-budget.js'
 import type { Codec } from '../../base/types/group.js'
 import type { Report } from './kinds.js'
+
+/** Like `encode`, but reports how instances of classes were converted, and throws once the budget is exceeded. */
+type Encode<V> = (value: V, report: Report, budget: SizeBudget) => Uint8Array
+type Decode<V> = (bytes: Uint8Array) => V
 
 interface Traits {
   /** Names how values are written. */
   readonly format: string
-  /** Like `encode`, but also reports how instances of classes were converted. */
-  readonly reporting: ((value: never, report: Report) => Uint8Array) | undefined
+  readonly encode: Encode<never>
+  /** The `decode` function, if its values share no memory with the encoded bytes. */
+  readonly copyingDecode: unknown
 }
 
 /** Keyed by the `encode` function, so a codec whose `encode` was replaced no longer counts as built in. */
 const known = ofProcess('codecs', () => new WeakMap<object, Traits>())
 
-/** The `decode` functions of codecs that {@link onlyReads} is true for. */
-const readers = new WeakSet<object>()
+/** A codec's functions, which are only compared here. */
+interface Functions { readonly encode: object, readonly decode: object }
 
-const encodeOf = (codec: object): object => Reflect.get(codec, 'encode') as object
-const decodeOf = (codec: object): object => (codec as { decode: object }).decode
-const traitsOf = (codec: object): Traits | undefined => known.get(encodeOf(codec))
+const traitsOf = (codec: Functions): Traits | undefined => known.get(codec.encode)
 
-/**
- * Marks a codec as built in. It encodes each value into fresh memory, which saves a copy that takes as long as
- * encoding.
- * @returns the codec
- */
-export function builtIn<V> (
-  format: string,
-  codec: Codec<V>,
-  reporting?: (value: V, report: Report) => Uint8Array
-): Codec<V> {
-  known.set(encodeOf(codec), { format, reporting })
+/** Makes a built-in codec. It encodes each value into fresh memory, which saves a copy that takes as long again. */
+export function builtIn<V> (format: string, { encode, decode }: { encode: Encode<V>, decode: Decode<V> }): Codec<V> {
+  const codec = { encode: (value: V) => encode(value, () => {}, new SizeBudget()), decode }
+  known.set(codec.encode, { format, encode, copyingDecode: format === 'bytes' ? undefined : decode })
   return codec
 }
 
-/** Gives `copy`, which has the methods of `codec`, the same mark. @returns `copy` */
-export function markAs<V> (codec: Codec<V>, copy: Codec<V>): Codec<V> {
+/** Gives `copy`, which has the methods of `codec`, the same traits. @returns `copy` */
+export function markAs<C extends Functions> (codec: Functions, copy: C): C {
   const traits = traitsOf(codec)
-  if (traits !== undefined) known.set(encodeOf(copy), traits)
-  if (onlyReads(codec)) readers.add(decodeOf(copy))
+  if (traits !== undefined) known.set(copy.encode, { ...traits, copyingDecode: onlyReads(codec) && copy.decode })
   return copy
-}
-
-/** Marks a codec whose decoded values share no memory with the encoded bytes. @returns the codec */
-export function onlyReading<V> (codec: Codec<V>): Codec<V> {
-  readers.add(decodeOf(codec))
-  return codec
 }
 
 /**
  * Whether a codec may decode bytes that will be overwritten. Any other codec needs a copy, since its values may be
  * views of the bytes.
  */
-export function onlyReads<V> (codec: Codec<V>): boolean {
-  return readers.has(decodeOf(codec))
+export function onlyReads (codec: Functions): boolean {
+  return traitsOf(codec)?.copyingDecode === codec.decode
 }
 
 /** A codec's format: the built-in name, or else the name that its author gave it; '' = it has none. */
@@ -65,9 +56,9 @@ export function formatOf<V> (codec: Codec<V>): string {
   return traitsOf(codec)?.format ?? codec.format ?? ''
 }
 
-export function encodeWith<V> (codec: Codec<V>, value: V, report: Report): Uint8Array {
-  const reporting = traitsOf(codec)?.reporting as ((value: V, report: Report) => Uint8Array) | undefined
-  return reporting === undefined ? codec.encode(value) : reporting(value, report)
+export function encodeWith<V> (codec: Codec<V>, value: V, report: Report, budget: SizeBudget): Uint8Array {
+  const encode = traitsOf(codec)?.encode as Encode<V> | undefined
+  return encode === undefined ? codec.encode(value) : encode(value, report, budget)
 }
 
 /** Whether the encoded bytes fill their buffer, and nobody else holds it. */
@@ -92,8 +83,9 @@ export function bytes (): Codec<Uint8Array> {
   let pool = new ArrayBuffer(0)
   let used = POOL_BYTES
   return builtIn('bytes', {
-    encode (value) {
+    encode (value, _report, budget) {
       if (!(value instanceof Uint8Array)) throw new TypeError(`expected a Uint8Array, got ${show(value)}`)
+      budget.spend(value.length)
       // not slice(): on a Buffer it shares the memory
       return new Uint8Array(value)
     },
@@ -119,13 +111,21 @@ export function bytes (): Codec<Uint8Array> {
 
 /** JSON as UTF-8. Values that JSON cannot express at all (undefined, functions, BigInt, cycles) are refused. */
 export function json<V> (): Codec<V> {
-  return onlyReading(builtIn('json', {
-    encode (value) {
-      const text = JSON.stringify(value) as string | undefined
+  return builtIn('json', {
+    encode (value, _report, budget) {
+      const count = (name: string, part: unknown): unknown => {
+        // the indexes of an array are not written
+        if (part !== undefined) budget.spend(minBytes(part) + (isNaN(Number(name)) ? name.length : 0))
+        return part
+      }
+      // a replacer makes JSON.stringify several times slower, so plain data is measured beforehand
+      const replacer = isPlain(value, budget) ? undefined : count
+      budget.bytes = 0
+      const text = JSON.stringify(value, replacer) as string | undefined
       if (text === undefined) throw new TypeError(`JSON has no form for ${typeof value}`)
       // MessagePack writes the numbers 48 to 57 as the byte of a digit: a member that reads it would take 5 for 53
       return Buffer.from(text.length === 1 ? `${text} ` : text)
     },
     decode: bytes => JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString()) as V
-  }))
+  })
 }

@@ -1,24 +1,22 @@
 // The kinds of values that MessagePack has no form for. Each travels as an array that begins with the byte 0xc1, which
 // MessagePack never uses, and the name of its kind. So a reader that does not know this scheme refuses the value
 // instead of misreading it. docs/internals/protocol.md lists them. Whatever structuredClone keeps is kept. An instance
-// of a class becomes the result of its toJSON, or else its data.
+// of a class that is not listed (classes.ts) becomes the result of its toJSON, or else its data.
 
 // eslint-disable-next-line @typescript-eslint/triple-slash-reference -- ambient declarations cannot be imported
 /// <reference path="./msgpackr.d.ts" />
 
 import { C1, addExtension } from 'msgpackr/pack'
 import { types } from 'node:util'
-import { isPlainList } from './plain-list.js'
+import {
+  hasHiddenState, isModel, nameOf, rebuild, stateOf, withClass, type Classes, type ListedClass
+} from './classes.js'
+import { MAX_DEPTH, VIEWS, WHOLE, isPlainList, isPlainText, minBytes } from './plain.js'
+import type { SizeBudget } from './size-budget.js'
 
 /** Receives a note on how an instance of a class was converted. */
 export type Report = (what: string) => void
 
-export const MAX_DEPTH = 500
-/** The views that msgpackr has a form for. */
-export const VIEWS: ReadonlyArray<new (buffer: ArrayBuffer) => ArrayBufferView> = [
-  DataView, Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array, Float32Array,
-  Float64Array, BigInt64Array, BigUint64Array
-]
 const ERRORS = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError]
 /** Marks a function or symbol inside an instance of a class: it is skipped. */
 const LEFT_OUT = Symbol('left out')
@@ -43,32 +41,31 @@ addExtension({
 /**
  * Converts a value into a form that MessagePack can write.
  * @throws TypeError that names a part that holds no data, and where it is
+ * @throws RangeError as soon as the budget is exceeded
  */
-export function toPlain (value: unknown, report: Report): unknown {
-  return new Writer(report).write(value)
+export function toPlain (value: unknown, classes: Classes, budget: SizeBudget, report: Report): unknown {
+  budget.bytes = 0
+  return new Writer(classes, budget, report).write(value)
 }
 
 /** Undoes {@link toPlain}, in place where it can. @throws TypeError for input that no honest member sends */
-export function fromPlain (value: unknown): unknown {
-  return new Reader().read(value)
-}
-
-const BYTE_ORDER_MARK = 0xfeff
-
-/** Whether a string survives encoding unchanged. msgpackr's JavaScript decoder drops a leading byte order mark. */
-export function isPlainText (text: string): boolean {
-  return text.isWellFormed() && text.charCodeAt(0) !== BYTE_ORDER_MARK
+export function fromPlain (value: unknown, classes: Classes): unknown {
+  return new Reader(classes).read(value)
 }
 
 /** From this depth on, the writer checks whether it visits the same objects over and over. */
 const TANGLED = 8
-/** The writer alternates: it counts this many deep objects, then records this many to see how many are distinct. */
-const MANY = 500_000
+/** It allows this many visits at that depth, and VISITS_PER_OBJECT more for each distinct object. */
+const FREE_VISITS = 500_000
+const VISITS_PER_OBJECT = 10
 
 class Writer {
+  readonly #classes: Classes
+  readonly #budget: SizeBudget
   readonly #report: Report
-  #written = 0
-  readonly #recent = new Set<object>()
+  #circularReferences = 0
+  #deepVisits = 0
+  readonly #deepObjects = new Set<object>()
   /**
    * The original ancestors of the value that is being written. A circular reference is written as an index into this.
    */
@@ -80,11 +77,14 @@ class Writer {
    */
   #instances = 0
 
-  constructor (report: Report) {
+  constructor (classes: Classes, budget: SizeBudget, report: Report) {
+    this.#classes = classes
+    this.#budget = budget
     this.#report = report
   }
 
   write (value: unknown): unknown {
+    this.#budget.spend(minBytes(value))
     switch (typeof value) {
       case 'string': return isPlainText(value) ? value : [C1, 'text', Buffer.from(value, 'utf16le')]
       case 'number': return Object.is(value, -0) ? MINUS_ZERO : value
@@ -92,7 +92,7 @@ class Writer {
       case 'symbol':
         if (this.#instances > 0) return LEFT_OUT
         throw this.#refusal(`is a ${typeof value}, which holds no data: leave it out, or give the group a codec`)
-      case 'object': return value === null ? null : this.#object(value)
+      case 'object': return value === null ? null : this.#budget.reuse(value) ?? this.#object(value)
       case 'bigint':
       case 'boolean':
       case 'undefined': return value
@@ -101,39 +101,70 @@ class Writer {
 
   #object (value: object): unknown {
     const ancestor = this.#ancestors.indexOf(value)
-    if (ancestor !== -1) return [C1, 'around', ancestor]
-    if (this.#ancestors.length > MAX_DEPTH) throw this.#refusal(`is nested deeper than ${MAX_DEPTH} levels`)
-    this.#count(value)
-    const whole = this.#whole(value)
-    if (whole !== undefined) return whole
-    if (!types.isMap(value) && !types.isSet(value) && !isError(value)) {
-      const { toJSON } = value as { toJSON?: unknown }
-      if (typeof toJSON === 'function') return this.#viaToJSON(value, toJSON as (key: string) => unknown)
-      if (!Array.isArray(value) && !isPlainObject(value)) return this.#instance(value)
+    if (ancestor !== -1) {
+      this.#circularReferences++
+      return [C1, this.write('around'), ancestor]
     }
+    this.#checkDepth(value)
+    const { bytes } = this.#budget
+    const references = this.#circularReferences
+    const written = this.#isListed(value) ? this.#listed(value) : this.#whole(value) ?? this.#unlisted(value)
+    // a circular reference depends on the path to it
+    if (references === this.#circularReferences) this.#budget.remember(value, written, bytes)
+    return written
+  }
+
+  /**
+   * Also refuses tangled values, long before they exceed the budget. An object is written once for each path to it, and
+   * fifteen objects that all link to each other have more paths than can ever be written.
+   */
+  #checkDepth (value: object): void {
+    if (this.#ancestors.length > MAX_DEPTH) throw this.#refusal(`is nested deeper than ${MAX_DEPTH} levels`)
+    if (this.#ancestors.length < TANGLED) return
+    this.#deepObjects.add(value)
+    if (++this.#deepVisits > FREE_VISITS + VISITS_PER_OBJECT * this.#deepObjects.size) {
+      throw this.#refusal('is among objects that link to each other in too many ways: leave out the links back')
+    }
+  }
+
+  #isListed (value: object): boolean {
+    return this.#classes.size > 0 && [...this.#classes.values()].includes(value.constructor as ListedClass)
+  }
+
+  #listed (value: object): unknown {
+    const Class = value.constructor as ListedClass
+    const name = nameOf(Class)
+    const state = stateOf(Class, value)
+    if (state !== undefined) return [C1, 'state', name, this.write(state)]
+    if (isModel(Class)) {
+      this.#report(`${this.#where()} is a document that ${name}.hydrate() cannot reproduce: callers get its toJSON()`)
+      return this.#unlisted(value)
+    }
+    if (hasHiddenState(value)) {
+      throw this.#refusal(`is an instance of ${name}, which has private state: give it toJSON() and static fromJSON()`)
+    }
+    return [C1, 'instance', name, this.#whole(value) ?? this.#within(value)]
+  }
+
+  #unlisted (value: { toJSON?: unknown }): unknown {
+    const hasKind = types.isMap(value) || types.isSet(value) || isError(value)
+    if (typeof value.toJSON !== 'function' || hasKind) return this.#within(value)
+    this.#note(value, 'the result of its toJSON()')
+    const json = (value.toJSON as (key: string) => unknown)(this.#path.at(-1)?.replace(/^\.|^\[|\]$/g, '') ?? '')
+    if (json === value) throw this.#refusal('has a toJSON() that returns the object itself')
+    return this.write(json)
+  }
+
+  #within (value: object): unknown {
     this.#ancestors.push(value)
     const written = this.#parts(value)
     this.#ancestors.pop()
     return written
   }
 
-  /**
-   * Refuses tangled values. An object is written once for each path to it, and fifteen objects that all link to each
-   * other have more paths than can ever be written.
-   */
-  #count (value: object): void {
-    if (this.#ancestors.length < TANGLED) return
-    const turn = ++this.#written % (2 * MANY)
-    if (turn >= MANY) this.#recent.add(value)
-    if (turn !== 0) return
-    if (this.#recent.size < MANY / 10) {
-      throw this.#refusal('is among objects that link to each other in too many ways: leave out the links back')
-    }
-    this.#recent.clear()
-  }
-
   /** Writes an object that has no parts to visit, such as a Date; undefined = it is not such an object. */
   #whole (value: object): unknown {
+    if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) this.#budget.spend(value.byteLength)
     if (ArrayBuffer.isView(value)) return this.#view(value)
     if (types.isDate(value)) return this.#as('Date', value, new Date(value.getTime()))
     // msgpackr would drop a leading byte order mark, and the escape matches the same strings
@@ -160,10 +191,13 @@ class Writer {
   }
 
   #parts (value: object): unknown {
+    if (types.isMap(value) || types.isSet(value)) this.#budget.expect(value.size)
     if (types.isMap(value)) return this.#as('Map', value, [C1, 'map', ...this.#list([...value].flat())])
     if (types.isSet(value)) return this.#as('Set', value, new Set(this.#list([...value])))
     if (isError(value)) return this.#error(value)
-    if (!Array.isArray(value)) return this.#named(value, Object.keys(value))
+    if (!Array.isArray(value)) return isPlainObject(value) ? this.#named(value) : this.#instance(value)
+    // holes take no bytes
+    if (!value.includes(undefined)) this.#budget.expect(value.length)
     const names = Object.keys(value)
     this.#as('Array', value, undefined)
     if (isPlainList(value, names)) return this.#list(value)
@@ -171,13 +205,15 @@ class Writer {
   }
 
   #list (parts: readonly unknown[]): unknown[] {
-    return parts.map((part, index) => {
+    // map() would call the constructor of a subclass
+    return Array.from(parts, (part, index) => {
       const written = this.#part(`[${index}]`, part)
       return written === LEFT_OUT ? null : written
     })
   }
 
-  #named (value: object, names: readonly string[]): unknown {
+  #named (value: object): unknown {
+    const names = Object.keys(value)
     const entries = this.#entries(value, names)
     const isOdd = names.some(name => name === '__proto__' || !isPlainText(name))
     if (isOdd) return [C1, 'object', ...entries]
@@ -210,58 +246,43 @@ class Writer {
   #error (error: Error): unknown {
     const { name, message, stack } = error
     this.#as(name, error, undefined)
-    const written: unknown[] = [
-      C1,
-      'error',
-      this.write(String(name)),
-      this.write(String(message)),
-      this.write(String(stack))
-    ]
+    const written = [C1, 'error', ...this.#list([name, message, stack].map(String))]
     const own = Object.keys(error).filter(key => !['name', 'message', 'stack', 'cause', 'errors'].includes(key))
     for (const key of ['cause', 'errors'].filter(key => Object.hasOwn(error, key)).concat(own)) {
-      const [depth, steps, instances] = [this.#ancestors.length, this.#path.length, this.#instances]
+      const [depth, steps] = [this.#ancestors.length, this.#path.length]
       try {
         written.push(...this.#entries(error, [key]))
-      } catch {
+      } catch (err) {
+        if (this.#budget.isExceeded) throw err
         this.#ancestors.length = depth
         this.#path.length = steps
-        this.#instances = instances
       }
     }
     return written
   }
 
-  #viaToJSON (value: object, toJSON: (key: string) => unknown): unknown {
-    if (!isPlainObject(value)) {
-      this.#report(`${this.#where()} is an instance of ${classOf(value)}: callers get the result of its toJSON()`)
-    }
-    const json = toJSON.call(value, this.#path.at(-1)?.replace(/^\.|^\[|\]$/g, '') ?? '')
-    if (json === value) throw this.#refusal('has a toJSON() that returns the object itself')
-    return this.write(json)
-  }
-
   #instance (value: object): unknown {
-    const name = classOf(value)
-    const whyNot = noData(value)
-    if (whyNot !== undefined) throw this.#refusal(`is an instance of ${name}, ${whyNot}`)
-    this.#report(`${this.#where()} is an instance of ${name}: callers get its data as a plain object`)
-    this.#ancestors.push(value)
+    const whyNot = this.#isListed(value) && Object.keys(value).length > 0 ? undefined : noData(value)
+    if (whyNot !== undefined) throw this.#refusal(`is an instance of ${classOf(value)}, ${whyNot}`)
+    this.#note(value, 'its data as a plain object')
     this.#instances++
-    const written = this.#named(value, Object.keys(value))
-    this.#instances--
-    this.#ancestors.pop()
-    return written
+    try {
+      return this.#named(value)
+    } finally {
+      this.#instances--
+    }
   }
 
   /** Reports an instance of a subclass of a supported type, which comes back as that type. */
   #as<T> (kind: string, value: object, written: T): T {
-    const name = classOf(value)
-    if (name !== kind && name !== 'Object') {
-      this.#report(
-        `${this.#where()} is an instance of ${name}: callers get ${/^[AEIOU]/.test(kind) ? 'an' : 'a'} ${kind}`
-      )
-    }
+    if (classOf(value) !== kind) this.#note(value, `a plain ${kind}`)
     return written
+  }
+
+  /** Reports what callers get in place of an instance, unless its class is restored. */
+  #note (value: object, result: string): void {
+    if (isPlainObject(value) || this.#isListed(value)) return
+    this.#report(`${this.#where()} is an instance of ${classOf(value)}: callers get ${result}`)
   }
 
   #where (): string {
@@ -286,10 +307,7 @@ function isPlainObject (value: object): boolean {
 
 function classOf (value: object): string {
   const { constructor } = value as { constructor?: unknown }
-  // bundlers add a suffix like $1 to classes that they rename
-  return typeof constructor === 'function' && constructor.name !== ''
-    ? constructor.name.replace(/\$\d*$/, '')
-    : 'a class'
+  return (typeof constructor === 'function' && nameOf(constructor as ListedClass)) || 'a class'
 }
 
 /** Why an instance of a class holds nothing that could be cached, and what to do; undefined = it holds data. */
@@ -324,17 +342,15 @@ function noData (value: object): string | undefined {
 class Reader {
   /** The decoded ancestors of the value that is being read, for circular references. */
   readonly #ancestors: object[] = []
+  readonly #classes: Classes
+
+  constructor (classes: Classes) {
+    this.#classes = classes
+  }
 
   read (value: unknown): unknown {
     if (typeof value === 'function') throw foreign()
-    if (
-      typeof value !== 'object' ||
-      value === null ||
-      ArrayBuffer.isView(value) ||
-      value instanceof Date ||
-      value instanceof RegExp ||
-      value instanceof ArrayBuffer
-    ) { return value }
+    if (typeof value !== 'object' || value === null || WHOLE.has(Object.getPrototypeOf(value))) return value
     if (Array.isArray(value)) {
       return value[0] === C1
         ? this.#kind(value)
@@ -392,12 +408,22 @@ class Reader {
         return this.#within(errorOf(this.#text(first), this.#text(second), this.#text(third)), error => {
           this.#define(error, parts.slice(3), ['cause', 'errors'])
         })
+      case 'instance':
+        return withClass(this.#class(first), this.read(second))
+      case 'state':
+        return rebuild(this.#class(first), this.read(second))
       case 'around': {
         const around = typeof first === 'number' ? this.#ancestors[first] : undefined
         if (around !== undefined) return around
       }
     }
     throw foreign()
+  }
+
+  #class (name: unknown): ListedClass {
+    const Class = this.#classes.get(name as string)
+    if (Class === undefined) throw foreign()
+    return Class
   }
 
   /** Reads a string, written either plainly or as the kind 'text'. */

@@ -1,10 +1,13 @@
 // The default codec: MessagePack by msgpackr, with kinds of our own for what it has no form for.
 
 import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr/pack'
+import { hash32 } from '../../ring/hash-ring.js'
 import { DEFAULT_FORMAT } from '../../util/constants.js'
-import { builtIn, onlyReading } from './built-in.js'
-import { MAX_DEPTH, VIEWS, fromPlain, isPlainText, toPlain, type Report } from './kinds.js'
-import { isPlainList } from './plain-list.js'
+import { builtIn } from './built-in.js'
+import { fromPlain, toPlain, type Report } from './kinds.js'
+import { isPlain, isPlainlyRead } from './plain.js'
+import type { SizeBudget } from './size-budget.js'
+import type { Classes } from './classes.js'
 import type { Codec } from '../../base/types/group.js'
 
 const FIRST_BUFFER = 8 * 1024
@@ -20,15 +23,24 @@ const MAX_KEPT_BUFFER = 64 * 1024
  * bytes could make a value that takes ages to walk.
  */
 export function messagePack<V> (): Codec<V> {
+  return messagePackWith(new Map())
+}
+
+/**
+ * As {@link messagePack}, and restores the instances of some classes. Each set of classes is a format of its own: a
+ * member that lacks a class can neither read its instances, nor pass off plain objects as instances.
+ */
+export function messagePackWith<V> (classes: Classes): Codec<V> {
+  const format = classes.size === 0 ? DEFAULT_FORMAT : `classes ${hash32([...classes.keys()].sort().join())}`
   // with copyBuffers, and no extension of ours, a value shares no memory with its bytes
   const options = { useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
   const unpackr = new Unpackr(options)
   // a process that only reads needs no encoder
   let packr: Packr | undefined
-  const encode = (value: V, report: Report = () => {}): Uint8Array => {
+  const encode = (value: V, report: Report, budget: SizeBudget): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
-    const plain = isPlain(value, 0) ? value : toPlain(value, report)
+    const plain = isPlain(value, budget) ? value : toPlain(value, classes, budget, report)
     packr ??= new Packr(options)
     // copy the result, since the next value overwrites packr's buffer. Without that mode packr would return views of
     // buffers that each hold a few values, and that live as long as the last of them
@@ -44,13 +56,13 @@ export function messagePack<V> (): Codec<V> {
     if (encoded.byteLength > MAX_KEPT_BUFFER) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_BUFFER))
     return encoded
   }
-  return onlyReading(builtIn(DEFAULT_FORMAT, {
-    encode: value => encode(value),
+  return builtIn(format, {
+    encode,
     decode (bytes) {
       const value = unpack(unpackr, bytes)
-      return (isPlainlyRead(value) ? value : fromPlain(value)) as V
+      return (isPlainlyRead(value) ? value : fromPlain(value, classes)) as V
     }
-  }, encode))
+  })
 }
 
 /**
@@ -76,62 +88,4 @@ function unpack (unpackr: Unpackr, bytes: Uint8Array): unknown {
 
 function isDigit (value: unknown): value is number {
   return typeof value === 'number' && value >= 48 && value <= 57 && Number.isInteger(value)
-}
-
-/** Prototypes of this realm whose instances msgpackr returns unchanged. */
-const WHOLE = new Set([Date, RegExp, ArrayBuffer, Buffer, ...VIEWS].map(({ prototype }) => prototype as unknown))
-
-/**
- * Whether msgpackr can write the whole value as it is. That is nearly always so, which is why this check tracks no path
- * and makes no copy.
- */
-function isPlain (value: unknown, depth: number): boolean {
-  switch (typeof value) {
-    case 'number': return value !== 0 || !Object.is(value, -0)
-    case 'string': return isPlainText(value)
-    case 'function':
-    case 'symbol': return false
-    case 'object': return value === null || isPlainObject(value, depth)
-    case 'bigint':
-    case 'boolean':
-    case 'undefined': return true
-  }
-}
-
-function isPlainObject (value: object, depth: number): boolean {
-  // kinds.ts reports the error
-  if (depth > MAX_DEPTH) return false
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === Object.prototype || prototype === null) {
-    for (const name of Object.keys(value)) {
-      if (name === '__proto__' || !isPlainText(name) || !isPlain((value as Record<string, unknown>)[name], depth + 1)) {
-        return false
-      }
-    }
-    return true
-  }
-  if (prototype === Array.prototype) {
-    const array = value as unknown[]
-    return isPlainList(array) && array.every(part => isPlain(part, depth + 1))
-  }
-  if (prototype === Set.prototype) return [...value as Set<unknown>].every(part => isPlain(part, depth + 1))
-  if (prototype === RegExp.prototype) return isPlainText((value as RegExp).source)
-  return WHOLE.has(prototype)
-}
-
-/**
- * Whether msgpackr decoded plain data only. Otherwise the value has kinds of our own, or something that no honest
- * member sends.
- */
-function isPlainlyRead (value: unknown): boolean {
-  if (typeof value === 'function') return false
-  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return true
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === Object.prototype) {
-    for (const name in value) if (!isPlainlyRead((value as Record<string, unknown>)[name])) return false
-    return true
-  }
-  if (prototype === Array.prototype) return (value as unknown[]).every(isPlainlyRead)
-  if (prototype === Set.prototype) return [...value as Set<unknown>].every(isPlainlyRead)
-  return WHOLE.has(prototype)
 }

@@ -1,0 +1,95 @@
+// Recognises plain data, which msgpackr writes and reads as it is. Nearly all values are plain, which is why these
+// checks make no copy. kinds.ts converts the others.
+
+import type { SizeBudget } from './size-budget.js'
+
+export const MAX_DEPTH = 500
+/** The views that msgpackr has a form for. */
+export const VIEWS: ReadonlyArray<new (buffer: ArrayBuffer) => ArrayBufferView> = [
+  DataView, Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array, Float32Array,
+  Float64Array, BigInt64Array, BigUint64Array
+]
+/** Prototypes of this realm whose instances msgpackr returns unchanged. */
+export const WHOLE = new Set([Date, RegExp, ArrayBuffer, Buffer, ...VIEWS].map(Kind => Kind.prototype as unknown))
+const BYTE_ORDER_MARK = 0xfeff
+
+/** Whether a string survives encoding unchanged. msgpackr's JavaScript decoder drops a leading byte order mark. */
+export function isPlainText (text: string): boolean {
+  return text.isWellFormed() && text.charCodeAt(0) !== BYTE_ORDER_MARK
+}
+
+/**
+ * Whether an array has neither holes nor named properties.
+ * @param names - its `Object.keys`, which lists named properties after the indexes
+ */
+export function isPlainList (array: readonly unknown[], names: readonly string[] = Object.keys(array)): boolean {
+  return names.length === array.length && (names.length === 0 || names[names.length - 1] === String(names.length - 1))
+}
+
+/** The bytes that a value takes at least, without its parts, in MessagePack as well as in JSON. */
+export function minBytes (value: unknown): number {
+  return typeof value === 'string' ? value.length + 1 : 1
+}
+
+/**
+ * Whether the whole value is plain. It spends the bytes that it has seen, also if it is not.
+ * @throws RangeError as soon as the budget is exceeded
+ */
+export function isPlain (value: unknown, budget: SizeBudget, ancestors: object[] = []): boolean {
+  budget.spend(minBytes(value))
+  if (typeof value === 'string') return isPlainText(value)
+  if (typeof value === 'function' || typeof value === 'symbol') return false
+  if (typeof value !== 'object') return !Object.is(value, -0)
+  if (value === null || budget.reuse(value) !== undefined) return true
+  if (ancestors.length > MAX_DEPTH || ancestors.includes(value)) return false
+  const before = budget.bytes
+  ancestors.push(value)
+  if (!hasPlainParts(value, budget, ancestors)) return false
+  ancestors.pop()
+  budget.remember(value, value, before)
+  return true
+}
+
+function hasPlainParts (value: object, budget: SizeBudget, ancestors: object[]): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (prototype === Object.prototype || prototype === null) {
+    // the properties that it hides must not count
+    if ('toJSON' in value) return false
+    for (const name of Object.keys(value)) {
+      const part = (value as Record<string, unknown>)[name]
+      if (part !== undefined) budget.spend(name.length)
+      if (name === '__proto__' || !isPlainText(name) || !isPlain(part, budget, ancestors)) return false
+    }
+    return true
+  }
+  if (prototype === Array.prototype) {
+    const array = value as unknown[]
+    // ends at the first hole, of which there may be billions
+    for (let i = 0; i in array; i++) if (!isPlain(array[i], budget, ancestors)) return false
+    return isPlainList(array)
+  }
+  if (prototype === Set.prototype) {
+    for (const part of value as Set<unknown>) if (!isPlain(part, budget, ancestors)) return false
+    return true
+  }
+  if (prototype === RegExp.prototype || !WHOLE.has(prototype)) return false
+  budget.spend((value as Partial<ArrayBuffer>).byteLength ?? 0)
+  return true
+}
+
+/**
+ * Whether msgpackr decoded plain data only. Otherwise the value has kinds of our own, or something that no honest
+ * member sends.
+ */
+export function isPlainlyRead (value: unknown): boolean {
+  if (typeof value === 'function') return false
+  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return true
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (prototype === Object.prototype) {
+    for (const name in value) if (!isPlainlyRead((value as Record<string, unknown>)[name])) return false
+    return true
+  }
+  if (prototype === Array.prototype) return (value as unknown[]).every(isPlainlyRead)
+  if (prototype === Set.prototype) return [...value as Set<unknown>].every(isPlainlyRead)
+  return WHOLE.has(prototype)
+}

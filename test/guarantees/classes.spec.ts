@@ -1,0 +1,76 @@
+// The option `classes` restores the instances of the classes that it lists.
+
+import { Long, ObjectId, UUID } from 'bson'
+import { expect } from 'chai'
+import { Decimal } from 'decimal.js'
+import assert from 'node:assert/strict'
+import { CodecError, json } from '../../src/index.js'
+import { rejection } from '../support/thrown.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+
+class User {
+  passwordHash = 'hash'
+  joined = new Date(5)
+  posts = Posts.of({ author: this })
+  toJSON (): object { return { joined: this.joined } }
+}
+class Posts extends Array<object> {}
+class Token {
+  readonly #text: string
+  constructor (text: string) { this.#text = text }
+  get text (): string { return this.#text }
+}
+class PortableToken extends Token {
+  static fromJSON ({ text }: Token): Token { return new this(text) }
+  toJSON (): object { return { text: this.text } }
+}
+
+describe('the option classes', () => {
+  useVirtualTime()
+
+  it('gives each caller on each member its own instances, also nested and circular ones, from one load', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const classes = [User, Posts, Decimal, ObjectId, UUID, Long, PortableToken]
+    const ids = new Map([[new ObjectId(), [new UUID(), Long.MAX_VALUE]]])
+    const value = { user: new User(), price: new Decimal('0.1'), token: new PortableToken('t'), ids }
+    const { a, b } = await cluster.group(name => ({
+      classes: name === 'a' ? classes : classes.toReversed(), load: () => value
+    }))
+    for (const group of [a, b, a, b]) {
+      const got = await group.get('k')
+      assert.deepEqual(got, value)
+      expect([got.price.plus('0.2').toString(), got.token.text]).to.deep.equal(['0.3', 't'])
+      got.user.passwordHash = 'changed'
+    }
+    expect(a.stats().loads + b.stats().loads).to.equal(1)
+  })
+
+  it('keeps members with and without a class from reading each other\'s values', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a, b } = await cluster.group(name => ({
+      classes: name === 'a' ? [User, Posts] : [Posts], load: () => new User()
+    }))
+    for (const key of [cluster.key('a'), cluster.key('b')]) {
+      for (const setter of [undefined, a, b]) {
+        await setter?.set(key, new User())
+        assert.deepEqual([await a.get(key), await b.get(key)], [new User(), new User().toJSON()])
+      }
+    }
+  })
+
+  it('refuses an instance whose private fields would be lost', async () => {
+    const { a } = await (await sharedCluster('a', 'b')).group<object>({ classes: [Token] })
+    const err = await rejection(a.set('k', { token: Object.assign(new Token('t'), { id: 1 }) }))
+    expect(err).to.be.instanceOf(CodecError).with.property('message').that.matches(/value\.token .* fromJSON/)
+  })
+
+  it('takes only classes with different names, and only with the default codec', async () => {
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    // @ts-expect-error -- not a list
+    expect(() => cache.group('g', { classes: User })).to.throw('classes: expected an array')
+    // @ts-expect-error -- not a class
+    expect(() => cache.group('g', { classes: [() => new User()] })).to.throw('classes: expected only classes')
+    expect(() => cache.group('g', { classes: [Decimal, Decimal.clone()] })).to.throw('a different name')
+    expect(() => cache.group('g', { classes: [User], codec: json() })).to.throw('codec: expected the default')
+  })
+})
