@@ -3,7 +3,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { inspect } from 'node:util'
 import { GET, GET_MANY, REMOVE, traced, type GetTrace, type RemoveTrace } from '../base/tracing.js'
-import { Batch, getOne, type GetReport, type WaitOptions } from '../group/batch.js'
+import { Batch, getOne, reportHit, type GetReport, type WaitOptions } from '../group/batch.js'
 import { jittered } from '../group/load-run.js'
 import { warnOfMissingReturn } from '../group/loader-warnings.js'
 import { ageOf, keysOf, locate } from '../group/locate.js'
@@ -11,13 +11,15 @@ import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { Cancellation } from '../util/cancellation.js'
 import { within } from '../util/clock.js'
-import { GroupNotFoundError, show } from '../base/errors.js'
+import { GroupNotFoundError, LoadError, show } from '../base/errors.js'
 import {
   checkKey, durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption,
   tagOption, tagsOption
 } from '../base/validation.js'
+import { checkCallKey, spellingsOf } from './memoize-key.js'
 import type { CacheGroup } from '../group/cache-group.js'
-import type { ObtainedClaim } from '../group/claimant.js'
+import type { Maker, ObtainedClaim } from '../group/claimant.js'
+import type { GroupSettings } from '../group/settings.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
@@ -48,6 +50,26 @@ export class GroupHandle<V> implements Group<V> {
     return this.#group.name
   }
 
+  // ---- for memoized functions ----
+
+  static settingsOf<V> (handle: GroupHandle<V>): GroupSettings<V> {
+    return handle.#group.settings
+  }
+
+  /** @param key - a valid key @param makerOf - called at once, unless there is a fresh value in memory */
+  static getOrMake<V> (
+    handle: GroupHandle<V>, key: string, signal: AbortSignal | undefined, makerOf: () => Maker<V>
+  ): Promise<V> {
+    const wait = signal && waitOptions({ signal })
+    return GET.start.hasSubscribers
+      ? handle.#traced(key, async report => handle.#getOrMake(key, makerOf, wait, report))
+      : Promise.resolve(handle.#getOrMake(key, makerOf, wait))
+  }
+
+  static removeExactly<V> (handle: GroupHandle<V>, key: string): Promise<void> {
+    return handle.#remove({ kind: 'keys', group: handle.name, keys: [key] })
+  }
+
   // ---- reading ----
 
   get (key: string, options?: GetOptions): Promise<V> {
@@ -58,18 +80,28 @@ export class GroupHandle<V> implements Group<V> {
   #get (key: string, options: GetOptions | undefined, report?: GetReport): Promise<V> {
     try {
       checkKey(key)
-      return getOne(this.#group.reader, key, options === undefined ? undefined : waitOptions(options), report)
+      const wait = waitOptions(options)
+      return this.#group.isMemoized ? this.#getByKey(key, wait, report) : getOne(this.#group.reader, key, wait, report)
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
     }
   }
 
+  /** Gets a result of a memoized function by its key. On a miss, the group's loader runs here. */
+  async #getByKey (key: string, wait?: WaitOptions, report?: GetReport): Promise<V> {
+    return this.#getOrMake(key, () => ({ make: context => this.#group.settings.load?.(key, context) as V }), wait, report)
+  }
+
   /** Gets a key, fills in `report`, and publishes a trace if gets are traced. */
   #getReported (key: string, options: GetOptions | undefined, report: GetReport): Promise<V> {
+    return this.#traced(key, () => this.#get(key, options, report), report)
+  }
+
+  #traced (key: string, get: (report: GetReport) => Promise<V>, report: GetReport = {}): Promise<V> {
     const trace: GetTrace = { group: this.name, key }
     return traced(GET, () => {
-      const getting = this.#get(key, options, report)
+      const getting = get(report)
       if (report.from !== undefined) trace.from = report.from
       return getting
     }, trace)
@@ -90,6 +122,10 @@ export class GroupHandle<V> implements Group<V> {
         checkKeys(keys)
         const wait = waitOptions(options)
         const all = [...keys]
+        if (this.#group.isMemoized) {
+          const gets = all.map(key => this.#get(key, options))
+          return (yields === 'values' ? Promise.all(gets) : Promise.allSettled(gets)) as Promise<T[]>
+        }
         // with `clone`, readers may change values, so each occurrence of a key gets its own
         const distinct = settings.clone === false ? [...new Set(all)] : all
         const getting = new Batch(reader, distinct, yields).run(wait, clock.now(), all.length) as Promise<T[]>
@@ -153,28 +189,41 @@ export class GroupHandle<V> implements Group<V> {
     checkKey(key)
     functionOption('load', load)
     const wait = waitOptions(options, ['ttl', 'tags'])
+    return this.#getOrMake(key, () => {
+      this.#events.onMake?.()
+      return {
+        ttl: options?.ttl === undefined ? this.#group.defaultTtl(key) : lifetime('ttl', options.ttl),
+        tags: tagsOption('tags', options?.tags, Infinity),
+        keepsContext: true,
+        make: async context => {
+          const value = await load(context)
+          if (value === undefined) warnOfMissingReturn(this.name, load)
+          return value
+        }
+      }
+    }, wait)
+  }
+
+  /** A hit returns no promise, so that an async caller does not have to unwrap one. */
+  #getOrMake (key: string, makerOf: () => Maker<V>, wait?: WaitOptions, report?: GetReport): V | Promise<V> {
     const group = this.#group
     const cached = group.reader.lookUp(key, group.clock.now(), group.counts)
-    if (cached !== MISS && group.memory.hit !== 'stale') return cached
-    this.#events.onMake?.()
-    const valueOptions = {
-      ttl: options?.ttl === undefined ? group.defaultTtl(key) : lifetime('ttl', options.ttl),
-      tags: tagsOption('tags', options?.tags, Infinity)
-    }
-    if (cached !== MISS) {
-      group.claimant.renew(key, load, valueOptions)
-      return cached
-    }
+    if (cached === MISS) return this.#make(key, makerOf(), wait, report)
+    if (report !== undefined) reportHit(report, group)
+    if (group.memory.hit === 'stale') group.claimant.renew(key, makerOf())
+    return cached
+  }
+
+  async #make (key: string, maker: Maker<V>, wait?: WaitOptions, report?: GetReport): Promise<V> {
+    const { claimant, times, clock } = this.#group
     const caller = new Cancellation()
     try {
-      const value = await this.#patiently(group.claimant.getOrMake(key, load, valueOptions, caller), wait)
-      if (value === undefined) warnOfMissingReturn(this.name, load)
-      return value
+      return await this.#patiently(claimant.getOrMake(key, maker, caller, report), wait)
     } catch (err) {
-      group.times.givenUp(err as Error, 1, group.clock.now())
-      // a caller that has stopped waiting makes no value, unless its `load` has begun
+      times.givenUp(err as Error, 1, clock.now())
+      // a caller that has stopped waiting makes no value, unless its function has begun
       caller.abort(err as Error)
-      throw err
+      throw maker.errors === 'original' && err instanceof LoadError ? err.cause : err
     }
   }
 
@@ -188,10 +237,10 @@ export class GroupHandle<V> implements Group<V> {
     const claiming = group.claimant.claim(key)
     try {
       const claimed = await this.#patiently(claiming, wait)
-      return 'value' in claimed ? claimed : this.#claimOf(key, claimed)
+      return claimed !== 'unclaimed' && 'value' in claimed ? claimed : this.#claimOf(key, claimed)
     } catch (err) {
       // the caller has stopped waiting and will make no value, so release a claim that arrives late
-      claiming.then(late => 'value' in late || group.claimant.end(late), () => {})
+      claiming.then(late => late === 'unclaimed' || 'value' in late || group.claimant.end(late), () => {})
       throw err
     }
   }
@@ -317,13 +366,11 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   async remove (key: string, options?: SignalOptions): Promise<void> {
-    checkKey(key)
-    await this.#remove({ kind: 'keys', group: this.name, keys: [key] }, options)
+    await this.#remove(this.#removalOf([key]), options)
   }
 
   async expire (key: string, options?: SignalOptions): Promise<void> {
-    checkKey(key)
-    await this.#remove({ kind: 'keys', group: this.name, keys: [key], isExpiry: true }, options)
+    await this.#remove({ ...this.#removalOf([key]), isExpiry: true }, options)
   }
 
   async expireByTag (tag: string, options?: SignalOptions): Promise<void> {
@@ -332,8 +379,22 @@ export class GroupHandle<V> implements Group<V> {
 
   async removeMany (keys: readonly string[], options?: SignalOptions): Promise<void> {
     checkKeys(keys)
-    for (const key of keys) checkKey(key)
-    if (keys.length > 0) await this.#remove({ kind: 'keys', group: this.name, keys: [...new Set(keys)] }, options)
+    if (keys.length > 0) await this.#remove(this.#removalOf(keys), options)
+  }
+
+  /**
+   * Checks keys that are to be removed. Those of a memoized function are easily misspelt, and nothing would be removed.
+   * Until the others have announced a group that this node only names, it may turn out to be such a function.
+   */
+  #removalOf (keys: readonly string[]): Removal & { kind: 'keys' } {
+    const { name, ring, isOnlyNamed, makesValues } = this.#group
+    const areCalls = ring.memoized === 'arguments'
+    for (const key of keys) {
+      checkKey(key)
+      if (areCalls) checkCallKey(name, key)
+    }
+    const mayBeCalls = isOnlyNamed && !makesValues && ring.termsElsewhere() === undefined && ring.mayLoad().length > 0
+    return { kind: 'keys', group: name, keys: [...new Set(areCalls || mayBeCalls ? keys.flatMap(spellingsOf) : keys)] }
   }
 
   async removeByTag (tag: string, options?: SignalOptions): Promise<void> {

@@ -4,7 +4,7 @@ import { TermsWatch } from '../cluster/terms-watch.js'
 import { storeSettings, type Groups } from '../cluster/store-groups.js'
 import { Usage } from '../usage/usage.js'
 import { CacheGroup } from '../group/cache-group.js'
-import { groupSettings, type GroupSettings } from '../group/settings.js'
+import { groupSettings, type GroupSettings, type MemoizedFunction } from '../group/settings.js'
 import { systemClock } from '../util/clock.js'
 import { HTTP_SERVER_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from '../base/errors.js'
@@ -15,7 +15,7 @@ import type { Monitor } from '../observability/monitor.js'
 import type { NodeMemory } from '../store/node-memory.js'
 import type { SavedValues } from '../transfer/folder/saved-values.js'
 import type { Settings } from './settings.js'
-import type { Group, GroupOptions } from '../base/types/group.js'
+import type { GroupOptions } from '../base/types/group.js'
 import type { Logger } from '@libp2p/interface'
 
 /** The settings that a store copies from the members that load a group. */
@@ -44,12 +44,13 @@ export class GroupRegistry {
     }
   }
 
-  /** See Groupcache.group. @param source - the application's function, if the loader only wraps it */
-  open<V> (name: string, options?: GroupOptions<V>, source?: GroupSettings<V>['source']): Group<V> {
+  /** See Groupcache.group. */
+  open<V> (name: string, options?: GroupOptions<V>, memoized?: MemoizedFunction<V>): GroupHandle<V> {
     const { groups, memory } = this.#node
     nameOption('group name', name)
     const settings = groupSettings(options ?? {}, HTTP_SERVER_GROUPS.includes(name) ? false : 'light top')
-    if (source !== undefined) settings.source = source
+    settings.memoized = memoized
+    if (memoized !== undefined) settings.source = memoized.source
     const isOnlyNamed = options === undefined || Object.values(options).every(value => value === undefined)
     const existing = groups.get(name) as CacheGroup<V> | undefined
     if (!isOnlyNamed) {
@@ -90,6 +91,7 @@ export class GroupRegistry {
       log,
       observer: monitor.metrics,
       memory,
+      isMemoized: group => cluster.view.ringOf(group).memoized !== undefined,
       onStale: monitor.staleReporter(name),
       usage: HTTP_SERVER_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
     })
@@ -105,7 +107,8 @@ export class GroupRegistry {
   #reconfigure<V> (group: CacheGroup<V>, options: GroupOptions<V>, settings: GroupSettings<V>): void {
     const { memory, cluster, folder } = this.#node
     const { name, format, isOnlyNamed: isFirst } = group
-    if (!isFirst && !settings.replace) throw new DuplicateGroupError(name)
+    const mayExist = isFirst || settings.replace || isSecondCopy(group.settings.memoized, settings.memoized)
+    if (!mayExist) throw new DuplicateGroupError(name)
     group.isOnlyNamed = false
     // options without a loader do not remove an existing loader, and settings that they omit stay
     const replacesAll = settings.source !== undefined || !group.terms.hasLoader
@@ -119,7 +122,7 @@ export class GroupRegistry {
     this.compareSettings()
   }
 
-  #handleOf<V> (group: CacheGroup<V>): Group<V> {
+  #handleOf<V> (group: CacheGroup<V>): GroupHandle<V> {
     const { groups, memory, cluster } = this.#node
     return new GroupHandle(group, {
       onClose: () => {
@@ -135,4 +138,16 @@ export class GroupRegistry {
       }
     })
   }
+}
+
+/**
+ * Whether two memoized functions come from one module that was evaluated twice. Next.js bundles a module once for pages
+ * and once for routes, and minifies each copy in its own way, so there only the number of parameters can be compared.
+ */
+function isSecondCopy<V> (first: MemoizedFunction<V> | undefined, second: MemoizedFunction<V> | undefined): boolean {
+  if (first === undefined || second === undefined || first.source === second.source) return false
+  if (process.env.NEXT_RUNTIME !== undefined) return first.source.length === second.source.length
+  const text = String(first.source)
+  // all bound functions have the same text
+  return text === String(second.source) && !text.includes('[native code]')
 }

@@ -217,9 +217,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     name: string, fn: (...args: never[]) => unknown, options?: MemoizeOptions<Args, V>
   ): Memoized<Args, V> {
     return memoize(
-      groupOptions => this.#registry.open(name, groupOptions, fn),
-      fn as (...args: unknown[]) => V,
-      options
+      this.#registry, name, fn as (...args: unknown[]) => V, options as MemoizeOptions<unknown[], V> | undefined
     )
   }
 

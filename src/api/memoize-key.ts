@@ -1,114 +1,143 @@
-// Encodes the arguments of a memoized call as a key, and decodes them at the member that runs the function.
+// Encodes the arguments of a memoized call as a key, and interprets keys that come without arguments.
 //
 // A key is the arguments as JSON, separated by commas, with properties in sorted order. Values that JSON lacks are
-// written as undefined, NaN, Infinity, -0, 1n and Date(2030-01-01T00:00:00.000Z). Members of different versions and
-// values in a folder depend on this format, so it must not change.
+// written as undefined, NaN, Infinity, -0, 1n and Date(2030-01-01T00:00:00.000Z). Any other object is written as its
+// class and its data, as in <Decimal>"1.5", and a part that is too long as <#>"digest". Members of different versions
+// and values in a folder depend on this format, so it must not change.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { isDate } from 'node:util/types'
+import { hash } from 'node:crypto'
 import { MAX_KEY_BYTES } from '../util/constants.js'
 import { show } from '../base/errors.js'
-import { refuse } from '../base/validation.js'
+import { isSignal } from '../base/validation.js'
+import { classesOf, dataOf, kindOf } from './memoize-arguments.js'
 
 /** Also ends the descent into a circular structure. */
 const MAX_DEPTH = 100
-const SUPPORTED = 'a string, number, boolean, null, undefined, BigInt, Date, array or plain object'
-const SHORT_ENOUGH = `arguments of at most ${MAX_KEY_BYTES} bytes in all`
 /** A string of these characters needs no escapes, and quoting it is faster than JSON.stringify. */
 const UNESCAPED = /^[ !#-[\]-~]*$/
 /** A string, with the colon that makes it a property name; or any other scalar. */
 const TOKEN = /"(?:[^"\\]|\\.)*":?|[^,[\]{}]+/g
+const STRING_OR_CLASS = /("(?:[^"\\]|\\.)*")|<[^>]*>/g
 const CONSTANTS: Readonly<Record<string, unknown>> = { true: true, false: false, null: null, undefined }
 
 /** A value that cannot be part of a key. The path to it is collected while the recursion unwinds. */
-class Unsupported extends Error {
+class Unidentifiable extends Error {
   readonly path: string[] = []
-
-  constructor (expected: string, got: string) {
-    super(`expected ${expected}, got ${got}`)
-  }
 }
 
-/** @param name - of the function @throws InvalidParametersError that names the argument */
-export function encodeArguments (name: string, args: readonly unknown[]): string {
-  let key = ''
-  for (let i = 0; i < args.length; i++) {
-    try {
-      key = i === 0 ? encode(args[i], 0) : `${key},${encode(args[i], 0)}`
-      if (key.length * 3 > MAX_KEY_BYTES && Buffer.byteLength(key) > MAX_KEY_BYTES) {
-        throw new Unsupported(SHORT_ENOUGH, 'more')
+/** Encodes the calls of one function. */
+export class KeyEncoder {
+  readonly #name: string
+  /** The source text of each class that was seen, by its name, which is all that a key has of it. */
+  readonly #classes = new Map<string, string>()
+  /** The digests of this call's long parts: a structure that shares parts may be exponentially larger than it seems. */
+  #digests: WeakMap<object, string> | undefined
+
+  constructor (name: string) {
+    this.#name = name
+  }
+
+  /** @throws InvalidParametersError that names the position of the argument, but not its value */
+  encode (args: readonly unknown[]): string {
+    this.#digests = undefined
+    let { length } = args
+    while (length > 0 && isSignal(args[length - 1])) length--
+    let key = ''
+    for (let i = 0; i < length; i++) {
+      try {
+        if (i > 0) key += ','
+        key += this.#encode(isSignal(args[i]) ? undefined : args[i], 0)
+      } catch (err) {
+        if (!(err instanceof Unidentifiable)) throw err
+        const at = err.path.length === 0 ? '' : ` at ${err.path.slice(0, 8).join('.')}`
+        throw new InvalidParametersError(
+          `argument ${i + 1} of ${show(this.#name)}${at}: expected data that identifies the call, got ${err.message}. ` +
+          'Give the function the option `key`'
+        )
       }
-    } catch (err) {
-      if (!(err instanceof Unsupported)) throw err
-      const at = err.path.length === 0 ? '' : ` at ${err.path.slice(0, 8).join('.')}`
-      throw new InvalidParametersError(`argument ${i + 1} of ${show(name)}${at}: ${err.message}`)
     }
+    return shortened(key)
   }
-  return key
-}
 
-function encode (value: unknown, depth: number): string {
-  if (typeof value === 'string') return UNESCAPED.test(value) ? `"${value}"` : JSON.stringify(value)
-  if (typeof value === 'number') return Object.is(value, -0) ? '-0' : `${value}`
-  if (typeof value === 'bigint') return `${value}n`
-  if (typeof value === 'boolean' || value === null || value === undefined) return `${value}`
-  if (typeof value !== 'object') throw new Unsupported(SUPPORTED, `a ${typeof value}`)
-  if (depth === MAX_DEPTH) throw new Unsupported(`at most ${MAX_DEPTH} levels`, 'a deeper or circular structure')
-  const kind = kindOf(value)
-  if (kind === undefined) throw new Unsupported(SUPPORTED, `an instance of ${value.constructor?.name}`)
-  for (const symbol of Object.getOwnPropertySymbols(value)) {
-    if (Object.prototype.propertyIsEnumerable.call(value, symbol)) throw new Unsupported('string keys', 'a symbol')
+  #encode (value: unknown, depth: number): string {
+    if (typeof value === 'string') return UNESCAPED.test(value) ? `"${value}"` : JSON.stringify(value)
+    if (typeof value === 'number') return Object.is(value, -0) ? '-0' : `${value}`
+    if (typeof value === 'bigint') return `${value}n`
+    if (typeof value === 'boolean' || value === null || value === undefined) return `${value}`
+    if (typeof value !== 'object') throw new Unidentifiable(`a ${typeof value}`)
+    if (depth === MAX_DEPTH) throw new Unidentifiable(`a circular structure, or one of more than ${MAX_DEPTH} levels`)
+    const text = this.#digests?.get(value) ?? this.#object(value, depth)
+    if (text.length <= MAX_KEY_BYTES) return text
+    const digest = shortened(text)
+    this.#digests ??= new WeakMap()
+    this.#digests.set(value, digest)
+    return digest
   }
-  const names = Object.keys(value)
-  // indices come before other names, so the last name shows whether there are any others
-  const length = kind === 'array' ? (value as unknown[]).length : 0
-  if (kind !== 'object' && (names.length !== length || Number(names.at(-1) ?? -1) !== length - 1)) {
-    throw new Unsupported(`a plain ${kind}`, 'one with holes or named properties')
+
+  #object (value: object, depth: number): string {
+    const kind = kindOf(value)
+    if (kind === 'instance') return this.#instance(value, depth)
+    if (kind === 'Date') return `Date(${(value as Date).toJSON() ?? 'invalid'})`
+    return kind === 'array' ? `[${this.#properties(value, kind, depth)}]` : `{${this.#properties(value, kind, depth)}}`
   }
-  if (kind === 'Date') return `Date(${(value as Date).toJSON() ?? 'invalid'})`
-  // sort() is slow even for two names
-  if (kind === 'object' && names.some((name, i) => i > 0 && name < (names[i - 1] as string))) names.sort()
-  let text = ''
-  for (const name of names) {
-    if (text !== '') text += ','
-    if (kind === 'object') text += `${encode(name, depth)}:`
-    try {
-      text += encode((value as Record<string, unknown>)[name], depth + 1)
-    } catch (err) {
-      if (err instanceof Unsupported) err.path.unshift(name)
-      throw err
+
+  #instance (value: object, depth: number): string {
+    const [Class = Object] = classesOf(value)
+    const { name } = Class
+    const data = dataOf(value)
+    if (data === undefined) throw new Unidentifiable(`an instance of ${name} whose data is not all public`)
+    if (!this.#classes.has(name)) this.#classes.set(name, String(Class))
+    if (this.#classes.get(name) !== String(Class)) throw new Unidentifiable(`a second class with the name ${name}`)
+    const text = data === value ? `{${this.#properties(value, 'object', depth)}}` : this.#encode(data, depth + 1)
+    return `<${encodeURIComponent(name)}>${text}`
+  }
+
+  #properties (value: object, kind: 'object' | 'array', depth: number): string {
+    for (const symbol of Object.getOwnPropertySymbols(value)) {
+      if (Object.prototype.propertyIsEnumerable.call(value, symbol)) throw new Unidentifiable('a symbol')
     }
-    // checked as it grows: a structure that shares its parts can be exponentially larger than its memory
-    if (text.length > MAX_KEY_BYTES) throw new Unsupported(SHORT_ENOUGH, 'more')
+    const names = kind === 'array' ? (value as unknown[]).keys() : sorted(Object.keys(value))
+    let text = ''
+    for (const name of names) {
+      const property = (value as Record<string, unknown>)[name]
+      if (depth === 0 && kind === 'object' && isSignal(property)) continue
+      if (text !== '') text += ','
+      if (kind === 'object') text += `${this.#encode(name, depth)}:`
+      try {
+        text += this.#encode(property, depth + 1)
+      } catch (err) {
+        if (err instanceof Unidentifiable) err.path.unshift(`${name}`)
+        throw err
+      }
+    }
+    return text
   }
-  return kind === 'array' ? `[${text}]` : `{${text}}`
 }
 
-/** @returns undefined for an instance of any other class, subclasses included */
-function kindOf (value: object): 'object' | 'array' | 'Date' | undefined {
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === Object.prototype) return 'object'
-  // another realm, such as that of a Jest test, has prototypes of its own: only their number is the same
-  let count = 0
-  for (let at = prototype; at !== null; at = Object.getPrototypeOf(at)) count++
-  if (Array.isArray(value)) return count === 2 ? 'array' : undefined
-  // fake timers replace Date with a subclass
-  if (isDate(value)) return count === 2 || prototype === Date.prototype ? 'Date' : undefined
-  return count <= 1 ? 'object' : undefined
+/** Sorts only if it has to, because sort() is slow even for two names. */
+function sorted (names: string[]): string[] {
+  return names.some((name, i) => i > 0 && name < (names[i - 1] as string)) ? names.sort() : names
 }
 
-/** @throws InvalidParametersError unless {@link encodeArguments} can produce the key */
-export function decodeArguments (name: string, key: string): unknown[] {
+/** Replaces a text that cannot be a key, because it is too long or has lone surrogates, with its digest. */
+export function shortened (text: string): string {
+  // UTF-8 needs at most three bytes for a UTF-16 unit, so short texts need not be measured
+  const fits = text.length * 3 <= MAX_KEY_BYTES || Buffer.byteLength(text) <= MAX_KEY_BYTES
+  return fits && text.isWellFormed() ? text : `<#>"${hash('sha256', Buffer.from(text, 'utf16le'), 'base64url')}"`
+}
+
+/** @returns undefined if no call has this key, or if the key has an instance or a digest in it */
+export function decodeArguments (key: string): unknown[] | undefined {
   // with each scalar wrapped in a string, the key is JSON
   const json = key.replace(TOKEN, token => token.endsWith(':') ? token : JSON.stringify(token))
   try {
     const args = decode(JSON.parse(`[${json}]`)) as unknown[]
     // another spelling of the same arguments would be cached under a key that `remove` never names
-    if (encodeArguments(name, args) === key) return args
+    return new KeyEncoder('').encode(args) === key ? args : undefined
   } catch {
-    // malformed keys are refused below as well
+    return undefined
   }
-  refuse('key', `the encoded arguments of a call of ${show(name)}, such as 7,"USD"`, key)
 }
 
 function decode (node: unknown): unknown {
@@ -122,4 +151,18 @@ function decode (node: unknown): unknown {
   if (node.startsWith('Date(')) return new Date(node.slice(5, -1))
   if (node.endsWith('n')) return BigInt(node.slice(0, -1))
   return Object.hasOwn(CONSTANTS, node) ? CONSTANTS[node] : Number(node)
+}
+
+/** @throws InvalidParametersError unless some call can have this key */
+export function checkCallKey (group: string, key: string): void {
+  if (decodeArguments(key.replace(STRING_OR_CLASS, '$1')) !== undefined) return
+  throw new InvalidParametersError(
+    `key: ${show(group)} is a memoized function, so expected its arguments as JSON without spaces, with strings in ` +
+    'quotes and properties sorted, such as "ada" or 7,"USD", got a key that no call has'
+  )
+}
+
+/** The keys that somebody may mean who writes a key by hand: 7 may stand for the number or for the string. */
+export function spellingsOf (key: string): string[] {
+  return key.includes('"') ? [key] : [key, shortened(JSON.stringify(key))]
 }

@@ -1,45 +1,116 @@
-// Turns a function into a group whose keys are the function's arguments.
+// Turns a function into a group whose keys identify its calls. The caller runs the function, under a claim.
+//
+// The group also has a loader, which decodes the arguments from the key. It serves those who have nothing but a key:
+// `group.get()`, the HTTP server, and members of version 0.2.
 
-import { functionOption, objectOption, refuse, tagsOption } from '../base/validation.js'
-import { decodeArguments, encodeArguments } from './memoize-key.js'
-import type { Group, GroupOptions } from '../base/types/group.js'
+import { InvalidParametersError } from '@libp2p/interface'
+import { UnknownArgumentsError, show } from '../base/errors.js'
+import { functionOption, objectOption, oneOf, refuse, tagsOption } from '../base/validation.js'
+import { warnOnce } from '../util/warnings.js'
+import { GroupHandle } from './group-handle.js'
+import { copyOf, signalOf } from './memoize-arguments.js'
+import { KeyEncoder, decodeArguments, shortened } from './memoize-key.js'
+import type { GroupOptions } from '../base/types/group.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
+import type { Maker } from '../group/claimant.js'
+import type { MemoizedFunction } from '../group/settings.js'
+import type { GroupRegistry } from './group-registry.js'
 
-/** See Groupcache.memoize. @param createGroup - creates the group that has the function's name */
-export function memoize<Args extends unknown[], V> (
-  createGroup: (options: GroupOptions<V>) => Group<V>,
-  fn: (...args: Args) => V | PromiseLike<V>,
-  options: MemoizeOptions<Args, V> = {}
-): Memoized<Args, V> {
+/** See Groupcache.memoize. */
+export function memoize<V> (
+  registry: GroupRegistry,
+  name: string,
+  fn: (...args: unknown[]) => V | PromiseLike<V>,
+  options: MemoizeOptions<unknown[], V> = {}
+): Memoized<unknown[], V> {
   functionOption('fn', fn)
-  const { tags, ...rest } = objectOption('options', options) as MemoizeOptions<Args, V> & GroupOptions<V>
+  const { tags, ttl, key: customKey, errors: errorsOption, ...rest } = objectOption('options', options)
   for (const loader of ['load', 'loadMany'] as const) {
-    if (rest[loader] !== undefined) refuse('options', 'no loader, because the memoized function is the loader', loader)
+    if ((rest as GroupOptions<V>)[loader] !== undefined) {
+      refuse('options', 'no loader, because the memoized function is the loader', loader)
+    }
   }
   const fixedTags = typeof tags === 'function' ? [] : tagsOption('tags', tags)
-  const group: Group<V> = createGroup({
-    ...rest,
-    async load (key, { setTags }) {
-      const value = await fn(...decodeArguments(name, key) as Args)
-      // decoded again, because the function may have changed its arguments
-      setTags(typeof tags === 'function' ? tags(value, ...decodeArguments(name, key) as Args) : fixedTags)
+  const errors = oneOf('errors', errorsOption, ['wrapped', 'original'], 'wrapped')
+  const keyOf = customKey === undefined ? encodedKeys(name) : customKeys(name, functionOption('key', customKey))
+  const own: MemoizedFunction<V> = {
+    source: fn,
+    keys: customKey === undefined ? 'arguments' : 'custom',
+    async run (self, args, { setTags, setTtl }) {
+      // the function may change its arguments, and `tags` and `ttl` need those of the call
+      const value = await fn.apply(self, copyOf(args))
+      setTags(typeof tags === 'function' ? tags(value, ...args) : fixedTags)
+      if (typeof ttl === 'function') setTtl(ttl(value, ...args))
       return value
     }
-  })
-  const { name } = group
+  }
+  const group = registry.open<V>(name, {
+    ...rest,
+    ttl: typeof ttl === 'function' ? undefined : ttl,
+    load (key, context) {
+      const args = customKey === undefined ? decodeArguments(key) : undefined
+      if (args === undefined) throw new UnknownArgumentsError()
+      return own.run(undefined, args, context)
+    }
+  }, own)
+
+  function makerOf (key: string, self: unknown, args: unknown[], signal: AbortSignal | undefined): Maker<V> {
+    return {
+      isCall: true,
+      errors,
+      async make (context, unshare) {
+        const { replace, memoized = own } = GroupHandle.settingsOf(group)
+        // instances are not copied, so the caller may have changed one while it waited for its turn
+        if (customKey === undefined && keyOf(args) !== key) unshare()
+        try {
+          return await (replace ? memoized : own).run(self, args, context)
+        } catch (err) {
+          if (signal?.aborted === true) unshare()
+          throw err
+        }
+      }
+    }
+  }
+
   // not an async function, which would add two promises to each hit
-  const memoized = (...args: Args): Promise<V> => {
+  function memoized (this: unknown, ...args: unknown[]): Promise<V> {
     try {
-      return group.get(encodeArguments(name, args))
+      const key = keyOf(args)
+      const signal = signalOf(args)
+      return GroupHandle.getOrMake(group, key, signal, () => makerOf(key, this, copyOf(args), signal))
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
     }
   }
+
   return Object.assign(memoized, {
     group,
-    key: (...args: Args) => encodeArguments(name, args),
-    remove: async (...args: Args) => group.remove(encodeArguments(name, args)),
+    key: (...args) => keyOf(args),
+    remove: async (...args) => GroupHandle.removeExactly(group, keyOf(args)),
     clear: options => group.clear(options)
-  } satisfies Pick<Memoized<Args, V>, keyof Memoized<Args, V>>)
+  } satisfies Pick<Memoized<unknown[], V>, keyof Memoized<unknown[], V>>)
+}
+
+function encodedKeys (name: string): (args: unknown[]) => string {
+  const encoder = new KeyEncoder(name)
+  return args => {
+    if (args.length === 3 && isOfMap(args)) {
+      const problem = 'was called as in `ids.map(fn)`, so the index and the whole array are part of each key'
+      warnOnce('GROUPCACHE_MAP_ARGUMENTS', `${show(name)} ${problem}. Write \`ids.map(id => fn(id))\``, name)
+    }
+    return encoder.encode(args)
+  }
+}
+
+function isOfMap ([item, index, array]: unknown[]): boolean {
+  return typeof index === 'number' && Array.isArray(array) && index in array && array[index] === item
+}
+
+function customKeys (name: string, keyOf: (...args: unknown[]) => unknown): (args: unknown[]) => string {
+  return args => {
+    const key = keyOf(...args)
+    if (typeof key === 'string') return shortened(key)
+    throw new InvalidParametersError(`key of ${show(name)}: expected a string, got a result of type ${typeof key}`)
+  }
 }

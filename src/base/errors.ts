@@ -2,11 +2,13 @@
 // Where libp2p has a fitting class, this library uses it: InvalidParametersError, NotStartedError, TimeoutError,
 // AbortError.
 
-import { NotStartedError, type PeerId } from '@libp2p/interface'
+import { InvalidParametersError, NotStartedError, type PeerId } from '@libp2p/interface'
 
 export interface KeyErrorInit {
   group: string
   key: string
+  /** The key holds the arguments of a memoized call, so it is neither in the message nor enumerable. */
+  isPrivate?: boolean | undefined
   cause?: unknown
   /** The member at which it happened; absent = this one. */
   peerId?: PeerId | undefined
@@ -15,8 +17,8 @@ export interface KeyErrorInit {
 }
 
 /** Names a key in a message. */
-function keyOf ({ group, key }: KeyErrorInit): string {
-  return `${show(key)} of group ${show(group)}`
+function keyOf ({ group, key, isPrivate }: KeyErrorInit): string {
+  return isPrivate === true ? `a call of ${show(group)}` : `${show(key)} of group ${show(group)}`
 }
 
 function causeOf ({ cause }: ErrorOptions): ErrorOptions | undefined {
@@ -26,14 +28,14 @@ function causeOf ({ cause }: ErrorOptions): ErrorOptions | undefined {
 /** The fields of the errors that concern the value of one key. */
 abstract class KeyError extends Error {
   readonly group: string
-  readonly key: string
+  declare readonly key: string
   /** The member at which it happened; undefined = this one. */
   readonly peerId: PeerId | undefined
 
   constructor (message: string, init: KeyErrorInit) {
     super(message, causeOf(init))
     this.group = init.group
-    this.key = init.key
+    Object.defineProperty(this, 'key', { value: init.key, enumerable: init.isPrivate !== true, writable: true })
     this.peerId = init.peerId
   }
 }
@@ -137,6 +139,13 @@ export class LoadError extends KeyError {
 
 function isClientError ({ statusCode = 0 }: HttpFields): boolean {
   return statusCode >= 400 && statusCode < 500
+}
+
+/** A memoized function has no result for a key, and cannot be run with the key alone. */
+export class UnknownArgumentsError extends InvalidParametersError {
+  constructor () {
+    super('key: expected the encoded arguments of a call, such as 7,"USD", got a key from which they cannot be restored')
+  }
 }
 
 /** Loaders wait for each other in a cycle. The cause of the LoadErrors of all of them. */

@@ -55,7 +55,7 @@ export function signalOption (value: unknown): AbortSignal | undefined {
   return value
 }
 
-function isSignal (value: unknown): value is AbortSignal {
+export function isSignal (value: unknown): value is AbortSignal {
   if (value === null || typeof value !== 'object' || !('aborted' in value && 'addEventListener' in value)) return false
   return typeof value.aborted === 'boolean' && typeof value.addEventListener === 'function'
 }

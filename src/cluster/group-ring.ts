@@ -36,11 +36,12 @@ export class GroupRing {
   readonly #view: RingSource
   readonly #group: string
   readonly #tag: string
-  /** The version of the view for which the next two fields hold. */
+  /** The version of the view for which the next three fields hold. */
   #version = -1
   #ring = new HashRing()
   /** The terms of a member that says that it loads the group. */
   #loaderTerms: GroupTerms | undefined
+  #memoized: GroupTerms['memoized']
 
   constructor (view: RingSource, group: string) {
     this.#view = view
@@ -52,6 +53,12 @@ export class GroupRing {
   get current (): HashRing {
     if (this.#version !== this.#view.version) this.#update()
     return this.#ring
+  }
+
+  /** See {@link GroupTerms.memoized}. It stays while no member loads the group: a store outlives its applications. */
+  get memoized (): GroupTerms['memoized'] {
+    if (this.#version !== this.#view.version) this.#update()
+    return this.#memoized
   }
 
   /** The member that is responsible for a key; undefined when no member is, not even this node. */
@@ -175,6 +182,8 @@ export class GroupRing {
     const loading = holders.map(({ id }) => this.termsOf(id)).find(terms => terms?.hasLoader)
     const terms = loading ?? this.termsElsewhere()
     this.#loaderTerms = terms?.hasLoader === true ? terms : undefined
+    const loaders = [view.self, ...view.others()].map(id => this.termsOf(id)).filter(terms => terms?.hasLoader)
+    if (loaders.length > 0) this.#memoized = loaders.find(terms => terms?.memoized)?.memoized
     const next = view.subRing(
       holders.filter(({ id }) => loading === undefined || this.termsOf(id)?.hasLoader !== false)
     )

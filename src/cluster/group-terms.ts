@@ -67,7 +67,7 @@ export function decodeGroups (text: string): Map<string, GroupTerms | undefined>
 /** A default is an empty field. @returns '' if all fields are defaults */
 function encodeTerms (terms: GroupTerms): string {
   const fields = [
-    terms.hasLoader ? '' : 'n',
+    terms.hasLoader ? terms.memoized?.[0] ?? '' : 'n',
     terms.ttl === Infinity ? '' : terms.ttl,
     encodeTime(terms.staleWhileRevalidate),
     encodeTime(terms.staleIfError),
@@ -83,8 +83,10 @@ function encodeTerms (terms: GroupTerms): string {
 function decodeTerms (fields: string): GroupTerms {
   const [loader, ttl, staleWhileRevalidate, staleIfError, format = '', copies, timeout, named] = fields.split(BETWEEN)
   const loadTimeout = Number(timeout)
+  const memoized = (['arguments', 'custom'] as const).find(keys => keys[0] === loader)
   return {
     hasLoader: loader !== 'n',
+    ...memoized && { memoized },
     ttl: decodeNumber(ttl, Infinity),
     staleWhileRevalidate: decodeTime(staleWhileRevalidate),
     staleIfError: decodeTime(staleIfError),

@@ -39,6 +39,8 @@ export interface LoadReason {
   readonly earlier?: Error | undefined
   /** The member that wants the value; absent = this member. */
   readonly asker?: string
+  /** Previous owners and replicas are asked for the value, but no loader runs. */
+  readonly isCachedOnly?: boolean
   /** The back-off has already allowed this load. */
   readonly isAdmitted?: boolean
   /** The owner is another member, and has a stale value. */

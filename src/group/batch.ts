@@ -9,7 +9,7 @@ import { MISS } from '../store/group-store.js'
 import { abortReason, onAbortOf } from '../util/abort-signal.js'
 import { inNextRound, rightAfter, type Timer } from '../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../util/constants.js'
-import { currentLoad } from './cycle-detector.js'
+import { currentLoad, releasingSlot } from './cycle-detector.js'
 import { NOTHING, type Flight, type FlightResult } from './flights.js'
 import type { SignalOptions } from '../base/types/group.js'
 import type { GetTrace } from '../base/tracing.js'
@@ -24,7 +24,7 @@ export interface WaitOptions extends SignalOptions {
 /** Receives the details of a get of one key. */
 export interface GetReport {
   /** Replaces the group's counters, for a call that was counted before. */
-  readonly counts?: GroupCounts | undefined
+  counts?: GroupCounts | undefined
   from?: NonNullable<GetTrace['from']>
   found?: 'fresh' | 'stale' | 'nothing'
 }
@@ -36,11 +36,14 @@ export function getOne<V> (reader: GroupReader<V>, key: string, options?: WaitOp
   const now = group.clock.now()
   const value = reader.lookUp(key, now, counts)
   if (value === MISS) return new Batch(reader, [key], 'value', report).run(options, now) as Promise<V>
-  if (report !== undefined) {
-    report.from = group.memory.hit === 'copy' ? 'hot' : 'main'
-    report.found = group.memory.hit === 'stale' ? 'stale' : 'fresh'
-  }
+  if (report !== undefined) reportHit(report, group)
   return Promise.resolve(value)
+}
+
+/** Describes the value that was just found in memory. */
+export function reportHit<V> (report: GetReport, { memory: { hit } }: GroupState<V>): void {
+  report.from = hit === 'copy' ? 'hot' : 'main'
+  report.found = hit === 'stale' ? 'stale' : 'fresh'
 }
 
 export class Batch<V> {
@@ -98,15 +101,18 @@ export class Batch<V> {
     })
     this.#begunAt = now
     this.#begin(now)
-    if (this.#isOver || options === undefined) return promise
-    const { signal, timeout } = options
+    if (this.#isOver) return promise
+    if (options !== undefined) this.#limitWait(options, asked)
+    return releasingSlot(promise)
+  }
+
+  #limitWait ({ signal, timeout }: WaitOptions, asked: number): void {
     this.#stopListening = onAbortOf(signal, () => { this.#abort(abortReason(signal)) })
-    if (timeout === undefined) return promise
+    if (timeout === undefined) return
     this.#timer = this.#group.clock.setTimeout(() => {
       const what = this.#yields === 'value' ? 'no value' : `not all of ${asked} values`
       this.#abort(new TimeoutError(`${what} within ${timeout} ms`))
     }, timeout)
-    return promise
   }
 
   /** Begins as many keys as the window allows, and at most MAX_BATCH_KEYS in one round of the event loop. */
@@ -144,7 +150,7 @@ export class Batch<V> {
     for (const index of missing) {
       const key = this.#keys[index] as string
       // if no member loads the group, a get waits for no load and cannot close a cycle
-      const isNested = load !== undefined && (group.hasLoader || group.ring.loadedUnder(key) !== undefined)
+      const isNested = load !== undefined && (group.isReadThrough || group.ring.loadedUnder(key) !== undefined)
       try {
         if (gets.waiting >= MAX_WAITING_GETS) {
           throw new OverloadedError(`group ${group.name}: ${gets.waiting} gets wait`)

@@ -1,27 +1,41 @@
-// The caller's side of claims: `getOrSet` and `claim`. See claims.ts for the owner's side.
+// The caller's side of claims: memoized functions, `getOrSet` and `claim`. See claims.ts for the owner's side.
 
 import { AsyncResource } from 'node:async_hooks'
-import { ConnectionLostError, GroupNotFoundError, OwnerUnreachableError, isLoadFailure } from '../base/errors.js'
-import { CLAIM, SETTLE, type ClaimId } from '../rpc/messages/read.js'
+import {
+  ConnectionLostError, GroupNotFoundError, OverloadedError, OwnerUnreachableError, isLoadFailure
+} from '../base/errors.js'
+import { CLAIM, SETTLE, type Grant } from '../rpc/messages/read.js'
 import { pause, untilNextRound } from '../util/clock.js'
 import { CONNECT_PAUSE, MAX_ASKED } from '../util/constants.js'
+import { outsideButTraced } from '../util/outside.js'
 import { getOne, type GetReport } from './batch.js'
-import { currentLoad } from './cycle-detector.js'
+import { currentLoad, releasingSlot } from './cycle-detector.js'
 import { NOTHING, resultOf, separately, type Flight, type FlightResult } from './flights.js'
 import { fetchStale } from './remote-loaders.js'
+import type { LoadContext } from '../base/types/group.js'
 import type { Content } from '../store/types.js'
 import type { Cancellation } from '../util/cancellation.js'
 import type { Claims } from './claims.js'
 import type { GroupState } from './group-state.js'
 import type { ValueOptions } from './load-run.js'
-import type { Loader, Make } from './loader.js'
+import type { Loader } from './loader.js'
 import type { GroupReader } from './group-reader.js'
 
-/** A claim that this member holds. It has no id if the owner cannot be asked: then only the maker gets the value. */
-export interface ObtainedClaim { readonly owner: string, readonly id: ClaimId | undefined }
+/** A caller's way to make a missing value. Its ttl and tags apply unless `make` sets others. */
+export interface Maker<V> extends ValueOptions {
+  /** @param unshare - declares that the outcome is for this caller alone: it is not kept, and the others try again */
+  make (context: LoadContext<V>, unshare: () => void): V | Promise<V>
+  /** `make` sees its caller's async context. */
+  readonly keepsContext?: true
+  /** `make` is a call of a memoized function, so the callers that wait for it would fail in the same way. */
+  readonly isCall?: true
+  /** See MemoizeOptions.errors. */
+  readonly errors?: 'original' | 'wrapped'
+}
 
-/** Takes the place of a claim when a caller makes a value without asking the owner. */
-const UNCLAIMED: ObtainedClaim = { owner: '', id: undefined }
+/** A claim that this member holds. 'unclaimed': the owner cannot be asked, and only this node's callers get the value. */
+export type ObtainedClaim = (Grant & { readonly owner: string }) | 'unclaimed'
+
 /**
  * The owner may report a value that this member's get does not find: during a deploy that changes the codec, this
  * member cannot read it. After more such misses than this, the caller makes its own value.
@@ -40,11 +54,8 @@ export class Claimant<V> {
   readonly #reader: GroupReader<V>
   readonly #loader: Loader<V>
   readonly #claims: Claims<V>
-  /**
-   * Flights whose `make` was not called, because of a recent failure or a full queue. Any other caller's `make` would
-   * have been refused too.
-   */
-  readonly #refused = new WeakSet<Flight>()
+  /** Flights whose outcome is only for the caller that started them. */
+  readonly #unshared = new WeakSet<Flight>()
 
   constructor (reader: GroupReader<V>, loader: Loader<V>, claims: Claims<V>) {
     this.#group = reader.group
@@ -54,36 +65,35 @@ export class Claimant<V> {
   }
 
   /**
-   * Gets a value that was not in memory, or else has `make` make it, once for the whole cluster. Callers of this node
-   * that arrive in the meantime share the result.
+   * Gets a value that was not in memory, or else makes it, once for the whole cluster. Callers of this node that
+   * arrive in the meantime share the result.
    *
-   * @param options - the ttl and tags that apply unless `make` sets others
    * @param caller - stops waiting when it is aborted. A `make` that has begun goes on, because callers on any member
    * may wait for it
    * @throws LoadError when `make` failed, or may not be tried now
    */
-  getOrMake (key: string, make: Make<V>, options: ValueOptions, caller: Cancellation): Promise<V> {
+  getOrMake (key: string, maker: Maker<V>, caller: Cancellation, report: GetReport = {}): Promise<V> {
     const group = this.#group
     return this.#waitingFor(key, async () => {
       for (let looks = 0, misses = 0; ;) {
-        if (!group.hasLoader) {
+        if (!group.isReadThrough) {
           // a failed load or an unreachable owner counts as a miss, so that the caller may make the value itself
-          const { value, found } = await this.#look(key, looks++).catch((err: unknown) => {
+          const value = await this.#look(key, looks++, report).catch((err: unknown) => {
             if (!isLoadFailure(err) && !(err instanceof OwnerUnreachableError)) throw err
-            return { value: undefined, found: 'nothing' }
+            report.found = 'nothing'
           })
-          if (found === 'stale') this.renew(key, make, options)
-          if (found !== 'nothing') return value as V
+          if (report.found === 'stale') this.renew(key, maker)
+          if (report.found !== 'nothing') return value as V
         }
         if (caller.reason !== undefined) throw caller.reason
         void group.resync(group.clock.now())
         const joined = group.gets.joinable(separately(key))
+        const isOfOther = (): boolean => joined !== undefined && this.#unshared.has(joined)
         let made
         try {
-          made = await (joined ?? this.#start(key, make, options, misses > MAX_MISSES)).wait(caller)
+          made = await (joined ?? this.#start(key, maker, misses > MAX_MISSES)).wait(caller)
         } catch (err) {
-          // share a refusal: else each caller of a crowd would be refused in turn, and wake all the others
-          if (joined === undefined || this.#refused.has(joined)) {
+          if (!isOfOther()) {
             if (caller.reason === undefined) group.times.failedGets++
             throw err
           }
@@ -91,22 +101,23 @@ export class Claimant<V> {
           await untilNextRound(group.clock)
         }
         group.checkOpen()
-        if (made === undefined) continue
+        if (made === undefined || isOfOther()) continue
         if (made !== NOTHING) {
-          if (looks === 0) group.counts[joined === undefined ? 'loaded' : 'joined']++
+          // without a loader, the first look was counted as a miss
+          if (group.hasLoader && report.from !== 'joined') group.counts[joined === undefined ? 'loaded' : 'joined']++
           return group.decode(key, made)
         }
-        if (group.hasLoader) return (await this.#look(key, looks)).value
+        if (group.isReadThrough) return this.#look(key, looks, report)
         misses++
       }
     })
   }
 
   /** Makes a new value after a stale one was answered, unless the loader or another caller of this node does. */
-  renew (key: string, make: Make<V>, options: ValueOptions): void {
-    const { gets, hasLoader, host } = this.#group
-    if (hasLoader || gets.joinable(separately(key)) !== undefined) return
-    this.#start(key, make, options).join((result, err) => {
+  renew (key: string, maker: Maker<V>): void {
+    const { gets, isReadThrough, host } = this.#group
+    if (isReadThrough || gets.joinable(separately(key)) !== undefined) return
+    this.#start(key, maker).join((result, err) => {
       if (result === undefined) host.log('a stale value could not be renewed - %e', err)
     })
   }
@@ -114,23 +125,25 @@ export class Claimant<V> {
   /** Obtains the right to make the value of a key, or the value, which another caller may have made meanwhile. */
   claim (key: string): Promise<{ value: V } | ObtainedClaim> {
     const group = this.#group
+    const report: GetReport = {}
     return this.#waitingFor(key, async () => {
       for (let looks = 0; ;) {
-        const seen = group.hasLoader ? undefined : await this.#look(key, looks++)
-        if (seen?.found === 'fresh') return { value: seen.value }
-        const held = looks > MAX_MISSES + 1 ? UNCLAIMED : await this.#ask(key)
-        if (held !== undefined && group.isEnded) void this.end(held)
+        const value = group.isReadThrough ? undefined : await this.#look(key, looks++, report)
+        if (report.found === 'fresh') return { value: value as V }
+        const held = looks > MAX_MISSES + 1 ? 'unclaimed' : await this.#ask(key)
+        if (held !== 'look again' && group.isEnded) void this.end(held)
         group.checkOpen()
-        if (held !== undefined) return held
-        if (group.hasLoader) return { value: (await this.#look(key, looks)).value }
+        if (held !== 'look again') return held
+        if (group.isReadThrough) return { value: await this.#look(key, looks, report) }
       }
     })
   }
 
   /** @param made - undefined = the claimant made no value @returns whether the owner keeps the value */
-  async end ({ owner, id }: ObtainedClaim, made?: Content): Promise<boolean> {
+  async end (held: ObtainedClaim, made?: Content): Promise<boolean> {
+    if (held === 'unclaimed') return false
     const { name, encoder, peers, host } = this.#group
-    if (id === undefined) return false
+    const { owner, id } = held
     const value = made && { ...made, format: encoder.format }
     try {
       return owner === peers.self
@@ -155,43 +168,52 @@ export class Claimant<V> {
       this.#group.cycles.record(load, key, wait)
     }
     try {
-      return await work()
+      return await releasingSlot(work())
     } finally {
       wait.isOver = true
     }
   }
 
   /** @param looks - how often the same call has looked before: only the first look counts in the statistics */
-  async #look (key: string, looks: number): Promise<{ value: V, found: GetReport['found'] }> {
+  #look (key: string, looks: number, report: GetReport): Promise<V> {
     const { counts } = this.#group
-    const report: GetReport = { counts: looks === 0 ? counts : { ...counts } }
     // the call itself was counted when it began
     if (looks === 0) counts.gets--
-    return { value: await getOne(this.#reader, key, undefined, report), found: report.found }
+    else report.counts = { ...counts }
+    return getOne(this.#reader, key, undefined, report)
   }
 
   /**
    * Starts the flight in which callers of this node make a value. It lands with NOTHING if somebody else has made it.
    * @param isAlone - the value is for callers of this node only, and not kept
    */
-  #start (key: string, make: Make<V>, options: ValueOptions, isAlone = false): Flight {
+  #start (key: string, maker: Maker<V>, isAlone = false): Flight {
     const flight = this.#group.gets.start(key, separately(key))
     // this member may lose contact with the owner while the value is made
     flight.strayedAt = this.#group.clock.now()
-    this.#make(flight, make, options, isAlone)
+    this.#make(flight, maker, isAlone)
       .then(result => { flight.settle(result) }, (err: unknown) => { flight.settle(undefined, err) })
     return flight
   }
 
-  async #make (flight: Flight, make: Make<V>, options: ValueOptions, isAlone: boolean): Promise<FlightResult> {
+  async #make (flight: Flight, maker: Maker<V>, isAlone: boolean): Promise<FlightResult> {
     const group = this.#group
-    const { name, memory, clock, peers } = group
+    const { name, memory, clock, peers, settings } = group
     const { key } = flight
     const owner = group.remoteOwner(key)
-    const held = await (isAlone ? UNCLAIMED : this.#ask(key))
-    if (held === undefined) return NOTHING
-    const stale = held.owner === owner && (held.id ?? 0) % 2 === 1 ? await fetchStale(group, owner, flight) : undefined
-    let made: FlightResult | undefined
+    const lease = owner === undefined ? undefined : peers.network.peer(owner).lease
+    const held = await (isAlone ? 'unclaimed' : this.#ask(key))
+    if (held === 'look again') return NOTHING
+    const isOfOwner = held !== 'unclaimed' && held.owner === owner
+    const hasStale = held !== 'unclaimed' && held.hasStale
+    // a memoized function has no use for `previous`
+    const needsStale = isOfOwner && hasStale && (!group.isMemoized || settings.staleIfError !== 0)
+    const stale = needsStale ? await fetchStale(group, held.owner, flight) : undefined
+    const unshare = (): void => {
+      this.#unshared.add(flight)
+      flight.isDetached = true
+    }
+    let made: FlightResult
     let isTried = false
     try {
       made = await resultOf(done => {
@@ -199,40 +221,44 @@ export class Claimant<V> {
         if (flight.isOver) return
         this.#loader.make({
           flight,
-          reason: { isKnown: stale !== undefined },
-          enter: AsyncResource.bind(work => { work() }),
+          reason: { isKnown: hasStale },
+          enter: maker.keepsContext === true ? insideThisContext() : outsideButTraced(),
           previous: () => stale?.()?.previous,
           done
         }, context => {
           isTried = true
           flight.join(() => {})
-          return make(context)
-        }, options)
+          return maker.make(context, unshare)
+        }, { ttl: maker.ttl, tags: maker.tags }, settings.memoized?.source)
       })
-      return made
     } catch (err) {
-      const mayBeStale = isLoadFailure(err) && !flight.isDetached
+      const mayBeStale = (isLoadFailure(err) || err instanceof OverloadedError) && !flight.isDetached
       const answer = owner === undefined ? memory.peek(key, clock.now(), 'ifError') : stale?.()?.ifError
+      await this.end(held)
       if (mayBeStale && answer !== undefined) return answer
-      if (flight.isUntouched && !isTried) this.#refused.add(flight)
+      // another caller's closure may succeed. But a refusal is shared, or each caller of a crowd would be refused in
+      // turn, and wake all the others
+      if (maker.isCall !== true && (isTried || !flight.isUntouched)) unshare()
       throw err
-    } finally {
-      const isUncacheable = made?.isUncacheable === true
-      // a value that must not be kept still supersedes the stale one
-      if (isUncacheable && !isAlone && !flight.isDetached && group.mayAnswerStale) {
-        peers.removals.remove({ kind: 'keys', group: name, keys: [key] }).catch((err: unknown) => {
-          group.host.log('a stale value could not be removed - %e', err)
-        })
-      }
-      await this.end(held, isUncacheable ? undefined : made)
     }
+    // a value that must not be kept still supersedes the stale one
+    if (made.isUncacheable === true && hasStale && !flight.isDetached && group.mayAnswerStale) {
+      peers.removals.remove({ kind: 'keys', group: name, keys: [key] }).catch((err: unknown) => {
+        group.host.log('a stale value could not be removed - %e', err)
+      })
+    }
+    const madeAt = clock.now()
+    const isKept = await this.end(held, made.isUncacheable === true || this.#unshared.has(flight) ? undefined : made)
+    // the lease is older than the claim, so while it runs, every removal since then has reached the flight
+    const mayCopy = isKept && isOfOwner && flight.mayKeep(made.tags) && group.remoteOwner(key) === owner
+    if (mayCopy && group.isMemoized && settings.hot !== false && settings.hot.promote === 'always') {
+      made.id = memory.put(key, made, madeAt, 'copy', lease)
+    }
+    return made
   }
 
-  /**
-   * Asks for the claim of a key, and waits while somebody else holds it.
-   * @returns undefined when the caller has to look again, usually because there is a value by now
-   */
-  async #ask (key: string): Promise<ObtainedClaim | undefined> {
+  /** Asks for the claim of a key, and waits while somebody else holds it. */
+  async #ask (key: string): Promise<ObtainedClaim | 'look again'> {
     const group = this.#group
     const { name, peers } = group
     let owner = group.ring.owner(key) ?? peers.self
@@ -241,17 +267,17 @@ export class Claimant<V> {
       for (let asked = 1; ; asked++) {
         const number = ++claimsAsked
         try {
-          const id = owner === peers.self
+          const grant = owner === peers.self
             ? await this.#claims.grant(key, owner)
             : await peers.network.peer(owner).call(CLAIM, { group: name, key, number })
-          return id === 0 ? undefined : { owner, id }
+          return grant === 'look again' ? grant : { ...grant, owner }
         } catch (err) {
           group.checkOpen()
           group.host.log('a key could not be claimed - %e', err)
           if (err instanceof GroupNotFoundError) group.ring.lacksGroup(owner)
           if (asked === MAX_ASKED || !(err instanceof GroupNotFoundError || peers.network.peer(owner).isGone)) {
             if (err instanceof ConnectionLostError) void this.#giveBack(owner, key, number)
-            return { owner, id: undefined }
+            return 'unclaimed'
           }
           owner = group.inPlaceOf(key, owner) ?? peers.self
         }
@@ -262,9 +288,11 @@ export class Claimant<V> {
   }
 
   /**
-   * 1. The owner grants a claim; 2. its answer is lost with the stream, and so is the next answer; 3. the caller goes
-   * on without a claim; 4. all others would wait for that claim until `loadTimeout`. So this member asks for the claim
-   * again, and ends it. No caller waits for that. Never rejects.
+   * Asks for a claim again, and ends it. No caller waits for this, and it never rejects. Otherwise:
+   * 1. The owner grants a claim.
+   * 2. Its answer is lost with the stream, and so is the next answer.
+   * 3. The caller goes on without a claim.
+   * 4. All others wait for that claim until `loadTimeout`.
    */
   async #giveBack (owner: string, key: string, number: number): Promise<void> {
     const { name, peers, clock, host } = this.#group
@@ -272,8 +300,8 @@ export class Claimant<V> {
     for (let tries = 1; tries <= GIVE_BACK_TRIES && peers.members.isOpen && peers.members.has(owner); tries++) {
       try {
         const peer = peers.network.peer(owner)
-        const id = await peer.call(CLAIM, { group: name, key, number })
-        if (id !== 0) await peer.call(SETTLE, { group: name, id, made: undefined })
+        const grant = await peer.call(CLAIM, { group: name, key, number })
+        if (grant !== 'look again') await peer.call(SETTLE, { group: name, id: grant.id })
         return
       } catch (err) {
         host.log('a claim whose answer was lost could not be given back - %e', err)
@@ -281,4 +309,10 @@ export class Claimant<V> {
       await pause(clock, tries * CONNECT_PAUSE)
     }
   }
+}
+
+/** Returns a function that runs work in the current async context. AsyncResource.bind() costs as much as a load. */
+function insideThisContext (): (work: () => void) => void {
+  const resource = new AsyncResource('groupcache')
+  return work => { resource.runInAsyncScope(work) }
 }

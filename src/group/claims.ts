@@ -8,8 +8,8 @@
 // removal. Then the next waiting claimant gets the claim, or the value that was set.
 
 import { AbortError } from '@libp2p/interface'
-import { NotMadeError, type Loads } from './loads.js'
-import type { ClaimId, Settlement } from '../rpc/messages/read.js'
+import { NotMadeError, type ClaimedLoad, type Loads } from './loads.js'
+import { newGrant, type ClaimAnswer, type ClaimId, type Settlement } from '../rpc/messages/read.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Flight } from './flights.js'
 import type { GroupState } from './group-state.js'
@@ -18,7 +18,7 @@ export class Claims<V> {
   readonly #group: GroupState<V>
   readonly #loads: Loads<V>
   /** The open claims. For `number`, see {@link CLAIM}. */
-  readonly #granted = new Map<ClaimId, { holder: string, number: number | undefined, flight: Flight }>()
+  readonly #granted = new Map<ClaimId, ClaimedLoad & { holder: string, number: number | undefined }>()
 
   constructor (group: GroupState<V>, loads: Loads<V>) {
     this.#group = group
@@ -29,51 +29,53 @@ export class Claims<V> {
    * Gives a member the right to make the value of a key, once nobody else has that right.
    *
    * @param stream - the stream on which the holder asked
-   * @returns 0 when the holder has to look again; an odd id if this member has a stale value
    */
   async grant (
     key: string,
     holder: string,
     stream?: { readonly isClosed: boolean },
     number?: number
-  ): Promise<ClaimId> {
+  ): Promise<ClaimAnswer> {
     const group = this.#group
     const { memory, loads, clock } = group
     const wasOwner = group.isOwner(key)
     for (;;) {
       const resyncing = group.resync(clock.now())
       if (resyncing !== undefined) await resyncing
-      if (memory.describe(key, clock.now(), 'owned') !== undefined) return 0
+      if (memory.describe(key, clock.now(), 'fresh') !== undefined) return 'look again'
       const flight = loads.joinable(key)
       if (flight === undefined) break
-      const granted = this.#granted.get(flight.claim)
-      if (number !== undefined && granted?.number === number && granted.holder === holder) return flight.claim
+      if (flight.claim !== undefined && number !== undefined) {
+        const granted = this.#granted.get(flight.claim.id)
+        if (granted?.number === number && granted.holder === holder) return flight.claim
+      }
       // if the load fails, or the claim ends without a value, the next claimant has its turn
       await flight.wait().catch(() => {})
     }
     group.checkOpen()
-    // 1. a member waits for the key; 2. its stream breaks, or its process starts again; 3. it asks again. Its first
-    // request would get a claim that nobody knows of
+    // 1. A member waits for the key.
+    // 2. Its stream breaks, or its process restarts.
+    // 3. It asks again. Its first request would get a claim that nobody knows of.
     if (stream?.isClosed === true || this.#isAbsent(holder)) throw new AbortError('whoever claimed the key has left')
     // the key went to another member meanwhile, which now grants its claims
-    if (wasOwner && !group.isOwner(key)) return 0
+    if (wasOwner && !group.isOwner(key)) return 'look again'
     const now = clock.now()
     group.times.evicted.loaded(key, now)
     // ids are random, not counted: a process that restarted under the same peer id would take the result of an earlier
     // claim for that of a later claim
-    const half = 1 + Math.floor(group.host.random() * (Number.MAX_SAFE_INTEGER / 2 - 1))
-    const flight = loads.start(key)
-    const id = flight.claim = 2 * half + Number(memory.describe(key, now, 'expired') !== undefined)
+    const grant = newGrant(group.host.random(), memory.describe(key, now, 'expired') !== undefined)
+    const { flight, contact } = this.#loads.startClaim(key)
+    flight.claim = grant
     const timer = clock.setTimeout(() => { end(flight) }, group.settings.loadTimeout)
-    this.#granted.set(id, { holder, number, flight })
+    this.#granted.set(grant.id, { holder, number, flight, contact })
     flight.join(() => {
-      this.#granted.delete(id)
+      this.#granted.delete(grant.id)
       clock.clearTimeout(timer)
     })
-    return id
+    return grant
   }
 
-  /** @returns whether the value is kept */
+  /** @returns whether this member keeps the value as its owner */
   settle (id: ClaimId, holder: string, made: Settlement['made']): boolean {
     const granted = this.#granted.get(id)
     if (granted?.holder !== holder) return false
@@ -82,9 +84,8 @@ export class Claims<V> {
       end(flight)
       return false
     }
-    if (!this.#group.isOwner(flight.key)) flight.isDetached = true
-    const isKept = flight.mayKeep(made.tags)
-    this.#loads.land(flight, { ...made, bytes: new Uint8Array(made.bytes) }, 'owned')
+    const isKept = this.#group.isOwner(flight.key) && flight.mayKeep(made.tags)
+    this.#loads.finish(granted, { ...made, bytes: new Uint8Array(made.bytes) })
     return isKept
   }
 

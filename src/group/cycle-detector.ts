@@ -9,9 +9,9 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError, LoadError } from '../base/errors.js'
 import { WAITS, type KeyOfGroup } from '../rpc/messages/read.js'
 import { addTo } from '../util/limits.js'
-import type { Logger } from '@libp2p/interface'
-import type { Clock } from '../util/clock.js'
 import type { Flight } from './flights.js'
+import type { GroupHost } from './group-state.js'
+import type { LoadSlot } from './load-slot.js'
 import type { Peers } from './peers.js'
 
 /** A key of a group of a cluster. There may be several clusters in a process. */
@@ -20,6 +20,7 @@ interface ClusterKey extends KeyOfGroup { readonly cluster: string }
 /** A load in this process whose gets are watched. */
 interface WatchedLoad {
   readonly keys: readonly ClusterKey[]
+  readonly slot: LoadSlot
   /** What the loader waits for, or has waited for, by {@link nameOf}. */
   readonly waits: Map<string, { readonly target: ClusterKey, readonly work: { readonly isOver: boolean } }>
   /** The loader has asked for a key that was not in memory. */
@@ -42,22 +43,30 @@ export function currentLoad (): WatchedLoad | undefined {
   return running.size === 0 ? undefined : current.getStore()
 }
 
+/** Wraps a get that has to wait. If a loader has made it, the load releases its slot meanwhile. */
+export function releasingSlot<T> (get: Promise<T>): Promise<T> {
+  return currentLoad()?.slot.releaseDuring(get) ?? get
+}
+
 export class CycleDetector {
   readonly #group: string
   readonly #peers: Peers
-  readonly #host: { readonly cluster: string, readonly clock: Clock, readonly log: Logger }
+  readonly #host: GroupHost
   #loadsToWatch = QUIET_LOADS
 
-  constructor (group: string, peers: Peers, host: { cluster: string, clock: Clock, log: Logger }) {
+  constructor (group: string, peers: Peers, host: GroupHost) {
     this.#group = group
     this.#peers = peers
     this.#host = host
   }
 
-  /** Registers a load, unless detection is off. The caller must call {@link end} afterwards. */
-  begin (keys: readonly string[]): WatchedLoad | undefined {
-    if (this.#loadsToWatch === 0) return undefined
-    const load: WatchedLoad = { keys: keys.map(key => this.#keyOf(key)), waits: new Map(), hasAsked: false }
+  /**
+   * Registers a load, unless detection is off. The caller must call {@link end} afterwards. Only a watched load can
+   * release its slot, so unwatched loads get at most half of the slots.
+   */
+  begin (keys: readonly string[], slot: LoadSlot): WatchedLoad | undefined {
+    if (this.#loadsToWatch === 0 && !slot.queue.isBusy) return undefined
+    const load: WatchedLoad = { keys: keys.map(key => this.#keyOf(key)), slot, waits: new Map(), hasAsked: false }
     for (const key of load.keys) addTo(running, nameOf(key), load)
     return load
   }
@@ -142,7 +151,9 @@ export class CycleDetector {
   }
 
   #error (key: string, cycle: ClusterKey[]): LoadError {
-    return new LoadError({ group: this.#group, key, cause: new LoadCircleError(cycle) })
+    const { isMemoized } = this.#host
+    const cause = new LoadCircleError(cycle.map(step => isMemoized?.(step.group) === true ? { ...step, key: '…' } : step))
+    return new LoadError({ group: this.#group, key, isPrivate: isMemoized?.(this.#group), cause })
   }
 }
 

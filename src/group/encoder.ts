@@ -3,7 +3,7 @@
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { encodeWith, formatOf, isFresh } from '../store/codec/built-in.js'
 import { SizeBudget } from '../store/codec/size-budget.js'
-import { CodecError, ValueTooLargeError, show } from '../base/errors.js'
+import { CodecError, ValueTooLargeError, show, type KeyErrorInit } from '../base/errors.js'
 import { warnOnce } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'
 
@@ -11,10 +11,10 @@ export class Encoder<V> {
   /** Names the format in which this group writes values. The name travels with each value. */
   format: string
   readonly #group: string
-  readonly #settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>
+  readonly #settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes' | 'memoized'>
   #codec: GroupSettings<V>['codec']
 
-  constructor (group: string, settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>) {
+  constructor (group: string, settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes' | 'memoized'>) {
     this.#group = group
     this.#settings = settings
     this.#codec = settings.codec
@@ -49,8 +49,8 @@ export class Encoder<V> {
       return isFresh(codec, encoded) ? encoded : new Uint8Array(encoded)
     } catch (cause) {
       throw budget.isExceeded
-        ? new ValueTooLargeError({ group: this.#group, key, bytes: budget.bytes, limit })
-        : new CodecError({ action: 'encode', group: this.#group, key, cause })
+        ? new ValueTooLargeError({ ...this.#subject(key), bytes: budget.bytes, limit })
+        : new CodecError({ action: 'encode', ...this.#subject(key), cause })
     }
   }
 
@@ -59,6 +59,10 @@ export class Encoder<V> {
     const advice = 'Its methods and decorators are lost, so a field that the class hides, such as a password hash ' +
       'with @Exclude, may be sent to clients. List the class in the option `classes`, or return plain data'
     warnOnce('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.#group)}: ${what}. ${advice}`, this.#group)
+  }
+
+  #subject (key: string): KeyErrorInit {
+    return { group: this.#group, key, isPrivate: this.#settings.memoized !== undefined }
   }
 
   /** Whether another member's format is this group's. A store adopts the first format that it expects. */

@@ -4,6 +4,7 @@
 
 import { AbortError } from '@libp2p/interface'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
+import type { Grant } from '../rpc/messages/read.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Content } from '../store/types.js'
 
@@ -49,8 +50,10 @@ export class Flight extends Cancellation {
   inPlaceOf: string | undefined
   /** Of a load: it waits for its turn, so the loader has read nothing yet. */
   isQueued = false
-  /** Of a load: the id of the claim, if a caller makes the value instead of the loader; see claims.ts. */
-  claim = 0
+  /** Of a load: the claim, if a caller makes the value instead of the loader; see claims.ts. */
+  claim: Grant | undefined
+  /** Of a load: some waiter wants more than a value that is cached somewhere. */
+  needsLoader = false
   readonly #table: Flights
   #callbacks: OnResult[] | undefined
   #waiters = 0

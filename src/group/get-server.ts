@@ -7,7 +7,7 @@ import { locationOf } from './locate.js'
 import { checkFailOver, isGone, withoutLoader } from './group-reader.js'
 import { loadForOwner } from './remote-loaders.js'
 import type { ServedGet } from '../rpc/served-get.js'
-import type { Value } from '../rpc/wire/ask.js'
+import { askFor, isCachedOnly, type Value } from '../rpc/wire/ask.js'
 import type { Content } from '../store/types.js'
 import type { GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
@@ -34,12 +34,12 @@ export class GetServer<V> {
     const group = this.#group
     const { memory } = group
     const { ask, keys } = request
-    if (ask === 'get' || ask === 'forwarded') {
+    if (ask === 'get' || ask === 'forwarded' || isCachedOnly(ask)) {
       group.counts.serverGets += keys.length
       let callers: Cancellation[] | undefined
       for (let i = 0; i < keys.length; i++) {
         const hit = memory.serve(keys[i] as string, now, request, i, group.encoder.format)
-        if (hit === 'stale') this.#loads.refresh(keys[i] as string)
+        if (hit === 'stale' && !isCachedOnly(ask)) this.#loads.refresh(keys[i] as string)
         else if (hit === undefined && request.isOpen(i)) {
           this.#missing(request, i, (callers ??= callersOf(request))[i] = new Cancellation(), now)
         }
@@ -72,13 +72,13 @@ export class GetServer<V> {
           const isOwner = group.isOwner(key)
           request.answer(index, this.#valueOf(result, isOwner, isOwner && group.memory.asked(key, now)))
         }
-      }, { asker: request.peer })
+      }, { asker: request.peer, isCachedOnly: isCachedOnly(request.ask) })
     }
-    if (request.ask === 'forwarded' || this.#ownerToAsk(key, request.peer) === undefined) {
+    if (request.ask.endsWith('forwarded') || this.#ownerToAsk(key, request.peer) === undefined) {
       load()
       return
     }
-    this.#forward(key, request.peer, caller).then(value => {
+    this.#forward(key, request, caller).then(value => {
       if (value !== 'load') request.answer(index, value && this.#valueOf(value, false, false, value.format))
       else if (request.isOpen(index)) load()
     }).catch((err: unknown) => { request.fail(index, err) })
@@ -93,13 +93,14 @@ export class GetServer<V> {
   /** Passes a get on to the owner, once. @returns 'load' if this member has to load */
   async #forward (
     key: string,
-    asker: string,
+    request: ServedGet,
     caller: Cancellation,
     isAgain = false
   ): Promise<Value | undefined | 'load'> {
     const group = this.#group
     const { name, peers, ring, counts } = group
-    const owner = this.#ownerToAsk(key, asker)
+    const cachedOnly = isCachedOnly(request.ask)
+    const owner = this.#ownerToAsk(key, request.peer)
     if (owner === undefined) return 'load'
     counts.peerGets++
     try {
@@ -107,14 +108,14 @@ export class GetServer<V> {
       // takes us for the owner as well. After a 'get' it asks us, learns that it is the owner, and keeps what it
       // loads; after a 'forwarded' it would load in our place, and load again later
       const ask = isAgain || ring.loadedUnder(key) !== undefined ? 'get' : 'forwarded'
-      const value = await peers.network.peer(owner).fetch(name, key, ask, { caller })
-      if (value === undefined && group.hasLoader) throw withoutLoader(group, owner)
+      const value = await peers.network.peer(owner).fetch(name, key, askFor(ask, cachedOnly), { caller })
+      if (value === undefined && group.hasLoader && !cachedOnly) throw withoutLoader(group, owner)
       return value
     } catch (err) {
       counts.peerErrors++
       if (err instanceof GroupNotFoundError) {
         ring.lacksGroup(owner)
-        if (ring.owner(key) !== owner) return this.#forward(key, asker, caller, true)
+        if (ring.owner(key) !== owner) return this.#forward(key, request, caller, true)
       }
       checkFailOver(group, err)
       if (!isGone(err) && peers.members.has(owner)) return 'load'
@@ -125,7 +126,8 @@ export class GetServer<V> {
     if (next === undefined || next === peers.self) return 'load'
     counts.peerGets++
     try {
-      return await peers.network.peer(next).fetch(name, key, 'forwarded', { caller, waits: 'briefly' }) ?? 'load'
+      const ask = askFor('forwarded', cachedOnly)
+      return await peers.network.peer(next).fetch(name, key, ask, { caller, waits: 'briefly' }) ?? 'load'
     } catch (err) {
       counts.peerErrors++
       checkFailOver(group, err)

@@ -16,7 +16,7 @@ import { rightAfter } from '../util/clock.js'
 import { MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
 import { NOTHING, type Flight } from './flights.js'
 import type { GetReceiver } from '../rpc/pending-get.js'
-import type { Value } from '../rpc/wire/ask.js'
+import { askFor, type Value } from '../rpc/wire/ask.js'
 import type { GroupCounts, GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
@@ -68,14 +68,14 @@ export class GroupReader<V> {
     try {
       value = memory.get(key, now)
     } catch (cause) {
-      throw new CodecError({ action: 'decode', group: group.name, key, cause })
+      throw new CodecError({ action: 'decode', ...group.subject(key), cause })
     }
     if (value === MISS) return value
     if (memory.hit === 'copy') counts.hotHits++
     else counts.mainHits++
     if (memory.hit === 'stale') {
       counts.staleHits++
-      this.#loads.refresh(key)
+      if (!group.isMemoized) this.#loads.refresh(key)
     }
     return value
   }
@@ -132,7 +132,8 @@ export class GroupReader<V> {
       }
     }
     group.counts.peerGets += flights.length
-    const request = group.peers.network.peer(read.member).get(group.name, read.keys, read.ask, receiver)
+    const ask = askFor(read.ask, group.isMemoized)
+    const request = group.peers.network.peer(read.member).get(group.name, read.keys, ask, receiver)
     for (let i = 0; i < flights.length; i++) {
       flights[i]?.whenAborted(reason => {
         if (flights[i] === undefined) return
@@ -147,7 +148,7 @@ export class GroupReader<V> {
   #answered (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
     const { group } = this
     if (value === undefined) {
-      if (group.hasLoader) {
+      if (group.isReadThrough) {
         const err = withoutLoader(group, member)
         return { flight, err, isFinal: !(err instanceof GroupNotFoundError) }
       }
@@ -248,7 +249,7 @@ export class GroupReader<V> {
       if (result !== undefined && flight.isCounted) this.group.counts.loaded++
       if (err instanceof LoadError && err !== earlier) err.earlier ??= earlier
       flight.settle(result, err)
-    }, earlier !== undefined && isLoadFailure(earlier) ? { earlier } : undefined)
+    }, { earlier: isLoadFailure(earlier) ? earlier : undefined, isCachedOnly: this.group.isMemoized })
   }
 
   /**
@@ -261,6 +262,10 @@ export class GroupReader<V> {
   async #askLoaders (flight: Flight, earlier?: Error): Promise<void> {
     const { name, peers, ring, encoder, counts } = this.group
     const { key } = flight
+    if (this.group.isMemoized) {
+      flight.settle(NOTHING)
+      return
+    }
     try {
       for (const member of ring.mayLoad().slice(0, MAX_ASKED)) {
         const value = await peers.network

@@ -1,7 +1,7 @@
 // What all parts of a group's read path share: its settings, its store, its two tables of flights and its counters.
 
 import { NotStartedError, type Logger } from '@libp2p/interface'
-import { CodecError, PeerUnreachableError } from '../base/errors.js'
+import { CodecError, PeerUnreachableError, type KeyErrorInit } from '../base/errors.js'
 import { LoadTimes } from '../usage/load-times.js'
 import { GroupStore } from '../store/group-store.js'
 import { MAX_ASKED, MAX_STANDSTILL, UNSET_TTL } from '../util/constants.js'
@@ -25,7 +25,7 @@ export interface StaleAnswers {
 }
 
 /** What a node gives each of its groups. */
-interface GroupHost {
+export interface GroupHost {
   /** The cluster's name. */
   readonly cluster: string
   readonly clock: Clock
@@ -34,6 +34,8 @@ interface GroupHost {
   readonly log: Logger
   readonly usage: Usage
   readonly observer?: Observer | undefined
+  /** Whether any group of the cluster belongs to a memoized function. */
+  readonly isMemoized?: (group: string) => boolean
   /** The limit for all groups of the node. */
   readonly memory?: NodeMemory | undefined
   /** Called when the group begins to answer with stale values because loading fails, and with undefined at the end. */
@@ -112,6 +114,21 @@ export class GroupState<V> {
     return this.settings.load !== undefined || this.settings.loadMany !== undefined
   }
 
+  /** Whether this node's gets only look for a cached value, because on a miss their callers run a memoized function. */
+  get isMemoized (): boolean {
+    return this.settings.memoized !== undefined
+  }
+
+  /** Whether a get of this node always ends with a value or an error, because it has a missing key loaded. */
+  get isReadThrough (): boolean {
+    return this.hasLoader && !this.isMemoized
+  }
+
+  /** How an error names a key. */
+  subject (key: string): KeyErrorInit {
+    return { group: this.name, key, isPrivate: this.isMemoized }
+  }
+
   /** Whether a value may be answered after its ttl. */
   get mayAnswerStale (): boolean {
     return this.settings.staleWhileRevalidate !== 0 || this.settings.staleIfError !== 0
@@ -180,7 +197,7 @@ export class GroupState<V> {
       return result === NOTHING ? undefined as V : this.memory.decode(key, result.bytes, result.id)
     } catch (cause) {
       this.memory.remove(key)
-      throw new CodecError({ action: 'decode', group: this.name, key, cause })
+      throw new CodecError({ action: 'decode', ...this.subject(key), cause })
     }
   }
 

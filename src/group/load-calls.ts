@@ -1,11 +1,12 @@
 // Queues and runs the calls of a loader, and hands each key its outcome. A call for many keys that throws is split, so
 // that one bad key does not fail the others.
 
-import { LoadError, isLoadFailure } from '../base/errors.js'
+import { LoadError, UnknownArgumentsError, isLoadFailure } from '../base/errors.js'
 import { LOAD, traced } from '../base/tracing.js'
 import { Cancellation } from '../util/cancellation.js'
 import { LoadQueue, type QueuedLoad } from './load-queue.js'
 import { LoadRun } from './load-run.js'
+import { LoadSlot } from './load-slot.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { BackOff, LoadReason } from './back-off.js'
 import type { Flight, FlightResult, OnResult } from './flights.js'
@@ -43,6 +44,8 @@ export interface LoadCall<V> extends QueuedLoad {
   readonly callers: Cancellation
   /** The call has not begun, and tasks may be added. */
   isOpen: boolean
+  /** Set when the call begins. */
+  slot?: LoadSlot
   /** The error of the first key that has failed. */
   failure?: Error
   /** Ends the trace, if there is one: before the last key gets its outcome, so that a load ends before its get. */
@@ -99,7 +102,8 @@ export class LoadCalls<V> {
     call.isOpen = false
     for (const { flight } of call.tasks.values()) flight.isQueued = false
     this.#probesLeft = Math.min(MAX_PROBES, this.#probesLeft + keys.length / KEYS_PER_PROBE)
-    const done = (): void => { this.queue.done(group.clock.now() - begunAt) }
+    const slot = call.slot = new LoadSlot(this.queue, group.clock)
+    const done = (): void => { slot.leave('ended') }
     const load = (): void => {
       this.#loadOrSplit(call, keys, begunAt + group.settings.loadTimeout).then(done, (err: unknown) => {
         // keys that have no outcome yet must not wait forever
@@ -128,7 +132,7 @@ export class LoadCalls<V> {
    * @returns whether the first call returned
    */
   async #loadOrSplit (call: LoadCall<V>, keys: string[], deadline: number): Promise<boolean> {
-    const { name, clock, host } = this.#group
+    const { clock, host } = this.#group
     const rest = keys.filter(key => call.tasks.has(key))
     if (rest.length === 0) return false
     const failure = await this.#load(call, rest)
@@ -143,7 +147,7 @@ export class LoadCalls<V> {
     }
     for (const count of [Math.ceil(rest.length / 2), Infinity]) if (isUp && mayRetry()) await retry(0, count)
     for (const key of rest) {
-      this.#deliver(call, key, undefined, new LoadError({ group: name, key, cause: failure.cause }))
+      this.#deliver(call, key, undefined, new LoadError({ ...this.#group.subject(key), cause: failure.cause }))
     }
     return false
   }
@@ -163,7 +167,7 @@ export class LoadCalls<V> {
     const run = new LoadRun(this.#group, keys, call.callers)
     let hasReturned = false
     try {
-      const result = await run.call(() => call.loader.invoke(run))
+      const result = await run.call(call.slot as LoadSlot, () => call.loader.invoke(run))
       hasReturned = true
       call.loader.collect(run, result)
     } catch (cause) {
@@ -197,7 +201,8 @@ export class LoadCalls<V> {
     if (result !== undefined) this.#backOff.succeeded(key)
     else {
       call.failure ??= err as Error
-      if (isLoadFailure(err) && task.flight.isUntouched) this.#backOff.failed(key, err, task.reason)
+      const isOfSource = isLoadFailure(err) && !(err.cause instanceof UnknownArgumentsError)
+      if (isOfSource && task.flight.isUntouched) this.#backOff.failed(key, err, task.reason)
     }
     if (call.tasks.size === 0) call.onEnd?.()
     task.done(result, err)

@@ -34,6 +34,8 @@ export class LoadQueue {
   #running = 0
   /** The waiting loads in order of arrival, each with its time of arrival. */
   readonly #waiting = new Map<QueuedLoad, number>()
+  /** Loads that have begun, and want a slot again; see load-slot.ts. They go before the waiting ones. */
+  readonly #resuming: Array<() => void> = []
   /** Set while any load waits. It fires when the oldest load may have waited too long. */
   #timer: Timer | undefined
   /** Milliseconds that a load takes; undefined = none has ended yet. */
@@ -48,6 +50,22 @@ export class LoadQueue {
   constructor (settings: { readonly maxConcurrentLoads: number }, clock: Clock) {
     this.#settings = settings
     this.#clock = clock
+  }
+
+  /** More than half of the slots are taken. */
+  get isBusy (): boolean {
+    return this.#running > this.#settings.maxConcurrentLoads / 2
+  }
+
+  /** Offers the next free slot to a load that has begun. @param take - returns whether the load takes the slot */
+  resume (take: () => boolean): Promise<void> {
+    return new Promise(resolve => {
+      this.#resuming.push(() => {
+        if (take()) this.#running++
+        resolve()
+      })
+      this.runWaiting()
+    })
   }
 
   /** Runs a load now or in its turn. Refuses it if too many wait, or if its turn would come, or has come, too late. */
@@ -69,11 +87,12 @@ export class LoadQueue {
   done (ms: number): void {
     this.#average = this.#average === undefined ? ms : this.#average + (ms - this.#average) * WEIGHT
     this.#running--
-    if (this.#waiting.size > 0) this.runWaiting()
+    this.runWaiting()
   }
 
   /** Gives the free slots to the loads that have waited longest. Call this when the limit has changed. */
   runWaiting (): void {
+    while (this.#resuming.length > 0 && this.#running < this.#settings.maxConcurrentLoads) this.#resuming.shift()?.()
     for (const load of this.#waiting.keys()) {
       if (this.#running >= this.#settings.maxConcurrentLoads) return
       this.delete(load)

@@ -8,6 +8,7 @@ import { warnOfLoader } from './loader-warnings.js'
 import type { Abortable } from '../util/cancellation.js'
 import type { FlightResult } from './flights.js'
 import type { GroupState } from './group-state.js'
+import type { LoadSlot } from './load-slot.js'
 
 /** Keys that expire together are reloaded together, so each value lives up to this fraction shorter than its ttl. */
 const TTL_JITTER = 0.1
@@ -79,9 +80,9 @@ export class LoadRun<V> {
    * Runs the loader until it settles, it times out, or all callers have left. A later result is ignored.
    * @throws what the loader throws, which may be anything
    */
-  call<T> (loader: () => T | Promise<T>): Promise<T> {
+  call<T> (slot: LoadSlot, loader: () => T | Promise<T>): Promise<T> {
     const { clock, cycles, settings: { loadTimeout } } = this.#group
-    const watched = cycles.begin(this.keys)
+    const watched = cycles.begin(this.keys, slot)
     let isOver = false
     return new Promise<T>((resolve, reject) => {
       const ending = <A>(settle: (outcome: A) => void) => (outcome: A): void => {
@@ -119,7 +120,7 @@ export class LoadRun<V> {
     if (isError === true) throw new LoadError({ group: name, key, cause: value })
     const bytes = encoder.encode(key, value as V)
     if (tags.length > MAX_TAGS) {
-      const problem = `gave ${show(key)} ${tags.length} tags, so it is not cached: the limit is ${MAX_TAGS}`
+      const problem = `gave ${this.#group.isMemoized ? 'a result' : show(key)} ${tags.length} tags, so it is not cached: the limit is ${MAX_TAGS}`
       warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', name, problem)
       ttl = 0
       tags = NO_TAGS

@@ -15,7 +15,7 @@ import type { LoadRun, ValueOptions } from './load-run.js'
 import type { GroupSettings } from './settings.js'
 
 /** The application's function for the value of one key. */
-export type Make<V> = (context: LoadContext<V>) => V | Promise<V>
+type Make<V> = (context: LoadContext<V>) => V | Promise<V>
 
 /**
  * Requests of other members are read a turn at a time. While some wait for their turn and each round brings new keys, a
@@ -126,7 +126,7 @@ export class Loader<V> {
     const failure = reason.isAdmitted === true ? undefined : this.backOff.refusal(key, reason)
     if (failure === undefined) return true
     const isOfOtherKey = failure instanceof LoadError && failure.key !== key
-    done(undefined, isOfOtherKey ? new LoadError({ group: this.#group.name, key, cause: failure.cause }) : failure)
+    done(undefined, isOfOtherKey ? new LoadError({ ...this.#group.subject(key), cause: failure.cause }) : failure)
     return false
   }
 }

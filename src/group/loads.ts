@@ -30,6 +30,8 @@ interface OwnLoad<V> extends LoadTask<V> {
   contact: Promise<Lease | 'dead' | 'lost'> | undefined
 }
 
+export type ClaimedLoad = Pick<OwnLoad<unknown>, 'flight' | 'contact'>
+
 export class Loads<V> {
   readonly loader: Loader<V>
   readonly remote: RemoteLoaders<V>
@@ -39,7 +41,8 @@ export class Loads<V> {
 
   constructor (group: GroupState<V>) {
     this.#group = group
-    this.loader = new Loader(group, key => this.#renew(key))
+    // only its callers have the arguments of a memoized function, so it is not retried in the background
+    this.loader = new Loader(group, key => !group.isMemoized && this.#renew(key))
     this.remote = new RemoteLoaders(group)
   }
 
@@ -54,9 +57,10 @@ export class Loads<V> {
    */
   load (key: string, caller: Abortable, callback: OnResult, reason: LoadReason = NO_REASON): void {
     const flight = this.#group.loads.joinable(key) ?? this.#start(key, reason)
-    if (flight.claim === 0) flight.join(callback, caller)
+    if (reason.isCachedOnly !== true) flight.needsLoader = true
+    if (flight.claim === undefined) flight.join(callback, caller)
     // there is no value yet, and without a loader only claimants wait for a claimed key
-    else if (!this.#canLoad) callback(NOTHING)
+    else if (reason.isCachedOnly === true || !this.#canLoad) callback(NOTHING)
     else {
       // a set that ends the claim stores its own value right afterwards, which the next load finds
       flight.join((result, err) => {
@@ -82,7 +86,9 @@ export class Loads<V> {
       group.loads.joinable(key) !== undefined ||
       group.memory.describe(key, group.clock.now(), 'owned') !== undefined
     ) { return false }
-    this.#start(key, { isAdmitted: true }).join((result, err) => {
+    const flight = this.#start(key, { isAdmitted: true })
+    flight.needsLoader = true
+    flight.join((result, err) => {
       if (result === undefined) group.host.log('a value could not be reloaded - %e', err)
     })
     return true
@@ -119,11 +125,26 @@ export class Loads<V> {
       flight,
       reason,
       enter: outsideButTraced(),
-      done: (result, err) => { this.#loaded(load, result, err) },
+      done: (result, err) => { this.finish(load, result, err) },
       contact: undefined
     }
     if (this.#starting.push(load) === 1) rightAfter(this.#beginAll)
     return flight
+  }
+
+  /**
+   * Starts the flight of a claim. If another member owns the key, the value is kept as a fallback, but only in a group
+   * with a loader: elsewhere it could hide a value that was set.
+   */
+  startClaim (key: string): ClaimedLoad {
+    const flight = this.#group.loads.start(key)
+    if (this.#canLoad) this.#noteOwner(flight)
+    return { flight, contact: flight.inPlaceOf === undefined ? undefined : this.#touch(flight.inPlaceOf) }
+  }
+
+  #touch (owner: string): OwnLoad<V>['contact'] {
+    const { peers, clock } = this.#group
+    return within(clock, TOUCH_TIMEOUT, peers.network.peer(owner).touch(), () => 'lost' as const)
   }
 
   #noteOwner (flight: Flight): void {
@@ -139,8 +160,7 @@ export class Loads<V> {
 
   #begin (all: ReadonlyArray<OwnLoad<V>>): void {
     const group = this.#group
-    const { peers, clock } = group
-    const now = clock.now()
+    const now = group.clock.now()
     // a get that asked the owner in vain may continue here in the very tick in which this member gets the value
     const loads = all.filter(({ flight }) => group.isMissing(flight, now))
     if (loads.length === 0) return
@@ -148,9 +168,7 @@ export class Loads<V> {
     const contacts = new Map<string, OwnLoad<V>['contact']>()
     for (const load of loads) {
       const owner = load.flight.inPlaceOf
-      if (owner !== undefined && !contacts.has(owner)) {
-        contacts.set(owner, within(clock, TOUCH_TIMEOUT, peers.network.peer(owner).touch(), () => 'lost' as const))
-      }
+      if (owner !== undefined && !contacts.has(owner)) contacts.set(owner, this.#touch(owner))
       load.contact = owner === undefined ? undefined : contacts.get(owner)
     }
     const fetching = group.transfer.fetch(loads.map(({ flight }) => flight.key), now)
@@ -167,7 +185,7 @@ export class Loads<V> {
       const value = values[i]
       if (value?.isHeld === true) flight.settle(value)
       else if (!this.#group.isMissing(flight, now)) continue
-      else if (value !== undefined) this.#loaded(load, value)
+      else if (value !== undefined) this.finish(load, value)
       else if (flight.inPlaceOf === undefined || flight.inPlaceOf === ring.owner(flight.key)) this.#run(load)
       else {
         // 1. the others are asked whether a replica counts; 2. its owner is given up, one of many on a machine; 3. the
@@ -186,11 +204,13 @@ export class Loads<V> {
       // the new owner may not have the group yet, and this member still has the value: it only needs contact with that
       // owner to serve it
       void contact.then(() => { if (group.isMissing(flight, group.clock.now())) this.#run(load, true) })
-    } else if (group.hasLoader) this.loader.load(load)
+    } else if (!flight.needsLoader) flight.settle(NOTHING)
+    else if (group.hasLoader) this.loader.load(load)
     else this.remote.load(load)
   }
 
-  #loaded ({ flight, contact }: OwnLoad<V>, result: FlightResult | undefined, err?: unknown): void {
+  /** Ends a load with its result or its error. */
+  finish ({ flight, contact }: ClaimedLoad, result: FlightResult | undefined, err?: unknown): void {
     const group = this.#group
     if (result === undefined) {
       const mayBeStale = (isLoadFailure(err) || err instanceof OverloadedError) && !flight.isDetached

@@ -19,9 +19,19 @@ import {
   refuse, sizeOption
 } from '../base/validation.js'
 import type { Clone } from '../store/decoded-value.js'
-import type { Codec, GroupOptions, HotOptions, StaleFor } from '../base/types/group.js'
+import type { Codec, GroupOptions, HotOptions, LoadContext, StaleFor } from '../base/types/group.js'
+
+/** The function of a group that `memoize` has created. */
+export interface MemoizedFunction<V> {
+  /** The function as the application wrote it. */
+  readonly source: (...args: never[]) => unknown
+  /** Whether its keys are its encoded arguments, or come from the option `key`. */
+  readonly keys: 'arguments' | 'custom'
+  run (self: unknown, args: unknown[], context: LoadContext<V>): Promise<V>
+}
 
 export interface GroupSettings<V> {
+  memoized?: MemoizedFunction<V> | undefined
   load: GroupOptions<V>['load']
   /** The loader as the user gave it. Only its source text is read; it is never called. */
   source: ((...args: never[]) => unknown) | undefined

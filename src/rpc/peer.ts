@@ -16,6 +16,7 @@ import type { Lease } from '../store/lease.js'
 import type { Ask, Value } from './wire/ask.js'
 import type { Message } from './messages/message.js'
 import type { PendingRequest, SilenceLimit } from './pending-request.js'
+import type { Requester } from './requester.js'
 import type { Reachability } from '../membership/reachability.js'
 import type { Abortable } from '../util/cancellation.js'
 
@@ -197,7 +198,12 @@ export class Peer {
     const { open } = this.#link
     if (open === undefined || this.#largeAgainAt > 0 || request.kind.isSince14 === true) {
       void this.#sendWhenAble(request)
-    } else open.send(request)
+    } else this.#sendOn(open, request)
+  }
+
+  #sendOn (requester: Requester, request: PendingRequest): void {
+    if (this.isLegacy) request.downgrade()
+    requester.send(request)
   }
 
   async #sendWhenAble (request: PendingRequest): Promise<void> {
@@ -208,7 +214,7 @@ export class Peer {
       if (request.kind.isSince14 === true && this.isLegacy) {
         throw new UnsupportedProtocolError(`${this.id} runs version 0.2, which does not know ${request.kind.name}`)
       }
-      requester.send(request)
+      this.#sendOn(requester, request)
     } catch (err) {
       request.reject(err as Error)
     }

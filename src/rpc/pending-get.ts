@@ -8,7 +8,7 @@ import { ProtocolViolationError } from '../base/errors.js'
 import { toError } from './wire/remote-failure.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Lease } from '../store/lease.js'
-import type { Ask, Value } from './wire/ask.js'
+import { isCachedOnly, type Ask, type Value } from './wire/ask.js'
 import type { Outbox } from './outbox.js'
 
 /** Takes the results of a get. For each key either `answered` or `failed` is called. No method may throw. */
@@ -37,7 +37,7 @@ export class PendingGet extends PendingRequest {
   readonly mayBeLarge: boolean
   readonly #group: string
   readonly #keys: readonly string[]
-  readonly #ask: Ask
+  #ask: Ask
   readonly #receiver: GetReceiver
   readonly #states: number[]
   /** Set only while requests are traced. */
@@ -59,6 +59,10 @@ export class PendingGet extends PendingRequest {
     this.#receiver = receiver
     this.#states = new Array<number>(keys.length).fill(WANTED)
     if (RPC.start.hasSubscribers) begin(RPC, this.#trace = traceOf(peer, group, this.#keys, ask))
+  }
+
+  override downgrade (): void {
+    if (isCachedOnly(this.#ask)) this.#ask = 'second'
   }
 
   /** Nobody waits for a key any more: the peer is notified, and the receiver hears nothing more of it. */

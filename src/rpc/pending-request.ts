@@ -37,6 +37,9 @@ export abstract class PendingRequest {
   /** Whether the question or the answer may need large packets. */
   abstract readonly mayBeLarge: boolean
 
+  /** Called before the request is sent to a legacy member. */
+  downgrade (): void {}
+
   /** Writes the request, or throws, having written nothing. */
   abstract write (outbox: Outbox): void
 

@@ -1,13 +1,17 @@
-// A memoized function: one run for the cluster, with equal arguments, under a key that no other arguments have.
+// A memoized function: one run for the cluster, by a caller, under a key that no other arguments have.
 
+import { ObjectId } from 'bson'
 import { expect } from 'chai'
+import { Decimal } from 'decimal.js'
 import fc from 'fast-check'
 import { deepStrictEqual } from 'node:assert'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { parse } from 'node:querystring'
-import { isDeepStrictEqual } from 'node:util'
+import { inspect, isDeepStrictEqual } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { sleep } from '../support/virtual-time.js'
 import type { MemoizeOptions, Memoized } from '../../src/index.js'
 import type { VirtualCluster } from '../support/virtual-cluster.js'
 
@@ -33,6 +37,8 @@ function counter (): () => number {
   return () => ++count
 }
 
+const IDS = [1, 2, 3, 4, 5, 6, 7, 8]
+
 describe('a memoized function', () => {
   useVirtualTime()
 
@@ -56,6 +62,38 @@ describe('a memoized function', () => {
     expect(await both(8, 'USD')).to.deep.equal([5, 5])
   })
 
+  it('runs at its caller with `this` and a copy of the arguments, also to renew a stale result', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const context = new AsyncLocalStorage<string>()
+    const options = { ttl: '1m', staleWhileRevalidate: '1h' }
+    cluster.member('b').memoize('fn', () => 'other code', options)
+    const service = {
+      version: 1,
+      find: cluster.member('a').memoize('fn', function (this: { version: number }, query: object) {
+        return `${this.version} ${JSON.stringify(query)} ${context.getStore()}`
+      }, options)
+    }
+    const reused = { z: 0, id: 0 }
+    const all = (): Promise<string[]> =>
+      context.run('request', () => Promise.all(IDS.map(id => service.find(Object.assign(reused, { id })))))
+    const expected = (version: number): string[] => IDS.map(id => `${version} {"z":0,"id":${id}} undefined`)
+    expect(await all()).to.deep.equal(expected(1))
+    service.version = 2
+    cluster.age(60_000)
+    expect(await all()).to.deep.equal(expected(1))
+    await sleep(100)
+    expect(await all()).to.deep.equal(expected(2))
+  })
+
+  it('does not share the result for an instance that its caller changed while waiting', async () => {
+    class Query { page = 1 }
+    const { a, b } = await memoized(query => (query as Query).page)
+    const query = new Query()
+    const calls = [a(query), a(new Query())]
+    query.page = 2
+    expect([...await Promise.all(calls), await b(new Query())]).to.deep.equal([2, 1, 1])
+  })
+
   it('receives equal arguments, and has a result of its own for each of them', async () => {
     const { a, b, runs } = await memoized()
     const values: unknown[] = [
@@ -63,21 +101,27 @@ describe('a memoized function', () => {
       'undefined', '', ':', '":', '1,2', '"1","2"', '\\', '\ud800', '\udc00', '\ufffd', '\ufeff', '\n', 'ü🙂',
       new Date(0), new Date(-8.64e15), '1970-01-01T00:00:00.000Z', 'Date(1970-01-01T00:00:00.000Z)',
       [], [[]], [undefined], [null], [1, 2], {}, { 0: 1, 1: 2 }, { a: undefined }, { a: null }, { '': '' },
-      { 'a":1,"b': 2 }, { a: 1, b: 2 }, { constructor: 1, toJSON: 2 }, JSON.parse('{"__proto__":{"admin":true}}')
+      { 'a":1,"b': 2 }, { a: 1, b: 2 }, { constructor: 1, toJSON: 2 }, JSON.parse('{"__proto__":{"admin":true}}'),
+      new ObjectId('a'.repeat(24)), 'a'.repeat(24), new Decimal(1), new Decimal(2), { toJSON: () => '1' },
+      new (class Empty {})(), new (class Dto { a = null })(), new (class Rows extends Array {})(), new Array(1),
+      new Map(), new Set(), new Map([[1, 2]]), new Set([1, 2]), /a/, /a/i, Object(1), new Error('a'), new Error('b'),
+      Buffer.of(1), Buffer.of(2), Uint8Array.of(1), Uint8Array.of(1).buffer, new URL('a:1'), new URLSearchParams('a=1'),
+      Object.assign(new Date(0), { zone: 'UTC' }), 'é'.repeat(40_000), 'é'.repeat(40_001), ['x'.repeat(70_000)]
     ]
     const calls = [[], [1, 2], [1, undefined], [undefined, undefined], ...values.map(value => [value])]
     for (const [i, args] of calls.entries()) expect([await a(...args), await b(...args)]).to.deep.equal([i + 1, i + 1])
     deepStrictEqual(runs, calls)
+    await b.group.removeMany(calls.map(args => a.key(...args)))
     await a(new Date(NaN))
     expect((runs.at(-1)?.[0] as Date).getTime()).to.be.a('number').and.satisfy(Number.isNaN)
   })
 
-  it('receives equal arguments, whatever they are', async () => {
+  it('runs with the arguments that a key encodes if its group is asked for the key', async () => {
     const { a, runs } = await memoized()
     const anything = fc.anything({ withBigInt: true, stringUnit: 'binary', maxDepth: 3 })
     // fast-check prints the seed of a failure
     await fc.assert(fc.asyncProperty(fc.array(anything, { maxLength: 3 }), async args => {
-      const run = await a(...args) as number
+      const run = await a.group.get(a.key(...args)) as number
       return isDeepStrictEqual(runs[run - 1], structuredClone(args))
     }))
   })
@@ -89,39 +133,31 @@ describe('a memoized function', () => {
     expect(a.key({ ids: [1, { y: -0, x: null }], from: new Date(0) })).to.equal(key)
     expect(a.key(runInNewContext('({ from: new Date(0), ids: [1, { x: null, y: -0 }] })'))).to.equal(key)
     expect(a.key(parse('b=2&a=1'))).to.equal('{"a":"1","b":"2"}')
+    let doubling: unknown[] = []
+    for (let i = 0; i < 60; i++) doubling = [doubling, doubling]
+    expect(a.key(doubling)).to.have.length.below(65_536)
     await a.group.set(a.key(7), 'set')
     expect(await a(7)).to.equal('set')
   })
 
-  it('refuses any other argument by its position, and does not run', async () => {
+  it('refuses an argument that it cannot identify, and does not run', async () => {
     const { a, runs } = await memoized()
     const circular: Record<string, unknown> = {}
     circular.self = circular
-    let doubling: unknown[] = []
-    for (let i = 0; i < 60; i++) doubling = [doubling, doubling]
     const cases: Array<[unknown, RegExp]> = [
-      [Symbol('s'), /got a symbol$/],
-      [() => {}, /got a function$/],
-      [new Map(), /got an instance of Map$/],
-      [Buffer.alloc(1), /got an instance of Buffer$/],
-      [Object(1), /got an instance of Number$/],
-      [new (class Money { cents = 1 })(), /got an instance of Money$/],
-      [new (class Rows extends Array {})(), /got an instance of Rows$/],
-      [new (class Day extends Date {})(), /got an instance of Day$/],
-      [Object.create({ inherited: 1 }), /got an instance of Object$/],
-      [{ where: [{ name: /a/ }] }, / at where\.0\.name: .*got an instance of RegExp$/],
-      [{ price: { [Symbol('gt')]: 5 } }, / at price: .*got a symbol$/],
-      [new Array(2 ** 31), /holes or named properties$/],
-      [Object.assign(new Array(1), { total: 1 }), /holes or named properties$/],
-      [Object.assign(new Date(0), { zone: 'UTC' }), /expected a plain Date/],
-      [circular, / at self\.self.*circular structure$/],
-      ['é'.repeat(40_000), /at most 65535 bytes/],
-      [doubling, /at most 65535 bytes/]
+      [Symbol('s'), /got a symbol/],
+      [{ where: [{ name () {} }] }, / at where\.0\.name: .*got a function/],
+      [{ price: { [Symbol('gt')]: 5 } }, / at price: .*got a symbol/],
+      [new (class Money { unit = 'USD'; #cents = 1; get cents (): number { return this.#cents } })(), /of Money/],
+      [new WeakMap(), /got an instance of WeakMap/],
+      [Object.create({ inherited: 1 }), /got an instance of Object/],
+      [[new (class Id { id = 1 })(), new (class Id { id = 1; check (): void {} })()], /a second class/],
+      [circular, / at self\.self.*circular structure/]
     ]
     for (const [value, message] of cases) {
       for (const err of [await rejection(a(1, value)), await rejection(a.remove(1, value))]) {
         expect(err.name).to.equal('InvalidParametersError')
-        expect(err.message).to.match(/^argument 2 of "fn"/).and.match(message)
+        expect(err.message).to.match(/^argument 2 of "fn".*option `key`$/).and.match(message)
       }
     }
     expect(runs).to.deep.equal([])
@@ -135,15 +171,108 @@ describe('a memoized function', () => {
     expect(runs).to.deep.equal([])
   })
 
-  it('caches undefined, but no failure', async () => {
-    const failure = new Error('the database is down')
-    const { a, b, runs } = await memoized(kind => kind === 'fails' ? Promise.reject(failure) : undefined)
-    expect([await a('none'), await b('none'), runs.length]).to.deep.equal([undefined, undefined, 1])
-    const owner = a.group.owner(a.key('fails')).self ? a : b
-    for (const count of [2, 3]) {
-      expect(await rejection(owner('fails'))).to.include({ name: 'LoadError', cause: failure })
-      expect(runs).to.have.length(count)
+  for (const errors of ['wrapped', 'original'] as const) {
+    it(`shares a failure among the waiting callers of a process, and does not cache it (${errors})`, async () => {
+      const failure = new Error('the database is down')
+      const { a, b, runs } = await memoized(() => sleep(10).then(() => { throw failure }), { errors })
+      for (const fn of [a, b, a]) {
+        for (const err of await Promise.all([rejection(fn()), rejection(fn())])) {
+          expect(errors === 'original' ? err : err.cause).to.equal(failure)
+        }
+      }
+      expect(runs).to.have.length(3)
+    })
+  }
+
+  it('shows its arguments in no error', async () => {
+    const outcomes = [() => { throw new Error('down') }, () => 'x'.repeat(99), Symbol, (): unknown => a('hunter2', 3)]
+    const { a, b } = await memoized((_secret, i) => outcomes[i as number]?.(), { maxValueBytes: 50 })
+    for (const i of outcomes.keys()) {
+      for (const fn of [a, b]) expect(inspect(await rejection(fn('hunter2', i)), { depth: 9 })).not.to.include('hunter2')
     }
+  })
+
+  it('ends only the wait of the caller whose signal aborts, and leaves signals out of the key', async () => {
+    const { a, b } = await memoized(async options => {
+      await sleep(100)
+      ;(options as { signal?: AbortSignal }).signal?.throwIfAborted()
+      return 'done'
+    }, { errorTtl: '1m' })
+    const controller = new AbortController()
+    const { signal } = controller
+    expect(a.key(signal, { signal }, signal)).to.equal('undefined,{}')
+    const first = rejection(a({ signal }))
+    await sleep(10)
+    const others = Promise.all([a({}), b({})])
+    controller.abort(new Error('the visitor has left'))
+    expect(await Promise.race([first, sleep(1)])).to.equal(signal.reason)
+    expect(await others).to.deep.equal(['done', 'done'])
+  })
+
+  it('uses the option `key` for calls and removals', async () => {
+    const { a, b } = await memoized(counter(), { key: name => name as string })
+    expect([await a('ada', () => {}), await b('ada'), await b.group.get('ada')]).to.deep.equal([1, 1, 1])
+    await b.remove('ada', Symbol('ignored'))
+    expect(await a('ada')).to.equal(2)
+    await b.group.remove('ada')
+    expect(await a('ada')).to.equal(3)
+    expect((await rejection(a(7))).message).to.equal('key of "fn": expected a string, got a result of type number')
+  })
+
+  it('keeps each result, even undefined, for as long as the function `ttl` says', async () => {
+    const { a, b, runs, cluster } = await memoized(() => undefined, { ttl: (_value, ttl) => ttl as string })
+    for (const fn of [a, b, a]) {
+      for (const ttl of [0, '1m', '1h']) await fn(ttl)
+      cluster.age(40_000)
+    }
+    expect(runs.flat()).to.deep.equal([0, '1m', '1h', 0, 0, '1m'])
+  })
+
+  it('is removed by a worker that writes the key by hand, or the worker learns why not', async () => {
+    const cluster = await startCluster(['a', 'worker'])
+    const fn: AnyMemoized = cluster.member('a').memoize('fn', counter())
+    const group = cluster.member('worker').group('fn')
+    await fn('ada')
+    await group.remove('ada')
+    expect(await fn('ada'), 'before the function is announced').to.equal(2)
+    await sleep(2_000)
+    expect((await rejection(group.remove('ada'))).message).to.include('with strings in quotes')
+    await fn('7')
+    await group.removeMany(['7', '"ada"'])
+    expect([await fn('7'), await fn('ada')]).to.deep.equal([4, 5])
+  })
+
+  it('calls itself without waiting for its own slots, and keeps to maxConcurrentLoads', async () => {
+    let [running, most] = [0, 0]
+    const { a } = await memoized(async (id, depth): Promise<unknown> => {
+      if (depth !== 0) await a(id, depth as number - 1)
+      most = Math.max(most, ++running)
+      await sleep(5)
+      running--
+      return id
+    }, { maxConcurrentLoads: 2 })
+    // loads without a nested call turn cycle detection off
+    for (let id = 100; id < 130; id++) await a(id, 0)
+    expect(await Promise.all(IDS.map(id => a(id, 3)))).to.deep.equal(IDS)
+    expect(most).to.equal(2)
+  })
+
+  it('warns once of a call in the shape of ids.map(fn)', async () => {
+    const { a } = await memoized()
+    const codes: unknown[] = []
+    const listener = (warning: Error & { code?: string }): void => { codes.push(warning.code) }
+    process.on('warning', listener)
+    await Promise.all(IDS.map(a))
+    process.off('warning', listener)
+    expect(codes).to.deep.equal(['GROUPCACHE_MAP_ARGUMENTS'])
+  })
+
+  it('may be defined by a module that is evaluated twice', async () => {
+    const cache = (await startCluster(['a'])).member('a')
+    const evaluate = (copy: string): AnyMemoized => cache.memoize('fn', () => copy)
+    const [page, route] = [evaluate('page'), evaluate('route')]
+    expect([await page(1), await route(1), await route(2)]).to.deep.equal(['page', 'page', 'route'])
+    expect(() => cache.memoize('fn', () => 'other')).to.throw().with.property('name', 'DuplicateGroupError')
   })
 
   it('tags each result by its value and its original arguments', async () => {

@@ -60,6 +60,13 @@ await quote.remove(7, 3, 840)
 await quote.remove(7)
 // @ts-expect-error -- the id is a number
 cache.memoize('tagged', (id: number) => id, { tags: (_value, id: string) => [id] })
+cache.memoize('timed', (id: number) => ({ id }), { key: id => id.toFixed(), ttl: row => row.id, errors: 'original' })
+// @ts-expect-error -- a key is a string
+cache.memoize('keyed', (id: number) => id, { key: id => id })
+// @ts-expect-error -- a ttl is a duration
+cache.memoize('timed', (id: number) => id, { ttl: value => value > 0 })
+// @ts-expect-error -- there is no such choice
+cache.memoize('raw', (id: number) => id, { errors: 'raw' })
 const paged = cache.memoize('paged', (category: string, page = 1) => [category, page.toFixed()], { tags: () => [] })
 export const rows: string[] = await paged('books', 2)
 declare const query: (id: number) => PromiseLike<User[]>

@@ -208,8 +208,7 @@ export interface GroupOptions<V> {
   /**
    * Loads of this group that run at a time on this node, counting a call of `loadMany` as one. Up to 16,384 more wait
    * in a queue, for at most 30 s, or for half a second while loads arrive faster than they finish. Gets beyond that
-   * fail with an OverloadedError. A load that waits for another load of the same group keeps its slot meanwhile, so
-   * such loads can block each other: have the loader ask another group instead.
+   * fail with an OverloadedError. A load does not count while it waits for another key.
    *
    * @default 1_000
    */

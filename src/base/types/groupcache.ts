@@ -305,9 +305,9 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   group<V, Absent = undefined> (name: string, options?: OptionsWithAbsent<V>): Group<V, Absent>
   group<V> (name: string, options?: GroupOptions<V>): Group<V>
   /**
-   * Returns a function like `fn` whose results are cached once for the cluster, in the group `name`. The member that
-   * owns the arguments runs `fn` with a copy of them. They may be strings, numbers, booleans, null, undefined, BigInts,
-   * Dates, and arrays and plain objects of these.
+   * Returns a function like `fn` whose results are cached once for the cluster, in the group `name`. On a miss, one
+   * caller runs `fn` with its own arguments and `this`, and the others wait for the result. The arguments make the key,
+   * so they must be data, unless the option `key` is given. An AbortSignal among them ends that caller's wait.
    *
    * ```ts
    * const quote = cache.memoize('quote', (id: number, currency: string) => db.quote(id, currency), { ttl: '5m' })

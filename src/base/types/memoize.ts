@@ -1,10 +1,27 @@
 // The public types of a memoized function.
 
-import type { Group, GroupOptions, SignalOptions } from './group.js'
+import type { Duration, Group, GroupOptions, SignalOptions } from './group.js'
 
 /** The options of a group, without those of its loader. */
 export interface MemoizeOptions<Args extends unknown[], V>
-  extends Omit<GroupOptions<V>, 'load' | 'loadMany' | 'maxBatch'> {
+  extends Omit<GroupOptions<V>, 'load' | 'loadMany' | 'maxBatch' | 'ttl'> {
+  /**
+   * Returns the key of a call, also for `remove`. Calls with the same key share their result.
+   * @default the encoded arguments, such as `7,3,"USD"`
+   */
+  key?: ((...args: Args) => string) | undefined
+  /**
+   * How long a result lives: the same for all results, or computed from each result and its arguments. If the function
+   * returns 0, the result is not cached.
+   * @default Infinity
+   */
+  ttl?: Duration | ((value: V, ...args: Args) => Duration) | undefined
+  /**
+   * What a call rejects with if the function throws. 'original': what it threw, untouched. 'wrapped': a LoadError with
+   * that as its `cause`.
+   * @default 'wrapped'
+   */
+  errors?: 'original' | 'wrapped' | undefined
   /** Tags for `removeByTag`: the same for all results, or computed from each result and its arguments. */
   tags?: readonly string[] | ((value: V, ...args: Args) => readonly string[]) | undefined
 }
@@ -12,7 +29,7 @@ export interface MemoizeOptions<Args extends unknown[], V>
 /** A function whose results are cached once for the cluster. */
 export interface Memoized<Args extends unknown[], V> {
   /**
-   * Returns the cached result for these arguments, or has one member run the function.
+   * Returns the cached result for these arguments, or runs the function unless another caller is running it.
    *
    * @throws InvalidParametersError for an argument that cannot be part of a key; otherwise as {@link Group.get}
    */

@@ -7,22 +7,41 @@ import { list, shortText, struct, text, u16, u32, whole } from './layout.js'
 import { WHETHER, answer, readTicket, type Message } from './message.js'
 import type { NewValue } from '../wire/removal.js'
 
-/**
- * Identifies a claim: the right to make a value that the key's owner does not load itself. 0 = look again: there is a
- * value by now, or another member owns the key. Odd = the owner has a stale value, which the claimant may ask for.
- */
+/** Identifies a claim: the right to make a value that the key's owner does not load itself. */
 export type ClaimId = number
+
+export interface Grant {
+  readonly id: ClaimId
+  /** The owner has a stale value, which the claimant may ask for. */
+  readonly hasStale: boolean
+}
+
+/** 'look again': there is a value by now, or another member owns the key. */
+export type ClaimAnswer = Grant | 'look again'
+
+/** Only the id travels, so its lowest bit carries `hasStale`. @param random - from 0 to 1 */
+export function newGrant (random: number, hasStale: boolean): Grant {
+  return { id: 2 * (1 + Math.floor(random * (Number.MAX_SAFE_INTEGER / 2 - 1))) + Number(hasStale), hasStale }
+}
 
 /**
  * Asks the owner of a key for the right to make its value. The owner answers when nobody else has that right.
- * The number makes the request repeatable: 1. the owner gives the claim; 2. its answer is lost with the stream;
- * 3. the claimant asks again, under the same number, and gets that claim.
+ * The number makes the request repeatable:
+ * 1. The owner grants the claim.
+ * 2. Its answer is lost with the stream.
+ * 3. The claimant asks again under the same number, and gets that claim.
  */
-export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimId> = {
+export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimAnswer> = {
   name: 'claim',
   type: 31,
   ...struct({ number: whole, group: shortText, key: text }),
-  answer: answer(whole),
+  answer: answer<ClaimAnswer>({
+    write: (fields, grant) => { fields.f64(grant === 'look again' ? 0 : grant.id) },
+    read: fields => {
+      const id = whole.read(fields)
+      return id === 0 ? 'look again' : { id, hasStale: id % 2 === 1 }
+    }
+  }),
   quota: 'requests'
 }
 

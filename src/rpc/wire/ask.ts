@@ -5,6 +5,8 @@ import type { Lease } from '../../store/lease.js'
 /**
  * - 'get': the value, as the owner. A member that does not own it in its own view may ask the owner once.
  * - 'forwarded': the value, wherever it comes from, but without asking anybody else.
+ * - 'cached get', 'cached forwarded': as these two, but no loader runs, not even to renew a stale value. For memoized
+ *   functions, which their callers run. A legacy member is asked for 'second' instead.
  * - 'moved': the value if it is in memory because the member owned the key before. Never loads.
  * - 'look': where the value is in memory; see group/locate.ts. Never loads, and is counted nowhere.
  * - 'outdated': the stale value, however old, for the member that renews it; its `ttl` is its age, and `mayKeep` says
@@ -13,7 +15,17 @@ import type { Lease } from '../../store/lease.js'
  *   'reload': the same, if the owner has a stale value.
  * - 'second': the value if it is in memory and may be served, even from a replica. Never loads.
  */
-export type Ask = 'get' | 'forwarded' | 'moved' | 'look' | 'outdated' | 'load' | 'reload' | 'second'
+export type Ask = Route | `cached ${Route}` | 'moved' | 'look' | 'outdated' | 'load' | 'reload' | 'second'
+
+type Route = 'get' | 'forwarded'
+
+export function askFor (route: Route, isCachedOnly: boolean): Ask {
+  return isCachedOnly ? `cached ${route}` : route
+}
+
+export function isCachedOnly (ask: Ask): boolean {
+  return ask === 'cached get' || ask === 'cached forwarded'
+}
 
 /** An encoded value, and what travels with it. */
 export interface Value {

@@ -81,8 +81,10 @@ export const MAX_UNCUT_BYTES = 68 * 1024
 export const PIECE_BYTES = 60 * 1024
 
 /** By their codes in a GET. The codes 3 to 5 are not sent. */
-export const ASKS: readonly Ask[] =
-  ['get', 'forwarded', 'moved', 'moved', 'moved', 'moved', 'look', 'outdated', 'load', 'reload', 'second']
+export const ASKS: readonly Ask[] = [
+  'get', 'forwarded', 'moved', 'moved', 'moved', 'moved', 'look', 'outdated', 'load', 'reload', 'second',
+  'cached get', 'cached forwarded'
+]
 
 export function idOf (frame: Buffer): number {
   return frame.readUInt32BE(1)

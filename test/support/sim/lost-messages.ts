@@ -30,7 +30,7 @@ export function loseClaimMessages (owner: SimNode, claimant: SimNode, losses: Pa
   const claims = owner.cacheGroup.claims
   const [grant, settle] = [claims.grant.bind(claims), claims.settle.bind(claims)]
   claims.grant = async (key, holder, ...rest) => {
-    if (lose('requests', holder)) return 0
+    if (lose('requests', holder)) return 'look again'
     const id = await grant(key, holder, ...rest)
     lose('answers', holder)
     return id

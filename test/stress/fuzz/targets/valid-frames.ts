@@ -69,7 +69,13 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   INVALIDATE_EXPIRED: { question: announced, answer: () => {} },
   SET: { question: aSet, answer: random => random.u32() },
   STORE: { question: aSet, answer: () => {} },
-  CLAIM: { question: random => ({ ...aKey(random), number: aTicket(random) }), answer: aTicket },
+  CLAIM: {
+    question: random => ({ ...aKey(random), number: aTicket(random) }),
+    answer: random => {
+      const id = aTicket(random)
+      return id === 0 ? 'look again' : { id, hasStale: id % 2 === 1 }
+    }
+  },
   SETTLE: { question: random => ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).newValue }), answer: random => random.chance(0.5) },
   HOW_OLD: { question: aKey, answer: random => random.chance(0.3) ? undefined : { age: random.u32() / 8, ttl: aTtl(random) } },
   WAITS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },

@@ -26,12 +26,12 @@ function repeatsClaims (): () => void {
   const of = (claims: object): { count: number, ids: number[] } => given.get(claims) ?? given.set(claims, { count: 0, ids: [] }).get(claims) as { count: number, ids: number[] }
   return all(
     patch(Claims<unknown>, 'grant', original => async function (this: Claims<unknown>, key, holder, stream, number) {
-      const id = await original.call(this, key, holder, stream, number)
-      if (id === 0) return 0
+      const grant = await original.call(this, key, holder, stream, number)
+      if (grant === 'look again') return grant
       const known = of(this)
       const place = known.count++ % 3
-      known.ids[place] = id
-      return place + 1
+      known.ids[place] = grant.id
+      return { ...grant, id: place + 1 }
     }),
     patch(Claims<unknown>, 'settle', original => function (this: Claims<unknown>, id, holder, made) { return original.call(this, of(this).ids[id - 1] ?? 0, holder, made) })
   )

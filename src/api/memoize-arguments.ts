@@ -1,0 +1,92 @@
+// Inspects the arguments of a memoized call: which are plain data, what identifies the others, and their signals.
+
+import { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isNativeError, isRegExp, isSet } from 'node:util/types'
+import { isSignal } from '../base/validation.js'
+import { isPlainList } from '../store/codec/plain.js'
+import { firstOf } from '../util/abort-signal.js'
+
+/** Finds the use of a private field in the source of a class, also after TypeScript, Babel, SWC or esbuild. */
+const PRIVATE_FIELD = /\.#|_class_?private_?field|__private/i
+
+type Class = (new () => unknown) & { prototype: object }
+
+/** A subclass counts as an 'instance', and so does an array or a Date with holes or named properties. */
+export function kindOf (value: object): 'object' | 'array' | 'Date' | 'instance' {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  // another realm, such as that of a Jest test, has prototypes of its own: only their number is the same
+  const count = prototype === Object.prototype ? 1 : prototypesOf(value).length
+  if (Array.isArray(value)) return count === 2 && isPlainList(value) ? 'array' : 'instance'
+  if (count <= 1) return hasToJSON(value) ? 'instance' : 'object'
+  // fake timers replace Date with a subclass
+  const isPlainDate = isDate(value) && (count === 2 || prototype === Date.prototype) && Object.keys(value).length === 0
+  return isPlainDate ? 'Date' : 'instance'
+}
+
+function prototypesOf (value: object): object[] {
+  const prototype = Object.getPrototypeOf(value) as object | null
+  return prototype === null ? [] : [prototype, ...prototypesOf(prototype)]
+}
+
+/** The class of an instance and its superclasses. Object is listed only for a prototype that belongs to no class. */
+export function classesOf (value: object): Class[] {
+  return prototypesOf(value).slice(0, -1).map(at => Object.hasOwn(at, 'constructor') ? at.constructor as Class : Object)
+}
+
+function hasToJSON (value: { toJSON?: unknown }): value is { toJSON: () => unknown } {
+  return typeof value.toJSON === 'function'
+}
+
+/**
+ * What distinguishes an instance from the others of its class.
+ * @returns the instance itself if its properties do that; undefined if it has data that cannot be read
+ */
+export function dataOf (value: object): unknown {
+  if (ArrayBuffer.isView(value)) return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')
+  if (isAnyArrayBuffer(value)) return Buffer.from(value).toString('base64')
+  if (value instanceof URLSearchParams) return value.toString()
+  const content = contentOf(value)
+  if (content === undefined && hasToJSON(value)) return value.toJSON()
+  const classes = classesOf(value)
+  const source = classes.join()
+  if (PRIVATE_FIELD.test(source)) return undefined
+  if (content !== undefined) return [content, { ...value }]
+  const { length } = Object.keys(value)
+  // methods without properties work on data that is kept elsewhere, as in a WeakMap
+  const hasOnlyMethods = length === 0 && classes.some(({ prototype }) => Reflect.ownKeys(prototype).length > 1)
+  const isHidden = hasOnlyMethods || Reflect.ownKeys(value).length > length || source.includes('[native code]')
+  return isHidden ? undefined : value
+}
+
+/** What an instance of a built-in class holds besides its properties. */
+function contentOf (value: object): unknown {
+  if (isMap(value) || isSet(value)) return [...value]
+  if (isDate(value) || isBoxedPrimitive(value)) return value.valueOf()
+  if (isRegExp(value)) return value.toString()
+  if (isNativeError(value)) return [value.message, value.cause, (value as AggregateError).errors]
+  return Array.isArray(value) ? value.length : undefined
+}
+
+/** Copies plain objects, arrays and Dates, with their properties in order. Everything else stays the same object. */
+export function copyOf<T> (value: T, copies = new Map<unknown, unknown>()): T {
+  if (typeof value !== 'object' || value === null) return value
+  if (copies.has(value)) return copies.get(value) as T
+  const kind = kindOf(value)
+  if (kind === 'instance') return value
+  if (kind === 'Date') return new Date(value as unknown as Date) as T
+  const copy = (kind === 'array' ? [...value as unknown[]] : { ...value }) as Record<string, unknown>
+  copies.set(value, copy)
+  for (const name of Object.keys(copy)) copy[name] = copyOf(copy[name], copies)
+  return Object.setPrototypeOf(copy, Object.getPrototypeOf(value) as object | null) as T
+}
+
+/** Combines the signals that are arguments, or properties of arguments. */
+export function signalOf (args: readonly unknown[]): AbortSignal | undefined {
+  let signal: AbortSignal | undefined
+  for (const arg of args) {
+    if (typeof arg !== 'object' || arg === null || Symbol.iterator in arg) continue
+    for (const part of isSignal(arg) ? [arg] : Object.values(arg)) {
+      if (isSignal(part)) signal = signal === undefined ? part : firstOf(signal, part)
+    }
+  }
+  return signal
+}
