@@ -15,7 +15,7 @@ export class ServerProcess {
   readonly #name: string
   readonly #child: ChildProcess
 
-  constructor (name: 'groupcache' | 'cold' | 'tcp' | 'redis' | 'postgres') {
+  constructor (name: 'groupcache' | 'cold' | 'redis' | 'postgres') {
     this.#name = name
     this.#child = fork(fileURLToPath(new URL(`./${name}-server.ts`, import.meta.url)), { execArgv: ['--import', 'tsx'] })
   }
@@ -54,7 +54,7 @@ export class ServerProcess {
 }
 
 /** Starts a server process, asks it to be ready, and ends it again when `connect` fails. */
-export async function withServer<T> (name: 'tcp' | 'redis', request: object, connect: (address: string, server: ServerProcess) => Promise<T>): Promise<T> {
+export async function withServer<T> (name: 'redis', request: object, connect: (address: string, server: ServerProcess) => Promise<T>): Promise<T> {
   const server = new ServerProcess(name)
   try {
     return await connect(await server.ask(request), server)

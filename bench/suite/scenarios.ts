@@ -5,7 +5,6 @@ import { openGetMany, openGroupcache } from '../contestants/groupcache.js'
 import { openAutoPipelining, openGet, openMgets } from '../contestants/ioredis.js'
 import { openAwaitedLru, openLocalGet, openLru, openPeek } from '../contestants/local.js'
 import { openImport, openImportOfIoredis } from '../contestants/start.js'
-import { openTcp } from '../contestants/tcp.js'
 import type { Open } from '../contestants/contestant.js'
 import type { Ours } from '../contestants/groupcache.js'
 
@@ -35,18 +34,18 @@ export interface Scenario {
 
 export const REMOTE_IN_FLIGHT = [1, 16, 64, 256]
 
-const REMOTE_OTHERS = { 'raw TCP': openTcp, ioredis: openGet, 'ioredis, auto-pipelining': openAutoPipelining }
+const REMOTE_OTHERS = { ioredis: openGet, 'ioredis, auto-pipelining': openAutoPipelining }
 
 /** ioredis has the same target with and without auto-pipelining, because users choose whichever is faster for them. */
-function remoteTargets (tcp: number, ioredis: number): Record<string, number> {
-  return { 'raw TCP': tcp, ioredis, 'ioredis, auto-pipelining': ioredis }
+function remoteTargets (ioredis: number): Record<string, number> {
+  return { ioredis, 'ioredis, auto-pipelining': ioredis }
 }
 
 const REMOTE_TARGETS = new Map([
-  [1, remoteTargets(0.75, 0.5)],
-  [16, remoteTargets(0.65, 0.8)],
-  [64, remoteTargets(0.65, 2)],
-  [256, remoteTargets(0.65, 2)]
+  [1, remoteTargets(0.5)],
+  [16, remoteTargets(0.8)],
+  [64, remoteTargets(2)],
+  [256, remoteTargets(2)]
 ])
 
 /** @param inFlight - of the remote hits of 100 bytes */
@@ -54,8 +53,8 @@ export function scenarios (only: readonly Part[], inFlight: readonly number[]): 
   const remote = { ours: openGroupcache, others: REMOTE_OTHERS }
   const all: Scenario[] = [
     { part: 'remote', what: 'remote hit, 100 B', size: 100, ...remote, rows: inFlight.map(inFlight => ({ inFlight, targets: REMOTE_TARGETS.get(inFlight) ?? {} })) },
-    { part: 'large', what: 'remote hit, 10 kB', size: 10_000, ...remote, rows: [...[1, 16].map(inFlight => ({ inFlight, targets: { ioredis: 0.8 } })), { inFlight: 64, targets: remoteTargets(0.5, 1) }] },
-    { part: 'large', what: 'remote hit, 1 MB', size: 1_000_000, ...remote, rows: [{ inFlight: 4, targets: remoteTargets(0.5, 0.7) }] },
+    { part: 'large', what: 'remote hit, 10 kB', size: 10_000, ...remote, rows: [...[1, 16].map(inFlight => ({ inFlight, targets: { ioredis: 0.8 } })), { inFlight: 64, targets: remoteTargets(1) }] },
+    { part: 'large', what: 'remote hit, 1 MB', size: 1_000_000, ...remote, rows: [{ inFlight: 4, targets: remoteTargets(0.7) }] },
     ...[1, 4].map((owners): Scenario => {
       const [what, other] = owners === 1 ? ['100 keys of one owner', 'ioredis, one mget'] : [`100 keys over ${owners} owners`, `ioredis, ${owners} servers at once`]
       return { part: 'batch', what, size: 100, ours: size => openGetMany(size, owners), others: { [other]: openMgets(owners) }, rows: [1, 4].map(inFlight => ({ inFlight, targets: { [other]: 0.8 } })) }

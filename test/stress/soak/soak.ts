@@ -9,7 +9,6 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { seeded } from '../../support/seeds.js'
-import { soakChart } from './chart.js'
 import { Churn, pause } from './churn.js'
 import { PASSING, STAYING, SoakCluster } from './soak-cluster.js'
 import { VITALS } from './vitals.js'
@@ -78,7 +77,6 @@ const growing = found.filter(({ grows }) => grows)
 const sum = (of: 'gets' | 'removals' | 'aborted' | 'timedOut' | 'loadErrors'): number => cluster.tallies.reduce((sum, tally) => sum + tally[of], 0)
 const title = `${((cluster.samples.at(-1)?.seconds ?? 0) / 60).toFixed(1)} minutes: ${sum('gets')} gets, ${sum('removals')} changes, ${changes.events.length} changes of the members, ${cluster.faults.length} faults`
 await write()
-await writeFile(join(values.out, 'soak.svg'), soakChart({ title, samples: cluster.samples, events: changes.events, findings: found, warmUp }))
 const report = [
   `${title}.`,
   `Gets that ended as was meant: ${sum('aborted')} aborted, ${sum('timedOut')} out of time, ${sum('loadErrors')} failed by their loaders. What was killed is not counted.`,
