@@ -16,7 +16,7 @@ const QUICK = ['simulation', 'cluster', 'guarantees', 'unit']
 /** Clusters of processes that measure time: one file at a time. */
 const PROCESSES = 'processes'
 /** .mocharc.json is for single specs, with tsx. Next to other work, what takes seconds may take a minute. */
-const MOCHA = ['--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--require', './scripts/no-unhandled.cjs', '--reporter', 'scripts/short-reporter.cjs']
+const MOCHA = ['--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--require', './scripts/test-setup.mjs', '--reporter', 'scripts/short-reporter.cjs']
 const INTERRUPTED = 130
 const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encoding: 'utf8' })
   .filter(file => file.endsWith('.spec.ts')).map(file => file.slice(0, file.indexOf('/'))))]

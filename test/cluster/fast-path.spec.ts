@@ -17,7 +17,7 @@ import { Outbox } from '../../src/rpc/outbox.js'
 import { FrameSink } from '../support/frame-sink.js'
 import { HEAD_BYTES, idOf } from '../../src/rpc/wire/frames.js'
 import { startNode, stopNodes } from '../support/nodes.js'
-import { seeded } from '../support/seeds.js'
+import { SEED, seeded } from '../support/seeds.js'
 import { until } from '../support/until.js'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Socket } from 'node:net'
@@ -37,7 +37,8 @@ interface Ends {
 
 /** One byte after the other, so that one that is missing, or twice there, is found. */
 function part (from: number, length: number): Uint8Array {
-  return Uint8Array.from({ length }, (_, i) => (from + i) * 7 % 251)
+  const period = Uint8Array.from({ length: 251 }, (_, i) => (from + i) * 7 % 251)
+  return new Uint8Array(Buffer.alloc(length, period))
 }
 
 /** Makes a stream's own `send` take the fast path. @param onData - gets what the stream receives */
@@ -269,8 +270,7 @@ describe('a message of a stream', () => {
         const there = readAll(far)
         const back = readAll(near)
         await until(() => there.bytes === 1, { what: 'the stream is open at both ends' })
-        const seed = Math.floor(Math.random() * 1e9)
-        const random = seeded(seed)
+        const random = seeded(SEED)
         const before = usual()
         for (let i = 0; i < 50; i++) near.send(part(1 + i * 100, 100))
         expect(usual() - before, 'messages that went the usual path').to.equal(0)
@@ -284,7 +284,7 @@ describe('a message of a stream', () => {
           sent[side] = sent[side] as number + length
           if (random() < 0.3) await new Promise(resolve => { setImmediate(resolve) })
         }
-        await until(() => there.bytes === sent[0] && back.bytes === sent[1], { what: `all has come, seed ${seed}` })
+        await until(() => there.bytes === sent[0] && back.bytes === sent[1], { what: `all has come, seed ${SEED}` })
       })
 
       it('goes past them in several frames where it is long, and stays as it came for a reader that keeps it', async () => {

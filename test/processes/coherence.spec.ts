@@ -6,13 +6,12 @@ import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { now, slowest, staleReads, tell } from '../support/history.js'
 import { Origin } from '../support/origin.js'
-import { SEEDS, seeded } from '../support/seeds.js'
+import { SEED, seeded } from '../support/seeds.js'
 import { Updates } from '../support/updates.js'
 import { WorkerProcess, endWorkers } from '../support/worker-process.js'
 import type { Read, Update } from '../support/history.js'
 
 const SECONDS = Number(process.env['SECONDS'] ?? 30)
-const SEED = SEEDS.at(-1) as number
 /** Of each process, and half of them from memory alone. */
 const READS_PER_SECOND = 400
 /**

@@ -10,12 +10,11 @@ import { now, staleReads, tell } from '../support/history.js'
 import { leaveOut } from '../support/leave-out.js'
 import { Lan, obstacle } from '../support/namespaces.js'
 import { KEYS, Origin } from '../support/origin.js'
-import { SEEDS, seeded } from '../support/seeds.js'
+import { SEED, seeded } from '../support/seeds.js'
 import { until } from '../support/until.js'
 import { Updates } from '../support/updates.js'
 import { WorkerProcess, endWorkers } from '../support/worker-process.js'
 
-const SEED = SEEDS.at(-1) as number
 const PER_MACHINE = 4
 /** Of each process: one in each lot. */
 const READS_PER_SECOND = 100

@@ -7,7 +7,7 @@ import { covered, watchOwnPauses } from '../stress/chaos/standstill.js'
 import { slowest, staleReads, tell } from '../support/history.js'
 import { Lan, firewallObstacle, obstacle } from '../support/namespaces.js'
 import { Origin } from '../support/origin.js'
-import { SEEDS, seeded } from '../support/seeds.js'
+import { SEED, seeded } from '../support/seeds.js'
 import { until } from '../support/until.js'
 import { Updates } from '../support/updates.js'
 import { WorkerProcess, endWorkers } from '../support/worker-process.js'
@@ -16,7 +16,6 @@ import type { Read } from '../support/history.js'
 import type { Host } from '../support/namespaces.js'
 import type { WorkerOptions } from '../support/worker-process.js'
 
-const SEED = SEEDS.at(-1) as number
 const PORT = 4001
 /** Milliseconds of reads and updates. */
 const BUSY = 4_000

@@ -6,7 +6,7 @@ import { randomUUID } from 'node:crypto'
 import { now, slowest, staleReads, tell } from '../support/history.js'
 import { Lan, obstacle } from '../support/namespaces.js'
 import { KEYS, Origin } from '../support/origin.js'
-import { SEEDS, seeded } from '../support/seeds.js'
+import { SEED, seeded } from '../support/seeds.js'
 import { until } from '../support/until.js'
 import { Updates } from '../support/updates.js'
 import { WorkerProcess, endWorkers } from '../support/worker-process.js'
@@ -14,7 +14,6 @@ import { leaveOut } from '../support/leave-out.js'
 import type { Host } from '../support/namespaces.js'
 import type { Read, Update } from '../support/history.js'
 
-const SEED = SEEDS.at(-1) as number
 /** Hosts at each of the switches. */
 const SIDES = [2, 3]
 const PORT = 4001

@@ -6,14 +6,13 @@ import { randomUUID } from 'node:crypto'
 import { setTimeout as delay } from 'node:timers/promises'
 import { now, staleReads, tell } from '../support/history.js'
 import { KEYS, Origin } from '../support/origin.js'
-import { SEEDS, seeded } from '../support/seeds.js'
+import { SEED, seeded } from '../support/seeds.js'
 import { until } from '../support/until.js'
 import { Updates } from '../support/updates.js'
 import { WorkerProcess, endWorkers } from '../support/worker-process.js'
 import type { FailedRead } from '../support/history.js'
 
 const KILLS = Number(process.env['KILLS'] ?? 2)
-const SEED = SEEDS.at(-1) as number
 const READS_PER_SECOND = 100
 /** Nobody changes these, so that each load of them is one too many; KEYS are updated all the while. */
 const STEADY = Array.from({ length: 1_000 }, (_, i) => `k${1_000 + i}`)

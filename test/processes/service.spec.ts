@@ -5,11 +5,10 @@ import { MissingError } from '../../bench/contestants/contestant.js'
 import { during, throughput } from '../../bench/service/plan.js'
 import { WORKERS, openShops } from '../../bench/service/shops.js'
 import { leaveOut } from '../support/leave-out.js'
-import { SEEDS } from '../support/seeds.js'
+import { SEED } from '../support/seeds.js'
 import type { RunningShop } from '../../bench/service/running-shop.js'
 import type { Shops } from '../../bench/service/shops.js'
 
-const SEED = SEEDS.at(-1) as number
 // Time is counted in swaps: what it takes on this machine to replace a worker of the same shop without a cache. A load that is the same on all machines
 // leaves a quick one idle, and buries a slow one.
 const REQUESTS_PER_SWAP = 100

@@ -4,12 +4,11 @@
 import { expect } from 'chai'
 import { STAYING, SoakCluster } from '../stress/soak/soak-cluster.js'
 import { Churn, pause } from '../stress/soak/churn.js'
-import { SEEDS, seeded } from '../support/seeds.js'
+import { SEED, seeded } from '../support/seeds.js'
 import { endChildren } from '../support/child.js'
 import { until } from '../support/until.js'
 import type { Vitals } from '../stress/soak/vitals.js'
 
-const SEED = SEEDS.at(-1) as number
 const SECONDS = Number(process.env['SECONDS'] ?? 25)
 
 describe('four processes under constant load, of which two come and go', function () {

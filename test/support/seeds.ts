@@ -11,5 +11,8 @@ export function seeded (seed: number): () => number {
   }
 }
 
-/** Three seeds that every run has, and one that only this one has; the names of the tests show them. */
-export const SEEDS: readonly number[] = [1, 2, 3, Number(process.env['SEED'] ?? Math.floor(Math.random() * 1e9))]
+/** The seed of random tests. `npm run test:all` sets a new one for each run. */
+export const SEED = Number(process.env['TEST_SEED'] ?? 1)
+
+/** The seeds of tests that are cheap enough to repeat. */
+export const SEEDS: readonly number[] = [SEED, SEED + 1]

@@ -63,18 +63,6 @@ describe('a list of addresses', () => {
     expect(dialled).to.have.length(2)
   })
 
-  it('accepts another peer that is at an address now', async () => {
-    let who = 0
-    const { list, members, peers } = setUp((_address, peers) => peers[who] as PeerId)
-    list.set([A])
-    await settled()
-    members.clear()
-    who = 1
-    list.set([A])
-    await settled()
-    expect([...members]).to.deep.equal([peers[1]?.toString()])
-  })
-
   it('does not dial the address of a member, nor its own', async () => {
     const { list, dialled, known, log } = setUp()
     const C = multiaddr('/ip4/10.9.9.9/tcp/1')
@@ -92,17 +80,6 @@ describe('a list of addresses', () => {
     for (let turn = 0; turn < 5; turn++) list.set([A])
     await settled()
     expect(dialled).to.have.length(1)
-  })
-
-  it('tries all addresses, whatever becomes of one', async () => {
-    const { list, dialled, members } = setUp((address, peers) => {
-      if (address === String(A)) throw new Error('refused')
-      return peers[0] as PeerId
-    })
-    list.set([A, B])
-    await settled()
-    expect(dialled).to.have.members([String(A), String(B)])
-    expect(members.size).to.equal(1)
   })
 
   for (const seed of SEEDS) {

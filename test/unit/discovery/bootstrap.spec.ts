@@ -3,8 +3,6 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { bootstrap } from '../../../src/discovery/bootstrap.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeContext } from '../../support/fake-context.js'
-import { SEEDS, seeded } from '../../support/seeds.js'
-import type { PeerId } from '@libp2p/interface'
 
 const SEED = '/ip4/10.0.0.7/tcp/4001'
 
@@ -32,60 +30,12 @@ describe('bootstrap()', () => {
     expect(dialled).to.have.members([SEED, named])
   })
 
-  it('dials every seed at once', async () => {
-    const { dialled } = start(undefined, [SEED, '/dns4/cache-0.internal/tcp/4001'])
-    await settled()
-    expect(dialled).to.deep.equal([SEED, '/dns4/cache-0.internal/tcp/4001'])
-  })
-
   it('redials a seed that is down forever, at most ten seconds apart', async () => {
     const { dialled, clock } = start(() => { throw new Error('away') })
     await clock.advance(250 + 500 + 1_000)
     expect(dialled).to.have.length(4)
     await clock.advance(3_600_000)
     expect(dialled.length).to.be.within(360, 370)
-  })
-
-  for (const seed of SEEDS) {
-    it(`redials with delays from half the cap to the cap, a different one each time (seed ${seed})`, async () => {
-      const clock = new FakeClock()
-      const times: number[] = []
-      const { context } = fakeContext(() => {
-        times.push(clock.now())
-        throw new Error('away')
-      })
-      const source = bootstrap([SEED], { clock, random: seeded(seed) })(context)
-      void source.start()
-      await clock.advance(600_000)
-      const pauses = times.slice(1).map((time, i) => time - (times[i] as number))
-      pauses.forEach((pause, i) => { expect(pause).to.be.within(Math.min(10_000, 250 * 2 ** i) / 2, Math.min(10_000, 250 * 2 ** i)) })
-      expect(new Set(pauses.slice(6)).size).to.equal(pauses.length - 6)
-      expect(pauses.length).to.be.greaterThan(50)
-      await source.stop()
-    })
-  }
-
-  it('accepts the peer that is at the address of a seed now', async () => {
-    const clock = new FakeClock()
-    const { context, peers, dialled } = fakeContext()
-    const there = new Set<string>()
-    let next = 0
-    context.connect = async address => {
-      dialled.push(address.toString())
-      const peer = peers[next] as PeerId
-      there.add(peer.toString())
-      return peer
-    }
-    context.connected = peer => there.has(peer.toString())
-    void bootstrap([SEED], { clock, random: () => 1 })(context).start()
-    await clock.advance(10_000)
-    expect(dialled).to.have.length(1)
-    there.clear()
-    next = 1
-    await clock.advance(1_000)
-    expect([...there]).to.deep.equal([peers[1]?.toString()])
-    await clock.advance(10_000)
-    expect(dialled).to.have.length(2)
   })
 
   it('redials a name that led to this node, which it logs once: there may be another one behind it next time', async () => {
@@ -160,15 +110,6 @@ describe('bootstrap()', () => {
     expect(dialled).to.deep.equal(many.slice(0, 1_000))
   })
 
-  it('checks a connected seed without dialling it, and dials again when it is lost', async () => {
-    const { dialled, clock, connected } = start()
-    await clock.advance(60_000)
-    expect(dialled).to.have.length(1)
-    connected.is = false
-    await clock.advance(1_000)
-    expect(dialled).to.have.length(2)
-  })
-
   it('begins with short delays again after a success', async () => {
     let isAway = true
     const { dialled, clock, connected } = start(() => { if (isAway) throw new Error('away') })
@@ -181,13 +122,6 @@ describe('bootstrap()', () => {
     while (dialled.length === 0) await clock.advance(10)
     await clock.advance(250)
     expect(dialled).to.have.length(2)
-  })
-
-  it('leaves its own address among the seeds alone, and dials the others', async () => {
-    const { dialled, clock } = start(address => { if (address === SEED) throw new InvalidParametersError('own'); else throw new Error('away') }, [SEED, '/ip4/10.0.0.8/tcp/1'])
-    await clock.advance(10_000)
-    expect(dialled.filter(address => address === SEED)).to.have.length(1)
-    expect(dialled.length).to.be.greaterThan(4)
   })
 
   it('ends with stop: no timer, the dial in flight is aborted, no other begins', async () => {

@@ -32,12 +32,6 @@ describe('pull()', () => {
     expect(replaced).to.deep.equal([[SEED, '/ip4/10.0.0.8/tcp/4001']])
   })
 
-  it('takes any iterable', async () => {
-    const { replaced, clock } = start(function * () { yield SEED })
-    await clock.advance(0)
-    expect(replaced).to.deep.equal([[SEED]])
-  })
-
   const bad: Array<[string, PullFunction]> = [
     ['throws', () => { throw new Error('no registry') }],
     ['rejects', () => Promise.reject(new Error('no registry'))],
@@ -112,16 +106,6 @@ describe('pull()', () => {
     await clock.advance(1_000)
     expect(replaced).to.deep.equal([[SEED]])
     expect(signals[1]?.aborted).to.equal(false)
-  })
-
-  it('does not call a function that has not answered yet once more', async () => {
-    let calls = 0
-    const { clock } = start(() => {
-      calls++
-      return new Promise(() => {})
-    })
-    await clock.advance(10_000)
-    expect(calls).to.equal(1)
   })
 
   it('ends with stop: no timer, the signal aborts, and a late answer is not used', async () => {

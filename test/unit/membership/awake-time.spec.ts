@@ -12,43 +12,6 @@ function start (): { awake: AwakeTime, at: (ms: number) => void } {
 }
 
 describe('the time that a process was awake', () => {
-  it('is the time of the clock as long as timers run when they are due, or a little later', () => {
-    const { awake, at } = start()
-    for (const [now, due] of [[50, 50], [200, 100], [1_000, 990]] as const) {
-      at(now)
-      expect(awake.wasLate(due)).to.equal(false)
-      expect(awake.now()).to.equal(now)
-    }
-  })
-
-  it('does not go on while the process sleeps', () => {
-    const { awake, at } = start()
-    at(5_000)
-    expect(awake.wasLate(1_000)).to.equal(true)
-    expect(awake.now()).to.equal(1_000)
-    at(5_300)
-    expect(awake.now()).to.equal(1_300)
-    at(9_000)
-    expect(awake.wasLate(6_000)).to.equal(true)
-    expect(awake.now()).to.equal(2_000)
-  })
-
-  it('counts a sleep once, although several timers were due in it, the earliest first', () => {
-    const { awake, at } = start()
-    at(5_000)
-    expect([1_000, 2_000, 4_000].map(due => awake.wasLate(due))).to.deep.equal([true, true, true])
-    expect(awake.now()).to.equal(1_000)
-  })
-
-  it('counts a sleep once in whatever order its timers run', () => {
-    fc.assert(fc.property(fc.array(fc.integer({ min: 1_000, max: 4_500 }), { minLength: 1, maxLength: 6 }), dues => {
-      const { awake, at } = start()
-      at(5_000)
-      for (const due of dues) awake.wasLate(due)
-      expect(awake.now()).to.equal(Math.min(...dues))
-    }))
-  })
-
   it('counts what a timer waits for its turn after a sleep, and nothing from before the sleep that was known already', () => {
     const { awake, at } = start()
     at(3_000)

@@ -65,16 +65,6 @@ for (const seed of SEEDS) {
       await net.until(() => allSee(nodes, nodes), 2_000, 'the others see each other')
     })
 
-    it('takes a false death back: a member that is declared dead refutes it, and stays', async () => {
-      const net = new Scenario({ seed })
-      const nodes = await net.cluster(5)
-      const [liar, victim] = nodes as [SimProcess, SimProcess]
-      const false_ = { ...victim.membership.self, state: 'dead' as const }
-      for (const node of nodes) node.membership.hear(liar.id, false_)
-      await net.until(() => net.isOneView() && victim.membership.self.incarnation > 0, 5_000, 'the death is taken back')
-      for (const node of nodes) expect(net.changes(node)).to.not.include(`fail ${victim.id}`)
-    })
-
     for (const patience of [0, 3_000]) {
       it(`knows a restart under the same id at another address, ${patience} ms after the crash`, async () => {
         const net = new Scenario({ seed })

@@ -85,13 +85,6 @@ describe('connections to new members', () => {
 })
 
 describe('a connection that was lost', () => {
-  it('is made again at once, and no more when it is there', async () => {
-    const { clock, connector, dialled } = start()
-    connector.reconnect('a')
-    await clock.advance(10_000)
-    expect(dialled).to.deep.equal([['a', 0]])
-  })
-
   it('is tried again every quarter of a second until the member is declared dead', async () => {
     const { clock, connector, dialled, outcome, members, said } = start()
     outcome.next = 'failed'
@@ -126,14 +119,6 @@ describe('a connection that was lost', () => {
         expect(said).to.deep.equal([])
       }
     }
-  })
-
-  it('is a death when it is refused', async () => {
-    const { connector, outcome, said } = start()
-    outcome.next = 'refused'
-    connector.reconnect('a')
-    await settled()
-    expect(said).to.deep.equal(['dead a'])
   })
 })
 

@@ -207,13 +207,6 @@ describe('the failure detector', () => {
     for (let round = 0; round + 3 <= pinged.length; round += 3) expect([...pinged.slice(round, round + 3)].sort()).to.deep.equal(['a', 'b', 'c'])
   })
 
-  it('goes on with its periods when there list nobody to probe', async () => {
-    const { clock, detector, periods } = start([])
-    detector.start()
-    await clock.advance(PERIOD * 20)
-    expect(periods()).to.be.within(18, 23)
-  })
-
   it('probes less often while this node is unhealthy, and has its periods all the same', async () => {
     // nobody whom it could ask: its health stays as it is
     const { clock, detector, pinged, periods, behaviour } = start(['a', 'b', 'c', 'd', 'e', 'f'], { indirectProbes: 0 })

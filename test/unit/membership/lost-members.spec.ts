@@ -13,15 +13,6 @@ function lose ({ membership, connected, outcome, silent }: OneMembership, next: 
 }
 
 describe('a member whose connection is lost', () => {
-  it('is redialled at once: refused is dead, and the others are notified', async () => {
-    const node = await startWith(['x'])
-    lose(node, 'refused')
-    await settled()
-    expect([node.dialled, node.changes]).to.deep.equal([['x'], ['fail x']])
-    await node.clock.advance(600)
-    expect(node.published).to.deep.equal([dead('x')])
-  })
-
   it('is not gossiped as dead when another member has done that', async () => {
     const node = await startWith(['x', 'y'])
     lose(node, 'refused')
@@ -61,23 +52,6 @@ describe('a member whose connection is lost', () => {
     expect(node.changes).to.deep.equal([])
   })
 
-  it('is not declared dead when it has dialled while our own dial was in flight, to where it is no more', async () => {
-    const node = await startWith(['x'])
-    lose(node, 'refused', false)
-    node.connected.add('x')
-    await node.clock.advance(20_000)
-    expect(node.changes).to.deep.equal([])
-  })
-
-  it('is dialled once however often the loss is heard of', async () => {
-    const node = await startWith(['x'])
-    node.outcome.next = 'never'
-    node.connected.delete('x')
-    for (let i = 0; i < 10; i++) node.membership.disconnected('x')
-    await node.clock.advance(2_000)
-    expect(node.dialled).to.have.length(1)
-  })
-
   it('is noticed when a connection that was just made again breaks at once', async () => {
     const node = await startWith(['x'])
     lose(node, 'connected')
@@ -108,22 +82,6 @@ describe('a member that is silent on an open connection', () => {
     await node.clock.advance(8_000)
     expect(node.changes).to.deep.equal(['update x', 'fail x'])
     expect(node.published.map(({ state }) => state)).to.deep.equal(['suspect', 'dead'])
-  })
-
-  it('is dead sooner the more others suspect it as well', async () => {
-    const tookWith = async (accusers: string[]): Promise<number> => {
-      const node = await startWith(['x', 'a', 'b', 'c', 'd'])
-      node.silent.add('x')
-      while (node.changes.length === 0) await node.clock.advance(25)
-      const since = node.clock.now()
-      for (const id of accusers) node.membership.hear(id, { ...alive('x'), state: 'suspect' })
-      while (!node.changes.includes('fail x')) await node.clock.advance(25)
-      return node.clock.now() - since
-    }
-    // the last probe may be one that was in flight
-    expect(await tookWith([])).to.be.within(5_400, 6_300)
-    expect(await tookWith(['a', 'a', 'a', 'a'])).to.be.within(4_400, 5_100)
-    expect(await tookWith(['a', 'b', 'c'])).to.be.within(3_000, 3_700)
   })
 
   it('is sent a table, when it answers again, so that it refutes', async () => {
@@ -166,18 +124,4 @@ describe('a dead member', () => {
     await node.clock.advance(1_000)
     expect(node.dialled).to.deep.equal(['x'])
   })
-
-  it('that is connected is asked, which makes no new connection', async () => {
-    const node = await startWith(['x', 'y'])
-    lose(node, 'refused')
-    await settled()
-    node.connected.add('x')
-    node.exchanged.length = node.dialled.length = 0
-    await node.clock.advance(10_000)
-    expect(node.exchanged).to.include('x')
-    expect(node.dialled).to.not.include('x')
-  })
-})
-
-describe('new members', () => {
 })

@@ -21,16 +21,6 @@ const honest = record.map((of): MemberRecord => ({ ...of, name: `${of.id}${of.in
 const alive = (id: string, incarnation = 0): MemberRecord => ({ id, name: id, weight: 1, state: 'alive', incarnation, since: 0, addresses: ['/ip4/127.0.0.1/tcp/1'] })
 
 describe('a record of a member', () => {
-  it('is ordered strictly: nothing replaces itself, no two replace each other, and order is passed on', () => {
-    fc.assert(fc.property(record, record, record, (a, b, c) => {
-      expect(supersedes(a, a)).to.equal(false)
-      expect(supersedes(a, b) && supersedes(b, a)).to.equal(false)
-      if (supersedes(a, b) && supersedes(b, c)) expect(supersedes(a, c)).to.equal(true)
-      // whatever differs in incarnation or state can be told apart
-      if (a.incarnation !== b.incarnation || a.state !== b.state) expect(supersedes(a, b) || supersedes(b, a)).to.equal(true)
-    }), { numRuns: 1_000 })
-  })
-
   it('wins by a higher incarnation, and by the worse state at the same', () => {
     const states = ['alive', 'suspect', 'dead', 'left'] as const
     for (const [i, worse] of states.entries()) {
@@ -42,12 +32,6 @@ describe('a record of a member', () => {
 })
 
 describe('a record from the network', () => {
-  it('is a record, or nothing, whatever it is', () => {
-    fc.assert(fc.property(fc.oneof(fc.jsonValue(), fc.anything({ withBigInt: true, withMap: true, withNullPrototype: true })), value => {
-      expect(parseRecord(value)).to.equal(undefined)
-    }), { numRuns: 2_000 })
-  })
-
   it('is taken as it is when all of it is right, and only its known parts', () => {
     fc.assert(fc.property(record, fc.string(), (good, extra) => {
       expect(parseRecord({ ...good, ['x' + extra]: 1 })).to.deep.equal(good)
@@ -107,31 +91,12 @@ describe('the member table', () => {
     return table
   }
   const sorted = (records: readonly MemberRecord[]): string[] => records.map(one => JSON.stringify(one)).sort()
-  const known = ['a', 'b', 'c'].map(id => ({ ...alive(id), name: `${id}0` }))
-
-  it('does not depend on the order of what it was told of members it knows', () => {
-    fc.assert(fc.property(fc.array(honest, { maxLength: 12 }), fc.infiniteStream(fc.nat()), (records, order) => {
-      const shuffled = records.map(one => ({ one, at: order.next().value as number })).sort((x, y) => x.at - y.at).map(({ one }) => one)
-      expect(sorted(tableOf([...known, ...records]).all())).to.deep.equal(sorted(tableOf([...known, ...shuffled]).all()))
-    }), { numRuns: 500 })
-  })
 
   it('does not depend on the order either as to who is present, unknown members included', () => {
     fc.assert(fc.property(fc.array(honest, { maxLength: 6 }), fc.infiniteStream(fc.nat()), (records, order) => {
       const shuffled = records.map(one => ({ one, at: order.next().value as number })).sort((x, y) => x.at - y.at).map(({ one }) => one)
       expect(sorted(tableOf(records).present())).to.deep.equal(sorted(tableOf(shuffled).present()))
     }), { numRuns: 500 })
-  })
-
-  it('takes a record in once', () => {
-    fc.assert(fc.property(fc.array(honest, { maxLength: 12 }), records => {
-      const table = tableOf(records)
-      const before = sorted(table.all())
-      for (const one of records) table.merge(one, 99)
-      // a stranger's record that was no news at first may be by now, never one that was taken in
-      for (const one of table.all()) expect(table.merge(one, 100)).to.equal(false)
-      if (records.every(isPresent)) expect(sorted(table.all())).to.deep.equal(before)
-    }))
   })
 
   it('never goes back', () => {

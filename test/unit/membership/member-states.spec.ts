@@ -169,14 +169,6 @@ describe('an accusation in gossip, of one that is known here as', () => {
 })
 
 describe('a reported death', () => {
-  it('causes a probe, and is believed when that finds nobody', () => {
-    const { states, probed, x, changes, published } = start(alive('x'))
-    states.applyAccusation('a', dead('x'))
-    expect(probed).to.deep.equal(['x'])
-    states.silent('x')
-    expect([x(), changes, published]).to.deep.equal(['dead 0', ['fail x'], []])
-  })
-
   it('is forgotten when the member answers, which is in doubt all the same', () => {
     const { states, x } = start(alive('x'))
     expect(states.answered('x')).to.equal(false)

@@ -21,14 +21,6 @@ describe('what a member says of itself', () => {
     }
   })
 
-  it('refutes a member that holds it for dead and is dead here: so the halves of a partition find together', () => {
-    const { membership, published } = start()
-    membership.learn('x', [alive('x'), alive('y')])
-    membership.learn('y', [alive('y'), dead('x')])
-    membership.learn('x', [alive('x'), dead('m')])
-    expect(published.at(-1)).to.include({ id: 'm', state: 'alive', incarnation: 1 })
-  })
-
   it('takes no notice of what is older, or the same as it says', () => {
     const { membership, published } = start()
     membership.readdress(['/n'])

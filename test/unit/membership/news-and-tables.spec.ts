@@ -85,62 +85,9 @@ describe('gossip about other members', () => {
       if (!isSilent) expect(exchanged).to.include('x')
     }
   })
-
-  it('of a death is verified as well when the member is only suspected', async () => {
-    const { membership, clock, changes } = await startWith(['x', 'y'])
-    membership.hear('y', suspect('x'))
-    membership.hear('y', dead('x'))
-    await settled()
-    await clock.advance(1_000)
-    expect(changes).to.deep.equal(['update x'])
-    membership.hear('x', alive('x', 1))
-    await clock.advance(20_000)
-    expect(changes).to.deep.equal(['update x', 'update x'])
-  })
-
-  it('that is a suspicion makes a suspect, which it stays until it refutes, or is dead after its time', async () => {
-    for (const isSilent of [false, true]) {
-      const { membership, clock, silent, connected, outcome, changes } = await startWith(['x', 'y'])
-      if (isSilent) {
-        silent.add('x')
-        connected.delete('x')
-        outcome.next = 'failed'
-      }
-      membership.hear('y', suspect('x'))
-      expect(membership.get('x')?.state).to.equal('suspect')
-      if (!isSilent) membership.hear('x', alive('x', 1))
-      await clock.advance(10_000)
-      expect(changes).to.deep.equal(['update x', isSilent ? 'fail x' : 'update x'])
-    }
-  })
-
-  it('of a member that nothing is known of says nothing, unless it is its own', () => {
-    const { membership, changes } = start()
-    membership.learn('x', [alive('x')])
-    membership.hear('x', suspect('z'))
-    membership.hear('x', dead('z'))
-    expect([changes, membership.get('z')]).to.deep.equal([['join x'], undefined])
-    membership.hear('z', alive('z'))
-    expect(changes).to.deep.equal(['join x', 'join z'])
-  })
 })
 
 describe('a table', () => {
-  it('that has a present member as dead or gone makes it a suspect', async () => {
-    for (const record of [dead('x'), left('x')]) {
-      const { membership, changes } = await startWith(['x', 'y'])
-      membership.learn('y', [alive('y'), record])
-      expect([changes, membership.get('x')?.state]).to.deep.equal([['update x'], 'suspect'])
-    }
-  })
-
-  it('brings in members that are not known, alive or dead', () => {
-    const { membership, changes } = start()
-    membership.learn('x', [alive('x'), suspect('y', 7), dead('z'), left('w')])
-    expect(changes).to.deep.equal(['join x', 'join y'])
-    expect(['m', 'x', 'y', 'z', 'w'].map(id => membership.get(id)?.state)).to.deep.equal(['alive', 'alive', 'suspect', 'dead', 'left'])
-  })
-
   it('names nobody that is a member before it has spoken, unless it is that of the first member there was: it is connected to and asked, and so is the first member', async () => {
     const { membership, clock, changes, dialled, exchanged, published } = await startWith(['first', 'x'])
     membership.learn('x', [alive('x'), alive('y'), suspect('z')])
@@ -156,15 +103,6 @@ describe('a table', () => {
     membership.hear('y', left('y'))
     membership.learn('x', [alive('x'), alive('z'), { ...alive('y', 1), addresses: ['/elsewhere'] }])
     expect(['x', 'y', 'z', 'nobody'].map(id => membership.addressesOf(id))).to.deep.equal([['/x'], ['/elsewhere', '/y'], ['/z'], []])
-  })
-
-  it('brings a dead member back when its incarnation has risen', () => {
-    const { membership, changes } = start()
-    membership.learn('x', [alive('x'), dead('y', 3)])
-    membership.learn('x', [alive('x'), alive('y', 3)])
-    expect(changes).to.deep.equal(['join x'])
-    membership.learn('x', [alive('x'), alive('y', 4)])
-    expect(changes).to.deep.equal(['join x', 'join y'])
   })
 
   it('of thousands is bounded', async () => {

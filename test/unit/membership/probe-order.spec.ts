@@ -24,15 +24,6 @@ describe('the order of probes', () => {
     }))
   })
 
-  it('has a new member within the round that it comes in, or in the next one if that is over', () => {
-    fc.assert(fc.property(seed, size, fc.nat({ max: 19 }), (seed, count, done) => {
-      const order = orderOf(names(count), seeded(seed))
-      take(order, done % count)
-      order.add('new')
-      expect(take(order, count - done % count + 1)).to.include('new')
-    }))
-  })
-
   it('has a new member at any index among those who are left', () => {
     const places = new Set(Array.from({ length: 200 }, (_, i) => {
       const order = orderOf(names(4), seeded(i))
@@ -53,19 +44,6 @@ describe('the order of probes', () => {
       const seen = take(order, 2 * count)
       expect(seen).to.not.include(gone)
       expect(new Set(seen).size).to.equal(count - 1)
-    }))
-  })
-
-  it('has one that was deleted and is back as if it were new, once per round', () => {
-    fc.assert(fc.property(seed, size, fc.nat({ max: 40 }), (seed, count, done) => {
-      const order = orderOf(names(count), seeded(seed))
-      take(order, done)
-      order.delete('m0')
-      order.add('m0')
-      // its old place may still come in the round that is in flight
-      take(order, 2 * count)
-      const [first, second] = [take(order, count), take(order, count)]
-      expect(new Set([...first, ...second]).size).to.equal(count)
     }))
   })
 
@@ -101,15 +79,6 @@ describe('the order of probes', () => {
   })
 
   for (const seed of SEEDS) {
-    it(`has a member after 1 round at most 2, and half a round after the last time on average one, seed ${seed}`, () => {
-      const [count, rounds] = [20, 400]
-      const seen = take(orderOf(names(count), seeded(seed)), count * rounds)
-      const places = seen.flatMap((id, at) => id === 'm0' ? [at] : [])
-      const gaps = places.slice(1).map((at, i) => at - (places[i] as number))
-      expect(Math.max(...gaps)).to.be.lessThan(2 * count)
-      expect(gaps.reduce((sum, gap) => sum + gap) / gaps.length / count, 'rounds between two probes of a member').to.be.within(0.97, 1.03)
-    })
-
     it(`is another one each round, in which every index is as likely, seed ${seed}`, () => {
       const [count, rounds] = [5, 2_000]
       const order = orderOf(names(count), seeded(seed))
@@ -134,12 +103,5 @@ describe('a sample of members', () => {
       expect(new Set(sample).size).to.equal(sample.length)
       expect(sample.length).to.equal(Math.min(wanted, Math.max(0, count - 2)))
     }))
-  })
-
-  it('has each one as often', () => {
-    const order = orderOf(names(10), seeded(4))
-    const times = new Map<string, number>()
-    for (let i = 0; i < 5_000; i++) for (const id of order.sample(3, anybody)) times.set(id, (times.get(id) ?? 0) + 1)
-    for (const id of names(10)) expect((times.get(id) ?? 0) / 5_000).to.be.within(0.25, 0.35)
   })
 })

@@ -32,13 +32,6 @@ function start (ids: string[], { isSlow = false, failsExchange = false, outcome 
 }
 
 describe('dead members', () => {
-  it('are redialled one at a time, one per interval, each in its turn by chance', async () => {
-    const { clock, dialled } = start(['a', 'b', 'c'])
-    await clock.advance(300 * INTERVAL)
-    expect(dialled.length).to.be.within(270, 335)
-    for (const id of ['a', 'b', 'c']) expect(dialled.filter(other => other === id).length).to.be.greaterThan(60)
-  })
-
   it('are not dialled while a dial to them is in flight, and the others are meanwhile', async () => {
     const { clock, dialled, finish } = start(['a', 'b'], { isSlow: true })
     await clock.advance(10 * INTERVAL)

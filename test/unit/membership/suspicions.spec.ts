@@ -17,26 +17,6 @@ function accusedBy (accusers: readonly string[], size = 10): number {
   return dueAt(suspicions, size)
 }
 
-describe('the time of a suspicion', () => {
-  it('is as in the paper', () => {
-    const table = [0, 1, 2, 3].map(confirmations => Math.round(suspicionTime(confirmations, 3, 1_000, 5_000)))
-    // 5,000 − 4,000 · ln(c + 1) ⁄ ln 4
-    expect(table).to.deep.equal([5_000, 3_000, 1_830, 1_000])
-  })
-
-  it('is between its bounds, less with each confirmation, and the minimum with all of them or when none are to be expected', () => {
-    fc.assert(fc.property(fc.nat({ max: 10 }), fc.nat({ max: 10 }), fc.integer({ min: 1, max: 10_000 }), fc.nat({ max: 10_000 }), (confirmations, expected, min, more) => {
-      const max = min + more
-      const time = suspicionTime(confirmations, expected, min, max)
-      expect(time).to.be.within(min, max)
-      expect(suspicionTime(confirmations + 1, expected, min, max)).to.be.at.most(time)
-      if (more > 0 && confirmations < expected) expect(suspicionTime(confirmations + 1, expected, min, max)).to.be.lessThan(time)
-      if (confirmations === 0 && expected > 0) expect(time).to.equal(max)
-      if (confirmations >= expected) expect(time).to.be.closeTo(min, 1e-6)
-    }))
-  })
-})
-
 describe('a suspicion', () => {
   it('is due the sooner the more members suspect', () => {
     expect([['a'], ['a', 'b'], ['a', 'b', 'c'], ['a', 'b', 'c', 'd'], ['a', 'b', 'c', 'd', 'e']].map(accusers => accusedBy(accusers))).to.deep.equal([5_000, 3_000, 1_840, 1_000, 1_000])

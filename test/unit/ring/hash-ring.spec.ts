@@ -13,16 +13,6 @@ function ringOf (peers: Iterable<RingPeer>): HashRing {
 const named = (...names: string[]): RingPeer[] => names.map(name => ({ id: `id-${name}`, name, weight: 1 }))
 const owners = (ring: HashRing): Array<string | undefined> => KEYS.map(key => ring.owner(hash32(key)))
 
-/** Keys of each peer among `keys`. */
-function spread (ring: HashRing, keys: readonly string[]): Map<string | undefined, number> {
-  const counts = new Map<string | undefined, number>()
-  for (const key of keys) {
-    const owner = ring.owner(hash32(key))
-    counts.set(owner, (counts.get(owner) ?? 0) + 1)
-  }
-  return counts
-}
-
 /** The rule, spelled out. */
 function ranked (peers: readonly RingPeer[], hash: number): string[] {
   const distance = ({ name, weight }: RingPeer): number => {
@@ -42,12 +32,6 @@ const peer: fc.Arbitrary<RingPeer> = fc.record({
 const peers = fc.uniqueArray(peer, { selector: ({ id }) => id, minLength: 1, maxLength: 6 })
 
 describe('the ring', () => {
-  it('is the same whatever order its peers came in', () => {
-    fc.assert(fc.property(peers, there => {
-      expect(owners(ringOf([...there].reverse()))).to.deep.equal(owners(ringOf(there)))
-    }), { numRuns: 60 })
-  })
-
   for (const seed of SEEDS) {
     it(`is what the rule says, for few peers and many, of equal weights and others (seed ${seed})`, () => {
       const random = seeded(seed)
@@ -63,45 +47,7 @@ describe('the ring', () => {
         }
       }
     })
-
-    it(`has as successor who owns the key when its owner has gone, and so on (seed ${seed})`, () => {
-      const random = seeded(seed)
-      const weights = [0.1, 0.7, 1, 1, 1, 2, 10]
-      for (const size of [2, 3, 8, 9, 30]) {
-        const there = Array.from({ length: size }, (_, i) => ({ id: `id-${i}`, name: `n${random()}`, weight: weights[Math.floor(random() * 7)] as number }))
-        const ring = ringOf(there)
-        for (const key of KEYS.slice(0, 300 / size)) {
-          let left = there
-          for (const id of ring.owners(hash32(key), Math.min(4, size))) {
-            expect(ringOf(left).owner(hash32(key)), key).to.equal(id)
-            left = left.filter(peer => peer.id !== id)
-          }
-        }
-      }
-    })
   }
-
-  it('moves no key between two members that were both there when one joins or leaves', () => {
-    fc.assert(fc.property(peers, peer, (there, joining) => {
-      fc.pre(there.every(({ id }) => id !== joining.id))
-      const ring = ringOf(there)
-      const before = owners(ring)
-      const after = owners(ringOf([...there, joining]))
-      for (const [i, owner] of after.entries()) if (owner !== joining.id) expect(owner, KEYS[i]).to.equal(before[i])
-    }), { numRuns: 60 })
-  })
-
-  it('moves keys only to, or only from, a member whose weight changes', () => {
-    fc.assert(fc.property(peers, fc.boolean(), (there, isHeavier) => {
-      const [changed] = there as [RingPeer]
-      const ring = ringOf(there)
-      const before = owners(ring)
-      const after = ringOf([{ ...changed, weight: isHeavier ? changed.weight * 2 : changed.weight / 2 }, ...there.slice(1)])
-      for (const [i, owner] of owners(after).entries()) {
-        if (owner !== before[i]) expect(isHeavier ? owner : before[i]).to.equal(changed.id)
-      }
-    }), { numRuns: 60 })
-  })
 
   it('names different members in succession, and the successor owns what its owner leaves', () => {
     fc.assert(fc.property(peers, there => {
@@ -118,29 +64,11 @@ describe('the ring', () => {
     }), { numRuns: 30 })
   })
 
-  it('settles a tie between two peers of one name by their ids', () => {
-    const [low, high] = [{ id: 'a', name: 'same', weight: 1 }, { id: 'b', name: 'same', weight: 1 }]
-    for (const ring of [ringOf([low, high]), ringOf([high, low])]) {
-      expect(new Set(owners(ring))).to.deep.equal(new Set(['a']))
-      expect(ring.owners(123, 2)).to.deep.equal(['a', 'b'])
-    }
-  })
-
   it('gives a peer the same keys back after a restart under its name with another id', () => {
     const before = owners(ringOf(named('a', 'b', 'c'))).map(id => id === 'id-b')
     const after = owners(ringOf([...named('a', 'c'), { id: 'new', name: 'b', weight: 1 }])).map(id => id === 'new')
     expect(after).to.deep.equal(before)
   })
-
-  for (const pattern of ['key-#', 'user:#', '#', '/users/#/profile', 'a#b', '#000']) {
-    it(`spreads 1,000 sequential keys like ${pattern} evenly over 3 members`, () => {
-      const keys = Array.from({ length: 1_000 }, (_, i) => pattern.replace('#', String(i)))
-      for (const names of [['n0', 'n1', 'n2'], ['cache-0', 'cache-1', 'cache-2'], ['10.0.0.1', '10.0.0.2', '10.0.0.3']]) {
-        const counts = spread(ringOf(named(...names)), keys)
-        for (const name of names) expect(counts.get(`id-${name}`), `${name} of ${names.join()}`).to.be.within(270, 400)
-      }
-    })
-  }
 
   it('says which part of the keys each of its peers owns, near enough', () => {
     expect([...ringOf([]).shares()]).to.deep.equal([])

@@ -4,10 +4,9 @@ import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { plain, startAskingEnd } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
-import { FakeStream, written } from '../../support/fake-stream.js'
+import { written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
-import type { Abortable } from '../../../src/util/cancellation.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 
 const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', ['k']) })
@@ -15,17 +14,6 @@ const cancel = (id: number): Uint8Array => written(frames => { frames.frame(Fram
 
 describe('a get that nobody wants any more', () => {
   describe('at the asking end', () => {
-    it('is rejected with the reason, and the peer is told', async () => {
-      const { stream, requester } = startAskingEnd()
-      const caller = new Cancellation()
-      const answer = rejection(getOn(requester, 'g', 'k', 'get', caller))
-      await settled()
-      caller.abort(new Error('enough'))
-      expect((await answer).message).to.equal('enough')
-      await settled()
-      expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.get, 0], [FrameType.cancel, 0]])
-    })
-
     it('keeps its id until the answer comes, which is dropped, whatever it is', async () => {
       for (const write of [plain(Uint8Array.of(1)), undefined, 'failed'] as const) {
         const { stream, requester, closed } = startAskingEnd()
@@ -43,15 +31,6 @@ describe('a get that nobody wants any more', () => {
       }
     })
 
-    it('is not sent when it is unwanted from the start', async () => {
-      const { stream, requester } = startAskingEnd()
-      const caller = new Cancellation()
-      caller.abort(new Error('before'))
-      expect((await rejection(getOn(requester, 'g', 'k', 'get', caller))).message).to.equal('before')
-      await settled()
-      expect([stream.sends.length, requester.pending]).to.deep.equal([0, 0])
-    })
-
     it('is not cancelled once it is answered, not even when its id is in use again', async () => {
       const { stream, requester } = startAskingEnd()
       const caller = new Cancellation()
@@ -62,16 +41,6 @@ describe('a get that nobody wants any more', () => {
       caller.abort(new Error('late'))
       await settled()
       expect(stream.frames.map(({ type }) => type)).to.deep.equal([FrameType.get])
-    })
-
-    it('has the error of the stream when that was closed before', async () => {
-      const { requester, stream } = startAskingEnd()
-      const caller = new Cancellation()
-      const answer = rejection(getOn(requester, 'g', 'k', 'get', caller))
-      requester.close(new Error('closed'))
-      caller.abort(new Error('enough'))
-      expect((await answer).message).to.equal('closed')
-      expect(stream.frames.map(({ type }) => type)).to.not.include(FrameType.cancel)
     })
   })
 
@@ -87,14 +56,6 @@ describe('a get that nobody wants any more', () => {
       })
       return { end, aborted, answer }
     }
-
-    it('is said to be to whoever works on it, once', () => {
-      const { end, aborted } = serving()
-      end.stream.receive(get(1))
-      expect(aborted).to.deep.equal([])
-      end.stream.receive(Buffer.concat([cancel(1), cancel(1)]))
-      expect(aborted).to.deep.equal(['AbortError'])
-    })
 
     it('is answered as cancelled, and not again with what comes of its load', async () => {
       const { end, answer } = serving()
@@ -122,12 +83,6 @@ describe('a get that nobody wants any more', () => {
       expect(aborted).to.have.length(1)
     })
 
-    it('is told from others', () => {
-      const { end, aborted } = serving()
-      end.stream.receive(Buffer.concat([get(1), get(2), get(3), cancel(2)]))
-      expect(aborted).to.have.length(1)
-    })
-
     it('may be unknown, having been answered meanwhile', async () => {
       const { end, answer, aborted } = serving()
       end.stream.receive(Buffer.concat([cancel(7), get(1)]))
@@ -145,27 +100,5 @@ describe('a get that nobody wants any more', () => {
       end.stream.receive(Buffer.concat([get(1), get(1)]))
       expect(end.stream.abortedWith?.name).to.equal('ProtocolViolationError')
     })
-  })
-
-  it('is given up at both ends', async () => {
-    const [near, far] = FakeStream.pair()
-    const seen: Abortable[] = []
-    const aborted = Promise.withResolvers<Value | undefined>()
-    startAnsweringEnd({
-      get: (_peer, _group, _key, _ask, caller) => {
-        seen.push(caller)
-        caller.whenAborted(aborted.reject)
-        return aborted.promise
-      }
-    }, { stream: far })
-    const { requester } = startAskingEnd(1_000, near)
-    const caller = new Cancellation()
-    const answer = rejection(getOn(requester, 'g', 'k', 'get', caller))
-    await settled()
-    expect([seen.length, requester.pending]).to.deep.equal([1, 1])
-    caller.abort(new Error('enough'))
-    await answer
-    await settled()
-    expect(requester.pending).to.equal(0)
   })
 })

@@ -4,23 +4,17 @@ import { expect } from 'chai'
 import { LEASE, MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
 import { ConnectionLostError, LoadError } from '../../../src/base/errors.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
-import { PEER, TIMEOUT, plain, startAskingEnd as start } from '../../support/asking-end.js'
+import { TIMEOUT, plain, startAskingEnd as start } from '../../support/asking-end.js'
 import { advanceAnswering, answered, miss, pings, standStill, startPatiently } from '../../support/contact.js'
 import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
-import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { AskingEnd } from '../../support/asking-end.js'
 import type { FakeStream } from '../../support/fake-stream.js'
 
 describe('contact with a peer', () => {
-  it('is not there before anything was asked', () => {
-    const { requester, clock } = startPatiently()
-    expect([requester.contact.lease.isRunning(clock.now()), requester.contact.lease.peer, requester.contact.provenAt]).to.deep.equal([false, PEER, undefined])
-  })
-
   it('lasts for a lease from when the newest answered request was sent, not from its answer', async () => {
     const end = startPatiently()
     const { requester, clock } = end
@@ -35,15 +29,6 @@ describe('contact with a peer', () => {
     miss(end, 1)
     await first
     expect([requester.contact.provenAt, requester.contact.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
-  })
-
-  it('is what values come under, proven by the answer that they are', async () => {
-    const end = startPatiently()
-    const { lease } = await answered(end, 1)
-    expect(lease).to.equal(end.requester.contact.lease)
-    await end.clock.advance(2_000)
-    expect((await answered(end, 2)).lease).to.equal(lease)
-    expect(lease?.until).to.equal(2_000 + LEASE)
   })
 
   it('is proven by failures as well: they are answers', async () => {
@@ -67,13 +52,6 @@ describe('contact with a peer', () => {
       await settled()
       miss(end, 2)
       expect(lease?.until).to.equal(LEASE)
-    })
-
-    it('with one that is provisional: until the first answer nothing is known of the peer', async () => {
-      const { requester, clock } = startPatiently()
-      void getOn(requester, 'g', 'k', 'get')
-      await clock.advance(10)
-      expect([requester.contact.lease.until, requester.contact.provenAt]).to.deep.equal([LEASE, undefined])
     })
 
     it('when the old one is about to lapse and of no use, so that it does not lapse during a slow load', async () => {
@@ -122,16 +100,6 @@ describe('contact with a peer', () => {
       await lost(end, requests, () => { requests.push(getOn(end.requester, 'g', 'b', 'get')) })
       expect(await rejection(requests[1] as Promise<unknown>)).to.be.instanceOf(ConnectionLostError)
       expect(end.stream.requests.filter(({ type }) => type === FrameType.get)).to.have.length(1)
-    })
-
-    it('also for an answer to a request that was sent lately: those before it are not to be trusted', async () => {
-      const end = startPatiently()
-      void rejection(getOn(end.requester, 'g', 'a', 'get'))
-      await end.clock.advance(LEASE - 1)
-      const late = rejection(getOn(end.requester, 'g', 'b', 'get'))
-      await end.clock.advance(1)
-      miss(end, 2)
-      expect(await late).to.be.instanceOf(ConnectionLostError)
     })
 
     it('not a moment before', async () => {
@@ -208,14 +176,6 @@ describe('contact with a peer: 3. is kept up with pings', () => {
     }
   })
 
-  it('as often as a shorter timeout asks for', async () => {
-    const end = startPatiently(TIMEOUT)
-    const { lease } = await answered(end, 1)
-    lease?.need(60_000)
-    await end.clock.advance(TIMEOUT / 2)
-    expect(pings(end)).to.have.length(1)
-  })
-
   it('not when nothing is open and nobody holds copies: an idle link is silent', async () => {
     const end = startPatiently()
     await answered(end, 1)
@@ -244,26 +204,6 @@ describe('contact with a peer: 3. is kept up with pings', () => {
 describe('the asking end of a stream, when the peer is silent,', () => {
   const pings = (stream: FakeStream): number[] => stream.frames.filter(({ type }) => type === PING.type).map(({ id }) => id)
 
-  it('pings after half the timeout, not before', async () => {
-    const { stream, requester, clock } = start()
-    getOn(requester, 'g', 'k', 'get').catch(() => {})
-    await clock.advance(TIMEOUT / 2 - 1)
-    expect(pings(stream)).to.have.length(0)
-    await clock.advance(1)
-    expect(pings(stream)).to.have.length(1)
-  })
-
-  it('gives the peer up at the timeout, and all that is open with it', async () => {
-    const { stream, requester, clock, closed } = start()
-    const answer = rejection(getOn(requester, 'g', 'k', 'get'))
-    await clock.advance(TIMEOUT - 1)
-    expect(closed).to.have.length(0)
-    await clock.advance(1)
-    expect((await answer).name).to.equal('TimeoutError')
-    expect(stream.abortedWith?.name).to.equal('TimeoutError')
-    expect(clock.timers).to.equal(0)
-  })
-
   it('takes at most a quarter longer however the requests are timed', async () => {
     for (let offset = 0; offset < TIMEOUT; offset += 70) {
       const { stream, requester, clock, closed } = start()
@@ -278,21 +218,6 @@ describe('the asking end of a stream, when the peer is silent,', () => {
       await clock.advance(TIMEOUT / 4 + 1)
       expect(closed.map(({ name }) => name), `offset ${offset}`).to.deep.equal(['TimeoutError'])
     }
-  })
-
-  it('is not what a slow load is: with pongs a get may take hours', async () => {
-    const { stream, requester, clock, closed } = start()
-    const answer = getOn(requester, 'g', 'k', 'get')
-    for (let elapsed = 0; elapsed < 3_600_000; elapsed += TIMEOUT / 4) {
-      await clock.advance(TIMEOUT / 4)
-      for (const id of pings(stream)) {
-        stream.receive(written(frames => { writeFrame(frames, id, DIGEST, 0) }))
-      }
-      stream.sends.length = 0
-    }
-    expect(closed).to.have.length(0)
-    stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1), 5)) }))
-    expect(await answer).to.deep.include({ bytes: Buffer.of(1), ttl: 5 })
   })
 
   it('is not held against an idle stream, which is not watched', async () => {

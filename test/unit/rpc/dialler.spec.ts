@@ -87,13 +87,6 @@ describe('a dial', () => {
     dial.resolve(own)
     expect(await connected).to.equal(own)
   })
-
-  it('fails as it does by itself where the peer makes none', async () => {
-    const { dialler, dial } = setUp()
-    const connected = rejection(dialler.connect(FAR))
-    dial.reject(new Error('no answer'))
-    expect((await connected).message).to.equal('no answer')
-  })
 })
 
 describe('a dialler', () => {

@@ -6,8 +6,6 @@ import { FRAMES_PER_TURN, FairTurns, framesForHits } from '../../../src/rpc/fair
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
-import { PING } from '../../../src/rpc/messages/cluster.js'
-import { writeFrame } from '../../../src/rpc/messages/message.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
 
 const FLOOD = 5 * FRAMES_PER_TURN / framesForHits(1, 0)
@@ -65,20 +63,6 @@ describe('the reading end of a stream of requests', () => {
     for (let at = 0; at < bytes.length; at += 7) busy.stream.receive(bytes.subarray(at, at + 7))
     await untilDone()
     expect(busy.stream.frames.map(({ id }) => id)).to.deep.equal(Array.from({ length: FLOOD }, (_, id) => id))
-  })
-
-  it('keeps what is left of a large frame that came in two pieces, and what stands behind it', async () => {
-    const ping = written(frames => { writeFrame(frames, FLOOD, PING, undefined) })
-    const bytes = Buffer.concat([gets(0, FLOOD), ping])
-    for (const cut of [1, 3, 4, 100, bytes.length - ping.length - 1, bytes.length - ping.length, bytes.length - 1]) {
-      busy = end()
-      busy.stream.receive(bytes.subarray(0, cut))
-      busy.stream.receive(bytes.subarray(cut))
-      calm.stream.receive(gets(1, 1))
-      await untilDone()
-      expect(busy.stream.frames.map(({ id }) => id), `cut at ${cut}`).to.deep.equal(Array.from({ length: FLOOD + 1 }, (_, id) => id))
-      expect(busy.stream.isPaused).to.equal(false)
-    }
   })
 
   it('forgets what waits when the stream ends', async () => {

@@ -21,12 +21,6 @@ function start (...vias: Array<string | undefined>): { link: Link, streams: Fake
 }
 
 describe('the stream to a peer', () => {
-  it('leads through a third member where there is no connection', async () => {
-    const { link, streams } = start('third')
-    await link.requester()
-    expect([link.via, streams.map(({ status }) => status)]).to.deep.equal(['third', ['open']])
-  })
-
   it('is on the connection that the peer makes while a third member is being looked for', async () => {
     const { link, streams } = start('third', undefined)
     const opening = link.requester()

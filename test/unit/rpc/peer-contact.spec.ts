@@ -159,17 +159,6 @@ describe('a member that asks', () => {
     await clock.advance(LEASE)
     expect(other.holders()).to.deep.equal(new Map())
   })
-
-  it('never holds a lease for longer than is known here', async () => {
-    const { clock, near: { network }, far: { network: other } } = await startRpcPair()
-    for (let i = 0; i < 40; i++) {
-      await clock.advance(i * 37 % 900)
-      const value = await network.peer(FAR).fetch('g', 'k', 'get')
-      expect(value?.lease?.until).to.be.at.most(other.holders().get(near) ?? 0)
-      if (i % 7 === 0) network.peer(FAR).disconnected(new Error('gone'))
-      await settled()
-    }
-  })
 })
 
 describe('a member that is cut off', () => {

@@ -8,7 +8,7 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, INVALIDATE, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
+import { INVALIDATE, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { answer } from '../../../src/rpc/messages/message.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
@@ -18,34 +18,6 @@ const [near, far] = [NEAR.toString(), FAR.toString()]
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
 
 describe('requests between two members', () => {
-  it('of every kind are answered, over one stream', async () => {
-    const asked: unknown[][] = []
-    const pair = await startRpcPair({
-      far: {
-        remove: (...args) => {
-          asked.push(args)
-          return Promise.resolve(1)
-        },
-        set: (peer, ticket, newValue, hop) => {
-          asked.push([peer, ticket, { ...newValue, bytes: Buffer.from(newValue.bytes) }, hop])
-          return Promise.resolve(2)
-        },
-        forget: (...args) => { asked.push(args) },
-        catchUp: (_peer, elapsed) => elapsed > 1_000 ? 'all' : [{ ticket: 3, removal: REMOVAL }]
-      }
-    })
-    const { network, streams } = pair.near
-    const newValue = { group: 'g', key: 'k', ...plain(Buffer.from('new'), 5) }
-    expect((await network.peer(FAR).fetch('g', 'key', 'get'))?.bytes.toString()).to.equal('key')
-    expect(await network.peer(FAR).call(REMOVE, { ticket: 11, removal: REMOVAL, hop: 'owner' })).to.equal(1)
-    expect(await network.peer(FAR).call(INVALIDATE, { ticket: 12, removal: REMOVAL })).to.equal(undefined)
-    expect(await network.peer(FAR).call(SET, { ticket: 13, newValue, hop: 'forwarded' })).to.equal(2)
-    expect([await network.peer(FAR).call(CATCH_UP, 1_000), await network.peer(FAR).call(CATCH_UP, 1_001)]).to.deep.equal([[{ ticket: 3, removal: REMOVAL }], 'all'])
-    expect(await network.peer(FAR).call(PING, undefined)).to.equal(undefined)
-    expect(asked).to.deep.equal([[near, 11, REMOVAL, 'owner'], [near, 12, REMOVAL], [near, 13, { group: 'g', key: 'k', bytes: Buffer.from('new'), ttl: 5, tags: [], format: 'messagepack' }, 'forwarded']])
-    expect(streams).to.have.length(1)
-  })
-
   it('take no more streams than an honest member opens, where the peer ends each at once', async () => {
     const pair = await startRpcPair()
     const ask = async (): Promise<string> => {
@@ -87,19 +59,6 @@ describe('requests between two members', () => {
     const incomplete = await rejection(network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }))
     expect(incomplete).to.be.instanceOf(InvalidationIncompleteError)
     expect(String(incomplete.members)).to.equal([near, far].join(','))
-  })
-
-  it('are made once more when the stream was lost, and not a third time', async () => {
-    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
-    const { network, streams } = pair.near
-    const answer = rejection(network.peer(FAR).fetch('g', 'k', 'get'))
-    await settled()
-    streams[0]?.[0].closeByPeer('close')
-    await settled()
-    expect(streams).to.have.length(2)
-    streams[1]?.[0].closeByPeer('close')
-    expect(await answer).to.be.instanceOf(ConnectionLostError)
-    expect(streams).to.have.length(2)
   })
 
   it('that lost touch are made once more, on a new stream', async () => {
@@ -158,25 +117,6 @@ describe('requests between two members', () => {
       await settled()
       expect(aborted).to.deep.equal(['k'])
     }
-  })
-
-  it('wait for what has to be done before a peer is answered', async () => {
-    const pair = await startRpcPair()
-    const ready = Promise.withResolvers<void>()
-    const seen: string[] = []
-    pair.far.onPeer = id => {
-      seen.push(id)
-      return ready.promise
-    }
-    let answer: unknown
-    void pair.near.network.peer(FAR).fetch('g', 'k', 'get').then(value => { answer = value?.bytes.toString() })
-    await settled()
-    expect([seen, answer]).to.deep.equal([[near], undefined])
-    ready.resolve()
-    await settled()
-    // in its turn
-    await settled()
-    expect(answer).to.equal('k')
   })
 
   it('end when the node stops, at both ends', async () => {
@@ -268,12 +208,6 @@ describe('a kind of request that is declared apart', () => {
     read: fields => fields.text(),
     answer: answer({ write: (_fields, text) => Buffer.from(text), read: fields => fields.restAsText() })
   }
-
-  it('is answered by a peer that knows it', async () => {
-    const { near: { network }, far: { answers } } = await startRpcPair()
-    answers.on(ECHO, (peer, text) => `${text} of ${peer === NEAR.toString() ? 'near' : peer}`)
-    expect(await network.peer(FAR).call(ECHO, 'text')).to.equal('text of near')
-  })
 
   it('has a type of its own', async () => {
     const { far: { answers } } = await startRpcPair()

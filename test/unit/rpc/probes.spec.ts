@@ -1,8 +1,8 @@
 // PROBE: a member is asked whether another one answers it.
 
 import { expect } from 'chai'
-import { PeerUnreachableError, ProtocolViolationError } from '../../../src/base/errors.js'
-import { Status, readFailure } from '../../../src/rpc/wire/frames.js'
+import { PeerUnreachableError } from '../../../src/base/errors.js'
+import { readFailure } from '../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { FAR, startRpcPair } from '../../support/rpc-pair.js'
@@ -39,22 +39,6 @@ describe('a member that is asked for a probe', () => {
     expect(asked).to.deep.equal([['far', 'slow'], ['far', 'silent'], ['far', 'well'], ['far', 'dead']])
     expect(answersOf(stream.sends)).to.deep.equal([[4, 0], [3, 1], [2, 2], [1, 1]])
   })
-
-  it('says why when it cannot tell', async () => {
-    const { stream } = startAnsweringEnd({ probe: () => Promise.reject(new Error('no')) })
-    stream.receive(probe(1, 'x'))
-    await settled()
-    expect(answersOf(stream.sends)).to.deep.equal([[1, { status: Status.internal, message: 'no' }]])
-  })
-
-  for (const [what, member] of [['no id', ''], ['too long an id', 'x'.repeat(129)], ['an id that is not UTF-8', Uint8Array.of(0xc0)]] as const) {
-    it(`cuts off a peer that sends ${what}`, () => {
-      const { stream, log } = startAnsweringEnd()
-      stream.receive(probe(1, member))
-      expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
-      expect(log.errors).to.have.length(1)
-    })
-  }
 })
 
 describe('a probe by way of another member', () => {

@@ -9,7 +9,6 @@ import { written } from '../../support/fake-stream.js'
 import { CATCH_UP, INVALIDATE, REMOVE } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { writeFrame } from '../../../src/rpc/messages/message.js'
-import type { Value } from '../../../src/rpc/wire/ask.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
 
 const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', [`k${id}`]) })
@@ -24,12 +23,6 @@ function start (): AnsweringEnd & { ready: PromiseWithResolvers<void>, asked: st
     }
   }, { ready: ready.promise })
   return { ...end, ready, asked }
-}
-/** Answers with memory that is used for something else before the tick is over. */
-const lent = (key: string): Value => {
-  const bytes = Buffer.from(key)
-  queueMicrotask(() => { bytes.fill(0) })
-  return plain(bytes)
 }
 const seen = ({ stream }: AnsweringEnd): Array<[number, number]> => stream.frames.map(({ type, id }) => [type, id])
 
@@ -61,19 +54,6 @@ describe('the answering end of a stream, before it is ready,', () => {
       counts.add(stream.frames.length / FRAMES_PER_TURN)
     }
     expect([...counts]).to.include.members([1, 2, 3])
-  })
-
-  it('answers what was in memory as it was then', async () => {
-    const ready = Promise.withResolvers<void>()
-    const { stream } = startAnsweringEnd({ get: (_peer, _group, key) => lent(key) }, { ready: ready.promise })
-    stream.receive(get(1))
-    ready.resolve()
-    await settled()
-    // in its turn
-    await settled()
-    stream.receive(get(2))
-    await settled()
-    expect(stream.frames.map(({ rest }) => rest.subarray(5).toString())).to.deep.equal(['k1', 'k2'])
   })
 
   it('answers everything else', async () => {

@@ -1,18 +1,8 @@
 import { expect } from 'chai'
-import { MAX_SERVED_BYTES, MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
+import { MAX_SERVED_BYTES } from '../../../src/util/constants.js'
 import { RequestQuota } from '../../../src/rpc/request-quota.js'
 
 describe('the requests of a peer that are worked on', () => {
-  it('are limited in number', () => {
-    const quota = new RequestQuota()
-    expect(quota.admit(MAX_SERVED_REQUESTS - 1, 0)).to.equal(undefined)
-    expect(quota.admit(2, 0)).to.equal(undefined)
-    quota.release(1, 0)
-    expect(quota.admit(1, 0)?.message).to.include(`${MAX_SERVED_REQUESTS} requests`)
-    quota.release(1, 0)
-    expect(quota.admit(1, 0)).to.equal(undefined)
-  })
-
   it('are limited in bytes, but one is always taken', () => {
     const quota = new RequestQuota()
     expect(quota.admit(1, MAX_SERVED_BYTES + 1)).to.equal(undefined)

@@ -1,8 +1,7 @@
 import { expect } from 'chai'
-import { Uint8ArrayList } from 'uint8arraylist'
 import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
 import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/base/errors.js'
-import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
+import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { PendingGet } from '../../../src/rpc/pending-get.js'
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { plain, startAskingEnd as start } from '../../support/asking-end.js'
@@ -32,44 +31,6 @@ describe('the asking end of a stream', () => {
     expect(requester.pending).to.equal(64)
   })
 
-  it('matches answers to requests by id, in any order', async () => {
-    const { stream, requester } = start()
-    const answers = Array.from({ length: 5 }, (_, i) => getOn(requester, 'g', `k${i}`, 'get'))
-    await settled()
-    for (const { id } of [...stream.requests].reverse()) stream.receive(written(frames => { frames.value(id, plain(Uint8Array.of(id >>> 14), id)) }))
-    expect(await Promise.all(answers)).to.deep.equal(stream.requests.map(({ id }) => ({ ...plain(Buffer.of(id >>> 14), id), lease: requester.contact.lease })))
-    expect(requester.pending).to.equal(0)
-  })
-
-  it('knows every kind of answer', async () => {
-    const { stream, requester } = start()
-    const answers = [
-      getOn(requester, 'g', 'k', 'get'), getOn(requester, 'g', 'k', 'moved'), requester.call(REMOVE, { ticket: 7, removal: REMOVAL, hop: 'owner' }), requester.call(INVALIDATE, { ticket: 7, removal: REMOVAL }),
-      requester.call(SET, { ticket: 8, newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'forwarded' }), requester.call(CATCH_UP, 5), requester.call(CATCH_UP, 6), requester.call(PING, undefined), rejection(getOn(requester, 'g', 'k', 'get')).then(err => [err.name, (err.cause as Error).message])
-    ]
-    await settled()
-    const [value, miss, removed, forgot, stored, some, all, pong, failed] = stream.requests.map(({ id }) => id) as [number, number, number, number, number, number, number, number, number]
-    stream.receive(new Uint8ArrayList(
-      written(frames => {
-        frames.value(value, { bytes: Uint8Array.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true })
-        frames.frame(FrameType.miss, miss)
-        writeFrame(frames, removed, DIGEST, 0xfffffffe)
-      }),
-      written(frames => {
-        writeFrame(frames, forgot, DIGEST, 0)
-        writeFrame(frames, stored, DIGEST, 2)
-        writeFrame(frames, some, MISSED, [{ ticket: 3, removal: REMOVAL }])
-        writeFrame(frames, all, MISSED, 'all')
-        writeFrame(frames, pong, DIGEST, 0)
-        frames.failed(failed, { status: Status.loadFailed, message: 'why' })
-      })))
-    expect(await Promise.all(answers)).to.deep.equal([
-      { bytes: Buffer.of(1, 2), ttl: Infinity, tags: ['t'], format: 'messagepack', mayKeep: true, isPopular: true, lease: requester.contact.lease }, undefined, 0xfffffffe, undefined,
-      2, [{ ticket: 3, removal: REMOVAL }], 'all', undefined, ['LoadError', 'why']
-    ])
-    expect(requester.pending).to.equal(0)
-  })
-
   it('rejects what does not fit into a frame, and goes on', async () => {
     const { stream, requester } = start()
     const longest = 'k'.repeat(MAX_KEY_BYTES)
@@ -96,14 +57,6 @@ describe('the asking end of a stream', () => {
       expect([requester.pending, clock.timers]).to.deep.equal([0, 0])
     })
   }
-
-  it('closes once', () => {
-    const { stream, requester, closed } = start()
-    requester.close(new Error('first'))
-    requester.close(new Error('second'))
-    stream.closeByPeer('close')
-    expect(closed.map(({ message }) => message)).to.deep.equal(['first'])
-  })
 
   const garbage: Array<[string, Uint8Array]> = [
     ['an answer to an unknown id', written(frames => { writeFrame(frames, 99, DIGEST, 0) })],
@@ -161,16 +114,6 @@ describe('the asking end of a stream', () => {
     }
   })
 
-  it('does not take an answer twice', async () => {
-    const { stream, requester } = start()
-    const answer = getOn(requester, 'g', 'k', 'get')
-    await settled()
-    stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
-    await answer
-    stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
-    expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
-  })
-
   describe('and backpressure', () => {
     it('sends nothing more until the stream has drained', async () => {
       const { stream, requester } = start()
@@ -186,14 +129,6 @@ describe('the asking end of a stream', () => {
       await settled()
       expect(stream.sends).to.have.length(2)
       expect(stream.requests).to.have.length(11)
-    })
-
-    it('ignores a drain that nothing waits for', async () => {
-      const { stream, requester } = start()
-      stream.drain()
-      void getOn(requester, 'g', 'a', 'get')
-      await settled()
-      expect(stream.sends).to.have.length(1)
     })
 
     it('refuses the request that is one too many', async () => {

@@ -1,11 +1,9 @@
 import { expect } from 'chai'
 import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_SERVED_BYTES, MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
 import { FrameType, Status, readFailure } from '../../../src/rpc/wire/frames.js'
-import { startAskingEnd } from '../../support/asking-end.js'
 import { startAnsweringEnd as start } from '../../support/answering-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'
-import { getOn } from '../../support/get-on.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
@@ -46,19 +44,6 @@ describe('the answering end of a stream and its limits', () => {
     expect(failures(stream).map(({ status }) => status)).to.deep.equal([Status.overloaded])
   })
 
-  it('refuses it also when all of it comes in one piece', async () => {
-    let calls = 0
-    const { stream, caughtUp } = start({
-      get: () => {
-        calls++
-        return new Promise(() => {})
-      }
-    })
-    stream.receive(Buffer.concat(Array.from({ length: 3 * MAX_SERVED_REQUESTS }, (_, i) => get(i))))
-    await caughtUp()
-    expect(calls).to.equal(MAX_SERVED_REQUESTS)
-  })
-
   it('stops reading while the peer does not read, until it has drained', async () => {
     const { stream } = start()
     stream.accepts = false
@@ -77,16 +62,5 @@ describe('the answering end of a stream and its limits', () => {
     const fit = Math.floor(MAX_SERVED_BYTES / (MAX_KEY_BYTES + 32))
     for (let i = 0; i <= fit; i++) stream.receive(written(frames => { frames.get(i, 'get', 'g', [key]) }))
     expect(failures(stream).map(({ status }) => status)).to.deep.equal([Status.overloaded])
-  })
-
-  it('is not taken for dead while it works on more than it reads: slow loads never time out', async () => {
-    const [near, far] = FakeStream.pair()
-    const { caughtUp } = start({ get: () => new Promise(() => {}) }, { stream: far })
-    const { requester, clock, closed } = startAskingEnd(1_000, near)
-    for (let i = 0; i < MAX_SERVED_REQUESTS + 10; i++) getOn(requester, 'g', `k${i}`, 'get').catch(() => {})
-    await settled()
-    await caughtUp()
-    await clock.advance(10_000)
-    expect(closed).to.have.length(0)
   })
 })

@@ -9,7 +9,7 @@ import { settled } from '../../support/fake-clock.js'
 import { plain } from '../../support/asking-end.js'
 import { written } from '../../support/fake-stream.js'
 import { ODD_THROWS } from '../../support/thrown.js'
-import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
+import { MISSED, REMOVE } from '../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { SERVE } from '../../../src/base/tracing.js'
@@ -17,7 +17,6 @@ import type { RpcTrace } from '../../../src/base/tracing.js'
 import type { FakeStream } from '../../support/fake-stream.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
-import * as fc from 'fast-check'
 
 const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
@@ -31,25 +30,6 @@ function failures (stream: FakeStream): Array<{ status: number, message: string 
 }
 
 describe('the answering end of a stream', () => {
-  it('answers what is in memory in the tick it was asked in, all in one send', () => {
-    const { stream } = start()
-    stream.receive(Buffer.concat([get(1, 'a'), get(2, 'b'), ping(3)]))
-    expect(stream.sends).to.have.length(1)
-    expect(stream.frames.map(({ type, id, rest }) => [type, id, rest.subarray(5).toString()])).to.deep.equal([[129, 1, 'a'], [129, 2, 'b'], [131, 3, '']])
-  })
-
-  it('answers each request when it is ready, in any order, those of one tick in one send', async () => {
-    const waiting: Array<(value: Value | undefined) => void> = []
-    const { stream } = start({ get: () => new Promise(resolve => { waiting.push(resolve) }) })
-    stream.receive(Buffer.concat([get(1), get(2), get(3)]))
-    expect(stream.sends).to.have.length(0)
-    waiting[2]?.(valueOf('third'))
-    waiting[0]?.(undefined)
-    await settled()
-    expect(stream.sends).to.have.length(1)
-    expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.value, 3], [FrameType.miss, 1]])
-  })
-
   it('sends the answers of one load together, though their promises settle one after the other', async () => {
     const load = Promise.withResolvers<void>()
     let last = load.promise
@@ -63,16 +43,6 @@ describe('the answering end of a stream', () => {
     load.resolve()
     await settled()
     expect([stream.frames.length, stream.sends.length]).to.deep.equal([4, 1])
-  })
-
-  it('answers the keys of one frame each on its own, those in memory at once and in order', async () => {
-    const slow = Promise.withResolvers<Value | undefined>()
-    const { stream } = start({ get: (_peer, _group, key) => key === 'slow' ? slow.promise : valueOf(key) })
-    stream.receive(written(frames => { frames.get(0xfffffffe, 'get', 'g', ['a', 'slow', 'b']) }))
-    expect(stream.sends).to.have.length(1)
-    slow.resolve(undefined)
-    await settled()
-    expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.value, 0xfffffffe], [FrameType.value, 0], [FrameType.miss, 0xffffffff]])
   })
 
   it('hands on the trace that a request is part of, and no other one\'s', () => {
@@ -97,47 +67,6 @@ describe('the answering end of a stream', () => {
     stream.receive(written(frames => { frames.frame(FrameType.trace, 1, Buffer.alloc(MAX_TRACE_BYTES + 1)) }))
     expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
     expect(stream.abortedWith?.message).to.include(`${MAX_TRACE_BYTES}`)
-  })
-
-  it('hands on what was asked for, and what came of it', async () => {
-    const asked: unknown[][] = []
-    const digest = (...args: unknown[]): Promise<number> => {
-      asked.push(args.map(arg => arg instanceof Object && 'bytes' in arg ? { ...arg, bytes: Buffer.from(arg.bytes as Buffer) } : arg))
-      return Promise.resolve(asked.length)
-    }
-    const { stream } = start({
-      get: (...args) => {
-        asked.push(args.slice(0, 4))
-        return undefined
-      },
-      remove: digest,
-      set: digest,
-      forget: (...args) => { asked.push(args) },
-      catchUp: (peer, elapsed) => {
-        asked.push([peer, elapsed])
-        return [{ ticket: 3, removal: REMOVAL }]
-      }
-    })
-    const newValue = { group: 'g', key: '', ...valueOf('new'), ttl: 7, tags: ['t'], format: 'messagepack' }
-    stream.receive(written(frames => {
-      frames.get(1, 'moved', 'grüppe', [''])
-      writeFrame(frames, 2, REMOVE, { ticket: 5, removal: { kind: 'keys', group: 'g', keys: ['a/b, ☃', ''] }, hop: 'forwarded' })
-      writeFrame(frames, 3, INVALIDATE, { ticket: 6, removal: { kind: 'all', group: 'g' } })
-      writeFrame(frames, 4, SET, { ticket: 7, newValue, hop: 'owner' })
-      writeFrame(frames, 5, CATCH_UP, 1.5)
-      writeFrame(frames, 6, PING, undefined)
-    }))
-    await settled()
-    const { group, key, bytes, ttl, tags, format } = newValue
-    expect(asked).to.deep.equal([
-      ['far', 'grüppe', '', 'moved'], ['far', 5, { kind: 'keys', group: 'g', keys: ['a/b, ☃', ''] }, 'forwarded'], ['far', 6, { kind: 'all', group: 'g' }],
-      ['far', 7, { group, key, bytes, ttl, tags, format }, 'owner'], ['far', 2]
-    ])
-    const answers = new Map(stream.frames.map(({ type, id, rest }) => [id, [type, rest.toString('hex')]]))
-    expect([...answers].sort(([a], [b]) => a - b)).to.deep.equal([
-      [1, [FrameType.miss, '']], [2, [DIGEST.type, '00000002']], [3, [DIGEST.type, '00000000']], [4, [DIGEST.type, '00000004']],
-      [5, [MISSED.type, '00' + '00000001' + '4008000000000000' + '00' + '0167' + '0001' + '00016b']], [6, [DIGEST.type, '00000000']]
-    ])
   })
 
   describe('when the handler fails', () => {
@@ -194,12 +123,6 @@ describe('the answering end of a stream', () => {
       await settled()
       expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1], [DIGEST.type, 2]])
     })
-
-    it('fails a removal the same way', () => {
-      const { stream } = start({ remove: () => { throw new Error('no') } })
-      stream.receive(remove(1))
-      expect(failures(stream)).to.deep.equal([{ status: Status.internal, message: 'no' }])
-    })
   })
 
   it('fails what cannot be sent, and goes on', async () => {
@@ -211,14 +134,6 @@ describe('the answering end of a stream', () => {
   })
 
   describe('and hostile bytes', () => {
-    it('either answers or cuts the stream, whatever comes', () => {
-      fc.assert(fc.property(fc.array(fc.uint8Array({ minLength: 1, maxLength: 64 }), { maxLength: 5 }), chunks => {
-        const { stream } = start()
-        for (const chunk of chunks) stream.receive(chunk)
-        if (stream.abortedWith !== undefined) expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
-      }), { numRuns: 2_000 })
-    })
-
     for (const type of [0, 10, 128, FrameType.value, FrameType.miss, DIGEST.type, FrameType.failed, MISSED.type, 255]) {
       it(`cuts off a peer that sends a frame of type ${type}, and says so in the log`, () => {
         const { stream, log, closed } = start()

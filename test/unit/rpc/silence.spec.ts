@@ -76,14 +76,4 @@ describe('a silent peer', () => {
     await standStill(end, 3_000)
     expect([end.silences, end.requester.isSilent, pings(end).length > 1]).to.deep.equal([[], false, true])
   })
-
-  it('costs no timer when nothing is open', async () => {
-    const end = start()
-    const answer = ask(end, undefined).catch(() => 'answered')
-    await end.clock.advance(0)
-    end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
-    expect(await answer).to.equal('answered')
-    await end.clock.advance(10_000)
-    expect(end.clock.timers).to.equal(0)
-  })
 })

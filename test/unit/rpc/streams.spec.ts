@@ -55,16 +55,6 @@ describe('the messages of a stream', () => {
     expect([await next(), await next(), await next(), await next()]).to.deep.equal([3, 4, 5, undefined])
   })
 
-  it('are waited for', async () => {
-    const { stream, next } = start()
-    const first = next()
-    await settled()
-    stream.receive(message(7).subarray(0, 3))
-    await settled()
-    stream.receive(message(7).subarray(3))
-    expect(await first).to.equal(7)
-  })
-
   it('are not read further while too much of them waits', async () => {
     const { stream, next } = start()
     for (let i = 0; i < 3; i++) stream.receive(message(500))

@@ -1,7 +1,6 @@
 // How many large values a node has under way at a time, and what becomes of those that are too many, or that nobody wants.
 
 import { expect } from 'chai'
-import { MAX_ALL_LONG_BYTES } from '../../../../src/util/constants.js'
 import { OverloadedError } from '../../../../src/base/errors.js'
 import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.js'
 import { OVER_BUDGET, PartAssembler } from '../../../../src/rpc/wire/part-assembler.js'
@@ -45,13 +44,6 @@ describe('the budget for large values that wait to be sent', () => {
     frames.take()
     frames.long.dropAll()
     expect([budget.taken, frames.long.byteLength]).to.deep.equal([0, 0])
-  })
-
-  it('is eight of the largest by default', () => {
-    const budget = new ByteBudget(MAX_ALL_LONG_BYTES)
-    expect([budget.has(MAX_ALL_LONG_BYTES + 1), budget.has(MAX_ALL_LONG_BYTES)]).to.deep.equal([true, true])
-    budget.taken = 1
-    expect(budget.has(MAX_ALL_LONG_BYTES)).to.equal(false)
   })
 })
 

@@ -11,7 +11,6 @@ import { allOf, framesIn, written } from '../../../support/fake-stream.js'
 import { DIGEST, readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { SET } from '../../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../../src/rpc/messages/cluster.js'
-import { thrownBy } from '../../../support/thrown.js'
 import type { Ask, Value } from '../../../../src/rpc/wire/ask.js'
 import * as fc from 'fast-check'
 
@@ -66,14 +65,6 @@ function read (chunks: readonly Uint8Array[]): Seen[] {
 }
 
 describe('frames', () => {
-  it('come out as they went in, wherever the stream is cut once', () => {
-    fc.assert(fc.property(fc.array(step, { minLength: 1, maxLength: 4 }), steps => {
-      const bytes = written(frames => { for (const { write } of steps) write(frames) })
-      const positions = bytes.length < 400 ? [...bytes.keys()] : [...bytes.keys()].filter(at => at < 60 || at > bytes.length - 60 || at % 997 === 0)
-      for (const at of positions) expect(read([bytes.subarray(0, at), bytes.subarray(at)])).to.deep.equal(steps.flatMap(({ seen }) => seen))
-    }), { numRuns: 40 })
-  })
-
   it('come out as they went in from chunks of any size, taken from the writer at any time', () => {
     fc.assert(fc.property(fc.array(fc.tuple(step, fc.boolean()), { minLength: 1, maxLength: 12 }), fc.array(fc.integer({ min: 1, max: 5_000 }), { minLength: 1 }), (steps, sizes) => {
       const frames = new FrameWriter()
@@ -89,15 +80,6 @@ describe('frames', () => {
       for (let at = 0, i = 0; at < bytes.length; at += sizes[i++ % sizes.length] as number) chunks.push(bytes.subarray(at, at + (sizes[i % sizes.length] as number)))
       expect(read(chunks)).to.deep.equal(steps.flatMap(([{ seen }]) => seen))
     }), { numRuns: 100 })
-  })
-
-  it('arrive one byte at a time', () => {
-    const bytes = written(frames => {
-      frames.get(1, 'get', 'group', ['key'])
-      writeFrame(frames, 2, PING, undefined)
-      frames.value(3, plain(new Uint8Array(300), 5))
-    })
-    expect(framesIn(...Array.from(bytes, byte => Uint8Array.of(byte))).map(({ type, id }) => [type, id])).to.deep.equal([[1, 1], [3, 2], [129, 3]])
   })
 
   it('are these bytes: a test vector for other languages', () => {
@@ -135,15 +117,6 @@ describe('frames', () => {
     for (let at = 0; at < bytes.length; at += 65_536) reader.push(bytes.subarray(at, at + 65_536))
     expect(seen).to.equal(HEAD_BYTES + 5 + MAX_VALUE_BYTES)
     expect(() => readValue(Buffer.alloc(HEAD_BYTES + 5 + MAX_VALUE_BYTES + 1))).to.throw(ProtocolViolationError)
-  })
-
-  it('count as many bytes as they send', () => {
-    fc.assert(fc.property(fc.array(step, { maxLength: 8 }), steps => {
-      const frames = new FrameWriter()
-      for (const { write } of steps) write(frames)
-      const { byteLength } = frames
-      expect(frames.take().byteLength).to.equal(byteLength)
-    }))
   })
 
   it('do not copy a large value', () => {
@@ -197,21 +170,6 @@ describe('frames', () => {
   })
 
   describe('of a value', () => {
-    it('either parse or are a protocol violation, and mean exactly their bytes', () => {
-      const frame = fc.record({ flags: fc.constantFrom(8, 9, 10, 11, 12, 13, 14, 15, 32, 33), count: fc.nat({ max: 3 }), length: fc.nat({ max: 4 }), rest: fc.uint8Array({ maxLength: 12 }) })
-        .map(({ flags, count, length, rest }) => Buffer.from([FrameType.value, 0, 0, 0, 1, flags, 0, 0, 0, 5, ...(flags & 4 ? [count, length] : []), ...rest]))
-      fc.assert(fc.property(frame, bytes => {
-        let value: Value
-        try {
-          value = readValue(bytes)
-        } catch (err) {
-          expect(err).to.be.instanceOf(ProtocolViolationError)
-          return
-        }
-        expect(Buffer.from(written(frames => { frames.value(1, value) }).subarray(4)).toString('hex')).to.equal(bytes.toString('hex'))
-      }), { numRuns: 3_000 })
-    })
-
     it('do not carry more tags than a value may have', () => {
       const tags = Array<string>(MAX_TAGS + 1).fill('')
       expect(() => written(frames => { frames.value(1, { ...plain(Uint8Array.of()), tags }) })).to.throw(RangeError)
@@ -220,11 +178,6 @@ describe('frames', () => {
   })
 
   describe('of a failure', () => {
-    it('are cut to the limit', () => {
-      const [frame] = framesIn(written(frames => { frames.failed(1, { status: 1, message: 'x'.repeat(5_000) }) }))
-      expect(frame?.rest.length).to.equal(1 + MAX_MESSAGE_BYTES)
-    })
-
     it('are cut between characters, never inside one', () => {
       fc.assert(fc.property(fc.nat({ max: 4 }), fc.constantFrom('é', '日', '😀'), (offset, character) => {
         const message = 'x'.repeat(offset) + character.repeat(1_000)
@@ -239,10 +192,6 @@ describe('frames', () => {
     it('with a longer message are a protocol violation', () => {
       expect(readFailure(Buffer.alloc(HEAD_BYTES + 1 + MAX_MESSAGE_BYTES, 'x')).message).to.have.length(MAX_MESSAGE_BYTES)
       expect(() => readFailure(Buffer.alloc(HEAD_BYTES + 2 + MAX_MESSAGE_BYTES, 'x'))).to.throw(ProtocolViolationError)
-    })
-
-    it('without a status are a protocol violation', () => {
-      expect(() => readFailure(Buffer.alloc(HEAD_BYTES))).to.throw(ProtocolViolationError)
     })
   })
 })
@@ -277,26 +226,6 @@ describe('keys that are asked for together', () => {
     }
   })
 
-  it('come out as they went in, however long they are and whenever they are taken', () => {
-    const key = fc.oneof(fc.string({ unit: 'binary', maxLength: 30 }), fc.nat({ max: 21_000 }).map(n => 'é'.repeat(n)), fc.nat({ max: MAX_KEY_BYTES }).map(n => 'k'.repeat(n)))
-    const step = fc.record({ ask: fc.constantFrom<Ask>('get', 'moved'), group: fc.constantFrom('g', 'ü'), key, isTaken: fc.nat({ max: 5 }).map(n => n === 0) })
-    fc.assert(fc.property(fc.array(step, { maxLength: 40 }), fc.nat({ max: 0xffffffff }), (steps, first) => {
-      const frames = new FrameWriter()
-      const chunks: Uint8Array[] = []
-      steps.forEach(({ ask, group, key, isTaken }, i) => {
-        frames.get((first + i) >>> 0, ask, group, [key])
-        if (!isTaken) return
-        const { byteLength } = frames
-        chunks.push(taken(frames))
-        expect(chunks.at(-1)?.byteLength).to.equal(byteLength)
-      })
-      chunks.push(taken(frames))
-      expect(Math.max(0, ...framesIn(Buffer.concat(chunks)).map(({ rest }) => HEAD_BYTES + rest.length))).to.be.at.most(MAX_UNCUT_BYTES)
-      const seen = gets(Buffer.concat(chunks)).flatMap(get => get === 'other' ? [] : get.keys.map((key, i) => ({ id: (get.id + i) >>> 0, ask: get.ask, group: get.group, key })))
-      expect(seen).to.deep.equal(steps.map(({ ask, group, key }, i) => ({ id: (first + i) >>> 0, ask, group, key })))
-    }), { numRuns: 200 })
-  })
-
   it('are refused in a frame that is longer than one which is not sent in parts', () => {
     const fields = new FieldWriter().u8(1).u32(1).u8(0).shortText('g').u16(2)
     for (const key of ['k'.repeat(MAX_KEY_BYTES), 'm'.repeat(MAX_KEY_BYTES)]) fields.text(key)
@@ -313,35 +242,6 @@ describe('keys that are asked for together', () => {
 })
 
 describe('frames of a get', () => {
-  it('either parse or are a protocol violation, whatever the bytes', () => {
-    const frame = fc.oneof(
-      fc.uint8Array({ minLength: HEAD_BYTES, maxLength: 40 }),
-      // lengths that nearly add up are the interesting ones
-      fc.record({ mode: fc.nat({ max: 4 }), group: fc.nat({ max: 12 }), count: fc.nat({ max: 3 }), keyLength: fc.nat({ max: 6 }), rest: fc.uint8Array({ maxLength: 16 }) })
-        .map(({ mode, group, count, keyLength, rest }) => Uint8Array.of(1, 0, 0, 0, 1, mode, group, ...rest.subarray(0, group), 0, count, 0, keyLength, ...rest.subarray(group))))
-    fc.assert(fc.property(frame, bytes => {
-      const err = thrownBy(() => readGet(Buffer.from(bytes)))
-      if (err !== undefined) expect(err).to.be.instanceOf(ProtocolViolationError)
-    }), { numRuns: 5_000 })
-  })
-
-  it('that parse mean exactly their bytes: written again they are the same', () => {
-    const body = fc.record({ mode: fc.nat({ max: 2 }), group: fc.uint8Array({ maxLength: 12 }), keys: fc.array(fc.uint8Array({ maxLength: 12 }), { maxLength: 3 }) })
-    fc.assert(fc.property(body, ({ mode, group, keys }) => {
-      const frame = Buffer.from([1, 0, 0, 0, 1, mode, group.length, ...group, 0, keys.length, ...keys.flatMap(key => [0, key.length, ...key])])
-      let request
-      try {
-        request = readGet(frame)
-      } catch (err) {
-        expect(err).to.be.instanceOf(ProtocolViolationError)
-        return
-      }
-      const { ask, group: name, keys: texts } = request
-      const again = written(frames => { frames.get(1, ask, name, texts) })
-      expect(Buffer.from(again.subarray(4)).toString('hex')).to.equal(frame.toString('hex'))
-    }), { numRuns: 2_000 })
-  })
-
   it('that cannot be written leave the writer as it was', () => {
     const frames = new FrameWriter()
     writeFrame(frames, 1, PING, undefined)

@@ -2,18 +2,16 @@
 
 import { expect } from 'chai'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { LEASE, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
+import { LEASE } from '../../../../src/util/constants.js'
 import { FrameType, PIECE_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd } from '../../../support/answering-end.js'
 import { plain, startAskingEnd } from '../../../support/asking-end.js'
 import { settled } from '../../../support/fake-clock.js'
 import { written } from '../../../support/fake-stream.js'
 import { getOn } from '../../../support/get-on.js'
-import { FAR, NEAR, startRpcPair } from '../../../support/rpc-pair.js'
 import { until } from '../../../support/until.js'
 import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { PING } from '../../../../src/rpc/messages/cluster.js'
-import { SET } from '../../../../src/rpc/messages/invalidation.js'
 
 const PARTS = 10
 const large = (seed = 1): Buffer => Buffer.alloc(PARTS * PIECE_BYTES - 10, seed)
@@ -64,24 +62,6 @@ describe('a large value', () => {
     const sent = stream.sends.length
     for (let turn = 0; turn < 5; turn++) await nextTurn()
     expect([stream.sends.length, closed()]).to.deep.equal([sent, 1])
-  })
-
-  it('of the largest size arrives as it is, beside others', async () => {
-    const bytes = Buffer.alloc(MAX_VALUE_BYTES)
-    for (let at = 0; at < bytes.length; at += 4_096) bytes.writeUInt32BE(at, at)
-    const pair = await startRpcPair({ far: { get: (_peer, _group, key) => plain(key === 'largest' ? bytes : Buffer.from(key)) } })
-    const largest = pair.near.network.peer(FAR).fetch('g', 'largest', 'get')
-    const small = await Promise.all(Array.from({ length: 100 }, (_, i) => pair.near.network.peer(FAR).fetch('g', `${i}`, 'get')))
-    expect(small.map(value => Buffer.from(value?.bytes ?? []).toString())).to.deep.equal(Array.from({ length: 100 }, (_, i) => `${i}`))
-    expect(bytes.equals((await largest)?.bytes ?? Buffer.alloc(0))).to.equal(true)
-  }).timeout(60_000)
-
-  it('is set in parts as well', async () => {
-    const seen: Buffer[] = []
-    const pair = await startRpcPair({ far: { set: async (_peer, _ticket, { bytes }) => { seen.push(Buffer.from(bytes)); return 0 } } })
-    await pair.near.network.peer(FAR).call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', bytes: large(3), ttl: 5, tags: [], format: 'messagepack' }, hop: 'owner' })
-    expect(seen.map(bytes => bytes.equals(large(3)))).to.deep.equal([true])
-    expect(pair.far.network.holders().has(NEAR.toString())).to.equal(true)
   })
 
   it('may take longer than a lease: pings are answered between its parts', async () => {

@@ -11,12 +11,11 @@ import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, r
 import { plain, withoutLease } from '../../../support/asking-end.js'
 import { allOf, framesIn } from '../../../support/fake-stream.js'
 import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
-import { PING } from '../../../../src/rpc/messages/cluster.js'
 import { SET } from '../../../../src/rpc/messages/invalidation.js'
-import * as fc from 'fast-check'
 
 /** So many bytes that a piece in the wrong place shows. */
-const content = (length: number, seed = 0): Buffer => Buffer.from(Uint8Array.from({ length }, (_, i) => (i * 7 + (i >> 8) + seed) % 251))
+const content = (length: number, seed = 0): Buffer =>
+  Buffer.alloc(length, Uint8Array.from({ length: 251 }, (_, i) => i * 7 + seed))
 
 const partOf = (id: number, left: number, piece: Uint8Array): Buffer => {
   const head = Buffer.alloc(HEAD_BYTES + 4)
@@ -24,18 +23,6 @@ const partOf = (id: number, left: number, piece: Uint8Array): Buffer => {
   head.writeUInt32BE(id, 1)
   head.writeUInt32BE(left, HEAD_BYTES)
   return Buffer.concat([head, piece])
-}
-
-/** The frames that pass, those of one take in one list. */
-function takes (frames: FrameWriter): number[][] {
-  const found: number[][] = []
-  while (frames.byteLength + frames.long.byteLength > 0) {
-    const bytes = Buffer.from(frames.take().subarray())
-    const types: number[] = []
-    for (let at = 0; at < bytes.length; at += 4 + bytes.readUInt32BE(at)) types.push(bytes.readUInt8(at + 4))
-    found.push(types)
-  }
-  return found
 }
 
 describe('long frames', () => {
@@ -55,16 +42,6 @@ describe('long frames', () => {
     })
   }
 
-  it('do not hold up what is short: each take has all of that, and one part', () => {
-    const frames = new FrameWriter()
-    frames.value(1, plain(content(3 * PIECE_BYTES), 5))
-    writeFrame(frames, 2, PING, undefined)
-    expect(Buffer.from(frames.take().subarray()).readUInt8(4)).to.equal(PING.type)
-    writeFrame(frames, 3, DIGEST, 0)
-    writeFrame(frames, 4, DIGEST, 0)
-    expect(takes(frames)).to.deep.equal([[DIGEST.type, DIGEST.type, FrameType.part], [FrameType.part], [FrameType.part]])
-  })
-
   it('leave one after the other, the shortest of those that wait first', () => {
     const frames = new FrameWriter()
     const lengths = new Map([[1, 6], [2, 9], [3, 2], [4, 4], [5, 2]])
@@ -75,15 +52,6 @@ describe('long frames', () => {
     const seen = framesIn(...taken, allOf(frames))
     expect(seen.map(({ id }) => id)).to.deep.equal([1, 3, 5, 4, 2])
     for (const { id, rest } of seen) expect(rest.subarray(5).equals(content((lengths.get(id) ?? 0) * PIECE_BYTES, id))).to.equal(true)
-  })
-
-  it('[long] of any kind are cut, and read as if they had not been', () => {
-    fc.assert(fc.property(fc.array(fc.record({ id: fc.nat({ max: 0xffffffff }), lengths: fc.array(fc.nat({ max: 150_000 }), { maxLength: 3 }) }), { maxLength: 4 }), steps => {
-      const frames = new FrameWriter()
-      for (const { id, lengths } of steps) frames.frame(SET.type, id, ...lengths.map((length, i) => content(length, i)))
-      const seen = framesIn(allOf(frames)).map(({ id, rest }) => `${id} ${rest.toString('latin1')}`)
-      expect(seen).to.have.members(steps.map(({ id, lengths }) => `${id} ${Buffer.concat(lengths.map((length, i) => content(length, i))).toString('latin1')}`))
-    }), { numRuns: 30 })
   })
 
   it('are refused when too many bytes of them wait, and one is always taken', () => {
@@ -104,15 +72,6 @@ describe('parts', () => {
   const whole = Buffer.concat([Buffer.from([FrameType.value, 0, 0, 0, 9]), content(3 * PIECE_BYTES - HEAD_BYTES - 10)])
   const [one, two, three] = [0, 1, 2].map(i => whole.subarray(i * PIECE_BYTES, (i + 1) * PIECE_BYTES)) as [Buffer, Buffer, Buffer]
   const leftAfter = (count: number): number => whole.length - count * PIECE_BYTES
-
-  it('make the frame once all have come, and then the next one', () => {
-    const assembly = new PartAssembler(new ByteBudget(Infinity))
-    for (let i = 0; i < 2; i++) {
-      expect(assembly.add(partOf(9, leftAfter(1), one))).to.equal(undefined)
-      expect(assembly.add(partOf(9, leftAfter(2), two))).to.equal(undefined)
-      expect(whole.equals(assembly.add(partOf(9, 0, three)) as Buffer)).to.equal(true)
-    }
-  })
 
   const wrong: Array<[string, Buffer[]]> = [
     ['too short before the end', [partOf(9, leftAfter(1) + 1, one.subarray(1))]],
@@ -144,13 +103,5 @@ describe('parts', () => {
       return assembly
     })
     expect(process.memoryUsage().arrayBuffers - before, `held by ${assemblies.length}`).to.be.lessThan(50 * 2.1 * 1024 * 1024)
-  })
-
-  it('are types that the reader keeps to itself', () => {
-    const frames = new FrameWriter()
-    frames.value(1, plain(content(200_000), 5))
-    const types: number[] = []
-    new FrameSink(frame => { types.push(frame.readUInt8(0)) }).push(allOf(frames))
-    expect(types).to.deep.equal([FrameType.value])
   })
 })

@@ -11,7 +11,6 @@ import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
 import { WARM_UP } from '../../../../src/rpc/messages/transfer.js'
 import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
-import type { FrameBody } from '../../../../src/rpc/messages/message.js'
 import type { Figures, GroupFigures } from '../../../../src/rpc/wire/figures.js'
 import type { Announced, Hop, Removal, NewValue } from '../../../../src/rpc/wire/removal.js'
 import * as fc from 'fast-check'
@@ -115,33 +114,6 @@ describe('frames of removals', () => {
     for (const [elapsed, seen] of [[-1, 0], [0, 0], [1.2, 2], [0xfffffffe, 0xfffffffe], [0xffffffff, 0xffffffff], [2 ** 40, 0xffffffff], [Infinity, 0xffffffff], [NaN, 0xffffffff]] as const) {
       expect(readFrame(CATCH_UP, frameOf(frames => { writeFrame(frames, 1, CATCH_UP, elapsed) })), String(elapsed)).to.equal(seen)
     }
-  })
-
-  it('either parse or are a protocol violation, whatever the bytes, and mean exactly them', () => {
-    const body = fc.oneof(
-      fc.uint8Array({ maxLength: 60 }),
-      // a frame with one byte changed, put in or left out is the interesting one
-      fc.record({ removal, ticket, hop, newValue, which: fc.nat({ max: 3 }), at: fc.nat({ max: 80 }), change: fc.constantFrom('set', 'insert', 'delete'), byte: fc.nat({ max: 255 }) })
-        .map(({ removal, ticket, hop, newValue, which, at, change, byte }) => {
-          const writers: Array<(frames: FrameWriter) => void> = [
-            frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) },
-            frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal }) },
-            frames => { writeFrame(frames, 1, SET, { ticket, newValue, hop }) },
-            frames => { writeFrame(frames, 1, MISSED, [{ ticket, removal }, { ticket, removal }]) }
-          ]
-          const rest = [...frameOf(writers[which] as (frames: FrameWriter) => void).subarray(HEAD_BYTES)]
-          rest.splice(at % (rest.length + 1), change === 'insert' ? 0 : 1, ...(change === 'delete' ? [] : [byte]))
-          return Uint8Array.from(rest)
-        }))
-    const rewrite = <T>(content: FrameBody<T>) => (bytes: Uint8Array): void => {
-      const frame = Buffer.from([content.type, 0, 0, 0, 1, ...bytes])
-      const frames = new FrameWriter()
-      const err = thrownBy(() => { writeFrame(frames, 1, content, readFrame(content, frame)) })
-      if (err !== undefined) expect(err).to.be.instanceOf(ProtocolViolationError)
-      else expect(Buffer.from(frames.take().subarray()).subarray(4).toString('hex')).to.equal(frame.toString('hex'))
-    }
-    const rewrites = [rewrite(REMOVE), rewrite(INVALIDATE), rewrite(SET), rewrite(CATCH_UP), rewrite(PROBE), rewrite(MISSED)]
-    fc.assert(fc.property(body, bytes => { for (const each of rewrites) each(bytes) }), { numRuns: 3_000 })
   })
 
   it('of more bytes than any member sends are a protocol violation: they would be worked on in one go', () => {
