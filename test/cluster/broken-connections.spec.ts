@@ -9,7 +9,7 @@ import { createLibp2p } from 'libp2p'
 import { multiaddr } from '@multiformats/multiaddr'
 import { systemClock, within } from '../../src/util/clock.js'
 import { MAX_PEER_CONNECTIONS } from '../../src/util/constants.js'
-import { addressOf, startNode, stopNodes } from '../support/nodes.js'
+import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'
 import { TimerWatch } from '../support/timers.js'
 import { until } from '../support/until.js'
 import type { AddressInfo, Socket } from 'node:net'
@@ -48,8 +48,35 @@ async function spoiler (victim: StandaloneGroupcache): Promise<{ address: string
   return { address: `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}/p2p/${victim.peerId.toString()}`, spoilt: spoilt.promise, close: () => { server.close() } }
 }
 
+function socketOf (connection: Connection | undefined): Socket {
+  return (connection as unknown as { maConn: { socket: Socket } }).maConn.socket
+}
+
 describe('a connection that ends at the wrong time', () => {
   afterEach(stopNodes)
+
+  const faults: Record<string, (socket: Socket, bytes: Buffer) => void> = {
+    reset: socket => socket.resetAndDestroy(),
+    truncated: (socket, bytes) => socket.end(bytes.subarray(0, 1_000)),
+    corrupted: (socket, bytes) => socket.write(bytes.fill(0, 1_000, 1_016))
+  }
+  for (const [how, fault] of Object.entries(faults)) {
+    it(`fails no get and changes no value when an answer is ${how}`, async () => {
+      const nodes = await startManual(2)
+      const value = 'x'.repeat(5_000)
+      const [group] = nodes.map(node => node.group('g', { load: () => value }))
+      const socket = socketOf(nodes[1]?.libp2p.getConnections()[0])
+      const write = socket.write.bind(socket)
+      socket.write = (bytes: Uint8Array, ...rest: unknown[]) => {
+        if (bytes.length < value.length) return write(bytes, ...rest as [])
+        socket.write = write
+        fault(socket, Buffer.from(bytes))
+        return true
+      }
+      expect(await group?.get(keyOwnedBy('n1', group))).to.equal(value)
+      await until(() => socket.destroyed, { what: 'the connection has closed' })
+    })
+  }
 
   it('leaves no timer when what follows the handshake cannot be decrypted', async () => {
     const timers = new TimerWatch()
@@ -83,7 +110,6 @@ describe('a connection that ends at the wrong time', () => {
       if (dials === 'this node') await node.libp2p.dial(other.multiaddrs)
       else await other.libp2p.dial(node.multiaddrs)
       await until(() => node.libp2p.getConnections(other.peerId).length > 0 && other.libp2p.getConnections(node.peerId).length > 0)
-      const socketOf = (connection: Connection | undefined): Socket => (connection as unknown as { maConn: { socket: Socket } }).maConn.socket
       const socket = socketOf(node.libp2p.getConnections(other.peerId)[0])
       // as when the buffers below are full
       Object.assign(socket, { _write: () => {}, _writev: () => {} })

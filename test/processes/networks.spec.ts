@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { systemClock } from '../../src/util/clock.js'
-import { covered, watchOwnPauses } from '../stress/chaos/standstill.js'
+import { covered, watchOwnPauses } from '../support/pauses.js'
 import { slowest, staleReads, tell } from '../support/history.js'
 import { Lan, firewallObstacle, obstacle } from '../support/namespaces.js'
 import { Origin } from '../support/origin.js'
