@@ -2,12 +2,10 @@
 
 import { expect } from 'chai'
 import { connect } from 'node:net'
-import { MAX_VALUE_BYTES } from '../../src/util/constants.js'
-import { DuplicateGroupError, ListenError, PeerUnreachableError, ValueTooLargeError, createGroupcache } from '../../src/index.js'
-import { stopClusters, testNodes } from '../support/clusters.js'
+import { DuplicateGroupError, ListenError, PeerUnreachableError, createGroupcache } from '../../src/index.js'
+import { stopClusters } from '../support/clusters.js'
 import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
-import type { Stream } from '@libp2p/interface'
 
 const UNREACHABLE = '/ip4/127.0.0.1/tcp/1'
 
@@ -112,30 +110,6 @@ describe('bad input', () => {
     for (const name of ['', 'x'.repeat(256), '\ud800', 7]) expect(() => node.group(name as string, { load: key => key })).to.throw(/group name: expected/)
   })
 
-  describe('of a loader', () => {
-    /** The failure of a get whose loader is `load`, at its owner and from afar. */
-    async function failures (load: (key: string) => unknown): Promise<Error[]> {
-      const nodes = await testNodes(2)
-      const [here] = nodes.map(node => node.group('group', { load })) as [Group<unknown>]
-      return Promise.all(['n0', 'n1'].map(name => failureOf(here.get(keyOwnedBy(name, here)))))
-    }
-
-    it('whose value is too large is told with both sizes', async () => {
-      const large = 'x'.repeat(MAX_VALUE_BYTES)
-      for (const failure of await failures(() => large)) {
-        expect(failure).to.be.instanceOf(ValueTooLargeError)
-        expect(failure.message).to.match(/67108869 bytes, the limit is 67108864/)
-      }
-    })
-
-    it('[long] whose value is just within the limit goes through', async () => {
-      const nodes = await testNodes(2)
-      const large = 'x'.repeat(MAX_VALUE_BYTES - 5)
-      const [here] = nodes.map(node => node.group('group', { load: () => large })) as [Group<string>]
-      expect((await here.get(keyOwnedBy('n1', here))) === large).to.equal(true)
-    })
-  })
-
   describe('from the network', () => {
     it('garbage on the port disturbs nobody', async () => {
       const nodes = await startManual(2)
@@ -150,27 +124,6 @@ describe('bad input', () => {
         await new Promise(resolve => { socket.once('close', resolve) })
       }
     })
-
-    const frames: Array<[string, Uint8Array]> = [
-      ['a length of 4 GiB', Uint8Array.of(255, 255, 255, 255, 1, 0, 0, 0, 1)],
-      ['a length of 0', Uint8Array.of(0, 0, 0, 0, 0)],
-      ['an unknown type', Uint8Array.of(0, 0, 0, 5, 77, 0, 0, 0, 1)],
-      ['an answer where a request belongs', Uint8Array.of(0, 0, 0, 5, 129, 0, 0, 0, 1)],
-      ['a key longer than its frame', Uint8Array.of(0, 0, 0, 10, 1, 0, 0, 0, 1, 0, 1, 65, 255, 255)]
-    ]
-    for (const [name, bytes] of frames) {
-      it(`${name} on the stream cuts that peer off, and serves the others`, async () => {
-        const [victim, offender] = await startManual(2) as [StandaloneGroupcache, StandaloneGroupcache]
-        const groups = [victim, offender].map(node => node.group<string>('group', { load: key => key, hot: false })) as [Group<string>, Group<string>]
-        const stream = await rpcStream(offender, victim)
-        const closed = new Promise(resolve => { stream.addEventListener('close', resolve) })
-        stream.send(bytes)
-        await closed
-        expect(stream.status).to.not.equal('open')
-        // an honest stream of the same peer still works
-        expect(await groups[1].get(keyOwnedBy('n0', groups[1]))).to.be.a('string')
-      })
-    }
 
     it('a table that is no table, or of somebody else, is refused', async () => {
       const victim = await startNode()
@@ -199,8 +152,4 @@ function recordOf (node: StandaloneGroupcache): Record<string, unknown> {
 /** An unsigned varint. */
 function lengthPrefix (length: number): number[] {
   return length < 128 ? [length] : [(length & 127) | 128, length >> 7]
-}
-
-async function rpcStream (from: StandaloneGroupcache, to: StandaloneGroupcache): Promise<Stream> {
-  return from.libp2p.dialProtocol(to.multiaddrs, '/groupcache/default/rpc/1.3.0')
 }

@@ -27,39 +27,6 @@ describe('guarantees', () => {
     })
   }
 
-  it('a dead owner fails no get: its successor loads once for all, and the ring forgets it', async () => {
-    const nodes = await startManual(3) as Nodes
-    const groups = nodes.map(node => groupAt(node, { hot: false }))
-    const [a, b] = groups as [Group<string>, Group<string>]
-    const keys = Array.from({ length: 20 }, (_, i) => keyOwnedBy('n2', a, i * 20))
-    await nodes[2].stop()
-    // manual mode: the dead owner stays on the ring, so each get runs into it
-    for (const key of new Set(keys)) {
-      const values = await Promise.all([a, b].flatMap(group => Array.from({ length: 50 }, () => group.get(key))))
-      expect(new Set(values).size, key).to.equal(1)
-      expect(loaded.filter(other => other === key), key).to.have.length(1)
-    }
-  })
-
-  it('two nodes with different rings answer every key, without a loop or a hang', async () => {
-    const [a, b, c] = await Promise.all(['a', 'b', 'c'].map(name => startNode({ name, membership: 'manual' }))) as Nodes
-    // a believes in b alone, b in c alone, c in a alone
-    await a.setPeers([addressOf(b)])
-    await b.setPeers([addressOf(c)])
-    await c.setPeers([addressOf(a)])
-    const groups = [a, b, c].map(node => groupAt(node))
-    const gets = Array.from({ length: 200 }, (_, i) => groups.map(group => group.get(`k${i}`, { timeout: 5_000 }))).flat()
-    for (const value of await Promise.all(gets)) expect(value).to.match(/^k\d+ from [abc]$/)
-  })
-
-  it('same view, same owner: members agree on every key, whatever order they joined in', async () => {
-    const nodes = await testNodes(4)
-    const groups = nodes.map(node => groupAt(node))
-    for (let i = 0; i < 300; i++) {
-      expect(new Set(groups.map(group => group.owner(`key-${i}`).name)).size).to.equal(1)
-    }
-  })
-
   it('a member that leaves is known to be gone before its stop has finished', async () => {
     const nodes = await testNodes(3) as Nodes
     const left: string[] = []

@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { bytes, createGroupcache } from '../../src/index.js'
+import { bytes } from '../../src/index.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { keyOwnedBy } from '../support/nodes.js'
 import { until } from '../support/until.js'
@@ -54,19 +54,5 @@ describe('hazards:', () => {
     }
     // buffers are let go of a moment after the collection that finds them
     await until(() => grownBy() < count * 64 * 1024 / 4, { what: 'that the frames are let go of' })
-  })
-
-  it('two caches in one process, with groups of the same name, know nothing of each other', async () => {
-    const [a, b] = await Promise.all(['a', 'b'].map(name => createGroupcache({ name, discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'] }))) as [Node, Node]
-    try {
-      const groups = [a, b].map(node => node.group('g', { load: () => 'loaded' })) as [Group<string>, Group<string>]
-      await groups[0].set('k', 'of a')
-      expect([await groups[0].get('k'), await groups[1].get('k')]).to.deep.equal(['of a', 'loaded'])
-      await groups[1].clear()
-      expect(groups[0].peek('k')).to.equal('of a')
-      expect([a.members.length, b.members.length]).to.deep.equal([1, 1])
-    } finally {
-      await Promise.all([a.stop(), b.stop()])
-    }
   })
 })

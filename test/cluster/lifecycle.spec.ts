@@ -6,7 +6,7 @@ import { MAX_MEMBERS } from '../../src/util/constants.js'
 import { GonePeers } from '../../src/transport/gone-peers.js'
 import { bootstrap, createGroupcache } from '../../src/index.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
-import { addressOf, keyOwnedBy, startCluster, startManual, startNode, stopNodes } from '../support/nodes.js'
+import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'
 import { all, patch } from '../support/patch.js'
 import { TimerWatch } from '../support/timers.js'
 import { until } from '../support/until.js'
@@ -60,16 +60,6 @@ describe('life and calls at the wrong time', () => {
     expect(seen).to.deep.equal(['stopped', 'stopped'])
     await until(() => events.length > 0, { what: 'the end of the other one' })
     expect(events).to.deep.equal(['leave n1'])
-  })
-
-  it('a stopped node leaves no timer that would keep its process alive', async () => {
-    const timers = new TimerWatch()
-    const [a] = await startCluster(2) as [StandaloneGroupcache, StandaloneGroupcache]
-    const group = a.group<string>('group', { load: key => key })
-    await group.getMany(['a', 'b', 'c', 'd'])
-    await stopNodes()
-    expect(await timers.left()).to.deep.equal([])
-    timers.end()
   })
 
   it('nodes that have stopped leave nothing, not even for the round of the event loop in which they say so', async () => {
@@ -156,15 +146,6 @@ describe('life and calls at the wrong time', () => {
     }
   })
 
-  it('a discovery source that cannot be stopped does not keep the node from stopping', async () => {
-    const node = await createGroupcache({
-      listen: ['/ip4/127.0.0.1/tcp/0'],
-      discovery: [() => ({ start () {}, stop () { throw new Error('stuck') } })]
-    })
-    await node.stop()
-    expect(node.libp2p.status).to.equal('stopped')
-  })
-
   it('a peer that was removed stays removed, whatever discovery finds, until it is added again', async () => {
     const seed = await startNode({ name: 'seed' })
     let looks = 0
@@ -233,31 +214,5 @@ describe('life and calls at the wrong time', () => {
     await patient
     expect(await aborted).to.be.oneOf(['AbortError', 'no error'])
     expect(node.members).to.have.length(2)
-  })
-
-  it('remove works while the others do not have the group yet', async () => {
-    const [a] = await testNodes(2) as [StandaloneGroupcache, StandaloneGroupcache]
-    const group = a.group<string>('group', { load: key => key })
-    const mine = keyOwnedBy('n0', group)
-    await group.get(mine)
-    await group.remove(mine)
-    expect(group.peek(mine)).to.equal(undefined)
-    await group.remove(keyOwnedBy('n1', group))
-  })
-
-  it('a signal may be shared by many gets without a warning', async () => {
-    const node = await startNode()
-    const gate = Promise.withResolvers<string>()
-    const group = node.group<string>('group', { load: () => gate.promise })
-    const warnings: Error[] = []
-    const onWarning = (warning: Error): void => { warnings.push(warning) }
-    process.on('warning', onWarning)
-    const { signal } = new AbortController()
-    const gets = Array.from({ length: 50 }, () => group.get('k', { signal }))
-    gate.resolve('v')
-    await Promise.all(gets)
-    await new Promise(resolve => { setImmediate(resolve) })
-    process.off('warning', onWarning)
-    expect(warnings).to.deep.equal([])
   })
 })

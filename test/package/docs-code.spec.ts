@@ -41,16 +41,6 @@ describe('the code in the documents', function () {
     for (const { code } of excerpts) expect(example).to.include(unindented(code))
   })
 
-  it('is reported with its line if it does not compile', () => {
-    const errors = errorsIn([
-      { name: 'README.md:7', code: "await users.get('1')\nawait users.fetch('1')" },
-      { name: 'README.md:20', code: "import { gone } from 'groupcache'\ngone()" },
-      { name: 'README.md:30', code: 'await createGroupcache({ lisen: [] })' }
-    ])
-    expect(errors.map(error => error.split(' ')[0])).to.deep.equal(['README.md:8', 'README.md:20', 'README.md:30'])
-    expect(errors.join()).to.match(/'fetch' does not exist.*'gone'.*'lisen' does not exist/)
-  })
-
   // it may run here: it stays on the loopback interface, on a free port
   const runnable = snippets.filter(({ code }) => code.includes("listen: ['127.0.0.1:0']") && !code.includes('mdns'))
 

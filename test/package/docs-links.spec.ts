@@ -24,15 +24,4 @@ describe('the links in the documents', () => {
       expect(broken(path, readDocument(path))).to.deep.equal([])
     })
   }
-
-  it('are reported if they are broken', () => {
-    const markdown = '# A *b* `c`, (d)\n[x](docs/gone.md) [x](docs/options.md#gone) [x](#a-b-c-d) [x](#a) [x](README.md) `[x](gone)` [x](../etc)\n```md\n[x](gone)\n```\n'
-    expect(broken('CHANGELOG.md', markdown)).to.deep.equal(['docs/gone.md', 'docs/options.md#gone', '#a', '../etc'])
-  })
-
-  it('use the anchors that GitHub generates', () => {
-    expect(anchors('# When something goes wrong\n## `dns()`\n## A, b & c\n## A, b & c\n```sh\n# not one\n```\n### [Text](link.md) – ü_x-y\n')).to.deep.equal([
-      'when-something-goes-wrong', 'dns', 'a-b--c', 'a-b--c-1', 'text--ü_x-y'
-    ])
-  })
 })

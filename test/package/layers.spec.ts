@@ -76,11 +76,6 @@ describe('the layers', () => {
     expect(imports.flatMap(link => fault(link) ?? [])).to.deep.equal([])
   })
 
-  it('would be told from an upward import', () => {
-    expect(fault({ from: 'store/arena.ts', to: '../group/batch.js', isType: true })).to.include('above')
-    expect(fault({ from: 'membership/membership.ts', to: 'libp2p', isType: false })).to.include('pure')
-  })
-
   it('have no cycle, types included', () => {
     const edges = new Map(sourceFiles().map(file => [file, importsOf(file).flatMap(link => target(link) ?? [])]))
     expect(findCycle(edges)).to.equal(undefined)

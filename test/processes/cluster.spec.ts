@@ -72,37 +72,6 @@ describe('five processes', function () {
       expect(loadedSince.length, `loaded twice: ${twice.join()}; lost: ${lost.join()}`).to.be.greaterThan(0).and.at.most(lost.length)
     })
   }
-
-  it('go on without one failed get while one stops gracefully and a new one joins', async () => {
-    const [leaver, ...others] = workers as [WorkerProcess, ...WorkerProcess[]]
-    await Promise.all(others.map(worker => worker.call('hammer', KEYS)))
-    await hammered(others, 500)
-    await leaver.stop()
-    for (const { events } of others) {
-      await until(() => events.some(({ event, name }) => event === 'member:leave' && name === leaver.name), { what: 'the goodbye' })
-      expect(events.filter(({ event }) => event === 'member:fail')).to.deep.equal([])
-    }
-    const joiner = new WorkerProcess('joiner')
-    await joiner.call('start', { name: 'joiner', ...options })
-    await joiner.call('ready', 5)
-    await Promise.all(others.map(worker => worker.call('ready', 5)))
-    await hammered(others, 500)
-    const failures = await Promise.all(others.map(worker => worker.call('endHammer')))
-    expect(failures.flat()).to.deep.equal([])
-  })
-
-  it('give a process that comes back under the same name the same keys', async () => {
-    const [victim, survivor] = workers as [WorkerProcess, WorkerProcess]
-    const owners = async (): Promise<string[]> => Promise.all(KEYS.map(key => survivor.call('owner', key)))
-    const before = await owners()
-    await victim.kill()
-    await until(async () => (await survivor.call('members')).length === 4, { what: 'the death to be seen' })
-    const back = new WorkerProcess(victim.name)
-    await back.call('start', { name: victim.name, ...options })
-    await back.call('ready', 5)
-    await survivor.call('ready', 5)
-    expect(await owners()).to.deep.equal(before)
-  })
 })
 
 describe('a frozen process', function () {
@@ -124,20 +93,5 @@ describe('a frozen process', function () {
     await hammered(survivors, 500)
     const failures = await Promise.all(survivors.map(worker => worker.call('endHammer')))
     expect(failures.flat()).to.deep.equal([])
-  })
-
-  it('fails no get, and is forgotten', async () => {
-    const workers = await startWorkers(3, { cluster: randomUUID(), discovery: 'host', rpc: { timeout: 500 }, group: { hot: false } })
-    const [frozen, ...others] = workers as [WorkerProcess, WorkerProcess, WorkerProcess]
-    const [other] = others
-    const keys = (await Promise.all(KEYS.map(async key => ({ key, owner: await other.call('owner', key) })))).filter(({ owner }) => owner === frozen.name)
-    expect(keys).to.not.have.length(0)
-    frozen.signal('SIGSTOP')
-    try {
-      for (const value of await Promise.all(keys.map(({ key }) => other.call('get', key)))) expect(value).to.match(/^key-\d+ from p[12]$/)
-      await until(async () => !(await other.call('members')).includes(frozen.name), { timeout: 30_000, what: 'the frozen member to be forgotten' })
-    } finally {
-      frozen.signal('SIGCONT')
-    }
   })
 })

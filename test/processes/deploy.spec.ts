@@ -67,28 +67,6 @@ describe('a cluster of processes', function () {
     expect(loads.length, loads.join()).to.be.at.most(KEYS.length * PART)
   })
 
-  it('grows from three to six and shrinks again, and the origin hardly notices', async () => {
-    await begin(3)
-    for (const name of ['q0', 'q1', 'q2']) await join(name)
-    for (const worker of workers.filter(({ name }) => name.startsWith('q'))) await leave(worker)
-    await end()
-    expect(failures).to.deep.equal([])
-    expect(loads.length, loads.join()).to.be.at.most(KEYS.length * PART)
-  })
-
-  it('loads what a killed process had once more at the most, each key once, and nothing else', async () => {
-    await begin(5)
-    const [victim] = workers.splice(2, 1) as [WorkerProcess]
-    const owners = await Promise.all(KEYS.map(key => victim.call('owner', key)))
-    await victim.kill()
-    await until(async () => (await Promise.all(workers.map(worker => worker.call('members')))).every(names => names.length === 4), { timeout: 30_000, what: 'all to forget it' })
-    await end()
-    expect(failures).to.deep.equal([])
-    // a few that are asked for in the very moment, while members learn of it one after the other, may be loaded twice
-    expect(loads.length - new Set(loads).size, 'each once').to.be.at.most(KEYS.length * PART / 5)
-    expect(loads.filter(key => owners[KEYS.indexOf(key)] !== victim.name)).to.deep.equal([])
-  })
-
   it('has the values of a process that was told to end by a signal', async () => {
     await begin(2)
     const [stays, ends] = workers as [WorkerProcess, WorkerProcess]

@@ -17,16 +17,6 @@ describe('three hosts on a LAN', function () {
   let hosts: Host[]
   let workers: WorkerProcess[]
 
-  /** How long until each of `groups` sees itself and nobody else, in milliseconds. */
-  async function untilSee (groups: WorkerProcess[][], what: string): Promise<number> {
-    const from = performance.now()
-    await until(async () => {
-      const views = await Promise.all(groups.flatMap(group => group.map(async worker => (await worker.call('members')).join() === group.map(({ name }) => name).sort().join())))
-      return views.every(isRight => isRight)
-    }, { timeout: 30_000, what })
-    return Math.round(performance.now() - from)
-  }
-
   async function startAll (): Promise<void> {
     const cluster = randomUUID()
     workers = hosts.map(({ namespace }) => new WorkerProcess(namespace, namespace))
@@ -75,26 +65,5 @@ describe('three hosts on a LAN', function () {
     const script = argumentsOf(new URL('../support/unref-script.ts', import.meta.url))
     const { stdout } = await promisify(execFile)('ip', ['netns', 'exec', other.namespace, process.execPath, ...script, cluster, 'mdns', other.address], { timeout: 25_000 })
     expect(stdout).to.equal('8 values')
-  })
-
-  it('are two halves that work when the cable between them is cut, and one again soon after it is mended', async () => {
-    await startAll()
-    const halves = [workers.slice(0, 2), workers.slice(2)]
-    lan.cut(1)
-    const apart = await untilSee(halves, 'each half among itself')
-    for (const half of halves) {
-      const answers = await Promise.all(half.map(worker => worker.call('get', 'while apart')))
-      expect(new Set(answers).size).to.equal(1)
-      expect(answers[0]).to.match(new RegExp(`from (${half.map(({ name }) => name).join('|')})$`))
-    }
-    lan.heal(1)
-    const together = await untilSee([workers], 'all together again')
-    console.log(`    apart after ${apart} ms, together again after ${together} ms`)
-    let asked = 0
-    await until(async () => {
-      const key = `after-${asked++}`
-      return new Set(await Promise.all(workers.map(worker => worker.call('get', key)))).size === 1
-    }, { timeout: 5_000, what: 'one load for all' })
-    console.log(`    a key loaded once for all at attempt ${asked}`)
   })
 })

@@ -62,14 +62,6 @@ export interface Calls {
   /** Reads every key once. */
   sweep (): Promise<void>
   update (kind: UpdateKind, keys: string[]): Promise<Update>
-  /** Begins a get that can be aborted, of a key that this process has no other such get of. */
-  beginGet (key: string): void
-  /** Aborts it. @returns what it ends with: the value, or the error's name */
-  abortGet (key: string): Promise<string>
-  outcome (key: string): Promise<string>
-  /** Loads, at this process, of keys that begin with "held": these go on until they are released. */
-  heldLoads (): Array<{ key: string, isAborted: boolean }>
-  release (key: string): void
   /** From now on all is traced. */
   trace (): void
   spans (): SpanRecord[]

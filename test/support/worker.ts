@@ -2,7 +2,6 @@
 
 import { bootstrap, createGroupcache, host, mdns, stopOnSignals } from '../../src/index.js'
 import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
-import { AbortableGets, HeldLoads } from './held-loads.js'
 import { answerCalls } from './ipc-calls.js'
 import { OriginClient, tagOf } from './origin.js'
 import { Spans } from './spans.js'
@@ -15,8 +14,6 @@ let group: Group<string> | undefined
 let origin: OriginClient | undefined
 let traffic: Traffic | undefined
 let spans: Spans | undefined
-const held = new HeldLoads()
-const gets = new AbortableGets()
 let loads: string[] = []
 /** Gets that failed while `hammer` ran, as text. */
 let failures: string[] = []
@@ -49,7 +46,6 @@ const calls: Calls = {
     const load = async (key: string, context: LoadContext<string>): Promise<string> => {
       loads.push(key)
       if (spans !== undefined) Spans.foreign('the loader\'s own')
-      await held.hold(key, context.signal)
       if (origin !== undefined) {
         context.setTags([tagOf(key)])
         return valueOf(key, await origin.read(key), 'load', options.padding)
@@ -132,13 +128,6 @@ const calls: Calls = {
   endTraffic: () => (traffic ??= busy()).end(),
   sweep: () => (traffic ??= busy()).sweep(),
   update: (kind, keys) => (traffic ??= busy()).update(kind, keys),
-  beginGet (key) {
-    gets.begin(key, signal => started().group.get(key, { signal }))
-  },
-  abortGet: key => gets.abort(key),
-  outcome: key => gets.outcome(key),
-  heldLoads: () => held.all,
-  release: key => { held.release(key) },
   trace () {
     spans = new Spans({ keys: true })
   },

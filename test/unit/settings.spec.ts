@@ -65,6 +65,14 @@ const with_ = (options: object): object => ({ load, ...options })
 const groupRows: Row[] = [
   { option: 'load', give: load => ({ load }), read: ({ load }: { load: unknown }) => typeof load, accepted: [{ given: load, becomes: 'function' }, { given: undefined, becomes: 'undefined' }], refused: ['x', {}, ...NEVER] },
   { option: 'loadMany', give: loadMany => ({ loadMany }), read: ({ loadMany }: { loadMany: unknown }) => typeof loadMany, accepted: [{ given: load, becomes: 'function' }, { given: undefined, becomes: 'undefined' }], refused: ['x', {}, ...NEVER] },
+  {
+    option: 'copies',
+    give: copies => with_({ copies }),
+    read: ({ copies }: { copies: unknown }) => copies,
+    fallback: 1,
+    accepted: [1, 2],
+    refused: [0, 3, 1.5, '2']
+  },
   { option: 'maxBatch', give: maxBatch => with_({ maxBatch }), read: ({ maxBatch }: { maxBatch: unknown }) => maxBatch, fallback: 1_000, accepted: [1, 50_000], refused: [0, 1.5, -1, NaN, '5', ...NEVER] },
   { option: 'maxBytes', give: maxBytes => with_({ maxBytes }), read: ({ maxBytes }: { maxBytes: unknown }) => maxBytes, fallback: DEFAULT_MAX_BYTES, accepted: [1024, 2 ** 40], refused: [0, 1023, 5_000.5, -1, NaN, Infinity, '64', {}, ...NEVER] },
   { option: 'maxValueBytes', give: maxValueBytes => with_({ maxValueBytes }), read: ({ maxValueBytes }: { maxValueBytes: unknown }) => maxValueBytes, fallback: MAX_VALUE_BYTES, accepted: [1, 5_000, MAX_VALUE_BYTES], refused: [0, MAX_VALUE_BYTES + 1, 1.5, -1, NaN, Infinity, '5', {}, ...NEVER] },

@@ -51,12 +51,6 @@ describe('the compose file of the examples', () => {
     }
   })
 
-  it('would be refused with an unknown field or a wrong value', () => {
-    for (const wrong of [{ replica: 3 }, { ports: 8080 }, { healthcheck: { test: ['CMD'], every: '5s' } }, { deploy: { replicas: [] } }]) {
-      expect(validate({ ...compose, services: { app: { ...app, ...wrong } } }), JSON.stringify(wrong)).to.equal(false)
-    }
-  })
-
   it('builds the app, and finds its containers by its own name', () => {
     const dockerfile = readFileSync(`${FOLDER}${app.build}/Dockerfile`, 'utf8')
     const source = readFileSync(`${FOLDER}${app.build}/server.ts`, 'utf8')

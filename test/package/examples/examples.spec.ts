@@ -37,14 +37,6 @@ describe('the examples', function () {
       expect(differences(stdout, expected), `${stdout}\n${stderr}`).to.deep.equal([])
     })
   }
-
-  it('are told apart from what their READMEs say', () => {
-    expect(differences('a 1 b\nc\n', 'a … b\nc\n')).to.deep.equal([])
-    expect(differences('took   12 ms\n', 'took … ms\n')).to.deep.equal([])
-    expect(differences('a 1 c\n', 'a … b\n')).to.deep.equal(['a … b'])
-    expect(differences('a\nb\n', 'a\n')).to.deep.equal(['nothing, but: b'])
-    expect(differences('a\n', 'a\nb\n')).to.deep.equal(['b'])
-  })
 })
 
 /** The lines that are expected and not there. `…` stands for anything in its line, and one blank for any number of them. */

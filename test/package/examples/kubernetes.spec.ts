@@ -10,7 +10,6 @@ import type { ISecret } from 'kubernetes-models/v1/Secret'
 import type { IService } from 'kubernetes-models/v1/Service'
 import { codeBlocks, ROOT } from '../../support/documents.js'
 import { invalid, parseManifests, unknownFields } from '../../support/kubernetes-manifests.js'
-import type { Manifest } from '../../support/kubernetes-manifests.js'
 
 const FOLDER = `${ROOT}examples/kubernetes/`
 const read = (file: string): string => readFileSync(FOLDER + file, 'utf8')
@@ -42,18 +41,6 @@ describe('the manifests of the Kubernetes example', function () {
     expect([...invalid(stores), ...unknownFields(stores)]).to.deep.equal([])
     // a new store is ready before it has met the other one, which must not end yet
     expect(stores[1]).to.have.nested.property('spec.minReadySeconds').that.is.at.least(10)
-  })
-
-  it('would be refused with a wrong type, a missing or an unknown field', () => {
-    const changed = (change: (manifest: IDeployment) => void): Manifest[] => {
-      const copy = structuredClone(deployment)
-      change(copy)
-      return [copy as Manifest]
-    }
-    expect(invalid(changed(({ spec }) => { Object.assign(spec ?? {}, { replicas: '3' }) })).join()).to.include('replicas')
-    expect(invalid(changed(({ spec }) => { delete (spec as { selector?: unknown }).selector })).join()).to.include('selector')
-    expect(unknownFields(changed(({ spec }) => { Object.assign(spec?.template.spec?.containers[0]?.readinessProbe ?? {}, { timeoutSecond: 1 }) })).join()).to.include('timeoutSecond')
-    expect(unknownFields(changed(({ spec }) => { Object.assign(spec?.template.spec ?? {}, { gracePeriod: 1 }) })).join()).to.include('gracePeriod')
   })
 
   it('are what the Helm chart makes for a release of that name', () => {

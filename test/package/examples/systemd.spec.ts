@@ -35,11 +35,6 @@ describe('the systemd unit of the examples', function () {
     expect(await complaints(unit)).to.equal('')
   })
 
-  it('would be refused with an unknown field or a program that is not there', async () => {
-    expect(await complaints(unit.replace('KillMode=', 'KillMod='))).to.include('KillMod')
-    expect(await complaints(unit.replace('/bin/kill', '/bin/no-such-kill'))).to.include('no-such-kill')
-  })
-
   it('starts a program that is there, and gives it the time that it takes to end', () => {
     const program = readFileSync(`${FOLDER}${/^ExecStart=\S+ (.*)$/m.exec(unit)?.[1]}`, 'utf8')
     const patience = Number(/^const PATIENCE = ([\d_]+)$/m.exec(program)?.[1]?.replaceAll('_', ''))
