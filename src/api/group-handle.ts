@@ -11,7 +11,7 @@ import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { Cancellation } from '../util/cancellation.js'
 import { within } from '../util/clock.js'
-import { GroupNotFoundError, LoadError, show } from '../base/errors.js'
+import { LoadError, show } from '../base/errors.js'
 import {
   checkKey, durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption,
   tagOption, tagsOption
@@ -267,38 +267,6 @@ export class GroupHandle<V> implements Group<V> {
   #patiently<T> (work: Promise<T>, { signal, timeout }: WaitOptions = {}): Promise<T> {
     const late = (): never => { throw new TimeoutError(`no value within ${timeout} ms`) }
     return untilAborted(signal, timeout === undefined ? work : within(this.#group.clock, timeout, work, late))
-  }
-
-  /**
-   * Not part of the API. Has one member run its loader, whoever owns the key, for adapters that must reach each member.
-   * Nobody keeps the value.
-   *
-   * @throws the loader's error, or the reason why the member could not be asked
-   */
-  async loadAt (member: Member, key: string, timeout: number): Promise<{ readonly value: V } | 'no loader'> {
-    checkKey(key)
-    const group = this.#group
-    group.checkOpen()
-    const caller = new Cancellation()
-    try {
-      const loading = group.peers.network.peer(member.peerId.toString()).fetch(this.name, key, 'load', { caller })
-      const found = await this.#patiently(loading, { timeout })
-      return found === undefined ? 'no loader' : { value: group.decode(key, found) }
-    } catch (err) {
-      caller.abort(err as Error)
-      if (err instanceof GroupNotFoundError) return 'no loader'
-      throw err
-    }
-  }
-
-  /**
-   * Not part of the API. This number changes when the process may have missed a removal, because it was frozen, given
-   * up, or cut off from a member.
-   */
-  get lapses (): number {
-    const { peers, clock } = this.#group
-    if (peers.members.isOpen) void this.#group.resync(clock.now())
-    return peers.fence.lapses
   }
 
   peek (key: string): V | undefined {

@@ -2,6 +2,7 @@
 
 import { TermsWatch } from '../cluster/terms-watch.js'
 import { storeSettings, type Groups } from '../cluster/store-groups.js'
+import { AnyCodec } from '../store/codec/any-codec.js'
 import { Usage } from '../usage/usage.js'
 import { CacheGroup } from '../group/cache-group.js'
 import { groupSettings, type GroupSettings, type MemoizedFunction } from '../group/settings.js'
@@ -48,7 +49,7 @@ export class GroupRegistry {
   open<V> (name: string, options?: GroupOptions<V>, memoized?: MemoizedFunction<V>): GroupHandle<V> {
     const { groups, memory } = this.#node
     nameOption('group name', name)
-    const settings = groupSettings(options ?? {}, HTTP_SERVER_GROUPS.includes(name) ? false : 'light top')
+    const settings = groupSettings(options ?? {}, 'light top')
     settings.memoized = memoized
     if (memoized !== undefined) settings.source = memoized.source
     const isOnlyNamed = options === undefined || Object.values(options).every(value => value === undefined)
@@ -79,6 +80,19 @@ export class GroupRegistry {
       const settings = storeSettings(terms, group.settings)
       if (ADOPTED.some(option => settings[option] !== group.settings[option])) group.configure(settings)
     }
+  }
+
+  /** Changes some settings of a store's group. Those that the store adopts from an application still win. */
+  adjust (name: string, settings: Partial<GroupSettings<unknown>>): void {
+    const group = this.#node.groups.get(name)
+    group?.configure({ ...group.settings, ...settings })
+    this.onAnnouncement()
+  }
+
+  /** Whether a store keeps a group's values in another format than raw bytes. A group without a format gets that. */
+  refusesBytes (name: string): boolean {
+    const codec = this.#node.groups.get(name)?.settings.codec
+    return codec instanceof AnyCodec && !codec.takes('bytes')
   }
 
   /** @param isOnlyNamed - the group is created by name alone, and may get its options later */

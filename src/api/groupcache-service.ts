@@ -17,8 +17,8 @@ import { Readiness } from '../cluster/readiness.js'
 import { Groups } from '../cluster/store-groups.js'
 import { Monitor } from '../observability/monitor.js'
 import { REMOVE, traced } from '../base/tracing.js'
+import { openChannel, type Channel, type ChannelOptions } from '../rpc/channel.js'
 import { EVERY_GROUP } from '../rpc/wire/removal.js'
-import { AnyCodec } from '../store/codec/any-codec.js'
 import { NodeMemory } from '../store/node-memory.js'
 import { diskStorage } from '../transfer/folder/disk.js'
 import { valuesOfMember } from '../node/folder.js'
@@ -36,10 +36,7 @@ import { Lifecycle } from './lifecycle.js'
 import { memoize } from './memoize.js'
 import { settingsOf, type Settings } from './settings.js'
 import { booleanOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from '../base/validation.js'
-import type { WideRemoval } from '../invalidation/removal-log.js'
 import type { CacheGroup } from '../group/cache-group.js'
-import type { GroupSettings } from '../group/settings.js'
-import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 import type { SavedValues } from '../transfer/folder/saved-values.js'
 import type { Group, GroupOptions, SignalOptions, Member } from '../base/types/group.js'
 import type {
@@ -283,25 +280,6 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return !this.#lifecycle.isStopped
   }
 
-  get isStore (): boolean {
-    return this.#groups.isOfStore
-  }
-
-  /**
-   * Whether a store keeps a group's values in another format than raw bytes. A group without a format gets that one.
-   */
-  refusesBytes (group: string): boolean {
-    const codec = this.#groups.get(group)?.settings.codec
-    return codec instanceof AnyCodec && !codec.takes('bytes')
-  }
-
-  /** Changes some settings of a store's group. Those that the store adopts from an application still win. */
-  adjust (name: string, settings: Partial<GroupSettings<unknown>>): void {
-    const group = this.#groups.get(name)
-    group?.configure({ ...group.settings, ...settings })
-    this.#registry.onAnnouncement()
-  }
-
   /** Whether this node sees as many members as `ready` waits for. @throws NameTakenError */
   isReadyWith (members: number): boolean {
     return !this.#lifecycle.isStopped && this.#readiness.isReady(members)
@@ -317,34 +295,32 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     for (const group of this.#groups.values()) group.age(ms)
   }
 
-  /** The member that is responsible for a key, in whichever group. */
-  ownerOf (key: string): Member | undefined {
-    const { view } = this.#cluster
-    return view.get(view.owner(key) ?? '')
-  }
-
   stats (): GroupcacheStats {
     const groups = Object.fromEntries([...this.#groups].map(([name, group]) => [name, group.stats()]))
     return { members: this.#cluster.view.size, connections: this.#cluster.connections, groups }
   }
 
-  figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
-    return this.#monitor.figuresOf(id, question)
+  // ---- for integrations; see integrations/internals.ts ----
+
+  /** Begins to answer the requests of a channel, and returns the function that sends them. */
+  openChannel<Request, Response> (options: ChannelOptions<Request, Response>): Channel<Request, Response> {
+    return openChannel(this.#cluster.core, options)
   }
 
-  /** Records where this member's HTTP server listens, so that the pages of other members can show it. */
-  setHttpAddress (address: string): void {
-    this.#monitor.figures.httpAddress = address
-    this.#monitor.figures.events.count++
+  /** Changes when this process may have missed a request, because it was frozen, declared dead, or cut off. */
+  get lapses (): number {
+    const { view, coherence: { fence } } = this.#cluster.core
+    if (view.isOpen && !fence.isOpen(systemClock.now())) void fence.resync()
+    return fence.lapses
   }
 
-  dismiss (member: { name: string, id: string }): void {
-    this.#monitor.dismiss(member)
+  get monitor (): Pick<Monitor, 'figuresOf' | 'ownerOf' | 'wideRemovals' | 'dismiss' | 'setHttpAddress'> {
+    return this.#monitor
   }
 
-  /** The last `most` removals of a tag or of a whole group that this node has heard of, the latest first. */
-  wideRemovals (most: number): WideRemoval[] {
-    return this.#cluster.core.coherence.log.wide(most)
+  /** Undefined unless this member is a store. */
+  get store (): Pick<GroupRegistry, 'adjust' | 'refusesBytes'> | undefined {
+    return this.#settings.store ? this.#registry : undefined
   }
 
   /** Runs listeners outside of any caller's async context. */

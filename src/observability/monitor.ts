@@ -7,6 +7,7 @@ import { NodeFigures, type Monitored } from './node-figures.js'
 import { NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
 import type { Member } from '../base/types/group.js'
+import type { WideRemoval } from '../invalidation/removal-log.js'
 import type { RingCore } from '../node/ring-core.js'
 import type { StaleAnswers } from '../group/group-state.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
@@ -100,6 +101,23 @@ export class Monitor {
     const { view, core } = this.#node.cluster()
     if (id === view.self) return this.figures.report(question)
     return core.network.peer(id).call(FIGURES, question)
+  }
+
+  /** The member that is responsible for a key, in whichever group. */
+  ownerOf (key: string): Member | undefined {
+    const { view } = this.#node.cluster()
+    return view.get(view.owner(key) ?? '')
+  }
+
+  /** The removals of a tag or of a whole group that this node has heard of, the latest first. */
+  wideRemovals (): WideRemoval[] {
+    return this.#node.cluster().core.coherence.log.wide(Infinity)
+  }
+
+  /** Records where this member's HTTP server listens, so that the pages of other members can show it. */
+  setHttpAddress (address: string): void {
+    this.figures.httpAddress = address
+    this.figures.events.count++
   }
 
   /** Records that a dead member is not expected back, and notifies the others: each counts it as missing. */

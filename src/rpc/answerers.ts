@@ -16,10 +16,12 @@ export type Handler<Question, Answer> = (
 
 export class Answerers {
   readonly serveGet: GetHandler
+  /** Their GETs go to an integration instead of a group; see channel.ts. By name. */
+  readonly channels = new Map<string, GetHandler>()
   readonly byType = new Map<number, { message: Message<unknown, unknown>, handle: Handler<unknown, unknown> }>()
 
   constructor (serveGet: GetHandler) {
-    this.serveGet = serveGet
+    this.serveGet = request => (this.channels.get(request.group) ?? serveGet)(request)
     this.on(PING, () => {})
   }
 

@@ -22,7 +22,7 @@ if (typeof Promise.withResolvers !== 'function') {
 
 // Deno has `unref` only on the BroadcastChannel of node:worker_threads. libp2p's peer store opens a global channel and
 // never closes it, which would keep the process running.
-const channel = BroadcastChannel.prototype as Partial<NodeBroadcastChannel>
+const channel = BroadcastChannel.prototype as Partial<Pick<NodeBroadcastChannel, 'unref'>>
 
 // eslint-disable-next-line @typescript-eslint/unbound-method -- it becomes a method again
 channel.unref ??= NodeBroadcastChannel.prototype.unref

@@ -14,7 +14,7 @@ import type { Group, StandaloneGroupcache } from '../../src/index.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 import type { Figures } from '../../src/rpc/wire/figures.js'
 
-const figuresOf = (node: StandaloneGroupcache): Promise<Figures> => (node as unknown as GroupcacheService).figuresOf(node.peerId.toString(), { past: false, keys: [], news: true })
+const figuresOf = (node: StandaloneGroupcache): Promise<Figures> => (node as unknown as GroupcacheService).monitor.figuresOf(node.peerId.toString(), { past: false, keys: [], news: true })
 const hang = (): Promise<string> => new Promise(() => {})
 
 /** A server that says that it is a member, streams these events, and then nothing more. */

@@ -64,7 +64,7 @@ describe('the cluster monitor of an HTTP server', () => {
     const nodes = await testNodes(2)
     const { url } = await openAt(nodes[0]!, {})
     const asked: string[] = []
-    const asker = nodes[0] as unknown as GroupcacheService
+    const asker = (nodes[0] as unknown as GroupcacheService).monitor
     const ask = asker.figuresOf.bind(asker)
     asker.figuresOf = (id, question) => {
       asked.push(id)
@@ -89,7 +89,7 @@ describe('the cluster monitor of an HTTP server', () => {
     const group = node!.group<string>('users', { load: key => key })
     await group.setMany([['small', 'x'], ['large', 'x'.repeat(10_000)]])
     const { url } = await openAt(node!, { groups: { users: group } })
-    const asker = node as unknown as GroupcacheService
+    const asker = (node as unknown as GroupcacheService).monitor
     const ask = asker.figuresOf.bind(asker)
     let order = ['small', 'large']
     let late: PromiseWithResolvers<void> | undefined
@@ -114,7 +114,7 @@ describe('the cluster monitor of an HTTP server', () => {
   it('restarts for the next subscriber after a failure', async () => {
     const [node] = await testNodes(1)
     const { url } = await openAt(node!, {})
-    const broken = node as unknown as { wideRemovals?: () => never }
+    const broken = (node as unknown as GroupcacheService).monitor as unknown as { wideRemovals?: () => never }
     broken.wideRemovals = () => { throw new Error('broken') }
     const first = events(`${url}/v1/cluster`)
     expect(await first.next('failed')).to.equal('broken')

@@ -340,8 +340,6 @@ describe('groupcache/next', () => {
     let own: TestCluster
     let sites: [Site, Site]
     let fences: ReadFence[]
-    /** The groups of the first site, through which it tells the other one. */
-    let groups: object[]
     beforeEach(async () => {
       fences = []
       const undo = patch(ReadFence, 'start', start => function (this: ReadFence) {
@@ -351,16 +349,15 @@ describe('groupcache/next', () => {
       own = await createTestCluster(2).finally(undo)
       // its own ring stays as it was
       for (const node of own.nodes) node.addEventListener('ring:change', event => { event.stopImmediatePropagation() })
-      const { mock: creations } = mock.method(own.nodes[0] as TestCluster['nodes'][number], 'group')
       sites = own.nodes.map(node => new Site(node)) as [Site, Site]
-      groups = creations.calls.map(({ result }) => result as object)
     })
     afterEach(() => own.stop())
 
     async function revalidateUntold (tag: string): Promise<void> {
-      for (const group of groups) Object.assign(group, { loadAt: () => Promise.resolve('no loader') })
-      await sites[0].revalidations.revalidate([tag])
-      for (const group of groups) Reflect.deleteProperty(group, 'loadAt')
+      const { mock: members } = mock.getter(own.nodes[0]!, 'members', () => [])
+      const revalidating = sites[0].revalidations.revalidate([tag])
+      members.restore()
+      await revalidating
       expect(sites[1].revalidations.isExpired([tag], 1)).to.equal(false)
     }
     /** Closes each fence until it is resynced, as a freeze does. */

@@ -3,7 +3,9 @@
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { createSideDoor } from '../../src/integrations/http-server/index.js'
+import { readEvents } from '../../src/integrations/http-server/page/events.js'
 import { testNodes } from './clusters.js'
+import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 import type { SideDoor, SideDoorOptions } from '../../src/integrations/http-server/index.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
@@ -64,6 +66,18 @@ export function events (url: string): { next (name: string): Promise<unknown>, e
     },
     end () { ending.abort() }
   }
+}
+
+/** The first snapshot of the live page that meets a condition. */
+export async function snapshotOf (
+  url: string,
+  condition: (snapshot: ClusterSnapshot) => unknown = () => true
+): Promise<ClusterSnapshot> {
+  for await (const [event, data] of readEvents(await fetch(`${url}/v1/cluster`))) {
+    if (event === 'failed') throw new Error(String(data))
+    if (event === 'look' && await condition(data as ClusterSnapshot)) return data as ClusterSnapshot
+  }
+  throw new Error(`the events of ${url} have ended`)
 }
 
 type Handler = (request: IncomingMessage, response: ServerResponse) => void

@@ -5,7 +5,6 @@ import { Hono } from 'hono'
 import { secureHeaders } from 'hono/secure-headers'
 import { DuplicateGroupError } from '../../base/errors.js'
 import { MAX_NAME_BYTES, LOCKS_GROUP } from '../../util/constants.js'
-import { HotKeys, internalsOf } from '../internals.js'
 import { serveAssets } from './assets.js'
 import { isReady, type ServerEnv, type ServerState } from './context.js'
 import { ClusterMonitor } from './dashboard/cluster-monitor.js'
@@ -27,29 +26,23 @@ export interface HttpApp {
   close (): void
 }
 
-/** The group of {@link ServerState.locks} of each member, which all its servers share. */
-const lockGroups = new WeakMap<object, Group<unknown>>()
-
 /**
  * @param ask - sends requests to origins
  * @throws DuplicateGroupError when the member has a group of one of the names
  */
 export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
   const { cache, metrics } = settings
-  const internals = internalsOf(cache)
   // checks all names before creating any group, because a group cannot be dropped again. A store may already have
   // created them for other members
   for (const [name, own] of settings.groups) {
-    if (!('group' in own) && !internals.isStore && Object.hasOwn(cache.stats().groups, name)) {
+    if (!('group' in own) && cache.store === undefined && Object.hasOwn(cache.stats().groups, name)) {
       throw new DuplicateGroupError(name)
     }
   }
   const served = new Map(Array.from(settings.groups, ([name, own]) =>
     [name, 'group' in own ? applicationGroup(own.group) : createGroup(name, own, settings, ask)]))
-  const locks = lockGroups.get(cache) ?? cache.group(LOCKS_GROUP)
-  lockGroups.set(cache, locks)
-  const server: ServerState = { ...settings, internals, served, locks, hotKeys: new HotKeys() }
-  const local = new LocalStatus(server)
+  const local = new LocalStatus(cache, served)
+  const server: ServerState = { ...settings, served, local, locks: cache.group(LOCKS_GROUP) }
   const streams = new EventStreams()
   let monitor: ClusterMonitor | undefined
 
@@ -85,12 +78,12 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
         `query: expected name=… and id=… of a member that died, each of at most ${MAX_NAME_BYTES} bytes`
       )
     }
-    internals.dismiss({ name, id })
+    cache.monitor?.dismiss({ name, id })
     return c.body(null, 204)
   })
   app.get('/v1/events', c => streams.open(c, send => local.subscribe(send)))
   app.get('/v1/cluster', c => streams.open(c, send => {
-    if (monitor === undefined || monitor.isStopped) monitor = new ClusterMonitor(server, local)
+    if (monitor === undefined || monitor.isStopped) monitor = new ClusterMonitor(server)
     return monitor.subscribe(send)
   }))
   app.get('/v1/day', async c => c.json(await lastDay(server)))

@@ -3,7 +3,7 @@
 import type { HttpBindings } from '@hono/node-server'
 import type { Context } from 'hono'
 import type { Group } from '../../base/types/group.js'
-import type { HotKeys, MemberInternals } from '../internals.js'
+import type { LocalStatus } from './dashboard/local-status.js'
 import type { ServerSettings } from './options.js'
 import type { ServedGroup } from './served-group.js'
 
@@ -11,12 +11,10 @@ export interface ServerEnv { Bindings: HttpBindings }
 export type RequestContext = Context<ServerEnv>
 
 export interface ServerState extends ServerSettings {
-  internals: MemberInternals
   served: ReadonlyMap<string, ServedGroup>
   /** A group that stores nothing. Its claims are cluster-wide locks, which serialise conditional changes of a key. */
   locks: Group<unknown>
-  /** Counts the keys that clients ask for. */
-  hotKeys: HotKeys
+  local: LocalStatus
 }
 
 /** A request to `/v1/{group}…`. */
@@ -24,6 +22,6 @@ export interface GroupRequest { server: ServerState, c: RequestContext, served: 
 export interface KeyRequest extends GroupRequest { key: string }
 
 /** Whether the member has started, and is not stopping. */
-export function isReady ({ cache, internals }: ServerState): boolean {
-  return cache.multiaddrs.length > 0 || internals.isRunning
+export function isReady ({ cache }: ServerState): boolean {
+  return cache.multiaddrs.length > 0 || cache.isRunning === true
 }

@@ -17,7 +17,7 @@ const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
 export async function getMany (request: GroupRequest, keys: string[]): Promise<Response> {
   const { server, c, served: { group } } = request
-  for (const key of keys) server.hotKeys.asked(group.name, String(key))
+  for (const key of keys) server.local.hotKeys.asked(group.name, String(key))
   const outcomes = await group.getManySettled(keys, { timeout: server.timeout, signal: c.req.raw.signal })
   const results = await Promise.all(outcomes.map(async (outcome, i) =>
     outcome.status === 'rejected' ? outcome.reason as Error : resultOf(request, keys[i] ?? '', outcome.value)))

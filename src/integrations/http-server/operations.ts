@@ -89,10 +89,10 @@ function methodOf ({ req }: RequestContext): string {
  * @throws HttpError
  */
 async function findGroup (server: ServerState, name: string, usesValues: boolean): Promise<ServedGroup> {
-  const { cache, internals } = server
+  const { cache } = server
   const served = server.served.get(name)
   if (served !== undefined) return served
-  if (usesValues || !internals.isStore || HTTP_SERVER_GROUPS.includes(name)) {
+  if (usesValues || cache.store === undefined || HTTP_SERVER_GROUPS.includes(name)) {
     const known = Array.from(server.served.keys(), each => JSON.stringify(each)).join(', ')
     throw new HttpError(404, 'NoSuchGroup', `this server serves ${known}; the request names another group`)
   }
@@ -100,8 +100,8 @@ async function findGroup (server: ServerState, name: string, usesValues: boolean
   if (!Object.hasOwn(cache.stats().groups, name)) {
     await Promise.any(
       cache.members.map(async ({ peerId }) => {
-        const { groups } = await internals.figuresOf(String(peerId), { past: false, keys: [] })
-        if (!groups.some(group => group.name === name)) throw new Error('not at this member')
+        const figures = await cache.monitor?.figuresOf(String(peerId), { past: false, keys: [] })
+        if (figures?.groups.some(group => group.name === name) !== true) throw new Error('not at this member')
       })
     ).catch(() => {
       throw new HttpError(404, 'NoSuchGroup', 'no member of the cluster reports a group of this name')
@@ -169,7 +169,8 @@ async function inspectKey (request: KeyRequest): Promise<Response> {
   const holder = (cachedAt.find(({ where }) => where !== 'hot') ?? cachedAt[0])?.member ?? secondAt[0]
   const question = { past: false, keys: [{ group: group.name, key }] }
   // a member that has just left reports no figures
-  const figures = holder && await server.internals.figuresOf(String(holder.peerId), question).catch(() => undefined)
+  const figures = holder &&
+    await server.cache.monitor?.figuresOf(String(holder.peerId), question).catch(() => undefined)
   const held = figures?.held[0] ?? null
   return c.json({
     ...locationOf(request, located),

@@ -16,6 +16,7 @@ import {
   refuse,
   sizeOption
 } from '../../base/validation.js'
+import type { InternalCache } from '../internals.js'
 import type { Lifetimes } from './origin/freshness.js'
 import type { Duration, Group, Size } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
@@ -101,7 +102,7 @@ export interface ServedGroupSettings extends Lifetimes {
 }
 
 export interface ServerSettings {
-  cache: Groupcache
+  cache: InternalCache
   groups: ReadonlyMap<string, ServedGroupSettings | { group: Group<unknown> }>
   host: string
   port: number

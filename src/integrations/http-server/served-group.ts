@@ -2,7 +2,7 @@
 // of the application itself.
 
 import { DEFAULT_MAX_BYTES, MAX_VALUE_BYTES } from '../../util/constants.js'
-import { bytes, internalsOf } from '../internals.js'
+import { bytes } from '../../index.js'
 import { EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope } from './envelope.js'
 import { OriginGroup, observedGet, type ProxyResponse } from './origin/origin-group.js'
 import type { Group } from '../../base/types/group.js'
@@ -45,9 +45,9 @@ export function createGroup (
     staleWhileRevalidate: (value: unknown) => envelopeTimes(value as Uint8Array).staleWhileRevalidate,
     staleIfError: (value: unknown) => envelopeTimes(value as Uint8Array).staleIfError
   }
-  const internals = internalsOf(server.cache)
-  if (internals.isStore) {
-    internals.adjust(name, { ...staleTimes, maxBytes: own.maxBytes ?? Infinity })
+  const { store } = server.cache
+  if (store !== undefined) {
+    store.adjust(name, { ...staleTimes, maxBytes: own.maxBytes ?? Infinity })
     return storeGroup(server.cache.group(name))
   }
   const group = server.cache.group<Uint8Array>(name, {

@@ -4,7 +4,6 @@ import { serve } from '@hono/node-server'
 import { once } from 'node:events'
 import { Server as NetServer, type AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { internalsOf } from '../internals.js'
 import { createApp, type HttpApp } from './app.js'
 import { serverSettings, type SideDoorOptions } from './options.js'
 import type { Server, ServerResponse } from 'node:http'
@@ -69,15 +68,15 @@ export async function createSideDoor (options: SideDoorOptions): Promise<SideDoo
     response.on('close', () => { responses.delete(response) })
   })
   const { port } = server.address() as AddressInfo
-  const internals = internalsOf(settings.cache)
-  internals.setHttpAddress(`${settings.host}:${port}`)
+  const { monitor } = settings.cache
+  monitor?.setHttpAddress(`${settings.host}:${port}`)
   return {
     url: `http://${settings.host.includes(':') ? `[${settings.host}]` : settings.host}:${port}`,
     port,
     groups: app.groups,
     async close () {
       isClosing = true
-      internals.setHttpAddress('')
+      monitor?.setHttpAddress('')
       app.close()
       const closed = once(server, 'close')
       // not the HTTP server's own close(), which would cut off responses whose last bytes are still in flight

@@ -19,7 +19,7 @@ const AGE_DIRECTIVES = ['max-age', 's-maxage', 'stale-while-revalidate', 'stale-
 
 export async function getValue (request: KeyRequest): Promise<Response> {
   const { server, served, key } = request
-  server.hotKeys.asked(served.group.name, key)
+  server.local.hotKeys.asked(served.group.name, key)
   const proxied = withoutLoop(request)
   return respond(request, proxied, await getResponse(served, key, proxied))
 }
@@ -38,7 +38,7 @@ export async function forwardToOrigin (request: KeyRequest): Promise<Response> {
 
 export async function putValue (request: KeyRequest): Promise<void> {
   const { server, c, served: { group, isWritable }, key } = request
-  if (!isWritable || server.internals.refusesBytes(group.name)) {
+  if (!isWritable || server.cache.store?.refusesBytes(group.name) === true) {
     throw new HttpError(405, 'MethodNotAllowed', 'only the application sets the values of this group')
   }
   const { headers } = c.req.raw

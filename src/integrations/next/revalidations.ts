@@ -7,14 +7,12 @@
 //   A accepts B as a member again   ──► B asks A once more: until then A notified it of nothing
 
 import { LRUCache } from 'lru-cache'
-import { randomUUID } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/errors.js'
-import { systemClock, within } from '../../util/clock.js'
+import { messagePack } from '../../index.js'
+import { pause, systemClock, within } from '../../util/clock.js'
 import { warn } from '../../util/warnings.js'
 import type { Member } from '../../base/types/group.js'
-import type { Groupcache } from '../../base/types/groupcache.js'
-import type { GroupInternals } from '../internals.js'
+import type { Channel, InternalCache } from '../internals.js'
 import type { TagDurations } from './types.js'
 
 const MAX_TAGS = 50_000
@@ -44,7 +42,6 @@ interface RecordedTimes extends TagTimes { readonly recordedAt: number }
 type TagRecord = readonly [tag: string, expired: number, stale: number, until: number | null]
 
 interface TagAnswer {
-  readonly by: string
   readonly now: number
   readonly told: readonly TagRecord[]
   readonly forgotten: number
@@ -52,7 +49,7 @@ interface TagAnswer {
 
 /**
  * Notifies a member of revalidations, or asks for all that it has recorded `since` a time of its own clock. The member
- * `by` wants to be asked in return. The field names of questions and answers are shared with version 0.1.
+ * `by` wants to be asked in return. The field names of questions and answers are shared with version 0.2.
  */
 type TagQuestion =
   { readonly tell: readonly TagRecord[] } | { readonly since: number; readonly by?: string | undefined }
@@ -60,8 +57,8 @@ type TagQuestion =
 const NEVER: TagTimes = { expired: 0, stale: 0, until: Infinity }
 
 export class Revalidations {
-  readonly #cache: Groupcache
-  readonly #group: GroupInternals<TagAnswer>
+  readonly #cache: InternalCache
+  readonly #channel: Channel<TagQuestion, TagAnswer> | undefined
   /** The tags, in the order in which they were recorded. */
   readonly #tags = new Map<string, RecordedTimes>()
   /** The latest revalidation time of any tag that was dropped. All entries made up to then count as expired. */
@@ -84,22 +81,18 @@ export class Revalidations {
   /** Revalidations that have just started: Next.js has each handler revalidate the same tags in the same moment. */
   readonly #pending = new Map<string, Promise<void>>()
   /**
-   * The value of {@link GroupInternals.lapses} at which this process last asked the others, and the promise of that
+   * The value of {@link InternalCache.lapses} at which this process last asked the others, and the promise of that
    * catch-up.
    */
   #catchUp = { lapses: 0, done: Promise.resolve() }
 
-  constructor (cache: Groupcache) {
+  constructor (cache: InternalCache) {
     this.#cache = cache
-    // a key is a question, and a member answers it by its loader
-    this.#group = cache.group<TagAnswer>('next revalidations', {
-      hot: false,
-      loadLocallyOnLoadError: false,
-      load: (key, { setTtl }) => {
-        setTtl(0)
-        return this.#answer(JSON.parse(key.slice(key.indexOf('{'))) as TagQuestion)
-      }
-    }) as unknown as GroupInternals<TagAnswer>
+    this.#channel = cache.openChannel?.<TagQuestion, TagAnswer>({
+      name: 'next revalidations',
+      codec: messagePack(),
+      handle: question => this.#answer(question)
+    })
     cache.addEventListener('ring:change', () => {
       void this.pull()
     })
@@ -113,7 +106,7 @@ export class Revalidations {
    * member that is silent.
    */
   caughtUp (): Promise<void> {
-    const { lapses } = this.#group
+    const { lapses = 0 } = this.#cache
     if (lapses !== this.#catchUp.lapses) {
       this.#catchUp = { lapses, done: within(systemClock, ANSWER_TIMEOUT, this.pull(), () => {}) }
     }
@@ -165,7 +158,7 @@ export class Revalidations {
       return [tag, 0, now, durations.expire === undefined ? null : Date.now() + durations.expire * 1_000]
     })
     this.#record(records)
-    // one tag per question, so that each question fits into a key
+    // one tag per question, so that no question exceeds the limit of a request
     await Promise.all(this.#others().flatMap(member => records.map(record => this.#ask(member, { tell: [record] }))))
   }
 
@@ -251,7 +244,7 @@ export class Revalidations {
         if (recordedAt >= question.since) records.push([tag, expired, stale, until === Infinity ? null : until])
       }
     }
-    return { by: this.#cache.peerId.toString(), now, told: records, forgotten: this.#evictedUpTo }
+    return { now, told: records, forgotten: this.#evictedUpTo }
   }
 
   /**
@@ -269,21 +262,18 @@ export class Revalidations {
 
   /** @returns undefined when the member has left, or runs no Next.js */
   async #ask (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
-    const deadline = performance.now() + RETRY_FOR
-    let failure: unknown
+    const deadline = systemClock.now() + RETRY_FOR
     while (this.#cache.members.some(each => each.peerId.equals(member.peerId))) {
       try {
-        const loaded = await this.#group.loadAt(member, `${randomUUID()} ${JSON.stringify(question)}`, ANSWER_TIMEOUT)
-        return loaded === 'no loader' ? undefined : loaded.value
+        return await this.#channel?.(member, question, ANSWER_TIMEOUT)
       } catch (err) {
-        if ((err as Error).name === 'NotStartedError') return undefined
-        failure = err
+        if ((err as Error).name === 'NotStartedError') break
+        if (systemClock.now() > deadline) {
+          warn('GROUPCACHE_NEXT', `member ${member.name} could not be notified of a revalidation: ${messageOf(err)}`)
+          break
+        }
       }
-      if (performance.now() > deadline) {
-        warn('GROUPCACHE_NEXT', `member ${member.name} could not be notified of a revalidation: ${messageOf(failure)}`)
-        return undefined
-      }
-      await sleep(RETRY_DELAY)
+      await pause(systemClock, RETRY_DELAY)
     }
     return undefined
   }

@@ -91,7 +91,7 @@ export class TestCluster implements AsyncDisposable {
     const node = this.#live('index', index)
     let left = numberOption('nth', nth, { fallback: 0, min: 0, integer: true })
     for (let i = 0; i < MAX_TRIED_KEYS; i++) {
-      if (node.cache.ownerOf(`key-${i}`)?.self === true && left-- === 0) return `key-${i}`
+      if (node.cache.monitor.ownerOf(`key-${i}`)?.self === true && left-- === 0) return `key-${i}`
     }
     throw new InvalidParametersError(
       `nth: expected fewer, node ${index} owns no more of ${MAX_TRIED_KEYS} keys, got ${nth}`

@@ -1,19 +1,18 @@
-// Integrations are users of the public API: src/integrations/internals.ts names all that they need beyond it.
-
 import { expect } from 'chai'
 import { readFileSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 
-const ALLOWED = /^src\/(integrations\/|index\.js|api\/(types\/|errors|validation|standalone-|stop-on-signals)|util\/|observability\/tracing)/
+const ALLOWED = /^src\/(integrations\/|index\.js|base\/|util\/|api\/(standalone-|stop-on-signals))/
+/** Pure rules and types, which the dashboard shares with the members whose figures it reads. */
+const OF_FIGURES = /\/(observability\/(rates|day|troubles)|usage\/hot-keys|wire\/figures|member-record)\.js$/
 
-describe('the integrations', () => {
-  it('import internals only through internals.ts', () => {
-    const files = readdirSync('src/integrations', { recursive: true, encoding: 'utf8' }).filter(file => /\.[jt]s$/.test(file) && file !== 'internals.ts')
-    const imports = files.flatMap(file => {
-      const path = join('src/integrations', file)
-      return Array.from(readFileSync(path, 'utf8').matchAll(/(?:from |import[ (])'(\.[^']+)'/g), ([, to = '']) => ({ file, to: join(dirname(path), to) }))
-    })
-    expect(imports.length).to.be.greaterThan(100)
-    expect(imports.filter(({ to }) => !ALLOWED.test(to))).to.deep.equal([])
-  })
+it('integrations reach the internals of a member only through internals.ts', () => {
+  const imports = readdirSync('src/integrations', { recursive: true, encoding: 'utf8' })
+    .filter(file => /\.[jt]s$/.test(file) && file !== 'internals.ts')
+    .map(file => join('src/integrations', file))
+    .flatMap(file => Array.from(readFileSync(file, 'utf8').matchAll(/(?:from |import[ (])'(\.[^']+)'/g),
+      ([, to = '']) => ({ file, to: join(dirname(file), to) })))
+    .filter(({ file, to }) => !(/\/(dashboard|page)\//.test(file) && OF_FIGURES.test(to)))
+  expect(imports.length).to.be.greaterThan(100)
+  expect(imports.filter(({ to }) => !ALLOWED.test(to))).to.deep.equal([])
 })

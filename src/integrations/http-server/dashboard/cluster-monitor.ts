@@ -8,7 +8,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../base/errors.js'
-import { MAX_SHOWN, isPresent, type Figures } from '../../internals.js'
+import { MAX_SHOWN } from '../../../usage/hot-keys.js'
+import { isPresent } from '../../../membership/member-record.js'
+import type { Figures } from '../../../rpc/wire/figures.js'
 import { isReady, type ServerState } from '../context.js'
 import { sumBy, topKeys } from './aggregate.js'
 import { summarizeGroups } from './group-summary.js'
@@ -21,7 +23,6 @@ import { SteadyVerdict } from './steady-verdict.js'
 import { MAX_MARKS, timelineOf, withRemovals, type Timeline } from './timeline.js'
 import { verdictOf } from './verdict.js'
 import type { SendEvent } from './event-streams.js'
-import type { LocalStatus } from './local-status.js'
 import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView } from './snapshot.js'
 
 const SECOND = 1_000
@@ -44,7 +45,6 @@ type Answered = MemberPoller & { figures: Figures }
 
 export class ClusterMonitor {
   readonly #server: ServerState
-  readonly #local: LocalStatus
   readonly #subscribers = new Set<SendEvent>()
   readonly #pollers = new Map<string, MemberPoller>()
   readonly #history = new History()
@@ -52,9 +52,8 @@ export class ClusterMonitor {
   readonly #stopping = new AbortController()
   #snapshot: ClusterSnapshot | undefined
 
-  constructor (server: ServerState, local: LocalStatus) {
+  constructor (server: ServerState) {
     this.#server = server
-    this.#local = local
     // an error here must not end the process; the next subscriber gets a new monitor
     this.#run().catch((err: unknown) => {
       this.#publish('failed', messageOf(err))
@@ -105,14 +104,14 @@ export class ClusterMonitor {
 
   /** Asks all members for their figures. Resolves when all have answered, or after ROUND_TIMEOUT. */
   async #poll (): Promise<void> {
-    const { cache, internals } = this.#server
+    const { cache } = this.#server
     const ids = cache.members.map(({ peerId }) => peerId.toString())
     for (const id of this.#pollers.keys()) if (!ids.includes(id)) this.#pollers.delete(id)
     const keys = this.#snapshot?.whole.hottest.filter(({ key }) => key.length <= MAX_SHOWN) ?? []
     const answers = ids.map(id => {
       const poller = this.#pollers.get(id) ?? new MemberPoller()
       this.#pollers.set(id, poller)
-      return poller.poll(id, internals, keys, this.#history)
+      return poller.poll(id, cache, keys, this.#history)
     })
     await Promise.race([Promise.all(answers), this.#sleep(ROUND_TIMEOUT)])
   }
@@ -129,7 +128,7 @@ export class ClusterMonitor {
     const hasNewHistory = history.hasNewPast || previous === undefined
     history.add(at, answeredById)
     const rates = history.latest
-    const local = this.#local.snapshot()
+    const local = this.#server.local.snapshot()
     const news = pollers.flatMap(poller => poller.news ?? [])
     const timeline = timelineOf(news, this.#server.cache.members)
     const members = this.#members(timeline, now)
@@ -170,7 +169,7 @@ export class ClusterMonitor {
         rates,
         groups,
         hottest: this.#hottest(answered),
-        marks: withRemovals(timeline.marks, this.#server.internals, HISTORY_SPAN).slice(0, MAX_MARKS),
+        marks: withRemovals(timeline.marks, this.#server.cache, HISTORY_SPAN).slice(0, MAX_MARKS),
         holdings: keyUsageOf(news)
       }
     }
@@ -180,7 +179,7 @@ export class ClusterMonitor {
   }
 
   #members ({ missing, dismissed }: Timeline, now: number): MemberSummary[] {
-    const known = this.#local.members(HISTORY_SPAN)
+    const known = this.#server.local.members(HISTORY_SPAN)
     const names = new Set(known.filter(isPresent).map(({ name }) => name))
     const views = [
       // hides a gone member whose name a present member has taken: a mark shows that change
@@ -216,7 +215,7 @@ export class ClusterMonitor {
   }
 
   #hottest (answered: Answered[]): KeySummary[] {
-    const { served, internals } = this.#server
+    const { served, cache } = this.#server
     const reports = answered.flatMap(({ figures }) => figures.hottest)
     return topKeys(reports, 'rate', MAX_HOTTEST, (a, b) => ({ ...a, rate: a.rate + b.rate })).map(
       ({ group, key, rate }) => {
@@ -226,7 +225,7 @@ export class ClusterMonitor {
         const held = answers.flatMap(answer => answer ?? [])
         // the owner of a truncated key is unknown
         const owner =
-          key.length > MAX_SHOWN ? undefined : (served.get(group)?.group.owner(key) ?? internals.ownerOf(key))
+          key.length > MAX_SHOWN ? undefined : (served.get(group)?.group.owner(key) ?? cache.monitor?.ownerOf(key))
         return {
           group,
           key,

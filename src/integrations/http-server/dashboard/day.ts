@@ -1,7 +1,7 @@
 // Answers `GET /v1/day`: asks all members for their last 24 hours, and adds them up.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { sumOf } from '../../internals.js'
+import { sumOf } from '../../../observability/day.js'
 import { columnsOf } from './history.js'
 import { timelineOf, withRemovals } from './timeline.js'
 import type { ServerState } from '../context.js'
@@ -12,16 +12,16 @@ const DAY = 24 * 60 * MINUTE
 /** Milliseconds that a member has to answer. */
 const TIMEOUT = 1_000
 
-export async function lastDay ({ cache, internals }: ServerState): Promise<DaySummary> {
+export async function lastDay ({ cache }: ServerState): Promise<DaySummary> {
   const answers = await Promise.all(cache.members.map(async ({ peerId }) => {
-    const asked = internals.figuresOf(peerId.toString(), { past: false, keys: [], news: true, day: true })
+    const asked = cache.monitor?.figuresOf(peerId.toString(), { past: false, keys: [], news: true, day: true })
     // a member that has left, or does not answer, is left out
-    const figures = await Promise.race([asked.catch(() => undefined), sleep(TIMEOUT, undefined, { ref: false })])
+    const figures = await Promise.race([asked?.catch(() => undefined), sleep(TIMEOUT, undefined, { ref: false })])
     return figures?.news === undefined ? [] : { news: figures.news, at: Date.now() }
   }))
   const reports = answers.flat()
   const now = Date.now()
   const samples = sumOf(reports.map(({ news }) => Buffer.from(news.day ?? '', 'base64')))
     .flatMap((rates, i, { length }) => rates === undefined ? [] : { at: now - (length - 1 - i) * MINUTE, ...rates })
-  return { history: columnsOf(samples), marks: withRemovals(timelineOf(reports, cache.members).marks, internals, DAY) }
+  return { history: columnsOf(samples), marks: withRemovals(timelineOf(reports, cache.members).marks, cache, DAY) }
 }

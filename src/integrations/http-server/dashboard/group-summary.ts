@@ -3,7 +3,7 @@
 import { groupBy, sumBy, topKeys } from './aggregate.js'
 import { groupFindings, type Finding, type GroupTotal } from './health.js'
 import type { FiguresPair } from './history.js'
-import type { GroupFigures } from '../../internals.js'
+import type { GroupFigures } from '../../../rpc/wire/figures.js'
 
 /** A group's figures, summed over all members. Rates are per second. */
 export interface GroupSummary extends GroupTotal {

@@ -1,7 +1,8 @@
 // Finds the members and groups that stand out, and says what to do about them. Pure rules: the live page and the
 // command line show their results.
 
-import { isPresent, isTooSmall, loaderTrouble, type GroupFacts } from '../../internals.js'
+import { isPresent } from '../../../membership/member-record.js'
+import { isTooSmall, loaderTrouble, type GroupFacts } from '../../../observability/troubles.js'
 import { count, duration, percent } from '../page/format.js'
 import { groupBy, median } from './aggregate.js'
 import type { Member } from '../../../base/types/group.js'

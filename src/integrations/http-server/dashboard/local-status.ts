@@ -1,10 +1,12 @@
 // What one member knows without asking the others: its view of the cluster, its counts, its hottest keys and its recent
 // rates. This answers `/v1/status`, `/v1/members` and `/v1/events`.
 
+import { HotKeys } from '../../../usage/hot-keys.js'
 import { HTTP_SERVER_GROUPS } from '../../../util/constants.js'
 import { dropOldest } from '../../../util/limits.js'
 import { sumBy } from './aggregate.js'
 import type { GroupStats, Member } from '../../../base/types/group.js'
+import type { InternalCache } from '../../internals.js'
 import type { ServerState } from '../context.js'
 import type { SendEvent } from './event-streams.js'
 import type { LocalSnapshot, MemberCounts, MemberView, Status } from './snapshot.js'
@@ -22,7 +24,10 @@ const HALF_LIFE = 10
 type MemberEventKind = 'join' | 'leave' | 'fail'
 
 export class LocalStatus {
-  readonly #server: ServerState
+  /** Counts the keys that HTTP clients ask for. */
+  readonly hotKeys = new HotKeys()
+  readonly #cache: InternalCache
+  readonly #served: ServerState['served']
   readonly #startedAt = performance.now()
   /** One sample per second, the oldest first. */
   readonly #history: MemberCounts[] = []
@@ -39,14 +44,15 @@ export class LocalStatus {
   #memory = { rss: 0, heapUsed: 0 }
   #seconds = 0
 
-  constructor (server: ServerState) {
-    this.#server = server
+  constructor (cache: InternalCache, served: ServerState['served']) {
+    this.#cache = cache
+    this.#served = served
     this.#totals = countsOf(Object.values(this.#groups()))
     const { signal } = this.#closing
     for (const kind of ['join', 'leave', 'fail'] as const) {
-      server.cache.addEventListener(`member:${kind}`, ({ detail }) => { this.#onMember(kind, detail) }, { signal })
+      cache.addEventListener(`member:${kind}`, ({ detail }) => { this.#onMember(kind, detail) }, { signal })
     }
-    server.cache.addEventListener('ring:change', () => { this.#shares = undefined }, { signal })
+    cache.addEventListener('ring:change', () => { this.#shares = undefined }, { signal })
   }
 
   /**
@@ -61,7 +67,7 @@ export class LocalStatus {
   }
 
   status (): Status {
-    const { cache, served, internals } = this.#server
+    const cache = this.#cache
     const { members, connections } = cache.stats()
     const groups = this.#groups()
     try {
@@ -80,7 +86,7 @@ export class LocalStatus {
       uptime: Math.round(performance.now() - this.#startedAt),
       members,
       connections,
-      served: [...new Set([...served.keys(), ...internals.isStore ? Object.keys(groups) : []])],
+      served: [...new Set([...this.#served.keys(), ...cache.store === undefined ? [] : Object.keys(groups)])],
       groups,
       memory: { ...this.#memory, cached: sumBy(Object.values(groups), ({ bytes, hotBytes }) => bytes + hotBytes) }
     }
@@ -90,7 +96,7 @@ export class LocalStatus {
   members (goneFor = GONE_LISTED_FOR): MemberView[] {
     const now = performance.now()
     const shares = this.#shares ??= this.#estimateShares()
-    const present = this.#server.cache.members.map(member =>
+    const present = this.#cache.members.map(member =>
       ({ member, at: this.#joinedAt.get(member.peerId.toString()) ?? this.#startedAt }))
     return [...present, ...[...this.#gone.values()].filter(({ at }) => now - at < goneFor)].map(({ member, at }) => {
       const { name, displayName = name, self, state, weight, incarnation } = member
@@ -115,7 +121,7 @@ export class LocalStatus {
       ...this.status(),
       members: this.members(),
       rates: this.#history.at(-1) ?? countsOf([]),
-      hottest: this.#server.hotKeys.top(10).map(hot => ({ ...hot, gets: Math.ceil(hot.gets) })),
+      hottest: this.hotKeys.top(10).map(hot => ({ ...hot, gets: Math.ceil(hot.gets) })),
       events: this.#events.map(({ at, ...event }) => ({ ...event, ago: Math.round(performance.now() - at) }))
     }
   }
@@ -148,7 +154,7 @@ export class LocalStatus {
     const counts = { ...this.#totals }
     for (const name of Object.keys(counts) as Array<keyof MemberCounts>) counts[name] -= last[name]
     if (this.#history.push(counts) > HISTORY) this.#history.shift()
-    if (++this.#seconds % HALF_LIFE === 0) this.#server.hotKeys.age(0.5)
+    if (++this.#seconds % HALF_LIFE === 0) this.hotKeys.age(0.5)
     this.#publish()
   }
 
@@ -158,18 +164,17 @@ export class LocalStatus {
 
   /** All groups of the member, except those through which HTTP servers talk to each other. */
   #groups (): Status['groups'] {
-    const all = Object.entries(this.#server.cache.stats().groups)
+    const all = Object.entries(this.#cache.stats().groups)
     return Object.fromEntries(all.filter(([name]) => !HTTP_SERVER_GROUPS.includes(name)))
   }
 
   /** Each member's share of the keys, by peer id. */
   #estimateShares (): Map<string | undefined, number> {
-    const { served, internals } = this.#server
-    const [first] = served.values()
+    const [first] = this.#served.values()
     const shares = new Map<string | undefined, number>()
     for (const key of SAMPLE_KEYS) {
       // not all members need have the groups of this server
-      const id = (internals.ownerOf(key) ?? first?.group.owner(key))?.peerId.toString()
+      const id = (this.#cache.monitor?.ownerOf(key) ?? first?.group.owner(key))?.peerId.toString()
       shares.set(id, (shares.get(id) ?? 0) + 1 / SAMPLE_KEYS.length)
     }
     return shares

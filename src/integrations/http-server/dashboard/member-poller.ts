@@ -3,7 +3,8 @@
 import { median, sumBy } from './aggregate.js'
 import { HIGH_DELAY, type MemberMeasurements } from './health.js'
 import { ratesOf, type History } from './history.js'
-import type { Figures, MemberInternals } from '../../internals.js'
+import type { Figures } from '../../../rpc/wire/figures.js'
+import type { InternalCache } from '../../internals.js'
 import type { KeySummary, MemberSummary } from './snapshot.js'
 import type { ReceivedNews } from './timeline.js'
 
@@ -32,15 +33,15 @@ export class MemberPoller {
   readonly #answers: Array<{ took: number, cpu: number, delay: number, members: number }> = []
 
   /** Never rejects. @param history - gets the member's past with its first answer */
-  async poll (id: string, internals: MemberInternals, keys: readonly KeySummary[], history: History): Promise<void> {
-    if (this.#isAsking) return
+  async poll (id: string, { monitor }: InternalCache, keys: readonly KeySummary[], history: History): Promise<void> {
+    if (this.#isAsking || monitor === undefined) return
     this.#isAsking = true
     const askedAt = performance.now()
     const before = this.figures
     const news = before !== undefined &&
       (before.process.news !== this.#newsRead.counter || askedAt - this.#newsRead.at > NEWS_INTERVAL)
     try {
-      const figures = await internals.figuresOf(id, { past: before === undefined, keys, news })
+      const figures = await monitor.figuresOf(id, { past: before === undefined, keys, news })
       const { process } = figures
       if (before === undefined) history.addPast(id, figures, Date.now())
       if (figures.news !== undefined) {

@@ -3,7 +3,8 @@
 
 import { VARIANTS_TAG } from '../origin/origin-group.js'
 import type { Member } from '../../../base/types/group.js'
-import type { MemberInternals, News } from '../../internals.js'
+import type { InternalCache } from '../../internals.js'
+import type { News } from '../../../rpc/wire/figures.js'
 
 /** An event in the cluster, as the charts mark it. */
 export interface Mark {
@@ -69,9 +70,9 @@ export function timelineOf (reports: readonly ReceivedNews[], present: readonly 
 }
 
 /** Adds the removals of tags and of whole groups. @returns the marks of the last `span` milliseconds, latest first */
-export function withRemovals (marks: readonly Mark[], internals: MemberInternals, span: number): Mark[] {
+export function withRemovals (marks: readonly Mark[], cache: InternalCache, span: number): Mark[] {
   const now = Date.now()
-  const removals = internals.wideRemovals(Infinity).flatMap(({ ago, removal }): Mark | Mark[] => {
+  const removals = (cache.monitor?.wideRemovals() ?? []).flatMap(({ ago, removal }): Mark | Mark[] => {
     const { group } = removal
     if (removal.kind !== 'tag') return { at: now - ago, kind: 'group', name: group }
     return removal.tag.startsWith(VARIANTS_TAG) ? [] : { at: now - ago, kind: 'tag', name: removal.tag, group }

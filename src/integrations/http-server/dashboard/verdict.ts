@@ -1,6 +1,6 @@
 // Sums up the findings of all members and groups: whether the cluster is healthy, and if not, why.
 
-import { isPresent } from '../../internals.js'
+import { isPresent } from '../../../membership/member-record.js'
 import { count, percent, plural } from '../page/format.js'
 import { HELP, warning, worstFirst, type Finding, type Help } from './health.js'
 import type { Member } from '../../../base/types/group.js'

@@ -21,7 +21,7 @@ import { appended, isEndToEnd, selectionOf, textOf, valueOf, type Fields } from 
 import { endBody, readWhole, type BodyStream } from './body.js'
 import { examine, fits, isPersonal, isPersonalVariant, mayServeOnError, validators, type Head } from './freshness.js'
 import { OriginUrls } from './origin-urls.js'
-import { relayOf, type RelayedRequest } from './owner-relay.js'
+import { openRelay, type Relay } from './owner-relay.js'
 import { Spool } from './spool.js'
 import type { GetOptions, Group, GroupOptions, LoadContext } from '../../../base/types/group.js'
 import type { ServedGroupSettings, ServerSettings } from '../options.js'
@@ -96,6 +96,7 @@ export class OriginGroup {
   readonly #settings: ServedGroupSettings
   readonly #server: ServerSettings
   readonly #ask: AskOrigin
+  readonly #relay: Relay
   readonly #waiting = new Map<string, Set<WaitingClient>>()
   readonly #uncacheable = new LRUCache<string, true>(UNCACHEABLE)
   readonly #storedElsewhere = new LRUCache<string, true>(STORED_ELSEWHERE)
@@ -113,7 +114,6 @@ export class OriginGroup {
     this.#server = server
     this.#ask = ask
     this.urls = new OriginUrls(settings.origin as string, name)
-    const relay = relayOf(server.cache)
     this.group = server.cache.group(name, {
       ...options,
       load: (key, context) => this.#load(key, context),
@@ -123,7 +123,7 @@ export class OriginGroup {
       // #load enforces the real limit: it fails only if a stale response may replace the failure
       staleIfError: () => KEPT_TO_VALIDATE
     })
-    relay.serve({ group: this.group, answer: (request, signal) => this.#serveRelayed(request, signal) })
+    this.#relay = openRelay(server.cache, this.group, (key, request) => this.#serveRelayed(key, request))
   }
 
   /**
@@ -256,8 +256,9 @@ export class OriginGroup {
     if (group.owner(key).self || this.#storedElsewhere.has(key) || group.peek(key) !== undefined) {
       return this.#findHere(key, request)
     }
-    const reply = await relayOf(this.#server.cache).ask(group, { key, ...request }, request.signal)
-    if (reply === undefined) return undefined
+    const reply = await this.#relay(key, request)
+    // the group's own get fails over if the owner is gone, and a store has this member load the value
+    if (reply === undefined) return this.#findHere(key, request)
     const response = decodeEnvelope(reply)
     if (response.notes?.isKept !== true) {
       return this.#forClient({ ...response, found: 'miss', isStored: false }, key, request)
@@ -283,7 +284,7 @@ export class OriginGroup {
     }, request.timeout)
     try {
       const { value, found: how } = observedGet(this.group, key, { signal: firstOf(request.signal, deadline.signal) })
-      // the relayed request may have brought it there: a store has the asking member serve its own request
+      // the value may have reached this member's memory only because of the relayed request
       const found = how === 'hit' && relayedAt !== undefined ? 'miss' : how
       // a client that has the head of its response sees a later failure in the body
       response = await Promise.race([
@@ -319,8 +320,7 @@ export class OriginGroup {
    * Answers another member that asks for its client. A failure is passed on as the origin's, without this member's part
    * in it.
    */
-  async #serveRelayed ({ key, ...relayed }: RelayedRequest, signal: AbortSignal): Promise<Uint8Array> {
-    const request = { ...relayed, signal }
+  async #serveRelayed (key: string, request: OriginRequest): Promise<Uint8Array> {
     try {
       const response = await this.#findHere(key, request) ?? await this.#bypass(VARIANT.exec(key)?.[1] ?? key, request)
       if (response.isStored && response.storedAt + response.fresh - Date.now() > MIN_FRESH_TO_FETCH) {
@@ -332,7 +332,7 @@ export class OriginGroup {
       })
       return body === undefined ? onlyNotes(NOT_STORED) : encodeEnvelope({ ...response, body })
     } catch (err) {
-      if (signal.aborted || !(err instanceof LoadError)) throw err
+      if (request.signal.aborted || !(err instanceof LoadError)) throw err
       // a body may have broken off after its head: the asking member's client has seen nothing of it
       const previous = this.#previous(key)
       return mayServeOnError(previous) ? encodeEnvelope(previous) : onlyNotes({ failure: messageOf(err.cause ?? err) })

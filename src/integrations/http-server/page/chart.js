@@ -6,7 +6,8 @@ import { clock, size } from './format.js'
 import { byId, element, render, span } from './parts.js'
 
 /** @typedef {import('./events.js').Mark} Mark */
-/** @typedef {{ at: number } & Record<keyof import('../../internals.js').Rates, number | null>} Sample */
+/** @typedef {import('../../../observability/rates.js').Rates} Rates */
+/** @typedef {{ at: number } & Record<keyof Rates, number | null>} Sample */
 /**
  * @typedef {object} ChartKind
  * @property {string} title

@@ -1,0 +1,75 @@
+// Requests of an integration to a given member. Both open a channel of the same name; one sends JSON, and the other's
+// handler responds. No ring chooses the member, nothing is cached, and no two requests share a response.
+//
+// A request travels in a GET frame of the mode 'load', so it has the cancellation, quotas, traces and long responses of
+// that frame. Version 0.2 answers the same frames from a group of the channel's name.
+
+import { TimeoutError } from '@libp2p/interface'
+import { GroupNotFoundError } from '../base/errors.js'
+import { checkKey } from '../base/validation.js'
+import { formatOf } from '../store/codec/built-in.js'
+import { untilAborted } from '../util/abort-signal.js'
+import { Cancellation } from '../util/cancellation.js'
+import { systemClock, within } from '../util/clock.js'
+import type { Codec, Member } from '../base/types/group.js'
+import type { Answerers } from './answerers.js'
+import type { Network } from './network.js'
+import type { Ask } from './wire/ask.js'
+
+export interface ChannelOptions<Request, Response> {
+  readonly name: string
+  /** Encodes the responses. */
+  readonly codec: Codec<Response>
+  /** Responds to another member. The signal aborts when that member stops waiting. */
+  readonly handle: (request: Request, signal: AbortSignal) => Response | Promise<Response>
+}
+
+/**
+ * Sends a request of at most 64 KiB to another member. If a stream is lost, the member may get it twice.
+ *
+ * @param timeout - in milliseconds
+ * @returns undefined if the member has not opened the channel
+ * @throws TimeoutError, the signal's reason, or the reason why the member could not respond
+ */
+export type Channel<Request, Response> =
+  (member: Member, request: Request, timeout: number, signal?: AbortSignal) => Promise<Response | undefined>
+
+/** Version 0.2 also sends requests as ordinary gets. With any other mode it looks for a cached value. */
+const REQUEST_MODES: readonly Ask[] = ['load', 'get', 'forwarded']
+
+export function openChannel<Request, Response> (
+  { answerers, network }: { answerers: Answerers, network: Network },
+  { name, codec, handle }: ChannelOptions<Request, Response>
+): Channel<Request, Response> {
+  answerers.channels.set(name, async get => {
+    const callers: AbortController[] = []
+    get.onCancel = (index, reason) => { callers[index]?.abort(reason) }
+    await Promise.all(get.keys.map(async (text, index) => {
+      if (!REQUEST_MODES.includes(get.ask)) return get.answer(index, undefined)
+      const { signal } = callers[index] = new AbortController()
+      try {
+        // version 0.2 may put a random id before the JSON
+        const bytes = codec.encode(await handle(JSON.parse(text.replace(/^[\w-]+ /, '')) as Request, signal))
+        get.answer(index, { bytes, ttl: 0, tags: [], format: formatOf(codec), mayKeep: false, isPopular: false })
+      } catch (err) {
+        get.fail(index, err)
+      }
+    }))
+  })
+
+  return async ({ peerId }, request, timeout, signal) => {
+    const text = JSON.stringify(request)
+    checkKey(text)
+    const caller = new Cancellation()
+    const fetching = network.peer(peerId.toString()).fetch(name, text, 'load', { caller, waits: 'briefly' })
+    const onLate = (): never => { throw new TimeoutError(`no response within ${timeout} ms`) }
+    try {
+      const response = await untilAborted(signal, within(systemClock, timeout, fetching, onLate))
+      return response && codec.decode(response.bytes)
+    } catch (err) {
+      caller.abort(err as Error)
+      if (err instanceof GroupNotFoundError) return undefined
+      throw err
+    }
+  }
+}
