@@ -42,7 +42,7 @@ export function holdingsOf ({ name, memory, times, clock }: CacheGroup<unknown>)
   const now = clock.now()
   return {
     name,
-    largest: largest.map(({ key, cost }) => ({ key: shownKey(key), bytes: cost })),
+    largest: largest.map(({ key, bytes }) => ({ key: shownKey(key), bytes })),
     beginnings: prefixesOf(sample, memory.stats(), MAX_PREFIXES),
     slow: times.slowest(now).map(({ key, ms, at }) => ({ key: shownKey(key), ms, ago: Math.round(now - at) }))
   }

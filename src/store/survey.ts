@@ -9,7 +9,11 @@ const MAX_SCANNED = 65_536
 /** @param next - where the next page begins; 0 = there is none */
 export interface OwnedKeys { keys: string[], next: number }
 
-export type Survey = Record<'largest' | 'sample', Array<{ key: string, cost: number }>>
+/** `bytes` is the size of the encoded value, and `cost` all the memory that its entry takes. */
+export interface Survey {
+  largest: Array<{ key: string, bytes: number }>
+  sample: Array<{ key: string, cost: number }>
+}
 
 function isMain ({ list }: EntryTable<unknown>, slot: number): boolean {
   return list[slot] === NEW || list[slot] === PROVEN
@@ -40,9 +44,10 @@ export function survey (table: EntryTable<unknown>, largest: number, step: numbe
     if (!isMain(table, slot)) continue
     const cost = (table.cost[slot] as number) + (table.decoded[slot]?.cost ?? 0)
     if (seen++ % step === 0) found.sample.push({ key: table.keyOf(slot), cost })
-    if (cost <= (found.largest[largest - 1]?.cost ?? 0)) continue
-    found.largest = [...found.largest, { key: table.keyOf(slot), cost }]
-      .sort((a, b) => b.cost - a.cost)
+    const bytes = table.length[slot] as number
+    if (bytes <= (found.largest[largest - 1]?.bytes ?? 0)) continue
+    found.largest = [...found.largest, { key: table.keyOf(slot), bytes }]
+      .sort((a, b) => b.bytes - a.bytes)
       .slice(0, largest)
   }
   return found

@@ -281,6 +281,8 @@ export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
 export const RELAY_GROUP = 'side door: questions'
 export const LOCKS_GROUP = 'side door: turns'
 export const HTTP_SERVER_GROUPS: readonly string[] = [RELAY_GROUP, LOCKS_GROUP]
+/** The most keys that the HTTP server lists in one response. */
+export const MAX_LISTED_KEYS = 100_000
 
 /**
  * How long a process waits for others that have left a mark in its folder: members that start together know each other

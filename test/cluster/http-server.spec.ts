@@ -2,7 +2,6 @@
 
 import { expect } from 'chai'
 import { request } from 'node:http'
-import { run } from '../../src/integrations/cli/run.js'
 import { command } from '../support/cli.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { closeServers, HttpOrigin, openAt, openServer, openServers } from '../support/http-servers.js'
@@ -172,12 +171,6 @@ describe('the HTTP server', () => {
     expect(new Uint8Array(await (await fetch(`${url}/v1/users/raw`)).arrayBuffer())).to.deep.equal(Uint8Array.of(0xff))
     expect((await fetch(`${url}/v1/users/none`)).status).to.equal(404)
     expect((await fetch(`${url}/v1/users/42`, { method: 'PUT', body: '{}' })).status).to.equal(405)
-    const printed: string[] = []
-    const command = (...args: string[]): Promise<number> => run([...args, '--url', url], { env: {}, isTerminal: false, print: text => { printed.push(text) }, printError: text => { printed.push(text) }, signal: new AbortController().signal })
-    expect([await command('owner', 'users', '42'), await command('remove', 'users', '42')], printed.join()).to.deep.equal([0, 0])
-    expect(printed[0]).to.include(`owner      ${groups[0]!.owner('42').name}`).and.match(/in memory {2}n\d/)
-    await groups[1]!.get('42')
-    expect(loaded.filter(id => id === '42')).to.have.length(2)
   })
 
   it('reports the owner of a key and its successor', async () => {

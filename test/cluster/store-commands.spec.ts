@@ -51,7 +51,7 @@ describe('the HTTP server of a store', () => {
   it('refuses a group that no member has, and shows no values of a group that it was not given', async () => {
     const { url } = await openAt(store, { showValues: true })
     const { code, err } = await command(['remove', 'mistyped', 'k', '--url', url])
-    expect([code, store.stats().groups['mistyped']], err).to.deep.equal([2, undefined])
+    expect([code, store.stats().groups['mistyped']], err).to.deep.equal([1, undefined])
     await groupOfApp('private').getMany(KEYS)
     for (const path of ['private/k0', 'private:key?key=k0']) expect((await fetch(`${url}/v1/${path}`)).status).to.equal(404)
     expect((await fetch(`${url}/v1/private:getMany`, { method: 'POST', body: '{"keys":["k0"]}' })).status).to.equal(404)

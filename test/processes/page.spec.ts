@@ -3,10 +3,9 @@
 import { expect } from 'chai'
 import { CHROMIUM, openBrowser } from '../support/browser.js'
 import { endServed, serve } from '../support/cli.js'
-import { events } from '../support/http-servers.js'
+import { snapshotOf } from '../support/http-servers.js'
 import { until } from '../support/until.js'
 import { leaveOut } from '../support/leave-out.js'
-import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
 import type { Served } from '../support/cli.js'
 import type { Browser, Page } from 'playwright-core'
 
@@ -128,11 +127,7 @@ describe('the live page', function () {
       expect(await page.locator('#verdict').innerText()).to.match(/^No update since \d\d:\d\d:\d\d/).and.include('m0, which serves this page, does not answer')
       expect(await page.locator('#reasons a').first().getAttribute('href')).to.equal(`${second.url}/`)
     }
-    // a member says where its page is in its second answer; the page hears of each look before this stream, which is opened later
-    const watched = events(`${first.url}/v1/cluster`)
-    await until(async () => (await watched.next('look') as ClusterSnapshot).members.every(member => member.page !== null))
-    await watched.next('look')
-    watched.end()
+    await snapshotOf(first.url, ({ members }) => members.every(member => member.page !== null))
     first.signal('SIGSTOP')
     await isOld()
     first.signal('SIGCONT')

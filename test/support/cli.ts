@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { run } from '../../src/integrations/cli/run.js'
 import { argumentsOf } from './program.js'
+import type { Shell } from '../../src/integrations/cli/command.js'
 import type { ChildProcess } from 'node:child_process'
 
 const MAIN = argumentsOf(new URL('../../src/integrations/cli/main.ts', import.meta.url))
@@ -18,10 +19,19 @@ function environment (env: Record<string, string>): NodeJS.ProcessEnv {
 }
 
 /** A command in this process, which takes a hundredth of the time. */
-export async function command (args: readonly string[], env: Record<string, string> = {}): Promise<Outcome> {
+export async function command (
+  args: readonly string[],
+  env: Record<string, string> = {},
+  shell?: Partial<Shell>
+): Promise<Outcome> {
   const said = { out: '', err: '' }
-  const code = await run([...args], {
-    env, isTerminal: false, signal: new AbortController().signal, print: text => { said.out += `${text}\n` }, printError: text => { said.err += `${text}\n` }
+  const code = await run(args, {
+    env,
+    isTerminal: false,
+    signal: new AbortController().signal,
+    print: output => { said.out += typeof output === 'string' ? `${output}\n` : output.toString('latin1') },
+    printError: text => { said.err += `${text}\n` },
+    ...shell
   })
   return { code, ...said }
 }

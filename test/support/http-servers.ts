@@ -44,30 +44,6 @@ export async function closeServers (): Promise<void> {
   origins.clear()
 }
 
-/** Server-sent events, one after the other. */
-export function events (url: string): { next (name: string): Promise<unknown>, end (): void } {
-  const ending = new AbortController()
-  const parts = (async function * () {
-    const { body } = await fetch(url, { signal: ending.signal })
-    let text = ''
-    for await (const part of (body ?? []) as AsyncIterable<Uint8Array>) {
-      const blocks = (text + Buffer.from(part).toString()).split('\n\n')
-      text = blocks.pop() ?? ''
-      yield * blocks
-    }
-  })()
-  return {
-    async next (name) {
-      for (;;) {
-        const { value } = await parts.next()
-        if (value === undefined) throw new Error(`${url} has ended`)
-        if (value.startsWith(`event: ${name}\n`)) return JSON.parse(value.slice(value.indexOf('data: ') + 6)) as unknown
-      }
-    },
-    end () { ending.abort() }
-  }
-}
-
 /** The first snapshot of the live page that meets a condition. */
 export async function snapshotOf (
   url: string,

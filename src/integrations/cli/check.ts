@@ -1,10 +1,9 @@
 // The command `check`: says once whether the cluster is healthy, for scripts and probes.
 
 import { HIGH_DELAY, WARM_UP } from '../http-server/dashboard/health.js'
-import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
 import { escaped, reasonsOf } from './terminal.js'
-import type { ClusterSnapshot, MemberSummary } from '../http-server/dashboard/snapshot.js'
+import type { MemberSummary } from '../http-server/dashboard/snapshot.js'
 import type { Command } from './command.js'
 
 /**
@@ -17,7 +16,6 @@ const TIMEOUT = 20_000
 
 export const check: Command = {
   name: 'check',
-  args: [],
   summary: 'Says whether the whole cluster is healthy, and if not, what is wrong and what to do.',
   details: 'Exit code 0: it is healthy; 1: it is not; 2: no member could be asked.\n' +
     'The check takes a second, or several if a member is slow or does not answer.',
@@ -25,10 +23,7 @@ export const check: Command = {
   async run (parsed, shell) {
     const client = await clientOf(parsed, shell)
     let snapshots = 0
-    for await (const [event, data] of client.events('/v1/cluster', TIMEOUT)) {
-      if (event === 'failed') throw new CliError(`${client.url} has no figures: ${String(data)}`)
-      if (event !== 'look') continue
-      const { name, displayName = name, cluster, members, whole: { verdict } } = data as ClusterSnapshot
+    for await (const { name, displayName, cluster, members, whole: { verdict } } of client.snapshots(TIMEOUT)) {
       if (++snapshots < MAX_SNAPSHOTS && members.some(isUndecided)) continue
       const states = members.map(({ name, state, findings }) => ({ name, state, findings }))
       const heading = `${verdict.title}: cluster ${escaped(cluster)}, seen by ${escaped(displayName)}`

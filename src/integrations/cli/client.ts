@@ -4,7 +4,8 @@ import { firstOf } from '../../util/abort-signal.js'
 import { readEvents } from '../http-server/page/events.js'
 import { CliError } from './cli-error.js'
 import { checkToken, problemOfToken, secretsIn } from './secrets.js'
-import type { Status } from '../http-server/dashboard/snapshot.js'
+import type { HistoryColumns } from '../http-server/dashboard/history.js'
+import type { ClusterSnapshot, Status } from '../http-server/dashboard/snapshot.js'
 import type { Command, Parsed, Shell } from './command.js'
 
 const DEFAULT_URL = 'http://127.0.0.1:4580'
@@ -15,9 +16,9 @@ export const CLIENT_FLAGS: Command['flags'] = {
   json: { help: 'print JSON' }
 }
 
-/** Milliseconds. A removal may wait for members that do not answer. */
-const READ_TIMEOUT = 10_000
-const CHANGE_TIMEOUT = 60_000
+/** Milliseconds for a member's own status, and for requests that may wait for a load or for silent members. */
+const STATUS_TIMEOUT = 10_000
+const TIMEOUT = 60_000
 /**
  * What fetch refuses in a header, with an error that may show the header. Other malformed tokens are sent: a server
  * without a token ignores them.
@@ -38,7 +39,7 @@ export async function clientOf ({ flags }: Parsed, { env, signal }: Shell): Prom
   }
   if (NOT_IN_HEADERS.test(token ?? '')) checkToken(token)
   const client = new Client(url.replace(/\/+$/, ''), token, signal)
-  const status = await client.get<Status>('/v1/status')
+  const status = await client.get<Status>('v1/status', STATUS_TIMEOUT)
   if (status.service !== 'groupcache') throw client.notAMember()
   return Object.assign(client, { status })
 }
@@ -55,32 +56,36 @@ export class Client {
     this.#signal = signal
   }
 
-  async get<T> (path: string): Promise<T> {
-    const response = await this.#request('GET', path, READ_TIMEOUT)
+  async get<T> (path: string, timeout?: number): Promise<T> {
+    const response = await this.request(path, {}, timeout)
     const body: unknown = await response.json().catch(() => undefined)
     if (body === null || typeof body !== 'object') throw this.notAMember(': its response is not JSON')
     return body as T
   }
 
-  async delete (path: string): Promise<void> {
-    await this.#request('DELETE', path, CHANGE_TIMEOUT)
-  }
-
   /**
-   * Yields the name and data of each server-sent event, until the command is interrupted.
+   * Yields a snapshot of the cluster each second, until the command is interrupted.
    * @param timeout - for the whole stream
    */
-  async * events (path: string, timeout = Infinity): AsyncGenerator<[string, unknown]> {
+  async * snapshots (timeout: number, onHistory?: (history: HistoryColumns) => void): AsyncGenerator<ClusterSnapshot> {
     const signal = this.#signalFor(timeout)
-    const response = await this.#request('GET', path, timeout, signal)
+    const response = await this.request('v1/cluster', { signal }, timeout)
+    let ending = new CliError(`${this.url} has closed the connection`, 1)
     try {
-      yield * readEvents(response)
+      for await (const [event, data] of readEvents(response)) {
+        if (event === 'look') yield data as ClusterSnapshot
+        if (event === 'history') onHistory?.(data as HistoryColumns)
+        if (event === 'failed') {
+          ending = new CliError(`${this.url} has no figures: ${String(data)}`)
+          break
+        }
+      }
     } catch (err) {
-      if (this.#signal.aborted) return
-      if (signal.aborted) throw this.#unreachable(signal.reason, timeout)
-      throw new CliError(`the connection to ${this.url} was lost: ${reasonOf(err, 0)}`, 1)
+      ending = signal.aborted
+        ? this.#unreachable(signal.reason, timeout)
+        : new CliError(`the connection to ${this.url} was lost: ${reasonOf(err, 0)}`, 1)
     }
-    if (!this.#signal.aborted) throw new CliError(`${this.url} has closed the connection`, 1)
+    if (!this.#signal.aborted) throw ending
   }
 
   notAMember (reason = ''): CliError {
@@ -95,20 +100,21 @@ export class Client {
     return timeout === Infinity ? this.#signal : firstOf(this.#signal, AbortSignal.timeout(timeout))
   }
 
-  async #request (method: string, path: string, timeout: number, signal = this.#signalFor(timeout)): Promise<Response> {
+  async request (path: string, init?: RequestInit, timeout = TIMEOUT): Promise<Response> {
     const headers = this.#token === undefined ? {} : { authorization: `Bearer ${this.#token}` }
-    const response = await fetch(this.url + path, { method, signal, headers, redirect: 'manual' }).catch(
-      (err: unknown) => {
-        this.#signal.throwIfAborted()
-        throw this.#unreachable(err, timeout)
-      }
-    )
-    if (response.ok) return response
+    const response = await fetch(`${this.url}/${path}`, {
+      signal: this.#signalFor(timeout), headers, redirect: 'manual', ...init
+    }).catch((err: unknown) => {
+      this.#signal.throwIfAborted()
+      throw this.#unreachable(err, timeout)
+    })
+    // a key's value may have any status, such as an origin's 404
+    if (response.ok || (path.includes(':key?') && response.headers.has('cache-status'))) return response
     const { status } = response
     const body = await response.json().catch(() => undefined) as { error?: Partial<Error> } | undefined
     const { name, message } = body?.error ?? {}
     if (typeof name !== 'string' || typeof message !== 'string') throw this.notAMember(`: it responded with ${status}`)
-    if (status !== 401) throw new CliError(`${name}: ${message}`, status === 404 ? 2 : 1)
+    if (status !== 401) throw new CliError(`${name}: ${message}`, 1)
     throw new CliError([`${this.url} denied access`, message, problemOfToken(this.#token) ?? []].flat().join(': '))
   }
 }

@@ -25,15 +25,18 @@ export interface Shell {
    * @returns a function that stops listening
    */
   readonly onKey?: ((listener: (key: string) => void) => () => void) | undefined
-  readonly print: (text: string) => void
+  /** Prints a string as a line, and bytes as they are. */
+  readonly print: (output: string | Buffer) => void
   /** Aborts when the command is interrupted. */
   readonly signal: AbortSignal
 }
 
 export interface Command {
   readonly name: string
-  /** The names of the positional arguments, as in `<group> <key>`. */
-  readonly args: readonly string[]
+  /** The positional arguments, as in `<group> [prefix]`; those in square brackets are optional. @default none */
+  readonly args?: string
+  /** Returns the arguments that replace `args` with these flags, if any. */
+  readonly argsWith?: (flags: Parsed['flags']) => string | undefined
   readonly summary: string
   /** Further paragraphs for the help. */
   readonly details?: string

@@ -8,7 +8,7 @@ import type { Command } from './command.js'
 
 export const forget: Command = {
   name: 'forget',
-  args: ['folder'],
+  args: '<folder>',
   summary: 'Deletes the values that stopped members have saved in a folder. Use it if the data has changed since.',
   details: 'Run it before they start again. Running members keep what they have in memory: remove it there.',
   flags: { json: { help: 'print JSON' } },

@@ -37,7 +37,7 @@ process.exitCode = await run(process.argv.slice(2), {
   rows: () => process.stdout.rows || Infinity,
   onKey: process.stdin.isTTY ? onKey : undefined,
   signal: interrupt.signal,
-  print: text => { process.stdout.write(`${text}\n`) },
+  print: output => { process.stdout.write(typeof output === 'string' ? `${output}\n` : output) },
   printError: text => { process.stderr.write(`${text}\n`) }
 })
 // a listener for messages from the parent, such as PM2's module, would keep the process alive

@@ -1,29 +1,34 @@
-// The commands that send one request to a running member: status, members, owner, remove.
+// The commands that query or change the cache through a running member.
 
+import { bodyAsJson } from '../http-server/envelope.js'
+import { MAX_LISTED_KEYS } from '../../util/constants.js'
+import { pathOf } from '../http-server/page/events.js'
 import { NONE, duration, percent, plural, size } from '../http-server/page/format.js'
+import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
 import { escaped, table } from './terminal.js'
 import type { MemberView } from '../http-server/dashboard/snapshot.js'
-import type { Command } from './command.js'
+import type { Command, Parsed } from './command.js'
 
 /** A command that asks for a result, and prints it as JSON or as lines for people. */
 function query<T> (
-  command: Pick<Command, 'name' | 'args' | 'summary'>,
-  ask: (client: Awaited<ReturnType<typeof clientOf>>, ...args: string[]) => T | Promise<T>,
+  command: Omit<Command, 'flags' | 'run'> & Partial<Pick<Command, 'flags'>>,
+  ask: (client: Awaited<ReturnType<typeof clientOf>>, parsed: Parsed) => T | Promise<T>,
   linesOf: (result: T) => string[]
 ): Command {
   return {
-    ...command,
     flags: CLIENT_FLAGS,
+    ...command,
     async run (parsed, shell) {
-      const result = await ask(await clientOf(parsed, shell), ...parsed.args)
-      shell.print(parsed.flags.json === true ? JSON.stringify(result) : linesOf(result).join('\n'))
+      const result = await ask(await clientOf(parsed, shell), parsed)
+      const lines = parsed.flags.json === true ? [JSON.stringify(result)] : linesOf(result)
+      if (lines.length > 0) shell.print(lines.join('\n'))
     }
   }
 }
 
 export const status = query(
-  { name: 'status', args: [], summary: "Shows a member's state, its memory and the counts of its groups." },
+  { name: 'status', summary: "Shows a member's state, its memory and the counts of its groups." },
   client => client.status,
   ({ cluster, members, connections, uptime, memory, groups, ...member }) => [
     `member ${nameOf(member)} of cluster ${escaped(cluster)}, up for ${duration(uptime)}: ` +
@@ -51,10 +56,9 @@ export const status = query(
 export const members = query(
   {
     name: 'members',
-    args: [],
     summary: 'Lists the members with their shares of the keys, and those that left recently.'
   },
-  async client => (await client.get<{ members: MemberView[] }>('/v1/members')).members,
+  async client => (await client.get<{ members: MemberView[] }>('v1/members')).members,
   all => [table(['name', 'state', 'keys', 'for', 'weight', 'address'], all.map(member => [
     nameOf(member) + (member.self ? ' *' : ''),
     member.state,
@@ -65,7 +69,7 @@ export const members = query(
   ]))]
 )
 
-interface NamedMember { name: string, displayName?: string, peerId: string }
+interface NamedMember { displayName: string, peerId: string }
 interface KeyLocation {
   owner: NamedMember
   successor: NamedMember | null
@@ -76,10 +80,10 @@ interface KeyLocation {
 export const owner = query(
   {
     name: 'owner',
-    args: ['group', 'key'],
+    args: '<group> <key>',
     summary: "Shows a key's owner and its successor, and which members have the key in memory. Loads nothing."
   },
-  (client, group, key) => client.get<KeyLocation>(pathOf(group, 'owner', key)),
+  (client, { args: [group = '', key = ''] }) => client.get<KeyLocation>(pathOf(group, 'owner', { key })),
   ({ owner, successor, cachedAt, unknown }) => [
     `owner      ${nameOf(owner)}  ${owner.peerId}`,
     `successor  ${successor === null ? 'none' : `${nameOf(successor)}  ${successor.peerId}`}`,
@@ -88,24 +92,66 @@ export const owner = query(
   ]
 )
 
+export const get: Command = {
+  name: 'get',
+  args: '<group> <key>',
+  summary: 'Prints the value of a key. As any get does, it loads a value that is not cached.',
+  details: 'A pipe or a file gets the exact bytes. Exit code 1: the key has no value.',
+  flags: CLIENT_FLAGS,
+  async run (parsed, shell) {
+    const [group = '', key = ''] = parsed.args
+    const response = await (await clientOf(parsed, shell)).request(pathOf(group, 'key', { key }))
+    const bytes = Buffer.from(await response.arrayBuffer())
+    if (!response.ok) throw new CliError(`the key has no value: status ${response.status}`, 1)
+    const contentType = response.headers.get('content-type')
+    if (parsed.flags.json === true) shell.print(JSON.stringify({ group, key, contentType, ...bodyAsJson(bytes) }))
+    else shell.print(shell.isTerminal ? bytes.toString().replaceAll(/[^\n\t]+/g, escaped) : bytes)
+  }
+}
+
+export const keys = query(
+  { name: 'keys', args: '<group> [prefix]', summary: 'Lists the cached keys of a group at all members, one per line.' },
+  async (client, { args: [group = '', prefix = ''] }) => {
+    const path = pathOf(group, 'keys', { prefix, limit: String(MAX_LISTED_KEYS) })
+    const { keys, hasMore } = await client.get<{ keys: string[], hasMore: boolean }>(path)
+    // a script would take a part of the keys for all of them
+    if (hasMore) throw new CliError(`more than ${plural(keys.length, 'key')} match: give a longer prefix`, 1)
+    return keys
+  },
+  all => all.map(escaped)
+)
+
 export const remove = query(
   {
     name: 'remove',
-    args: ['group', 'key'],
-    summary: 'Removes a key from all members. Afterwards none serves the old value.'
+    args: '<group> <key>',
+    argsWith: ({ tag }) => tag === undefined ? undefined : '[group]',
+    summary: 'Removes a key, or with --tag all values that have a tag. Afterwards no member serves them.',
+    details: 'groupcache remove --tag TAG [group] removes the tag from all groups, or from the one that is named.',
+    flags: { tag: { multiple: true, value: 'TAG', help: 'remove by this tag instead of a key' }, ...CLIENT_FLAGS }
   },
-  async (client, group, key) => {
-    await client.delete(pathOf(group, 'key', key))
-    return { removed: true, group, key }
+  async (client, { args: [group, key], flags }) => {
+    const tags = flags.tag as string[] | undefined
+    if (key !== undefined) await client.request(pathOf(group as string, 'key', { key }), { method: 'DELETE' })
+    for (const tag of tags ?? []) {
+      const path = group === undefined ? 'v1/removeByTag' : pathOf(group, 'removeByTag')
+      await client.request(path, { method: 'POST', body: JSON.stringify({ tag }) })
+    }
+    return { removed: true, group, key, tags }
   },
-  ({ group, key }) => [`removed ${escaped(key)} of ${escaped(group)}`]
+  ({ group = 'every group', key, tags }) =>
+    (tags?.map(tag => `removed tag ${tag} from ${group}`) ?? [`removed ${key} of ${group}`]).map(escaped)
 )
 
-function pathOf (group: string, operation: string, key: string): string {
-  return `/v1/${encodeURIComponent(group)}:${operation}?key=${encodeURIComponent(key)}`
-}
+export const clear = query(
+  { name: 'clear', args: '<group>', summary: 'Removes all values of a group. Afterwards no member serves them.' },
+  async (client, { args: [group = ''] }) => {
+    await client.request(pathOf(group, 'clear'), { method: 'POST' })
+    return { cleared: true, group }
+  },
+  ({ group }) => [`cleared ${escaped(group)}`]
+)
 
-/** Members of version 0.1 send no `displayName`. */
-function nameOf ({ name, displayName = name }: NamedMember): string {
+function nameOf ({ displayName }: NamedMember): string {
   return escaped(displayName)
 }

@@ -6,12 +6,12 @@ import { VERSION } from '../../util/constants.js'
 import { check } from './check.js'
 import { CliError } from './cli-error.js'
 import { forget } from './forget.js'
-import { members, owner, remove, status } from './queries.js'
+import { clear, get, keys, members, owner, remove, status } from './queries.js'
 import { serve, store } from './serve.js'
 import { top } from './top.js'
 import type { Command, Parsed, Shell } from './command.js'
 
-const COMMANDS = [serve, store, check, top, status, members, owner, remove, forget]
+const COMMANDS = [serve, store, check, top, status, members, get, keys, owner, remove, clear, forget]
 const HELP_FLAG: Command['flags'] = { help: { short: 'h', help: 'show this help' } }
 
 interface MainShell extends Shell {
@@ -62,22 +62,23 @@ function parse (command: Command, args: string[]): Parsed {
   } catch (err) {
     throw new CliError(`${name}: ${messageOf(err)}`)
   }
-  const { values, positionals } = parsed
-  if (values.help !== true && positionals.length !== command.args.length) {
-    const expected = argumentsOf(command).trim() || 'no arguments'
+  const { values: flags, positionals } = parsed as { values: Parsed['flags'], positionals: string[] }
+  const expected = command.argsWith?.(flags) ?? command.args ?? 'no arguments'
+  const countOf = (bracket: RegExp): number => expected.match(bracket)?.length ?? 0
+  if (flags.help !== true && (positionals.length < countOf(/</g) || positionals.length > countOf(/[<[]/g))) {
     throw new CliError(`${name}: expected ${expected}, got ${positionals.length}; see groupcache ${name} --help`)
   }
-  return { flags: values as Parsed['flags'], args: positionals }
+  return { flags, args: positionals }
 }
 
-function argumentsOf ({ args }: Command): string {
-  return args.map(arg => ` <${arg}>`).join('')
+function usageOf ({ name, args = '' }: Command): string {
+  return `${name} ${args}`.trim()
 }
 
 function overview (): string {
   return [
     'groupcache <command> [options]\n',
-    ...COMMANDS.map(command => `  ${command.name}${argumentsOf(command)}`.padEnd(24) + command.summary),
+    ...COMMANDS.map(command => `  ${usageOf(command)}`.padEnd(25) + command.summary),
     '\ngroupcache <command> --help lists the options of a command. groupcache --version prints the version.'
   ].join('\n')
 }
@@ -91,7 +92,7 @@ function helpOf (command: Command): string {
   )
   const width = Math.max(...rows.map(({ usage }) => usage.length)) + 2
   return [
-    `groupcache ${command.name}${argumentsOf(command)} [options]`,
+    `groupcache ${usageOf(command)} [options]`,
     command.summary,
     command.details,
     `Options:\n${rows.map(({ usage, help }) => usage.padEnd(width) + help).join('\n')}`

@@ -12,7 +12,6 @@ const SOURCES = 'Each option may also be set in the environment (--http-port is 
 
 export const serve: Command = {
   name: 'serve',
-  args: [],
   summary: 'Runs a member of the cluster with an HTTP server. Values come from an HTTP origin, or clients PUT them.',
   details: SOURCES,
   flags: SERVE_FLAGS,
@@ -21,7 +20,6 @@ export const serve: Command = {
 
 export const store: Command = {
   name: 'store',
-  args: [],
   summary: 'Runs a member that stores the values of all groups, for client-only applications (`weight: 0`).',
   details: `It needs no code for any group, and has the same HTTP server as \`serve\`.\n${SOURCES}`,
   flags: STORE_FLAGS,

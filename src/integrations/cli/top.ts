@@ -1,7 +1,7 @@
 // The command `top`: shows what the whole cluster does, once a second.
 
 import { firstOf } from '../../util/abort-signal.js'
-import { OUTDATED_AFTER, describe } from '../http-server/page/events.js'
+import { OUTDATED_AFTER, describe, mainMarks } from '../http-server/page/events.js'
 import { NONE, clock, count, duration, hitRate, latency, percent, size } from '../http-server/page/format.js'
 import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
@@ -27,7 +27,6 @@ type SecondRates = Record<'gets' | 'loads', number>
 
 export const top: Command = {
   name: 'top',
-  args: [],
   summary: 'Shows the health, the members and the hottest keys of the whole cluster, once a second. Press q to quit.',
   flags: { ...CLIENT_FLAGS, count: { short: 'n', value: 'N', help: 'exit after N updates' } },
   async run (parsed, shell) {
@@ -41,18 +40,14 @@ export const top: Command = {
     let seconds: SecondRates[] = []
     const timer = setInterval(() => {
       if (last === undefined || json === true || performance.now() - last.at < OUTDATED_AFTER) return
-      const { name, displayName = name, cluster, whole } = last.snapshot
+      const { displayName, cluster, whole } = last.snapshot
       show(`? NO UPDATE SINCE ${clock(whole.at)}   cluster ${escaped(cluster)}\n` +
         wrapped(`${escaped(displayName)} does not answer${alternativesOf(last.snapshot)}`) +
         (shell.isTerminal ? `\n\nThe last update:\n\n${last.text}` : ''))
     }, 1_000)
     const stopKeys = shell.onKey?.(key => { if (key === 'q') quitting.abort() })
     try {
-      for await (const [event, data] of client.events('/v1/cluster')) {
-        if (event === 'history') seconds = eachSecond(data as HistoryColumns)
-        if (event === 'failed') throw new CliError(`${client.url} has no figures: ${String(data)}`, 1)
-        if (event !== 'look') continue
-        const snapshot = data as ClusterSnapshot
+      for await (const snapshot of client.snapshots(Infinity, history => { seconds = eachSecond(history) })) {
         seconds = [...seconds, snapshot.whole.rates].slice(-SECONDS)
         const text = json === true ? JSON.stringify(snapshot) : screenOf(snapshot, seconds, shell.rows?.())
         last = { snapshot, text, at: performance.now() }
@@ -95,7 +90,7 @@ function alternativesOf ({ members }: ClusterSnapshot): string {
 
 /** @param height - of the terminal, in rows */
 function screenOf (
-  { name, displayName = name, cluster, members, whole }: ClusterSnapshot,
+  { displayName, cluster, members, whole }: ClusterSnapshot,
   seconds: SecondRates[],
   height = Infinity
 ): string {
@@ -132,8 +127,7 @@ function screenOf (
         groupRows,
         MAX_CELL - 10
       ),
-    whole.marks
-      .slice(0, MIN_ROWS)
+    mainMarks(whole.marks, MIN_ROWS)
       .map(mark => `${clock(mark.at)}  ${escaped(describe(mark))}`.slice(0, WIDTH))
       .join('\n')
   ]
@@ -141,7 +135,7 @@ function screenOf (
     .join('\n\n')
 }
 
-function memberRow ({ name, displayName = name, self, state, share, since, figures }: MemberSummary): string[] {
+function memberRow ({ displayName, self, state, share, since, figures }: MemberSummary): string[] {
   if (state === 'dead' || state === 'left') return [`${displayName} (${state})`, ...Array<string>(6).fill(NONE)]
   return [
     `${displayName}${self ? ' *' : ''}`,

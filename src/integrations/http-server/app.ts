@@ -13,7 +13,7 @@ import { EventStreams } from './dashboard/event-streams.js'
 import { LocalStatus } from './dashboard/local-status.js'
 import { guard } from './guards.js'
 import { HttpError, errorResponse } from './http-error.js'
-import { handleKey, handleOperation } from './operations.js'
+import { bodyField, handleKey, handleOperation } from './operations.js'
 import { askOrigin } from './origin/request.js'
 import { applicationGroup, createGroup } from './served-group.js'
 import type { Group } from '../../base/types/group.js'
@@ -87,6 +87,10 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
     return monitor.subscribe(send)
   }))
   app.get('/v1/day', async c => c.json(await lastDay(server)))
+  app.post('/v1/removeByTag', async c => {
+    await cache.removeByTag(await bodyField(c, 'tag'))
+    return c.body(null, 204)
+  })
   app.all('/v1/:target{[^/]+:[^/:]+}', c => handleOperation(server, c, c.req.param('target')))
   app.all('/v1/:group/:key{[\\s\\S]*}', c => handleKey(server, c))
 

@@ -6,6 +6,7 @@
 //
 // The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: version 0.1 writes both.
 
+import { isUtf8 } from 'node:buffer'
 import { isEndToEnd, isFieldValue, type Fields } from './headers.js'
 
 export interface Times {
@@ -146,6 +147,12 @@ export function envelopeTimes (bytes: Uint8Array): Times {
 /** A Buffer over the same memory. */
 export function bufferOf (bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}
+
+/** A body as text, or in base64 if it is not UTF-8. */
+export function bodyAsJson (bytes: Uint8Array): { encoding: 'utf8' | 'base64', body: string } {
+  const encoding = isUtf8(bytes) ? 'utf8' : 'base64'
+  return { encoding, body: bufferOf(bytes).toString(encoding) }
 }
 
 /** Accepts only headers that a response may have, because peers can send anything. */

@@ -1,8 +1,7 @@
 // Answers `POST /v1/{group}:getMany`: the values of many keys as JSON, each with its own outcome.
 
-import { isUtf8 } from 'node:buffer'
 import { LoadError } from '../../base/errors.js'
-import { EnvelopeError, bufferOf, type Envelope } from './envelope.js'
+import { EnvelopeError, bodyAsJson, type Envelope } from './envelope.js'
 import { valueOf } from './headers.js'
 import { HttpError } from './http-error.js'
 import { readWhole } from './origin/body.js'
@@ -29,14 +28,12 @@ export async function getMany (request: GroupRequest, keys: string[]): Promise<R
     if (bytes > MAX_RESPONSE_BYTES) {
       throw new HttpError(413, 'AnswerTooLarge', `the values exceed ${MAX_RESPONSE_BYTES} bytes: ask for fewer`)
     }
-    const encoding = isUtf8(body) ? 'utf8' : 'base64'
     const value = {
       status,
       contentType: valueOf(headers, 'content-type') ?? null,
       contentEncoding: valueOf(headers, 'content-encoding'),
       age: Math.floor(ageOf(result) / 1000),
-      encoding,
-      body: bufferOf(body).toString(encoding)
+      ...bodyAsJson(body)
     }
     return { key: keys[i], value }
   })

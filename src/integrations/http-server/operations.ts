@@ -2,7 +2,8 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { isUtf8 } from 'node:buffer'
-import { HTTP_SERVER_GROUPS } from '../../util/constants.js'
+import { numberOption } from '../../base/validation.js'
+import { HTTP_SERVER_GROUPS, MAX_LISTED_KEYS } from '../../util/constants.js'
 import { bufferOf } from './envelope.js'
 import { getMany } from './get-many.js'
 import { valueOf } from './headers.js'
@@ -14,8 +15,8 @@ import type { GroupRequest, KeyRequest, RequestContext, ServerState } from './co
 
 /** Keys that one request may name. */
 const MAX_KEYS = 4_096
-/** A search returns at most this many keys. */
-const MAX_FOUND = 100
+/** How many keys a search returns, unless the request has a `limit`. */
+const DEFAULT_LIMIT = 100
 /** How many characters of a value are shown, and how many milliseconds its owner has to send it. */
 const MAX_PREVIEW = 2_000
 const PREVIEW_TIMEOUT = 2_000
@@ -119,7 +120,7 @@ function keyInQuery (handler: KeyHandler): OperationHandler {
 }
 
 /** Reads a field of the JSON body. The group checks its type. @throws InvalidParametersError */
-async function bodyField<T = string> (c: RequestContext, name: string): Promise<T> {
+export async function bodyField<T = string> (c: RequestContext, name: string): Promise<T> {
   const body: unknown = await c.req.json().catch(() => undefined)
   if (body === null || typeof body !== 'object' || Array.isArray(body)) {
     throw new InvalidParametersError('body: expected a JSON object')
@@ -154,11 +155,14 @@ function memberJson ({ name, displayName, peerId, self, state }: Member): object
 
 /** Responds with the keys in memory that begin with a prefix. */
 async function findKeys ({ c, served }: GroupRequest): Promise<Response> {
+  const limit = numberOption('limit', Number(c.req.query('limit') ?? DEFAULT_LIMIT), {
+    fallback: DEFAULT_LIMIT, min: 1, max: MAX_LISTED_KEYS, integer: true
+  })
   const keys: string[] = []
   for await (const key of served.group.keys({ prefix: c.req.query('prefix') ?? '' })) {
-    if (keys.push(key) > MAX_FOUND) break
+    if (keys.push(key) > limit) break
   }
-  return c.json({ keys: keys.slice(0, MAX_FOUND).sort(), hasMore: keys.length > MAX_FOUND })
+  return c.json({ keys: keys.slice(0, limit).sort(), hasMore: keys.length > limit })
 }
 
 /** Responds with all that is known of a key, without loading it. */

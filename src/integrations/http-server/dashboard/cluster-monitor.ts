@@ -6,21 +6,21 @@
 //   look      every second: a ClusterSnapshot
 //   failed    the monitor has stopped, with this error message
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../../base/errors.js'
 import { MAX_SHOWN } from '../../../usage/hot-keys.js'
 import { isPresent } from '../../../membership/member-record.js'
 import type { Figures } from '../../../rpc/wire/figures.js'
+import { pause, systemClock, within } from '../../../util/clock.js'
 import { isReady, type ServerState } from '../context.js'
 import { sumBy, topKeys } from './aggregate.js'
 import { summarizeGroups } from './group-summary.js'
 import { HELP, RANKS, SILENT_AFTER, WARM_UP, memberFindings } from './health.js'
-import { HISTORY_SPAN, History } from './history.js'
+import { HISTORY_SPAN, History, STEP, type Curve } from './history.js'
 import { keyUsageOf } from './key-usage.js'
 import { MemberPoller } from './member-poller.js'
 import { pageUrlOf } from './page-url.js'
 import { SteadyVerdict } from './steady-verdict.js'
-import { MAX_MARKS, timelineOf, withRemovals, type Timeline } from './timeline.js'
+import { timelineOf, withRemovals, type Timeline } from './timeline.js'
 import { verdictOf } from './verdict.js'
 import type { SendEvent } from './event-streams.js'
 import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView } from './snapshot.js'
@@ -28,8 +28,8 @@ import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView } from './s
 const SECOND = 1_000
 /** Milliseconds that a round waits for the members' answers. */
 const ROUND_TIMEOUT = 250
-/** Milliseconds between the first two rounds: a rate needs two answers. */
-const FIRST_INTERVAL = 500
+/** Milliseconds after each of the two rounds that precede the first snapshot: they find the hottest keys. */
+const FIRST_INTERVALS = [400, 300]
 /** Milliseconds after which a member's last answer is left out of the sums. */
 const MAX_ANSWER_AGE = 2_000
 /**
@@ -44,25 +44,27 @@ const MAX_HOTTEST = 12
 type Answered = MemberPoller & { figures: Figures }
 
 export class ClusterMonitor {
+  isStopped = false
   readonly #server: ServerState
   readonly #subscribers = new Set<SendEvent>()
   readonly #pollers = new Map<string, MemberPoller>()
   readonly #history = new History()
   readonly #verdict = new SteadyVerdict()
-  readonly #stopping = new AbortController()
   #snapshot: ClusterSnapshot | undefined
+  #updates = 0
+  /**
+   * The hottest keys of the previous round, about which the members were asked in this one. The snapshot shows these:
+   * among equally hot keys the order changes every second, so most of the latest ones would have no size.
+   */
+  #askedKeys: Figures['hottest'] = []
 
   constructor (server: ServerState) {
     this.#server = server
     // an error here must not end the process; the next subscriber gets a new monitor
     this.#run().catch((err: unknown) => {
       this.#publish('failed', messageOf(err))
-      this.#stopping.abort()
+      this.isStopped = true
     })
-  }
-
-  get isStopped (): boolean {
-    return this.#stopping.signal.aborted
   }
 
   /** @returns a function that unsubscribes */
@@ -70,12 +72,12 @@ export class ClusterMonitor {
     this.#subscribers.add(send)
     if (this.#snapshot !== undefined) {
       send('history', this.#history.columns())
-      send('curves', this.#history.curves())
+      send('curves', this.#curves())
       send('look', this.#snapshot)
     }
     return () => {
       this.#subscribers.delete(send)
-      if (this.#subscribers.size === 0) this.#stopping.abort()
+      if (this.#subscribers.size === 0) this.isStopped = true
     }
   }
 
@@ -83,22 +85,19 @@ export class ClusterMonitor {
     for (const send of this.#subscribers) send(event, data)
   }
 
-  /** Rejects when the monitor stops. */
-  #sleep (ms: number): Promise<void> {
-    return sleep(Math.max(0, ms), undefined, { signal: this.#stopping.signal, ref: false })
-  }
-
   async #run (): Promise<void> {
-    await this.#poll()
-    await this.#sleep(FIRST_INTERVAL)
-    for (let next = performance.now(), last = next; ; next = Math.max(next + SECOND, performance.now())) {
+    for (const interval of FIRST_INTERVALS) {
       await this.#poll()
-      const elapsed = performance.now() - last
+      await pause(systemClock, interval)
+    }
+    for (let next = systemClock.now(), last = next; !this.isStopped; next = Math.max(next + SECOND, systemClock.now())) {
+      await this.#poll()
+      const elapsed = systemClock.now() - last
       last += elapsed
       // time in which this member stalled does not count as silence of the others
       for (const poller of this.#pollers.values()) poller.answeredAt += Math.max(0, elapsed - SECOND - ROUND_TIMEOUT)
       this.#update()
-      await this.#sleep(next + SECOND - performance.now())
+      await pause(systemClock, next + SECOND - systemClock.now())
     }
   }
 
@@ -107,26 +106,34 @@ export class ClusterMonitor {
     const { cache } = this.#server
     const ids = cache.members.map(({ peerId }) => peerId.toString())
     for (const id of this.#pollers.keys()) if (!ids.includes(id)) this.#pollers.delete(id)
-    const keys = this.#snapshot?.whole.hottest.filter(({ key }) => key.length <= MAX_SHOWN) ?? []
+    const reports = this.#answered().flatMap(({ figures }) => figures.hottest)
+    this.#askedKeys = topKeys(reports, 'rate', MAX_HOTTEST, (a, b) => ({ ...a, rate: a.rate + b.rate }))
     const answers = ids.map(id => {
       const poller = this.#pollers.get(id) ?? new MemberPoller()
       this.#pollers.set(id, poller)
-      return poller.poll(id, cache, keys, this.#history)
+      return poller.poll(id, cache, this.#askedKeys, this.#history)
     })
-    await Promise.race([Promise.all(answers), this.#sleep(ROUND_TIMEOUT)])
+    await within(systemClock, ROUND_TIMEOUT, Promise.all(answers), () => {})
+  }
+
+  #answered (): Answered[] {
+    return [...this.#pollers.values()].filter((poller): poller is Answered =>
+      poller.figures !== undefined && systemClock.now() - poller.answeredAt < MAX_ANSWER_AGE)
+  }
+
+  #curves (): Record<string, Curve> {
+    return Object.fromEntries(Array.from(this.#pollers, ([id, { curve }]) => [id, curve]))
   }
 
   #update (): void {
-    const now = performance.now()
+    const now = systemClock.now()
     const at = Date.now()
     const history = this.#history
     const previous = this.#snapshot?.whole
     const pollers = [...this.#pollers.values()]
-    const answeredById = new Map([...this.#pollers].filter(([, { figures, answeredAt }]) =>
-      figures !== undefined && now - answeredAt < MAX_ANSWER_AGE) as Array<[string, Answered]>)
-    const answered = [...answeredById.values()]
+    const answered = this.#answered()
     const hasNewHistory = history.hasNewPast || previous === undefined
-    history.add(at, answeredById)
+    history.add(at, answered)
     const rates = history.latest
     const local = this.#server.local.snapshot()
     const news = pollers.flatMap(poller => poller.news ?? [])
@@ -169,12 +176,12 @@ export class ClusterMonitor {
         rates,
         groups,
         hottest: this.#hottest(answered),
-        marks: withRemovals(timeline.marks, this.#server.cache, HISTORY_SPAN).slice(0, MAX_MARKS),
+        marks: withRemovals(timeline.marks, this.#server.cache, HISTORY_SPAN),
         holdings: keyUsageOf(news)
       }
     }
     if (hasNewHistory) this.#publish('history', history.columns())
-    if (hasNewHistory || history.hasNewCurves) this.#publish('curves', history.curves())
+    if (hasNewHistory || ++this.#updates % (STEP / SECOND) === 0) this.#publish('curves', this.#curves())
     this.#publish('look', this.#snapshot)
   }
 
@@ -216,26 +223,20 @@ export class ClusterMonitor {
 
   #hottest (answered: Answered[]): KeySummary[] {
     const { served, cache } = this.#server
-    const reports = answered.flatMap(({ figures }) => figures.hottest)
-    return topKeys(reports, 'rate', MAX_HOTTEST, (a, b) => ({ ...a, rate: a.rate + b.rate })).map(
-      ({ group, key, rate }) => {
-        const answers = answered.flatMap(({ keys, figures }) =>
-          keys.flatMap((asked, i) => (asked.group === group && asked.key === key ? [figures.held[i]] : []))
-        )
-        const held = answers.flatMap(answer => answer ?? [])
-        // the owner of a truncated key is unknown
-        const owner =
-          key.length > MAX_SHOWN ? undefined : (served.get(group)?.group.owner(key) ?? cache.monitor?.ownerOf(key))
-        return {
-          group,
-          key,
-          rate,
-          owner: owner?.displayName ?? null,
-          bytes: held[0]?.bytes ?? null,
-          copies: answers.length === 0 ? null : held.filter(({ where }) => where === 'hot').length
-        }
+    return this.#askedKeys.map(({ group, key, rate }) => {
+      // nobody can look up a truncated key
+      if (key.length > MAX_SHOWN) return { group, key, rate, owner: null, bytes: null, copies: null }
+      const held = answered.flatMap(({ keys, figures }) =>
+        figures.held[keys.findIndex(asked => asked.group === group && asked.key === key)] ?? [])
+      return {
+        group,
+        key,
+        rate,
+        owner: (served.get(group)?.group.owner(key) ?? cache.monitor?.ownerOf(key))?.displayName ?? null,
+        bytes: held[0]?.bytes ?? null,
+        copies: held.filter(({ where }) => where === 'hot').length
       }
-    )
+    })
   }
 }
 

@@ -1,7 +1,7 @@
 // Answers `GET /v1/day`: asks all members for their last 24 hours, and adds them up.
 
-import { setTimeout as sleep } from 'node:timers/promises'
 import { sumOf } from '../../../observability/day.js'
+import { systemClock, within } from '../../../util/clock.js'
 import { columnsOf } from './history.js'
 import { timelineOf, withRemovals } from './timeline.js'
 import type { ServerState } from '../context.js'
@@ -16,7 +16,7 @@ export async function lastDay ({ cache }: ServerState): Promise<DaySummary> {
   const answers = await Promise.all(cache.members.map(async ({ peerId }) => {
     const asked = cache.monitor?.figuresOf(peerId.toString(), { past: false, keys: [], news: true, day: true })
     // a member that has left, or does not answer, is left out
-    const figures = await Promise.race([asked?.catch(() => undefined), sleep(TIMEOUT, undefined, { ref: false })])
+    const figures = asked && await within(systemClock, TIMEOUT, asked, () => undefined).catch(() => undefined)
     return figures?.news === undefined ? [] : { news: figures.news, at: Date.now() }
   }))
   const reports = answers.flat()

@@ -12,8 +12,8 @@ export type Curve = Array<number | null>
 /** A member's latest figures, and those before them. */
 export interface FiguresPair { figures: Figures, before?: Figures | undefined }
 
-const STEP = 10_000
-const STEPS = 60
+export const STEP = 10_000
+export const STEPS = 60
 export const HISTORY_SPAN = STEP * STEPS
 /** A deploy's loads are compared with those of this many milliseconds before it. */
 const BASELINE = 120_000
@@ -22,22 +22,17 @@ export class History {
   latest = NOTHING
   /** A member has reported its past since the last sample, so subscribers need the whole history again. */
   hasNewPast = false
-  hasNewCurves = false
   readonly #startedAt = Date.now()
   readonly #past = Array.from({ length: STEPS }, () => new RateSum())
   readonly #samples: RateSample[] = []
-  /** Each member's gets per second, one sample per step. */
-  readonly #curves = new Map<string, Curve>()
-  /** Each member's gets per second in the current step. */
-  readonly #currentStep = new Map<string, number[]>()
-  #stepEnd = this.#startedAt + STEP
+  /** The members whose past was added. */
+  readonly #counted = new Set<string>()
 
   /** Adds the totals that a member has recorded. @param now - a Date.now() */
   addPast (id: string, figures: Figures, now: number): void {
     // a member that was declared dead, and is back, reports its past a second time
-    if (this.#curves.has(id)) return
-    const curve = emptyCurve()
-    this.#curves.set(id, curve)
+    if (this.#counted.has(id) || now - this.#startedAt > HISTORY_SPAN) return
+    this.#counted.add(id)
     const records = [
       ...figures.past,
       { ...totalsOf(figures), ago: 0 }
@@ -48,38 +43,17 @@ export class History {
       const next = records.findIndex(({ ago }) => ago < middle)
       const [from, to] = [records[next - 1], records[next]]
       if (from === undefined || to === undefined || from.ago - to.ago < 1) continue
-      const seconds = (from.ago - to.ago) / 1_000
-      sum.add(from, to, seconds)
-      curve[step] = Math.max(0, to.gets - from.gets) / seconds
+      sum.add(from, to, (from.ago - to.ago) / 1_000)
     }
     this.hasNewPast = true
   }
 
-  /** Adds the sample of the last second. @param members - by peer id */
-  add (at: number, members: ReadonlyMap<string, FiguresPair>): void {
-    this.latest = ratesOf([...members.values()])
-    for (const [id, pair] of members) {
-      if (pair.before !== undefined) {
-        this.#currentStep.set(id, [...(this.#currentStep.get(id) ?? []), ratesOf([pair]).gets])
-      }
-    }
+  /** Adds the sample of the last second. */
+  add (at: number, members: readonly FiguresPair[]): void {
+    this.latest = ratesOf(members)
     this.#samples.push({ at, ...this.latest })
     while ((this.#samples[0]?.at ?? at) < at - HISTORY_SPAN) this.#samples.shift()
-    this.hasNewCurves = at >= this.#stepEnd
-    if (this.hasNewCurves) this.#endStep(at)
     this.hasNewPast = false
-  }
-
-  #endStep (at: number): void {
-    this.#stepEnd = at + STEP
-    for (const id of new Set([...this.#curves.keys(), ...this.#currentStep.keys()])) {
-      const rates = this.#currentStep.get(id)
-      const mean = rates === undefined ? null : sumBy(rates, Number) / rates.length
-      const curve = [...(this.#curves.get(id) ?? emptyCurve()).slice(1), mean]
-      if (curve.some(gets => gets !== null)) this.#curves.set(id, curve)
-      else this.#curves.delete(id)
-    }
-    this.#currentStep.clear()
   }
 
   /** All samples, the oldest first. */
@@ -111,10 +85,6 @@ export class History {
       at < from || at > to ? 0 : (loads - usual) * (at - (samples[i - 1]?.at ?? at)) / 1_000)
     return Math.max(0, Math.round(sumBy(extra, Number)))
   }
-
-  curves (): Record<string, Curve> {
-    return Object.fromEntries([...this.#curves].map(([id, curve]) => [id, curve.map(rounded)]))
-  }
 }
 
 /** The rates of some members together, between their last two reports. */
@@ -136,11 +106,7 @@ export function columnsOf (samples: readonly RateSample[]): HistoryColumns {
   return Object.fromEntries(names.map(name => [name, samples.map(sample => rounded(sample[name]))])) as HistoryColumns
 }
 
-function emptyCurve (): Curve {
-  return Array<null>(STEPS).fill(null)
-}
-
 /** Rounds to three digits, or to a whole number from 100 on: a chart shows no more. */
-function rounded (number: number | null): number | null {
+export function rounded (number: number | null): number | null {
   return number === null ? null : number >= 100 ? Math.round(number) : Number(number.toPrecision(3))
 }

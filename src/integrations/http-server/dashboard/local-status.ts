@@ -2,6 +2,7 @@
 // rates. This answers `/v1/status`, `/v1/members` and `/v1/events`.
 
 import { HotKeys } from '../../../usage/hot-keys.js'
+import { systemClock } from '../../../util/clock.js'
 import { HTTP_SERVER_GROUPS } from '../../../util/constants.js'
 import { dropOldest } from '../../../util/limits.js'
 import { sumBy } from './aggregate.js'
@@ -28,7 +29,7 @@ export class LocalStatus {
   readonly hotKeys = new HotKeys()
   readonly #cache: InternalCache
   readonly #served: ServerState['served']
-  readonly #startedAt = performance.now()
+  readonly #startedAt = systemClock.now()
   /** One sample per second, the oldest first. */
   readonly #history: MemberCounts[] = []
   /** When each member joined, by peer id. Members that were there before this server count from its start. */
@@ -83,7 +84,7 @@ export class LocalStatus {
       name: cache.name,
       displayName: cache.displayName,
       peerId: cache.peerId.toString(),
-      uptime: Math.round(performance.now() - this.#startedAt),
+      uptime: Math.round(systemClock.now() - this.#startedAt),
       members,
       connections,
       served: [...new Set([...this.#served.keys(), ...cache.store === undefined ? [] : Object.keys(groups)])],
@@ -94,7 +95,7 @@ export class LocalStatus {
 
   /** Returns the members sorted by name, including those that left or died in the last `goneFor` milliseconds. */
   members (goneFor = GONE_LISTED_FOR): MemberView[] {
-    const now = performance.now()
+    const now = systemClock.now()
     const shares = this.#shares ??= this.#estimateShares()
     const present = this.#cache.members.map(member =>
       ({ member, at: this.#joinedAt.get(member.peerId.toString()) ?? this.#startedAt }))
@@ -122,7 +123,7 @@ export class LocalStatus {
       members: this.members(),
       rates: this.#history.at(-1) ?? countsOf([]),
       hottest: this.hotKeys.top(10).map(hot => ({ ...hot, gets: Math.ceil(hot.gets) })),
-      events: this.#events.map(({ at, ...event }) => ({ ...event, ago: Math.round(performance.now() - at) }))
+      events: this.#events.map(({ at, ...event }) => ({ ...event, ago: Math.round(systemClock.now() - at) }))
     }
   }
 
@@ -133,7 +134,7 @@ export class LocalStatus {
 
   #onMember (kind: MemberEventKind, member: Member): void {
     const id = member.peerId.toString()
-    const at = performance.now()
+    const at = systemClock.now()
     this.#shares = undefined
     this.#events = [{ kind, name: member.name, at }, ...this.#events].slice(0, MAX_EVENTS)
     this.#gone.delete(id)

@@ -1,11 +1,13 @@
 // Asks one member for its figures, and keeps what is needed of its last answers.
 
+import { totalOf } from '../../../observability/rates.js'
+import { systemClock } from '../../../util/clock.js'
 import { median, sumBy } from './aggregate.js'
 import { HIGH_DELAY, type MemberMeasurements } from './health.js'
-import { ratesOf, type History } from './history.js'
+import { STEP, STEPS, ratesOf, rounded, type Curve, type History } from './history.js'
 import type { Figures } from '../../../rpc/wire/figures.js'
 import type { InternalCache } from '../../internals.js'
-import type { KeySummary, MemberSummary } from './snapshot.js'
+import type { MemberSummary } from './snapshot.js'
 import type { ReceivedNews } from './timeline.js'
 
 /** Milliseconds after which a member is asked again what takes its memory. */
@@ -22,28 +24,35 @@ export class MemberPoller {
   figures: Figures | undefined
   before: Figures | undefined
   /** The keys that `figures.held` describes, in its order. A late member was asked for other keys than the rest. */
-  keys: readonly KeySummary[] = []
+  keys: Figures['hottest'] = []
   news: ReceivedNews | undefined
-  /** A performance.now(). */
-  answeredAt = performance.now()
+  /** A Clock.now(). */
+  answeredAt = systemClock.now()
   #isAsking = false
+  /** The member's total of gets about every STEP, the latest last. `at` is a Clock.now(). */
+  #totals: Array<{ at: number, gets: number }> = []
   /** The member's `process.news` counter when `news` was read, and when that was. */
   #newsRead = { counter: 0, at: 0 }
   /** For each of the last answers: the round trip, the CPU time since the answer before, and the process's figures. */
   readonly #answers: Array<{ took: number, cpu: number, delay: number, members: number }> = []
 
   /** Never rejects. @param history - gets the member's past with its first answer */
-  async poll (id: string, { monitor }: InternalCache, keys: readonly KeySummary[], history: History): Promise<void> {
+  async poll (id: string, { monitor }: InternalCache, keys: Figures['hottest'], history: History): Promise<void> {
     if (this.#isAsking || monitor === undefined) return
     this.#isAsking = true
-    const askedAt = performance.now()
+    const askedAt = systemClock.now()
     const before = this.figures
     const news = before !== undefined &&
       (before.process.news !== this.#newsRead.counter || askedAt - this.#newsRead.at > NEWS_INTERVAL)
     try {
       const figures = await monitor.figuresOf(id, { past: before === undefined, keys, news })
       const { process } = figures
-      if (before === undefined) history.addPast(id, figures, Date.now())
+      if (before === undefined) {
+        history.addPast(id, figures, Date.now())
+        this.#totals = figures.past.map(({ ago, gets }) => ({ at: askedAt - ago, gets }))
+      } else if (askedAt - (this.#totals.at(-1)?.at ?? 0) >= STEP) {
+        this.#totals = [...this.#totals.slice(-STEPS), { at: askedAt, gets: totalOf(figures).gets }]
+      }
       if (figures.news !== undefined) {
         this.news = { news: figures.news, at: Date.now() }
         this.#newsRead = { counter: process.news, at: askedAt }
@@ -51,13 +60,21 @@ export class MemberPoller {
       this.before = before
       this.figures = figures
       this.keys = keys
-      this.answeredAt = performance.now()
+      this.answeredAt = systemClock.now()
       this.#answers.push({ ...process, took: this.answeredAt - askedAt, cpu: process.cpu - (before?.process.cpu ?? 0) })
       if (this.#answers.length > MAX_ANSWERS) this.#answers.shift()
     } catch {
       // errors need no handling: the membership shows that a member has left, and `answeredAt` that it is silent
     }
     this.#isAsking = false
+  }
+
+  /** The member's gets per second in the last ten minutes. */
+  get curve (): Curve {
+    return Array.from({ length: STEPS }, (_, step) => {
+      const [from, to] = [this.#totals.at(step - STEPS - 1), this.#totals.at(step - STEPS)]
+      return from && to ? rounded(Math.max(0, to.gets - from.gets) / (to.at - from.at) * 1_000) : null
+    })
   }
 
   /** The longest delay of the member's event loop in the last half minute. */

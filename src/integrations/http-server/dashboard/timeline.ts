@@ -2,6 +2,7 @@
 // a member that has just started.
 
 import { VARIANTS_TAG } from '../origin/origin-group.js'
+import { mainMarks } from '../page/events.js'
 import type { Member } from '../../../base/types/group.js'
 import type { InternalCache } from '../../internals.js'
 import type { News } from '../../../rpc/wire/figures.js'
@@ -15,7 +16,7 @@ export interface Mark {
   name: string
   /** The tag's group. */
   group?: string
-  /** When a deploy began, and how many members it replaced. */
+  /** When a deploy or a series of removals began, and how many members or removals it had. */
   since?: number
   count?: number
   /** How many extra loads a deploy caused. */
@@ -26,7 +27,6 @@ export interface Mark {
 export interface ReceivedNews { news: News, at: number }
 
 export interface Timeline {
-  /** The latest first. */
   marks: Mark[]
   /** Members that died and are expected back, with the time of their death. */
   missing: Array<{ name: string, id: string, at: number }>
@@ -40,9 +40,11 @@ const SAME_EVENT = 15_000
 const MAX_DEPLOY_GAP = 180_000
 /** At least this many members have to leave, and as many join, to count as a deploy. */
 const MIN_DEPLOY_SIZE = 2
-/** More joins than this, or more leaves, are merged into one mark. */
+/** The longest gap within a series of removals, in milliseconds. */
+const MAX_REMOVAL_GAP = 60_000
+/** A series of more joins, leaves or removals than this is merged into one mark. */
 const MAX_SINGLE_MARKS = 3
-export const MAX_MARKS = 40
+const MAX_MARKS = 100
 
 export function timelineOf (reports: readonly ReceivedNews[], present: readonly Member[]): Timeline {
   const events = reports
@@ -77,30 +79,42 @@ export function withRemovals (marks: readonly Mark[], cache: InternalCache, span
     if (removal.kind !== 'tag') return { at: now - ago, kind: 'group', name: group }
     return removal.tag.startsWith(VARIANTS_TAG) ? [] : { at: now - ago, kind: 'tag', name: removal.tag, group }
   })
-  return [...marks, ...removals.slice(0, MAX_MARKS)].filter(({ at }) => now - at < span).sort((a, b) => b.at - a.at)
+  // a service may remove a tag with each write
+  const merged = ['tag', 'group']
+    .flatMap(kind => seriesOf(removals.filter(mark => mark.kind === kind), MAX_REMOVAL_GAP))
+    .flatMap(series => series.length <= MAX_SINGLE_MARKS ? series : spanOf(series))
+  return mainMarks([...marks, ...merged].filter(({ at }) => now - at < span), MAX_MARKS)
 }
 
 /** Merges each series of joins and leaves. */
 function withDeploys (marks: readonly Mark[]): Mark[] {
   const isChange = ({ kind }: Mark): boolean => kind === 'leave' || kind === 'join'
+  const changes = seriesOf(marks.filter(isChange), MAX_DEPLOY_GAP).flatMap(mergeSeries)
+  return [...marks.filter(mark => !isChange(mark)), ...changes]
+}
+
+/** Sorts marks by time, and splits them wherever two are more than `maxGap` milliseconds apart. */
+function seriesOf (marks: readonly Mark[], maxGap: number): Mark[][] {
   const series: Mark[][] = []
   let last = -Infinity
-  for (const mark of marks.filter(isChange)) {
-    if (mark.at - last > MAX_DEPLOY_GAP) series.push([])
+  for (const mark of marks.toSorted(byTime)) {
+    if (mark.at - last > maxGap) series.push([])
     series.at(-1)?.push(mark)
     last = mark.at
   }
-  return [...marks.filter(mark => !isChange(mark)), ...series.flatMap(mergeSeries)].sort(byTime).reverse()
+  return series
+}
+
+/** The last mark of a series, with the start and the length of the series. */
+function spanOf (series: readonly Mark[]): Mark {
+  return { ...series.at(-1) as Mark, since: (series[0] as Mark).at, count: series.length }
 }
 
 /** Members that leave and join one after the other are a deploy. Many joins, or many leaves, are one mark as well. */
 function mergeSeries (series: Mark[]): Mark[] {
   const byKind = ['leave', 'join'].map(kind => series.filter(mark => mark.kind === kind))
   const count = Math.min(...byKind.map(({ length }) => length))
-  const times = series.map(({ at }) => at)
-  if (count >= MIN_DEPLOY_SIZE) {
-    return [{ at: Math.max(...times), kind: 'deploy', name: '', since: Math.min(...times), count }]
-  }
+  if (count >= MIN_DEPLOY_SIZE) return [{ ...spanOf(series), kind: 'deploy', name: '', count }]
   return byKind.flatMap(marks =>
     marks.length <= MAX_SINGLE_MARKS ? marks : { ...marks.at(-1) as Mark, name: `${marks.length} members` })
 }

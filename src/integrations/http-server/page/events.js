@@ -1,5 +1,5 @@
-// Reads the event stream of an HTTP server, and describes the events of a cluster. The live page and the command line
-// share this file, so it runs in browsers and in Node.js.
+// What the live page and the command line share as clients of an HTTP server: its paths, its event stream, and the
+// texts of a cluster's events. This file runs in browsers and in Node.js.
 
 import { count, duration } from './format.js'
 
@@ -33,7 +33,29 @@ export const MARKS = {
 }
 
 /** @param {Mark} mark */
-export const describe = mark => MARKS[mark.kind].text(mark)
+export function describe (mark) {
+  const { kind, count: removals, at, since = at } = mark
+  const series = isRemoval(mark) && removals ? `, the last of ${count(removals)} in ${duration(at - since)}` : ''
+  return MARKS[kind].text(mark) + series
+}
+
+/** @param {Mark} mark */
+const isRemoval = ({ kind }) => kind === 'tag' || kind === 'group'
+
+/**
+ * Shortens a list of marks. Removals are routine, so they get only the room that the events of members leave.
+ * @param {readonly Mark[]} marks
+ * @param {number} limit
+ * @returns the latest first
+ */
+export const mainMarks = (marks, limit) => marks
+  .toSorted((a, b) => Number(isRemoval(a)) - Number(isRemoval(b)) || b.at - a.at)
+  .slice(0, limit)
+  .sort((a, b) => b.at - a.at)
+
+/** @param {string} group @param {string} operation @param {Record<string, string>} [query] */
+export const pathOf = (group, operation, query) =>
+  `v1/${encodeURIComponent(group)}:${operation}?${new URLSearchParams(query)}`
 
 /**
  * Yields the name and data of each server-sent event until the stream ends. An EventSource could not send a token.

@@ -1,5 +1,6 @@
 // Looks up keys, and changes the cluster after a confirmation: removes, expires, clears, or dismisses a member.
 
+import { pathOf } from './events.js'
 import { duration, plural, size } from './format.js'
 import { button, byId, definitions, element, oneLine, render, span } from './parts.js'
 import { getJson, latest, request, setToken } from './session.js'
@@ -23,9 +24,6 @@ import { getJson, latest, request, setToken } from './session.js'
 const MAX_SHOWN = 200
 /** Keys of a list whose size and lifetime are shown: each takes a request to all members. */
 const MAX_DETAILS = 25
-
-/** @param {string} group @param {string} operation @param {Record<string, string>} [query] */
-const pathOf = (group, operation, query) => `v1/${encodeURIComponent(group)}:${operation}?${new URLSearchParams(query)}`
 
 /** @param {string} key */
 const labelOf = key => key === '' ? '(the empty key)' : key

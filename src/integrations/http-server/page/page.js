@@ -1,7 +1,7 @@
 // The live page of a cluster: follows the member's event stream, and shows the verdict and the recent events.
 
 import { setHistory, showCharts } from './charts.js'
-import { MARKS, OUTDATED_AFTER, describe, readEvents } from './events.js'
+import { MARKS, OUTDATED_AFTER, describe, mainMarks, readEvents } from './events.js'
 import { clock } from './format.js'
 import { byId, element, render } from './parts.js'
 import { getJson, latest, request, setToken, token } from './session.js'
@@ -69,7 +69,7 @@ function showPeriod () {
   if (latest.snapshot === undefined) return
   const { whole } = latest.snapshot
   showCharts(whole, day)
-  const lines = (day ?? whole).marks.slice(0, MAX_EVENTS).map(mark => {
+  const lines = mainMarks((day ?? whole).marks, MAX_EVENTS).map(mark => {
     const { sign, colour } = MARKS[mark.kind]
     return element('li', {},
       element('span', { class: `sign ${colour}`, 'aria-hidden': 'true' }, sign),

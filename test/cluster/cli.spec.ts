@@ -1,0 +1,151 @@
+// The commands, run in this process against real members. As processes: test/processes/cli.spec.ts.
+
+import { expect } from 'chai'
+import { clientOf } from '../../src/integrations/cli/client.js'
+import { VERSION } from '../../src/util/constants.js'
+import { command, type Outcome } from '../support/cli.js'
+import { stopClusters, testCluster } from '../support/clusters.js'
+import { HttpOrigin, closeServers, openAt, openServer, snapshotOf } from '../support/http-servers.js'
+import { rejection } from '../support/thrown.js'
+import type { Group } from '../../src/index.js'
+import type { Shell } from '../../src/integrations/cli/command.js'
+
+const TOKEN = 'a-token-of-the-tests'
+
+describe('the command line', () => {
+  let url: string
+  /** The server serves `users` and `notes`. These handles are at the other member. */
+  let users: Group<unknown>, notes: Group<unknown>, unserved: Group<unknown>
+  before(async () => {
+    const cluster = await testCluster(2)
+    const all = [cluster.group('users', { load: id => ({ id }) }), cluster.group('notes'), cluster.group('unserved')];
+    [users, notes, unserved] = all.map(handles => handles[1]) as [Group<unknown>, Group<unknown>, Group<unknown>];
+    ({ url } = await openAt(cluster.nodes[0]!, { token: TOKEN, groups: { users: all[0]![0]!, notes: all[1]![0]! } }))
+  })
+  after(() => closeServers().then(stopClusters))
+
+  /** The URL and the token have the blanks that an env file leaves around them. */
+  const run = (line: string, token = `\ufeff${TOKEN} \r`, shell?: Partial<Shell>): Promise<Outcome> =>
+    command(line.split(' '), { GROUPCACHE_URL: `${url}/\r`, ...token !== '' && { GROUPCACHE_TOKEN: token } }, shell)
+
+  async function output (line: string, shell?: Partial<Shell>): Promise<string> {
+    const { code, out, err } = await run(line, undefined, shell)
+    expect(code, err).to.equal(0)
+    return out
+  }
+
+  /** The URL of a server that claims to be a member, sends these events, and then falls silent. */
+  async function streaming (...events: Array<[string, unknown]>): Promise<string> {
+    const text = events.map(([event, data]) => `event: ${event}\ndata: ${JSON.stringify(data)}\n\n`).join('')
+    return (await HttpOrigin.start(({ url }, response) =>
+      url === '/v1/status' ? response.end('{"service":"groupcache"}') : response.write(`:\n\n${text}`))).url
+  }
+
+  it('get prints JSON or the exact bytes, and escapes control characters in a terminal', async () => {
+    expect(await output('get users a/b+c')).to.equal('{"id":"a/b+c"}')
+    await notes.set('raw', Buffer.from('\x1b\n\xff', 'latin1'))
+    expect(await output('get notes raw')).to.equal('\x1b\n\xff')
+    expect(await output('get notes raw', { isTerminal: true })).to.equal('\\u001b\n\ufffd\n')
+    expect(JSON.parse(await output('get notes raw --json'))).to.include({ encoding: 'base64', body: 'Gwr/' })
+  })
+
+  it('keys lists the keys of all members that have a prefix, and clear removes them', async () => {
+    const keys = Array.from({ length: 250 }, (_, i) => `k${i}`).sort()
+    await users.getMany([...keys, 'other'])
+    expect(await output('keys users k')).to.equal(`${keys.join('\n')}\n`)
+    expect(await output('clear users')).to.equal('cleared users\n')
+    expect(await output('keys users')).to.equal('')
+  })
+
+  it('remove --tag removes from the group that is named, or else from every group', async () => {
+    const left = (): Promise<unknown[]> => Promise.all([notes.get('k'), unserved.get('k'), notes.get('untagged')])
+    for (const group of [notes, unserved]) await group.set('k', 1, { tags: ['t'] })
+    await notes.set('untagged', 1)
+    expect(await output('remove notes --tag t')).to.equal('removed tag t from notes\n')
+    expect(await left()).to.deep.equal([undefined, 1, 1])
+    await output('remove --tag t --tag other')
+    expect(await left()).to.deep.equal([undefined, undefined, 1])
+  })
+
+  it('owner shows where a key is cached, until remove has removed it', async () => {
+    await users.get('42')
+    expect(await output('owner users 42')).to.include(`${users.owner('42').name} (main)`)
+    expect(await output('remove users 42')).to.equal('removed 42 of users\n')
+    expect(await output('owner users 42')).to.include('in memory  nowhere')
+  })
+
+  it('status, members, top, check, --help and --version print for people', async () => {
+    await Promise.all(Object.entries({
+      status: /^member n0 of cluster test, up for .*: sees 2 members/,
+      members: /^n0 \* +alive.*\nn1 /m,
+      'top -n 1': /^. THE CACHE .*cluster test, seen by n0.*(\n.{0,100})+$/,
+      'check --lenient': /^The cache .*: cluster test, seen by n0\n/,
+      '--help': /^ {2}keys <group> \[prefix\] +Lists/m,
+      'remove --help': /--tag TAG +remove by/,
+      '--version': new RegExp(`^${VERSION}\n$`)
+    }).map(async ([line, expected]) => expect(await output(line)).to.match(expected)))
+  })
+
+  it('reports a failure in one line, with exit code 1 if the command was tried and 2 if not', async () => {
+    const other = await HttpOrigin.start((_request, response) => response.end('{}'))
+    const closed = await openServer()
+    await closed.close()
+    const failures: Array<[line: string, code: number, message: string, token?: string]> = [
+      ['remove mistyped k', 1, 'NoSuchGroup'],
+      ['get unserved k', 1, 'NoSuchGroup'],
+      ['get notes absent', 1, 'the key has no value'],
+      [`serve --discovery none -p ${new URL(url).port}`, 1, 'choose another port with --http-port'],
+      [`status -u ${closed.url}`, 2, 'cannot be reached: ECONNREFUSED'],
+      [`clear users -u ${other.url}`, 2, 'is not the HTTP server of a groupcache member'],
+      [`check -u ${await streaming(['failed', 'broken'])}`, 2, 'has no figures: broken'],
+      [`status -u ${url.replace('//', `//joe:${TOKEN}@`)}`, 2, 'without a user or password'],
+      [`status -u redis://joe:${TOKEN}@127.0.0.1`, 2, 'got "redis://…@127.0.0.1"'],
+      ['remove --tag t', 2, 'a token is needed', ''],
+      ['status', 2, 'the token is wrong: expected a token of letters', `"${TOKEN}"`],
+      ['status', 2, 'got one with typographic quotes', `“${TOKEN}”`],
+      ['serve --discovery none', 2, 'got one with several lines', `# ours\n${TOKEN}`],
+      ['serve --discovery nonsense', 2, 'discovery: expected mdns'],
+      ['serve --discovery dns:name:x', 2, 'port: expected'],
+      ['status extra', 2, 'expected no arguments, got 1'],
+      ['remove users', 2, 'expected <group> <key>, got 1'],
+      ['remove users k --tag t', 2, 'expected [group], got 2'],
+      ['status --nonsense', 2, '--nonsense'],
+      ['top -n x', 2, '--count: expected a number'],
+      ['nonsense', 2, 'unknown command "nonsense"']
+    ]
+    for (const [line, code, message, token] of failures) {
+      const outcome = await run(line, token)
+      expect(outcome, line).to.include({ code, out: '' })
+      expect(outcome.err).to.match(/^groupcache: .+\n$/).and.include(message).and.not.include(TOKEN)
+    }
+    expect(await run('remove users k', TOKEN, { signal: AbortSignal.abort() })).to.include({ code: 1 })
+  })
+
+  it('check waits for the verdict on a member that is late or suspect', async () => {
+    const look = (level: string, ...members: object[]): [string, object] =>
+      ['look', { cluster: '', displayName: '', members, whole: { verdict: { level } } }]
+    for (const member of [{ figures: { delay: 700, uptime: 100_000 } }, { state: 'suspect' }]) {
+      const url = await streaming(look('well', { ...member, findings: [] }), look('warn'))
+      expect(await run(`check --json -u ${url}`)).to.include({ code: 1, err: '' })
+    }
+  })
+
+  it('check fails for a stopped member whose HTTP server is still open', async () => {
+    const { url, cache } = await openServer()
+    await cache.stop()
+    expect(await run(`check --lenient -u ${url}`)).to.include({ code: 1 }).and.property('out').includes('is stopped')
+  })
+
+  it('gives up on a stream of events that stays silent', async () => {
+    const shell = { env: {}, signal: new AbortController().signal } as Shell
+    const client = await clientOf({ flags: { url: await streaming() }, args: [] }, shell)
+    expect((await rejection(client.snapshots(50).next())).message).to.include('no response within 0.05 s')
+  })
+
+  it('top draws ten steady minutes as a flat line', async () => {
+    const gets = Array<number>(60).fill(100)
+    const history = { at: gets.map((_, i) => i * 10_000), gets, loads: gets }
+    expect(await output(`top -n 1 -u ${await streaming(['history', history], ['look', await snapshotOf(url)])}`))
+      .to.include('█'.repeat(30))
+  })
+})

@@ -1,0 +1,178 @@
+// What the live page, `groupcache top` and `groupcache check` are told about a cluster.
+
+import { expect } from 'chai'
+import { mock } from 'node:test'
+import { createApp, type HttpApp } from '../../src/integrations/http-server/app.js'
+import { serverSettings } from '../../src/integrations/http-server/options.js'
+import { describe as textOf, mainMarks, readEvents } from '../../src/integrations/http-server/page/events.js'
+import { Monitor } from '../../src/observability/monitor.js'
+import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { duration, eventually, sleep } from '../support/virtual-time.js'
+import type { Group, Groupcache } from '../../src/index.js'
+import type { Curve, HistoryColumns } from '../../src/integrations/http-server/dashboard/history.js'
+import type { ClusterSnapshot, DaySummary } from '../../src/integrations/http-server/dashboard/snapshot.js'
+
+describe('the live page', () => {
+  let app: HttpApp
+  /** The latest event of each name. */
+  let page: { look: ClusterSnapshot, history: HistoryColumns, curves: Record<string, Curve>, failed?: string }
+  let traffic: NodeJS.Timeout
+  afterEach(() => {
+    clearInterval(traffic)
+    app.close()
+    mock.restoreAll()
+  })
+  useVirtualTime()
+
+  const request = async (url: string, method = 'GET'): Promise<Response> => app.fetch(
+    new Request(`http://localhost${url}`, { method }), { incoming: { url, headers: { host: 'localhost' }, socket: {} } })
+  const reasons = (): string => page.look.whole.verdict.reasons.join('; ')
+
+  /** Subscribes to the events, and waits for the first snapshots. @param cache - gets an HTTP server first */
+  async function open (cache?: Groupcache): Promise<void> {
+    if (cache !== undefined) app = createApp(serverSettings({ cache }))
+    const events = page = {} as never
+    void request('/v1/cluster').then(async response => {
+      for await (const [event, data] of readEvents(response)) Reflect.set(events, event, data)
+    })
+    await sleep(3_000)
+  }
+
+  /** Makes 100 gets a second at each member. */
+  function ask (groups: Record<string, Group<unknown>>, keyOf: (nth: number) => string): void {
+    let nth = 0
+    traffic = setInterval(() => {
+      for (const group of Object.values(groups)) {
+        void Promise.allSettled(Array.from({ length: 20 }, () => group.get(keyOf(nth++))))
+      }
+    }, 200)
+  }
+
+  it('adds up the rates of all members, also for the time before it was opened', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    ask(await cluster.group(), nth => `k${nth % 4}`)
+    await sleep(61_000)
+    await open(cluster.member('a'))
+    await sleep(20_000)
+    const { rates, groups } = page.look.whole
+    expect(rates).to.include({ gets: 200, hits: 200, loads: 0, p99: 0 })
+    expect(groups[0]).to.include({ gets: 200, items: 4, copies: 4 })
+    expect(page.history.gets.slice(2, 6)).to.deep.equal([200, 200, 200, 200])
+    for (const gets of Object.values(page.curves)[1]!.slice(-6)) expect(gets).to.be.closeTo(100, 3)
+    expect((await (await request('/v1/day')).json() as DaySummary).history.gets[0]).to.be.closeTo(200, 10)
+  })
+
+  it('shows the size of each hot key while the hot keys change, and the same size among the largest', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const groups = await cluster.group({ load: key => ({ text: 'x'.repeat(1_000 + Number(key.slice(4))) }) })
+    ask(groups, nth => `row:${Math.floor(nth / 10)}`)
+    await open(cluster.member('a'))
+    const { hottest, holdings: { largest, beginnings } } = page.look.whole
+    const overheads = [...hottest, largest[0]!].map(({ key, bytes }) => Number(bytes) - Number(key.slice(4)))
+    expect(overheads).to.deep.equal(Array(13).fill(overheads[0]))
+    for (const { key, owner } of hottest) expect(owner).to.equal(groups.a.owner(key).name)
+    expect(beginnings.map(({ beginning }) => beginning)).to.deep.equal(['row:'])
+  })
+
+  it('ignores one bad record in 500 gets, and reports an outage within five seconds, until it is over', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    let isDown = false
+    const load = (key: string): string => {
+      if (isDown || key === 'bad') throw new Error(isDown ? 'ECONNREFUSED' : 'no such row')
+      return key
+    }
+    ask(await cluster.group({ load, ttl: 1_000 }), nth => nth % 500 === 0 ? 'bad' : `${nth % 90}`)
+    await open(cluster.member('a'))
+    await sleep(5_000)
+    expect(reasons()).to.equal('')
+    isDown = true
+    expect(await duration(eventually(() => reasons() !== ''))).to.be.at.most(5_000)
+    expect(reasons()).to.equal('no value of g1 can be loaded: ECONNREFUSED')
+    isDown = false
+    await eventually(() => page.look.whole.verdict.level === 'well', 30_000)
+  })
+
+  const hang = (): Promise<string> => new Promise(() => {})
+  const callers: Array<[string, number, (group: Group<string>, key: string) => Promise<unknown>]> = [
+    ['time out', 6, (group, key) => group.get(key, { timeout: 200 })],
+    ['have a signal that times out', 6, (group, key) => group.getMany([key], { signal: AbortSignal.timeout(200) })],
+    ['time out in getOrSet', 6, (group, key) => group.getOrSet(key, hang, { timeout: 200 })],
+    ['throw in getOrSet', 6, (group, key) => group.getOrSet(key, () => { throw new Error('down') })],
+    ['abort', 0, (group, key) => {
+      const caller = new AbortController()
+      setTimeout(() => { caller.abort() }, 200)
+      return group.get(key, { signal: caller.signal })
+    }]
+  ]
+  for (const [how, failed, call] of callers) {
+    it(`counts ${failed} failed gets for six callers that ${how}`, async () => {
+      const cluster = await startCluster(['a'])
+      const { a } = await cluster.group({ load: how.endsWith('getOrSet') ? undefined : hang })
+      await open(cluster.member('a'))
+      await Promise.allSettled([...'123456'].map(key => call(a, key)))
+      await sleep(1_000)
+      expect(page.look.whole.groups.find(({ name }) => name === a.name)?.recentFailed).to.equal(failed)
+      expect(reasons().includes('100 % of the gets of g1 fail')).to.equal(failed > 0)
+    })
+  }
+
+  it('reports a silent member, and does not blame the loader for the gets that time out on it', async () => {
+    const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
+    const { a } = await cluster.group()
+    await open(cluster.member('a'))
+    cluster.isolate('b')
+    await Promise.allSettled([a.getMany(cluster.keys(10, 'b'), { timeout: 200 })])
+    await eventually(() => reasons() !== '')
+    expect(reasons()).to.match(/^b has not answered for [\d.]+ s$/)
+  })
+
+  it('keeps a death and a deploy among its events, however many removals follow', async () => {
+    const cluster = await startCluster<string>(['a', 'b', 'c', 'dead'])
+    const a = (await cluster.group()).a!
+    await open(cluster.member('a'))
+    await cluster.kill('dead')
+    for (const name of ['b', 'c']) {
+      await cluster.stop(name)
+      await cluster.add(`new ${name}`)
+    }
+    await sleep(5_000)
+    await a.getMany(cluster.keys(30, 'a'))
+    for (let id = 0; id < 120; id++) await Promise.all([cluster.member('a').removeByTag(`row:${id}`), a.clear()])
+    await sleep(3_000)
+    const { marks } = page.look.whole
+    expect(marks.map(textOf).join('\n')).to.match(/^tag row:\d+ was removed from every group, the last of 120 in /m)
+    expect(mainMarks(marks, 2).map(textOf).sort().join()).to.match(/^2 members were replaced.* 30 loads,dead died$/)
+  })
+
+  it('reports a dead member until it is dismissed, even if a script has come and gone', async () => {
+    const cluster = await startCluster<string>(['a', 'b', 'dead'])
+    const id = String(cluster.member('dead').peerId)
+    await cluster.kill('dead')
+    await sleep(10_000)
+    await cluster.add('script', { weight: 0 })
+    await cluster.stop('script')
+    await open(cluster.member('a'))
+    expect(reasons()).to.equal('dead died and is not back: 2 of 3 members are up')
+    expect((await request(`/v1/members?name=${'n'.repeat(256)}`, 'DELETE')).status).to.equal(400)
+    await request(`/v1/members?name=dead&id=${id}`, 'DELETE')
+    app.close()
+    await cluster.stop('a')
+    await open(cluster.member('b'))
+    expect(reasons()).to.equal('')
+  })
+
+  it('survives a failure of its monitor and a lack of file descriptors, and asks nobody once closed', async () => {
+    const cluster = await startCluster(['a'])
+    const { mock: asked } = mock.method(Monitor.prototype, 'figuresOf')
+    mock.method(Monitor.prototype, 'wideRemovals', () => { throw new Error('broken') }, { times: 1 })
+    await open(cluster.member('a'))
+    expect(page.failed).to.equal('broken')
+    mock.method(process, 'memoryUsage', () => { throw new Error('EMFILE') })
+    await open()
+    expect(page.look.memory.rss).to.be.above(0)
+    app.close()
+    asked.resetCalls()
+    await sleep(5_000)
+    expect(asked.callCount()).to.equal(0)
+  })
+})
