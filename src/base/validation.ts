@@ -3,6 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { isIP } from 'node:net'
 import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from '../util/constants.js'
+import { detached } from '../util/strings.js'
 import { show } from './errors.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/units.js'
 
@@ -140,7 +141,7 @@ export function tagsOption (what: string, value: unknown, max: number = MAX_TAGS
 }
 
 export function tagOption (what: string, value: unknown): string {
-  return shortText(what, value, MAX_TAG_BYTES)
+  return detached(shortText(what, value, MAX_TAG_BYTES))
 }
 
 function shortText (what: string, value: unknown, maxBytes: number): string {

@@ -6,6 +6,7 @@ import { FallbackLease, type Lease } from '../store/lease.js'
 import { rightAfter, within } from '../util/clock.js'
 import { UNSET_TTL } from '../util/constants.js'
 import { outsideButTraced } from '../util/outside.js'
+import { detached } from '../util/strings.js'
 import { NOTHING, type Flight, type FlightResult, type OnResult } from './flights.js'
 import { Loader } from './loader.js'
 import { RemoteLoaders } from './remote-loaders.js'
@@ -119,7 +120,8 @@ export class Loads<V> {
       queued.removedTags = undefined
       return queued
     }
-    const flight = group.loads.start(key)
+    // failed and slow loads are remembered by their keys
+    const flight = group.loads.start(detached(key))
     this.#noteOwner(flight)
     const load: OwnLoad<V> = {
       flight,

@@ -11,6 +11,8 @@ const UNIT_BITS = 3
 const UNIT = 1 << UNIT_BITS
 /** Limit on empty blocks that are kept for reuse; the others go to the garbage collector. */
 const MAX_SPARE_BLOCKS = 16
+/** Compaction keeps the shared blocks within this multiple of their contents, plus a block for each size class. */
+const MAX_OVERHEAD = 1.25
 
 interface Block {
   readonly bytes: Buffer
@@ -44,6 +46,8 @@ export class Arena {
   maxBytes: number
   /** Bytes of the shared blocks that are in use. */
   bytes = 0
+  /** Bytes of the allocations in them. */
+  #allocated = 0
   readonly #blocks: Array<Block | undefined> = []
   readonly #unusedNumbers: number[] = []
   readonly #spare: Buffer[] = []
@@ -77,8 +81,10 @@ export class Arena {
       offset = block.unused
       block.unused += size
     }
+    this.#allocated += size
     // a new block has room for four allocations at least, so only a block that was in `open` can fill up
-    if ((++block.used + 1) * size > BLOCK_BYTES) open?.pop()
+    block.used++
+    if (isFull(block)) open?.pop()
     return number * BLOCK_BYTES + offset
   }
 
@@ -87,7 +93,8 @@ export class Arena {
     const block = this.#blocks[number] as Block
     const open = this.#open.get(block.size)
     if (open !== undefined) {
-      if ((block.used + 1) * block.size > BLOCK_BYTES) open.push(number)
+      this.#allocated -= block.size
+      if (isFull(block)) open.push(number)
       block.free.push(address & OFFSET_MASK)
       if (--block.used > 0) return
       open.splice(open.indexOf(number), 1)
@@ -96,6 +103,23 @@ export class Arena {
     }
     this.#blocks[number] = undefined
     this.#unusedNumbers.push(number)
+  }
+
+  /** When the sizes of values drift, a few survivors keep each block of the earlier size classes alive. */
+  get isFragmented (): boolean {
+    return this.bytes > MAX_OVERHEAD * this.#allocated + this.#open.size * BLOCK_BYTES
+  }
+
+  /** Moves an allocation from a partly used block to the one that is being filled. @returns its address afterwards */
+  relocate (address: number): number {
+    const block = this.blockAt(address)
+    const filling = this.#open.get(block.size)?.at(-1)
+    if (filling === undefined || this.#blocks[filling] === block || isFull(block)) return address
+    const moved = this.allocate(block.size)
+    const from = address & OFFSET_MASK
+    block.bytes.copy(this.blockAt(moved).bytes, moved & OFFSET_MASK, from, from + block.size)
+    this.free(address)
+    return moved
   }
 
   /** The block that holds an address. Once the address is freed, others overwrite its bytes. */
@@ -108,4 +132,8 @@ export class Arena {
     this.#blocks[number] = { bytes, buffer: bytes.buffer, size, free: [], unused: 0, used: 0 }
     return number
   }
+}
+
+function isFull ({ used, size }: Block): boolean {
+  return (used + 1) * size > BLOCK_BYTES
 }

@@ -19,7 +19,7 @@ export type Clone = boolean | 'top' | 'light top'
  */
 const LIGHT_LIST = 10_000
 const LIGHT_OBJECT = 100
-/** What keeping a value takes on the heap besides the value: this object, its key, and their part of the table. */
+/** What keeping a value takes on the heap besides the value: this object, its key's header, and the index. */
 const KEPT_BYTES = 100
 const NO_NAMES: readonly string[] = []
 
@@ -41,7 +41,7 @@ export class DecodedValue<V> {
   #dates = NO_NAMES
 
   /** @param encoded - what the value was decoded from */
-  constructor (value: V, clone: Exclude<Clone, true>, encoded: Uint8Array) {
+  constructor (value: V, clone: Exclude<Clone, true>, encoded: Uint8Array, keyBytes = 0) {
     let size = clone === false ? undefined : this.#measureRow(value)
     if (size === undefined) {
       size = freeze(value) ?? freeze(value = shareDates(value) as V) ?? Infinity
@@ -49,7 +49,8 @@ export class DecodedValue<V> {
     }
     this.#value = value
     // the bytes() codec returns a long value without copying it, and those bytes are counted already
-    this.cost = HEAP_FACTOR * (KEPT_BYTES + (value === encoded && encoded.length > MAX_PACKED_BYTES ? 0 : size))
+    if (value === encoded && encoded.length > MAX_PACKED_BYTES) size = 0
+    this.cost = HEAP_FACTOR * (KEPT_BYTES + keyBytes + size)
   }
 
   /** Whether a caller has transferred the value's buffer to a byte stream or another thread, which empties it. */

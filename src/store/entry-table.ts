@@ -355,6 +355,14 @@ export class EntryTable<V> {
     for (let list = NEW; list < FIRST_SLOT; list++) this.older[list] = this.newer[list] = list
   }
 
+  /** Moves the entries out of partly used blocks of the arena, one slot for each step. */
+  * compact (): Generator<void> {
+    for (let slot = FIRST_SLOT; slot < this.end; slot++) {
+      if (this.list[slot] !== NONE) this.address[slot] = this.#node.arena.relocate(this.address[slot] as number)
+      yield
+    }
+  }
+
   // ---- lists ----
 
   /**
@@ -375,16 +383,15 @@ export class EntryTable<V> {
     if (list !== NONE) this.#count(list, 1, bytes)
   }
 
-  /** Makes an entry the most recently used of its list. */
-  touch (slot: number): void {
+  /** Makes an entry the most recently used of its list, or else the one just before `next` in that list. */
+  touch (slot: number, next = this.list[slot] as number): void {
     const { older, newer } = this
-    const list = this.list[slot] as number
     newer[older[slot] as number] = newer[slot] as number
     older[newer[slot] as number] = older[slot] as number
-    if (list === NONE) return
-    const newest = older[slot] = older[list] as number
-    newer[slot] = list
-    newer[newest] = older[list] = slot
+    if (next === NONE) return
+    const previous = older[slot] = older[next] as number
+    newer[slot] = next
+    newer[previous] = older[next] = slot
   }
 
   /** The least recently used entry of a list. */
@@ -404,12 +411,13 @@ export class EntryTable<V> {
 
   // ---- decoded values ----
 
-  keepDecoded (slot: number, key: string, decoded: DecodedValue<V>): void {
-    decoded.key = key
+  keepDecoded (slot: number, decoded: DecodedValue<V>): void {
+    // the caller's key may be a slice, which keeps a long string alive
+    decoded.key = this.keyOf(slot)
     decoded.slot = slot
     decoded.index = this.kept.push(decoded) - 1
     setIn(this.decoded, slot, decoded)
-    this.keptSlots.set(key, slot)
+    this.keptSlots.set(decoded.key, slot)
     this.#count(this.list[slot] as number, 0, decoded.cost)
   }
 

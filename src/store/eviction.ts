@@ -75,6 +75,11 @@ export class Eviction<V> {
   #checkedDecoded = 0
   /** The entry whose decoded value needs the room. It is not evicted for that. */
   #pinned = NONE
+  /** Owned values that were used after this {@link NodeMemory.time} are not evicted. */
+  #keepsUsedAfter = Infinity
+  /** The {@link NodeMemory.time} of the last change of the ring, and the id of the entry that arrived last since. */
+  #ringChangedAt = 0
+  #lastArrival = 0
   /** The average duration of a load in milliseconds, and the number of loads in it. */
   #usual = 0
   #loads = 0
@@ -84,6 +89,7 @@ export class Eviction<V> {
     this.table = table
     this.#node = node
     this.#onDropped = onDropped
+    this.onRingChange()
   }
 
   /** The most bytes that this group can hold. */
@@ -132,6 +138,19 @@ export class Eviction<V> {
     if (uses === 0) return
     this.#setUses(slot, uses)
     this.table.move(slot, PROVEN, this.table.lease[slot])
+  }
+
+  onRingChange (): void {
+    this.#ringChangedAt = this.#node.time
+    this.#lastArrival = 0
+  }
+
+  /** As {@link admit}, for a value that was handed over. It is colder than the one before, so it is evicted first. */
+  admitArrival (slot: number): void {
+    const { table } = this
+    const previous = table.slotOf(this.#lastArrival)
+    if (table.list[previous] === NEW) table.touch(slot, previous)
+    this.#lastArrival = table.idOf(slot)
   }
 
   use (slot: number): void {
@@ -201,6 +220,18 @@ export class Eviction<V> {
     return hasRoom
   }
 
+  /**
+   * Makes room for a value that its previous owner hands over. The hottest values come first, so it must not evict
+   * those that have arrived since the ring changed. Together they may replace up to half of the entries.
+   */
+  makeRoomForArrival (bytes: number): boolean {
+    const { time, size } = this.#node
+    this.#keepsUsedAfter = time - this.#ringChangedAt < size / 2 ? this.#ringChangedAt : -Infinity
+    const hasRoom = this.makeRoom(bytes)
+    this.#keepsUsedAfter = Infinity
+    return hasRoom
+  }
+
   /** @returns false = these groups have nothing that may be dropped */
   #dropOne (groups: Iterable<Eviction<unknown>>, victims: Victims): boolean {
     // summed over all groups: otherwise a group that is asked only for new keys would keep a share of its room for them
@@ -231,6 +262,7 @@ export class Eviction<V> {
       for (const list of lists) {
         const next = group.table.itemsIn[list] === 0 ? NONE : group.#next(list)
         if (next === NONE || next === group.#pinned || (group.table.usedAt[next] as number) >= usedAt) continue
+        if (list <= PROVEN && (group.table.usedAt[next] as number) > this.#keepsUsedAfter) continue
         victim = group
         slot = next
         usedAt = group.table.usedAt[next] as number

@@ -59,14 +59,15 @@ export class GroupStore<V> {
   #decoder!: ValueDecoder<V>
   /** The longest time after its ttl for which any value may be served; Infinity if a function decides. */
   #maxStale = 0
-  /** Some values may have {@link UNSET_TTL}. */
-  #hasUnsetTtl = false
+  /** The ttl for values that come with {@link UNSET_TTL}. They keep that while this is Infinity. */
+  #defaultTtl: number
   /** The last change of the ring, until the take-over ends. */
   #change: RingChange<V> | undefined
 
   constructor (init: GroupStoreInit<V>) {
     this.#clock = init.clock
     this.#fence = init.fence
+    this.#defaultTtl = init.ttl ?? Infinity
     this.#onOwned = init.onOwned
     this.#node = init.node ?? new NodeMemory(Infinity, 0)
     this.#table = new EntryTable(this.#node)
@@ -106,7 +107,7 @@ export class GroupStore<V> {
     if (slot === NONE) return MISS
     const table = this.#table
     this.hit = table.lease[slot] !== undefined ? 'copy' : now < (table.freshUntil[slot] as number) ? 'owned' : 'stale'
-    return this.#decoder.read(key, slot)
+    return this.#decoder.read(slot)
   }
 
   /**
@@ -257,9 +258,9 @@ export class GroupStore<V> {
    * @param id - what {@link put} has returned for these bytes: the decoded value is then kept with that entry
    * @throws what the codec throws. That entry is then removed
    */
-  decode (key: string, bytes: Uint8Array, id = 0): V {
+  decode (_key: string, bytes: Uint8Array, id = 0): V {
     const slot = this.#table.slotOf(id)
-    return slot === NONE || this.#table.isDetached(slot) ? this.#decoder.decode(bytes) : this.#decoder.read(key, slot)
+    return slot === NONE || this.#table.isDetached(slot) ? this.#decoder.decode(bytes) : this.#decoder.read(slot)
   }
 
   // ---- storing ----
@@ -333,7 +334,7 @@ export class GroupStore<V> {
     const { capacity } = this
     const isReplica = lease !== undefined
     const hasReplicas = this.#settings.copies === 2
-    const victims = !isReplica ? 'any' : hasReplicas ? 'replicas' : 'unneeded'
+    const victims = !isReplica ? 'colder' : hasReplicas ? 'replicas' : 'unneeded'
     const result = { refused: [] as number[], stored: 0 }
     const record = new RecordReader(batch)
     for (let index = 0; record.next(); index++) {
@@ -359,32 +360,31 @@ export class GroupStore<V> {
       table.freshUntil[slot] = now + this.#ttlOf(record.ttl, age)
       table.loadedAt[slot] = now - age
       result.stored++
+      if (!isReplica) this.#eviction.admitArrival(slot)
       if (!isReplica && hasReplicas) this.#onOwned?.(record.key)
     }
     return result
   }
 
   /** Makes room for a new entry in memory and in the index. @returns whether it fits */
-  #makeRoom (hash: number, cost: number, now: number, victims: Victims): boolean {
+  #makeRoom (hash: number, cost: number, now: number, victims: Victims | 'colder'): boolean {
     const eviction = this.#eviction
     const crowded = this.#table.crowded(hash)
     if (crowded !== NONE) eviction.evict(crowded, false)
     eviction.expiredBefore = now - this.#maxStale
-    return eviction.makeRoom(cost, victims)
+    this.#node.compact(cost)
+    return victims === 'colder' ? eviction.makeRoomForArrival(cost) : eviction.makeRoom(cost, victims)
   }
 
   #ttlOf (ttl: number, age: number): number {
-    if (ttl !== UNSET_TTL) return ttl
-    const { ttl: ofGroup = Infinity } = this.#settings
-    if (ofGroup !== Infinity) return ofGroup - age
-    this.#hasUnsetTtl = true
-    return ttl
+    return ttl === UNSET_TTL ? Math.min(ttl, this.#defaultTtl - age) : ttl
   }
 
-  /** Gives the group's ttl to the values that were stored before this member knew it. */
+  /** Sets the group's ttl, also for the values that were stored before this member knew it. */
   applyTtl (ttl: number): void {
-    if (!this.#hasUnsetTtl || ttl >= UNSET_TTL) return
-    this.#hasUnsetTtl = false
+    if (ttl === this.#defaultTtl) return
+    this.#defaultTtl = ttl
+    if (ttl === Infinity) return
     const { freshUntil, loadedAt, end } = this.#table
     for (let slot = FIRST_SLOT; slot < end; slot++) {
       if (freshUntil[slot] === UNSET_TTL) freshUntil[slot] = (loadedAt[slot] as number) + ttl

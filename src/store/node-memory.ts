@@ -7,6 +7,17 @@ import { Arena } from './arena.js'
  * not collected yet.
  */
 const SHARE = 1 / 4
+/**
+ * Compaction visits one slot for this many bytes that are stored. An entry costs at least 120, so all slots are visited
+ * before a seventh of the cache has been replaced.
+ */
+const BYTES_PER_VISIT = 16
+
+/** What the process's memory needs of a group's EntryTable. */
+interface Table {
+  clear (isArenaKept: boolean): void
+  compact (): Iterable<void>
+}
 
 export class NodeMemory {
   /** All groups share one arena: forty arenas would leave forty times as many blocks half empty. */
@@ -18,12 +29,13 @@ export class NodeMemory {
   size = 0
   bytes = 0
   /** The Eviction of each group. */
-  readonly groups = new Set<{ readonly table: { clear (isArenaKept: boolean): void } }>()
+  readonly groups = new Set<{ readonly table: Table }>()
   readonly #given: number | undefined
   readonly #available: number
   /** The `maxBytes` that the user set for each group, by group name. */
   readonly #reserved = new Map<string, number>()
   #allReserved = 0
+  readonly #compaction = this.#visitSlots()
 
   /**
    * @param maxBytes - undefined = a quarter of `available`, or the sum of the groups' own limits if that is more
@@ -42,6 +54,18 @@ export class NodeMemory {
     else this.#reserved.set(group, bytes)
     this.maxBytes = this.#given ?? Math.max(Math.floor(this.#available * SHARE), this.#allReserved)
     this.arena.maxBytes = this.maxBytes
+  }
+
+  /** Call this before storing `bytes`. It compacts the arena in proportion, so that no call holds up gets. */
+  compact (bytes: number): void {
+    for (; bytes > 0 && this.arena.isFragmented; bytes -= BYTES_PER_VISIT) this.#compaction.next()
+  }
+
+  * #visitSlots (): Generator<void> {
+    for (;;) {
+      for (const { table } of this.groups) yield * table.compact()
+      yield
+    }
   }
 
   /**

@@ -37,6 +37,7 @@ export class RingChange<V> {
     this.#clock = clock
     this.#onOwned = onOwned
     table.ringEpoch ^= 1
+    eviction.onRingChange()
     this.#sweptFrom = table.end
     this.sweep(0)
   }

@@ -1,6 +1,8 @@
 // Finds the keys that are asked for most: the Space-Saving algorithm (Metwally et al., 2005), with counts that decay,
 // so that keys which are no longer hot give way.
 
+import { detached } from '../util/strings.js'
+
 /** A key that is asked for often. */
 interface HotKey {
   group: string
@@ -25,7 +27,7 @@ export class HotKeys {
   readonly #counts = new Map<string, HotKey>()
 
   asked (group: string, key: string, gets = 1): void {
-    const shown = shownKey(key)
+    const shown = detached(shownKey(key))
     const id = `${group}\0${shown}`
     const known = this.#counts.get(id)
     if (known !== undefined) {

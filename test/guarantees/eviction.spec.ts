@@ -124,6 +124,17 @@ describe('a full cache', () => {
     }
   })
 
+  it('takes the hottest values of a member that stops, and evicts the coldest of them first', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const { a, b } = await cluster.group({ maxBytes: 100 * entryBytes, clone: true })
+    const [ofA, ofB] = [cluster.keys(140, 'a'), cluster.keys(120, 'b')]
+    for (let round = 0; round < 3; round++) await readAll(a, ofA.slice(0, 120))
+    await readAll(b, ofB)
+    await cluster.stop('b')
+    await readAll(a, ofA.slice(120))
+    expect(keptOf(a, ofB.slice(-20))).to.equal(20)
+  })
+
   it('shares the maxBytes of the process among groups: a scan in one does not evict what is popular in another', async () => {
     const cluster = await startCluster(['a'], { maxBytes: 100 * entryBytes })
     const [{ a: used }, { a: scanned }] = [await cluster.group(), await cluster.group()]
