@@ -11,6 +11,7 @@ import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { Cancellation } from '../util/cancellation.js'
 import { within } from '../util/clock.js'
+import { detached } from '../util/strings.js'
 import { LoadError, show } from '../base/errors.js'
 import {
   checkKey, durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption,
@@ -168,10 +169,13 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     group.checkOpen()
     const known = await ageOf(group, key)
-    if (known !== undefined && known.ttl > 0) return true
-    // the owner may not report a value that exists while the ring changes. But a get would run a loader, even one whose
-    // announcement has not arrived yet
-    return !group.hasLoader && group.ring.mayLoad().length === 0 && await this.get(key) !== undefined
+    if (known !== undefined) return known.ttl > 0
+    // a get also finds a value whose owner cannot be asked. But it would run a loader, even one whose announcement has
+    // not arrived yet
+    if (group.hasLoader || group.ring.mayLoad().length > 0) return false
+    const report: GetReport = {}
+    await this.#getReported(key, undefined, report)
+    return report.found === 'fresh'
   }
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {
@@ -287,7 +291,12 @@ export class GroupHandle<V> implements Group<V> {
 
   // ---- changing ----
 
-  async set (key: string, value: V, options: SetOptions = {}): Promise<void> {
+  set (key: string, value: V, options?: SetOptions): Promise<void> {
+    return this.#set(key, value, options)
+  }
+
+  /** @param hasTurn - see {@link Remover.set} */
+  async #set (key: string, value: V, options: SetOptions = {}, hasTurn = false): Promise<void> {
     checkKey(key)
     checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
     const { name: group, encoder, peers } = this.#group
@@ -295,8 +304,9 @@ export class GroupHandle<V> implements Group<V> {
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
     this.#group.checkOpen()
     this.#events.onMake?.()
-    const newValue = { group, key, bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
-    await this.#change({ group, kind: 'set', keys: [key] }, () => peers.removals.set(newValue, wait, options.signal))
+    const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
+    await this.#change({ group, kind: 'set', keys: [key] }, () =>
+      peers.removals.set(newValue, wait, options.signal, hasTurn))
   }
 
   async setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
@@ -315,13 +325,21 @@ export class GroupHandle<V> implements Group<V> {
     }
     const failures = new Map<string, unknown>()
     const left = all.entries()
+    const isPaced = all.size > MAX_SETS
     const setSome = async (): Promise<void> => {
       for (const [key, value] of left) {
-        await this.set(key, value, options).catch((err: unknown) => failures.set(key, err))
+        await this.#set(key, value, options, isPaced).catch((err: unknown) => failures.set(key, err))
         await this.#group.round.giveWay(this.#group.clock.now())
       }
     }
-    await Promise.all(Array.from({ length: Math.min(MAX_SETS, all.size) }, setSome))
+    const { order } = this.#group.peers.removals
+    const setAll = async (): Promise<void> => {
+      // later calls would overtake the sets that have not begun
+      if (isPaced) order.interrupt()
+      await Promise.all(Array.from({ length: Math.min(MAX_SETS, all.size) }, setSome))
+    }
+    const tags = tagsOption('tags', options?.tags)
+    await (isPaced ? order.run({ kind: 'set', group: this.name, keys: [...all.keys()], tags }, setAll) : setAll())
     for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
   }
 
@@ -376,6 +394,8 @@ export class GroupHandle<V> implements Group<V> {
   #remove (removal: Removal, options: SignalOptions = {}): Promise<void> {
     checkOptions(options, ['signal'])
     this.#group.checkOpen()
+    // the log of removals keeps the keys
+    if (removal.kind === 'keys') removal = { ...removal, keys: removal.keys.map(detached) }
     return this.#change({ ...removal }, () => this.#group.peers.removals.remove(removal, options.signal))
   }
 

@@ -72,6 +72,7 @@ export class GroupRegistry {
   onAnnouncement (): void {
     const { groups, cluster: { view } } = this.#node
     this.compareSettings()
+    for (const group of groups.values()) group.adoptTtl()
     if (!groups.isOfStore) return
     for (const [name, group] of groups) {
       const terms = group.isOnlyNamed ? view.ringOf(name).termsElsewhere() : undefined
@@ -112,6 +113,7 @@ export class GroupRegistry {
     group.isOnlyNamed = isOnlyNamed
     groups.set(name, group as CacheGroup<unknown>)
     cluster.begin(name, settings.source)
+    group.adoptTtl()
     this.compareSettings()
     folder?.restore(name)
     return group

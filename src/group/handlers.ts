@@ -1,7 +1,7 @@
 // Routes the requests of other members to their groups, except for gets; see get-server.ts.
 
 import { CLAIM, HOW_OLD, KEYS, SETTLE, WAITS } from '../rpc/messages/read.js'
-import { ageOfOwned } from './locate.js'
+import { findAge } from './locate.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { CacheGroup } from './cache-group.js'
 
@@ -13,7 +13,7 @@ export function handleReads (answerers: Answerers, groupOf: (name: string) => Ca
       return groupOf(group).claims.grant(key, peer, stream, number)
     })
     .on(SETTLE, (peer, { group, id, made }) => groupOf(group).claims.settle(id, peer, made))
-    .on(HOW_OLD, (_peer, { group, key }) => ageOfOwned(groupOf(group), key))
+    .on(HOW_OLD, (_peer, { group, key }) => findAge(groupOf(group), key))
     .on(WAITS, (_peer, { group, key }) => groupOf(group).waitsOf(key))
     .on(KEYS, (_peer, { group, prefix, from }) => groupOf(group).memory.keysFrom(from, prefix))
 }

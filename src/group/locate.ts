@@ -6,7 +6,7 @@ import { nextRound } from '../util/clock.js'
 import { UNSET_TTL } from '../util/constants.js'
 import type { Located } from '../base/types/group.js'
 import type { Value } from '../rpc/wire/ask.js'
-import type { Entry } from '../store/types.js'
+import type { Content, Entry } from '../store/types.js'
 import type { GroupState } from './group-state.js'
 
 /** A member answers the mode 'look' with an index into this list, in one byte. */
@@ -56,15 +56,27 @@ export async function locate<V> (group: GroupState<V>, key: string, timeout = 1_
 /** How old the value of a key is, and how long it stays fresh, if this member owns it. */
 export function ageOfOwned<V> ({ memory, clock }: GroupState<V>, key: string): Age | undefined {
   const now = clock.now()
-  const entry = memory.describe(key, now, 'owned') ?? memory.describe(key, now, 'expired')
-  return entry && { age: entry.age, ttl: entry.ttl === UNSET_TTL ? Infinity : entry.ttl }
+  return toAge(memory.describe(key, now, 'owned') ?? memory.describe(key, now, 'expired'))
 }
 
-/** Asks the owner for {@link ageOfOwned}, which a copy does not tell. An owner that has gone gives undefined. */
+/** As {@link ageOfOwned}, but also finds a value that is moving to or from this member. */
+export async function findAge<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
+  const { memory, clock, transfer } = group
+  const resyncing = group.resync(clock.now())
+  if (resyncing !== undefined) await resyncing
+  const moving = memory.roleOf(key) === 'moving' ? memory.describe(key, clock.now(), 'fresh') : undefined
+  return ageOfOwned(group, key) ?? toAge(moving ?? (await transfer.fetch([key], clock.now()))?.[0])
+}
+
+function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefined {
+  return value && { age: value.age ?? 0, ttl: value.ttl === UNSET_TTL ? Infinity : value.ttl }
+}
+
+/** Asks the owner for {@link findAge}, which a copy does not tell. An owner that has gone gives undefined. */
 export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
   const owner = group.remoteOwner(key)
   return owner === undefined
-    ? ageOfOwned(group, key)
+    ? findAge(group, key)
     : group.peers.network.peer(owner).call(HOW_OLD, { group: group.name, key }).catch(() => undefined)
 }
 

@@ -4,12 +4,14 @@ import { NotStartedError } from '@libp2p/interface'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError, notStarted } from '../base/errors.js'
 import { SET, STORE, removing, type Setting } from '../rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../rpc/peer.js'
+import { PIECE_BYTES } from '../rpc/wire/frames.js'
 import { namesOf, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../rpc/wire/removal.js'
 import { abortReason, onAbortOf } from '../util/abort-signal.js'
 import { pause, rightAfter } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
 import { PATIENTLY, removalOf } from './coordinator.js'
 import { digestOf, type Notifier } from './notifier.js'
+import { WriteOrder, type Write } from './write-order.js'
 import type { Message } from '../rpc/messages/message.js'
 import type { Ports } from './ports.js'
 import type { SetGate, SetParts } from './set-gate.js'
@@ -45,6 +47,7 @@ interface RemoverParts extends SetParts {
 }
 
 export class Remover {
+  readonly order: WriteOrder
   readonly #ports: Ports
   readonly #parts: RemoverParts
   /** For each caller that waits, the function that rejects its call. */
@@ -55,6 +58,7 @@ export class Remover {
   constructor (ports: Ports, parts: RemoverParts) {
     this.#ports = ports
     this.#parts = parts
+    this.order = new WriteOrder(ports.view)
   }
 
   /** Rejects the calls in progress, because a node without members would take them for complete. */
@@ -67,16 +71,23 @@ export class Remover {
    * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
    */
   remove (removal: Removal, signal?: AbortSignal): Promise<void> {
-    return this.#call(removal, signal, isAbandoned => this.#batch(removal, isAbandoned))
+    return this.#call(removal, signal, isAbandoned => this.order.run(removal, () => this.#batch(removal, isAbandoned)))
   }
 
   /**
    * Like {@link remove}, but stores a new value.
    * @param wait - 'owner' = wait only for the owner, not for the other members
+   * @param hasTurn - the set is part of a write that {@link order} has started already
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
-  set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal): Promise<void> {
-    return this.#call(removalOf(newValue), signal, isAbandoned => this.#set(newValue, wait, isAbandoned))
+  set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, hasTurn = false): Promise<void> {
+    const write: Write = { kind: 'set', group: newValue.group, keys: [newValue.key], tags: newValue.tags }
+    // the batched removals may turn out to be sent in parts
+    this.#flush()
+    return this.#call(removalOf(newValue), signal, isAbandoned => {
+      const send = (): Promise<void> => this.#set(newValue, wait, isAbandoned)
+      return hasTurn ? send() : this.order.run(write, send)
+    })
   }
 
   /** Runs `work` for a caller, which stops waiting when its signal aborts or the node stops. */
@@ -214,6 +225,7 @@ export class Remover {
 
   #askToRemove (id: string, hop: Hop, { ticket, removal }: Announced): Promise<number> {
     const { view, network } = this.#ports
+    this.#noteSize(namesOf(removal))
     return id === view.self
       ? this.#parts.coordinator.remove(ticket, removal, hop)
       : network.peer(id).call(removing(removal), { ticket, removal, hop }, PATIENTLY)
@@ -225,6 +237,8 @@ export class Remover {
    */
   async #send<A> (message: Message<Setting, A>, id: string, setting: Setting): Promise<A> {
     const { view, network } = this.#ports
+    const { key, tags, bytes } = setting.newValue
+    this.#noteSize([key, ...tags], bytes.length)
     let failure: unknown
     for (const member of new Set([id, ...view.others()])) {
       try {
@@ -232,11 +246,17 @@ export class Remover {
           .peer(member)
           .call(message, member === id ? setting : { ...setting, hop: 'owner' }, PATIENTLY)
       } catch (err) {
+        this.order.interrupt()
         failure ??= err
         if (!(err instanceof LargePacketsLostError)) break
       }
     }
     throw failure
+  }
+
+  /** A long request is sent in parts, so shorter ones overtake it. */
+  #noteSize (names: readonly string[], valueBytes = 0): void {
+    if (Buffer.byteLength(names.join()) + valueBytes > PIECE_BYTES) this.order.interrupt()
   }
 
   /**
@@ -335,6 +355,7 @@ export class Remover {
   async #mayRetry (task: Task, id: string, err: unknown): Promise<boolean> {
     const { clock } = this.#ports
     const mayRetry = clock.now() < task.deadline && !task.isAbandoned() && !(err instanceof LargePacketsLostError)
+    this.order.interrupt()
     if (mayRetry) await pause(clock, RETRY_PAUSE)
     else task.unreached.set(id, err)
     return mayRetry

@@ -42,6 +42,18 @@ describe('a value from a process without the loader', () => {
     expect(await web.getEntry('k')).to.include({ value: 'written' }).and.have.property('ttl').within(5 * TTL, 6 * TTL)
   })
 
+  it('expires with the ttl of the other members although the writer goes on owning its key', async () => {
+    const cluster = await startCluster(['web', 'worker'])
+    const [early, late] = cluster.keys(2, 'worker') as [string, string]
+    cluster.member('web').group('users', { ttl: TTL })
+    const worker = cluster.member('worker').group<string>('users')
+    for (const key of [early, late]) {
+      await worker.set(key, 'written')
+      await sleep(TTL)
+      expect(await worker.get(key)).to.equal(undefined)
+    }
+  })
+
   it("gets its owner's ttl with manual membership, unless it has its own", async () => {
     const cluster = await startCluster(['web', 'worker'], { membership: 'manual' })
     const [plain, long, forever] = cluster.keys(3, 'web') as [string, string, string]
