@@ -28,7 +28,7 @@ describe('an allow list', () => {
   }
 
   for (const secret of [undefined, 'what only the members know']) {
-    it(`lets in who is on it, and tells others why not, ${secret === undefined ? 'without' : 'with'} a secret`, async () => {
+    it(`admits only listed peers, and says so, ${secret === undefined ? 'without' : 'with'} a secret`, async () => {
       const shared: GroupcacheOptions = secret === undefined ? {} : { secret }
       const a = await start(0, { ...shared, allow: [ids[1] as PeerId] })
       const b = await start(1, { ...shared, allow: [String(ids[0])], discovery: [bootstrap([addressOf(a)])] })
@@ -46,7 +46,7 @@ describe('an allow list', () => {
     })
   }
 
-  it('that one node has shorter than another: a member by report is none', async () => {
+  it('keeps an unlisted peer off the ring, even if other members report it', async () => {
     const a = await start(0, {})
     const discovery = [bootstrap([addressOf(a)])]
     const b = await start(1, { allow: [ids[0] as PeerId], discovery })

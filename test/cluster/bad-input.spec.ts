@@ -22,7 +22,7 @@ describe('bad input', () => {
   afterEach(stopNodes)
   afterEach(stopClusters)
 
-  describe('of an address', () => {
+  describe('for peers:', () => {
     const cases: Array<[name: string, address: (node: StandaloneGroupcache) => unknown, error: string, message: RegExp]> = [
       ['that nobody listens on', () => UNREACHABLE, 'PeerUnreachableError', /tcp\/1.*ECONNREFUSED/],
       ['that has no port', () => '127.0.0.1', 'InvalidParametersError', /expected .*multiaddr.*got "127\.0\.0\.1"/],
@@ -34,7 +34,7 @@ describe('bad input', () => {
       ["that is the node's own, by a DNS name", node => addressOf(node).replace(/\/p2p\/.*/, '').replace('/ip4/127.0.0.1', '/dns4/localhost'), 'InvalidParametersError', /own address/]
     ]
     for (const [name, address, error, message] of cases) {
-      it(`${name} is refused by addPeer, and the ring is unchanged`, async () => {
+      it(`addPeer refuses an address ${name}, and leaves the ring unchanged`, async () => {
         const node = await startNode({ name: 'node' })
         const failure = await failureOf(node.addPeer(address(node) as string))
         expect(failure.name).to.equal(error)
@@ -43,7 +43,7 @@ describe('bad input', () => {
       })
     }
 
-    it('of another cluster says so', async () => {
+    it('addPeer says when an address belongs to another cluster', async () => {
       const [a, b] = await Promise.all([startNode({ cluster: 'one' }), startNode({ cluster: 'two' })])
       const failure = await failureOf(a.addPeer(addressOf(b)))
       expect(failure).to.be.instanceOf(PeerUnreachableError)
@@ -51,34 +51,34 @@ describe('bad input', () => {
       expect([a.members.length, b.members.length]).to.deep.equal([1, 1])
     })
 
-    it('that does not come in time says how many did', async () => {
+    it('ready says how many members it found when it times out', async () => {
       const node = await startNode()
       const failure = await failureOf(node.ready({ members: 3, signal: AbortSignal.timeout(20) }))
       expect([failure.name, (failure.cause as Error).name]).to.deep.equal(['TimeoutError', 'TimeoutError'])
       expect(failure.message).to.match(/^found only 1 of 3 members in time; DEBUG=groupcache:discovery/)
     })
 
-    it('or of what to wait for: a number of members, a signal, and nothing else', async () => {
+    it('ready and addPeer refuse invalid options', async () => {
       const node = await startNode()
       const wrong = [undefined, null, 5, { members: 0 }, { members: '2' }, { member: 2 }, { members: 2, signal: 'soon' }]
       for (const options of wrong) expect((await failureOf(node.ready(options as never))).name).to.equal('InvalidParametersError')
       for (const options of [null, 5, { signal: 'soon' }, { timeout: 5 }]) expect((await failureOf(node.addPeer(UNREACHABLE, options as never))).name).to.equal('InvalidParametersError')
     })
 
-    it('in removePeer: unknown ones are ignored, malformed ones and the own one refused', async () => {
+    it('removePeer ignores an unknown peer, and refuses a malformed address or its own id', async () => {
       const node = await startNode()
       await node.removePeer(UNREACHABLE)
       expect((await failureOf(node.removePeer('nonsense'))).name).to.equal('InvalidParametersError')
       expect((await failureOf(node.removePeer(node.peerId))).message).to.include('stop()')
     })
 
-    it('in setPeers: not an iterable', async () => {
+    it('setPeers refuses a value that is not iterable', async () => {
       const node = await startNode()
       expect((await failureOf(node.setPeers(5 as never))).message).to.match(/iterable.*5/)
     })
   })
 
-  it('a port in use is told by createGroupcache', async () => {
+  it('such as a port in use makes createGroupcache reject with a ListenError', async () => {
     const node = await startNode()
     const port = /tcp\/(\d+)/.exec(addressOf(node))?.[1] as string
     const address = `/ip4/127.0.0.1/tcp/${port}`
@@ -91,7 +91,7 @@ describe('bad input', () => {
     expect(failure.cause).to.be.instanceOf(Error)
   })
 
-  it('unknown and wrong options are told by createGroupcache', async () => {
+  it('such as an unknown or invalid option makes createGroupcache reject, and is named', async () => {
     expect((await failureOf(createGroupcache({ clutser: 'x' } as never))).message).to.match(/clutser/)
     expect((await failureOf(createGroupcache({ listen: '/ip4/127.0.0.1/tcp/0' as never }))).message).to.match(/listen: expected an array/)
     expect((await failureOf(createGroupcache({ listen: ['0.0.0.0'] }))).message).to.match(/listen: expected a multiaddr such as .*, got "0\.0\.0\.0"/)
@@ -103,7 +103,7 @@ describe('bad input', () => {
     }
   })
 
-  it('a group name twice on one node is refused', async () => {
+  it('such as a duplicate or invalid group name is refused', async () => {
     const node = await startNode()
     node.group('users', { load: key => key })
     expect(() => node.group('users', { load: key => key })).to.throw(DuplicateGroupError, '"users"')
@@ -111,7 +111,7 @@ describe('bad input', () => {
   })
 
   describe('from the network', () => {
-    it('garbage on the port disturbs nobody', async () => {
+    it('fails no get when it is garbage on the port', async () => {
       const nodes = await startManual(2)
       const groups = nodes.map(node => node.group<string>('group', { load: key => key, hot: false })) as [Group<string>, Group<string>]
       const port = Number(/tcp\/(\d+)/.exec(addressOf(nodes[1] as StandaloneGroupcache))?.[1])
@@ -125,7 +125,7 @@ describe('bad input', () => {
       }
     })
 
-    it('a table that is no table, or of somebody else, is refused', async () => {
+    it('adds no member when it is a malformed table, or one in another peer\'s name', async () => {
       const victim = await startNode()
       const records: Array<(offender: StandaloneGroupcache) => string> = [
         () => 'nonsense', () => JSON.stringify({ id: 'x' }), () => JSON.stringify(recordOf(victim)), offender => JSON.stringify({ ...recordOf(offender), weight: -1 })

@@ -90,7 +90,7 @@ describe('a connection that ends at the wrong time', () => {
     timers.end()
   })
 
-  it('does not end the process of a node that would have refused it', async () => {
+  it('does not crash a member that was about to refuse it', async () => {
     const victim = await startNode()
     // without the limits of a member
     const other = await createLibp2p({ transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()], connectionMonitor: { enabled: false } })
@@ -105,7 +105,7 @@ describe('a connection that ends at the wrong time', () => {
   })
 
   for (const dials of ['the other one', 'this node'] as const) {
-    it(`leaves no socket when its peer has ended it and reads nothing more, and ${dials} has dialled`, async () => {
+    it(`leaves no socket if the peer has stopped reading, and ${dials} has dialled`, async () => {
       const [node, other] = [await startNode(), await startNode({ cluster: 'another' })]
       if (dials === 'this node') await node.libp2p.dial(other.multiaddrs)
       else await other.libp2p.dial(node.multiaddrs)
@@ -123,7 +123,7 @@ describe('a connection that ends at the wrong time', () => {
     })
   }
 
-  it('leaves gossip to the other one of a pair', async () => {
+  it('does not stop gossip if the two members have a second connection', async () => {
     const [a, b] = [await startNode(), await startNode()]
     let identified = 0
     for (const { libp2p } of [a, b]) libp2p.addEventListener('peer:identify', () => { identified++ })

@@ -19,14 +19,14 @@ describe('the async context of a caller', () => {
   })
   after(() => cluster.stop())
 
-  it('is not that of a loader, at the caller, at the owner, or behind others in the queue', async () => {
+  it('does not reach a loader, whether it runs locally, at the owner or from the queue', async () => {
     const [group] = cluster.group('contexts', { maxConcurrentLoads: 1, load: async key => { await Promise.resolve(); seen.set(key, request.getStore()); return key } })
     const keys = [0, 1].flatMap(owner => [0, 1, 2].map(nth => cluster.keyOwnedBy(owner, nth)))
     await Promise.all(keys.map(async key => { await request.run(`get ${key}`, () => group?.get(key)) }))
     expect(keys.map(key => [key, seen.has(key), seen.get(key)])).to.deep.equal(keys.map(key => [key, true, undefined]))
   })
 
-  it('is that of its getOrSet closure, at any owner, behind others in the queue, and in a renewal', async () => {
+  it('reaches its getOrSet closure, whoever owns the key, also from the queue and in a refresh', async () => {
     const [group] = cluster.group<unknown>('closures', { maxConcurrentLoads: 1, ttl: 1_000, staleWhileRevalidate: 60_000 })
     const keys = [0, 1].flatMap(owner => [0, 1, 2].map(nth => cluster.keyOwnedBy(owner, nth)))
     const read = async (): Promise<unknown> => { await setImmediate(); return request.getStore() }
@@ -37,7 +37,7 @@ describe('the async context of a caller', () => {
     await until(async () => (await getAll('second')).every((value, i) => value === `second ${keys[i]}`))
   })
 
-  it('stays with the caller itself', async () => {
+  it('is intact after its call', async () => {
     const [group] = cluster.group('callers', { load: async key => key })
     await request.run('mine', async () => {
       await group?.get('a')
@@ -45,7 +45,7 @@ describe('the async context of a caller', () => {
     })
   })
 
-  it('is not that of a loader whose signal a caller aborts', async () => {
+  it('does not reach the abort listeners of a loader', async () => {
     const { promise, resolve } = Promise.withResolvers<string | undefined>()
     const begun = Promise.withResolvers<void>()
     const [group] = cluster.group('signals', {
@@ -62,13 +62,13 @@ describe('the async context of a caller', () => {
     expect(await promise).to.equal(undefined)
   })
 
-  it('is not that of listeners', async () => {
+  it('does not reach event listeners', async () => {
     const joined = new Promise<string | undefined>(resolve => { cluster.nodes[0]?.addEventListener('member:join', () => { resolve(request.getStore()) }) })
     await request.run('adds a member', () => cluster.add())
     expect(await joined).to.equal(undefined)
   })
 
-  it('is left but for the trace, whether or not anything of groupcache is traced', async () => {
+  it('passes only its trace on to a loader, whether or not groupcache is traced', async () => {
     const name = createContextKey('span')
     context.setGlobalContextManager(new AsyncLocalStorageContextManager())
     try {
@@ -80,7 +80,7 @@ describe('the async context of a caller', () => {
     }
   })
 
-  it('is lost although the module was loaded in a request', async () => {
+  it('does not reach a loader even if the module was imported during a request', async () => {
     const { outside } = await request.run('loads the module', () => import(`../../src/util/outside.js?${Date.now()}`)) as { outside: <R>(work: () => R) => R }
     expect(request.run('now', () => outside(() => request.getStore()))).to.equal(undefined)
     expect(request.run('now', () => new AsyncResource('test').runInAsyncScope(() => request.getStore()))).to.equal('now')

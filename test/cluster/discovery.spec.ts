@@ -19,7 +19,7 @@ function bothReady (nodes: Groupcache[]): Promise<void[]> {
   return Promise.all(nodes.map(node => node.ready({ ...READY, signal: AbortSignal.timeout(60_000) })))
 }
 
-describe('discovery', () => {
+describe('discovery:', () => {
   afterEach(stopNodes)
 
   it('bootstrap waits for a seed that comes later, and finds one that was restarted', async () => {
@@ -35,7 +35,7 @@ describe('discovery', () => {
     expect(node.members.map(member => member.name)).to.include('successor')
   })
 
-  it('pull in manual mode sets the peers, as the reference does', async () => {
+  it('pull replaces the peers of a member with manual membership', async () => {
     const others = await Promise.all(['a', 'b'].map(name => startNode({ name, membership: 'manual' })))
     let listed = others.map(addressOf)
     const node = await startNode({ name: 'node', membership: 'manual', discovery: [pull(() => [...listed, addressOf(node0())], { interval: 20 })] })
@@ -46,7 +46,7 @@ describe('discovery', () => {
     expect(node.members.map(member => member.name)).to.have.members(['node', 'a'])
   })
 
-  it('each source leaves the own address alone, and tries the others of a list that has bad ones', async () => {
+  it('a source skips its own and unusable addresses, and dials the rest', async () => {
     const port = await freePort()
     const own = `/ip4/127.0.0.1/tcp/${port}`
     const other = await startNode({ name: 'other' })
@@ -77,7 +77,7 @@ describe('discovery', () => {
     services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ discovery: [bootstrap(peers)] }) }
   })
 
-  it('fails addPeer when the service stops during its dial, and its node goes on', async () => {
+  it('addPeer rejects if the service stops during the dial while its libp2p node keeps running', async () => {
     const stopped = Promise.withResolvers<void>()
     const [first, second] = [await createNode([]), await createNode([], stopped.promise)]
     try {
@@ -90,7 +90,7 @@ describe('discovery', () => {
     }
   })
 
-  it('works as a service of a libp2p node that is already there', async () => {
+  it('caches that are services of existing libp2p nodes find each other, and can stop alone', async () => {
     const first = await createNode([])
     const second = await createNode(first.getMultiaddrs().map(String))
     try {

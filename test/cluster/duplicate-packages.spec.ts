@@ -21,7 +21,7 @@ describe('two copies of the package in a process', function () {
     otherKeyv = await import(new URL('keyv/index.js', DIST).href) as typeof otherKeyv
   })
 
-  it('know each other\'s codecs: what is written by one is read by the other', async () => {
+  it('read the values that each other\'s codecs wrote', async () => {
     expect(other.json).to.not.equal(one.json)
     await using cluster = await createTestCluster(2)
     let loads = 0
@@ -31,7 +31,7 @@ describe('two copies of the package in a process', function () {
     expect(loads).to.equal(2)
   })
 
-  it('share the groups of their stores', async () => {
+  it('share the group behind their Keyv stores', async () => {
     await using cluster = await createTestCluster(1)
     const [cache] = cluster.nodes as [one.StandaloneGroupcache]
     const [a, b] = [KeyvGroupcache, otherKeyv.KeyvGroupcache].map(Store => new Keyv({ store: new Store(cache) }))

@@ -6,7 +6,7 @@ import { createTestCluster } from '../../src/integrations/testing/index.js'
 import type { Group } from '../../src/index.js'
 import type { TestCluster } from '../../src/integrations/testing/index.js'
 
-describe('beside fake timers', () => {
+describe('while timers are faked,', () => {
   let cluster: TestCluster
   let groups: Array<Group<string>>
 
@@ -17,7 +17,7 @@ describe('beside fake timers', () => {
   after(() => cluster.stop())
   afterEach(() => { mock.timers.reset() })
 
-  it('gets, sets and removals go on', async () => {
+  it('gets, sets and removals complete', async () => {
     const nothing = (): never => { throw new Error('a member used a fake timer') }
     const keys = [0, 1].map(index => cluster.keyOwnedBy(index))
     mock.timers.enable({ apis: ['setTimeout', 'setInterval', 'setImmediate', 'Date'], now: 0 })

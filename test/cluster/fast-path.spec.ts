@@ -127,7 +127,7 @@ function pathOf (change: { stream?: object, tcp?: object, below?: object }): str
 describe('a message of a stream', () => {
   afterEach(stopNodes)
 
-  it('takes the usual path in a private network, of which nobody is warned', async () => {
+  it('takes the usual path in a private network, without a warning', async () => {
     const warnings: Error[] = []
     const note = (warning: Error): void => { warnings.push(warning) }
     process.on('warning', note)
@@ -137,7 +137,7 @@ describe('a message of a stream', () => {
     expect(warnings).to.deep.equal([])
   })
 
-  it('takes the usual path where a layer is another one than is known, and an operator is told', async () => {
+  it('takes the usual path, with a warning, if a layer of libp2p has changed', async () => {
     const warned = once(process, 'warning') as Promise<[Error & { code?: string }]>
     const connection = { multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: { socket: {} }, muxer: { maConn: {} } }
     expect(FastPath.of(connection as unknown as Connection)).to.equal(undefined)
@@ -145,16 +145,16 @@ describe('a message of a stream', () => {
     expect(warning.code).to.equal('GROUPCACHE_DEPENDENCY_CHANGED')
   })
 
-  it('takes the usual path where a stream is another one than is known: without its window more would be sent than may be', () => {
+  it('takes the usual path if the send window of its stream cannot be read', () => {
     expect(pathOf({})).to.deep.equal(['fast'])
     expect(pathOf({ stream: { sendWindowCapacity: undefined } })).to.deep.equal(['usual'])
   })
 
-  it('takes the usual path where somebody else listens, as metrics of OpenTelemetry do: they count what passes each layer', () => {
+  it('takes the usual path if a layer has another listener, such as a traffic meter', () => {
     expect(pathOf({ tcp: { listenerCount: () => 2 } })).to.deep.equal(['usual'])
   })
 
-  it('leaves no garbage of what was written to the socket, or read from it', async () => {
+  it('reuses the buffers that are written to the socket and read from it', async () => {
     const { near, far, sockets } = await open(true)
     useFastPath(near)
     const read = readAll(far)
@@ -169,7 +169,7 @@ describe('a message of a stream', () => {
     expect(pushed.map(({ length }) => length)).to.deep.equal(parseInt(process.versions.node) <= 24 ? [] : [0, 0])
   })
 
-  it('comes in its order after the socket was paused', async () => {
+  it('arrives in order after the socket was paused', async () => {
     const { near, far, sockets } = await open(true)
     useFastPath(near)
     const read = readAll(far)
@@ -188,7 +188,7 @@ describe('a message of a stream', () => {
     await until(() => read.bytes === 301, { what: 'all has come' })
   })
 
-  it('stays as it was written while the socket holds it back', async () => {
+  it('is not overwritten while the socket is corked', async () => {
     const { near, far, sockets } = await open(true)
     useFastPath(near)
     const read = readAll(far)
@@ -215,7 +215,7 @@ describe('a message of a stream', () => {
     expect(read.bytes).to.equal(20_041)
   })
 
-  it('stays as it came for whoever else listens to the socket', async () => {
+  it('also reaches other listeners of the socket', async () => {
     const { near, far, sockets } = await open(true)
     useFastPath(near)
     const read = readAll(far)
@@ -227,7 +227,7 @@ describe('a message of a stream', () => {
     expect(heard).to.be.above(20_000)
   })
 
-  it('has the next frames written where those lay that have left', async () => {
+  it('reuses the buffer of frames that were already sent', async () => {
     const { near } = await open(true)
     const outbox = new Outbox(near, { onData: () => {}, close: err => { throw err } })
     const offsets = new Set<number>()
@@ -244,7 +244,7 @@ describe('a message of a stream', () => {
     expect([...offsets]).to.deep.equal([0])
   })
 
-  it('brings values of any length between nodes of an application that have Noise as it comes', async () => {
+  it('carries a value of any length between libp2p nodes with unmodified Noise', async () => {
     const nodes = await Promise.all([0, 1].map(() => createLibp2p({
       addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
       transports: [tcp()],
@@ -265,7 +265,7 @@ describe('a message of a stream', () => {
 
   for (const farTakesIt of [true, false]) {
     describe(`to a peer that ${farTakesIt ? 'takes the fast path, too' : 'takes the usual path'}`, () => {
-      it('goes past the queues between, and comes as it was sent, beside what is long', async () => {
+      it('bypasses the queues of libp2p, and arrives unchanged among messages of any length', async () => {
         const { near, far, usual } = await open(farTakesIt)
         const there = readAll(far)
         const back = readAll(near)
@@ -287,7 +287,7 @@ describe('a message of a stream', () => {
         await until(() => there.bytes === sent[0] && back.bytes === sent[1], { what: `all has come, seed ${SEED}` })
       })
 
-      it('goes past them in several frames where it is long, and stays as it came for a reader that keeps it', async () => {
+      it('is split if it is long, and stays intact for a reader that keeps it', async () => {
         const { near, far, usual } = await open(farTakesIt)
         useFastPath(near)
         const kept: Uint8Array[] = []
@@ -307,7 +307,7 @@ describe('a message of a stream', () => {
         expect(Buffer.compare(Buffer.concat(kept), part(0, sent))).to.equal(0)
       })
 
-      it('is not written over while it waits', async () => {
+      it('is not overwritten while it waits for the send window', async () => {
         const { near, far } = await open(farTakesIt)
         await once(far, 'message')
         const isRight: boolean[] = []
@@ -324,7 +324,7 @@ describe('a message of a stream', () => {
         expect(isRight).not.to.include(false)
       })
 
-      it('waits where the other end does not read, and all comes once it does', async () => {
+      it('waits while the peer does not read, and arrives once it does', async () => {
         const { near, far } = await open(farTakesIt)
         useFastPath(near)
         const read = readAll(far)
@@ -343,7 +343,7 @@ describe('a message of a stream', () => {
         await until(() => read.bytes === sent, { what: 'all has come' })
       })
 
-      it('has all come when the stream is closed behind it, and ends with it when it is reset', async () => {
+      it('arrives before its stream closes, and cannot be sent after a close or a reset', async () => {
         const { near, far, connection } = await open(farTakesIt)
         useFastPath(near)
         const read = readAll(far)

@@ -45,7 +45,7 @@ describe('a folder of format 1', () => {
   const copy = (name: string): Promise<void> => cp(fileURLToPath(new URL(`../support/vectors/${name}`, import.meta.url)), folder, { recursive: true })
 
   for (const [name, options] of [['folder-1', {}], ['folder-1-secret', { secret: SECRET }]] as const) {
-    it(`has its values, tags, ttls and ages: ${name}`, async () => {
+    it(`restores its values, tags, ttls and ages: ${name}`, async () => {
       await copy(name)
       const node = await startNode({ cluster: 'vector', folder, ...options })
       const kinds = node.group('kinds')
@@ -65,7 +65,7 @@ describe('a folder of format 1', () => {
     'another secret': ['folder-1-secret', { secret: 'not the secret of a test vector' }, {}, /restores no values: it was written with another secret/]
   }
   for (const [what, [name, options, ofGroups, expected]] of Object.entries(unusable)) {
-    it(`begins empty with ${what}, and warns once`, async () => {
+    it(`restores nothing with ${what}, and causes one warning`, async () => {
       await copy(name)
       const warnings = await warningsOf('GROUPCACHE_FOLDER', async () => {
         const node = await startNode({ cluster: 'vector', folder, handOver: { timeout: 60_000 }, ...options })
@@ -80,7 +80,7 @@ describe('a folder of format 1', () => {
     })
   }
 
-  it('has the values of a group that is asked for by name before it is given its codec', async () => {
+  it('restores a group that is opened by name before it gets its codec', async () => {
     await copy('folder-1')
     const warnings = await warningsOf('GROUPCACHE_FOLDER', async () => {
       const node = await startNode({ cluster: 'vector', folder })
@@ -120,7 +120,7 @@ describe('a folder of format 1', () => {
     expect(await kinds.getMany(Object.keys(KINDS))).to.deep.equal(Object.values(KINDS))
   })
 
-  it('has a value that is longer than a part of its file', async () => {
+  it('restores a value that is longer than one chunk of its file', async () => {
     await copy('folder-1')
     const long = (await startNode({ cluster: 'vector', folder })).group('long', { codec: bytes() })
     await until(() => long.stats().items === 1, { what: 'the value is taken up' })

@@ -37,7 +37,7 @@ describe('a value in a folder does not come back', () => {
     return group.getMany(['removed', 'kept'])
   }
 
-  it('that was removed before its turn came, however many removals followed', async () => {
+  it('if it was removed before it was restored, however many removals followed', async () => {
     await leaveValues(await startNode({ folder }))
     const turn = Promise.withResolvers<void>()
     restore = patch(Coherence, 'mayTakeOver', mayTakeOver => async function (this: Coherence) {
@@ -55,7 +55,7 @@ describe('a value in a folder does not come back', () => {
   })
 
   for (const end of ['stop', 'kill'] as const) {
-    it(`that a script without the folder removed before its ${end}, and all others do`, async () => {
+    it(`if a script without the folder removed it before its ${end}; other values do`, async () => {
       const first = await startNode({ folder })
       const group = first.group<string>('group')
       for (const key of ['removed', 'kept']) await group.set(key, key)
@@ -69,7 +69,7 @@ describe('a value in a folder does not come back', () => {
     })
   }
 
-  it('that a client which outlived its store removed, if the client does not share the folder', async () => {
+  it('if a client without the folder removed it after the store had stopped', async () => {
     const first = await startNode({ folder })
     const client = await startNode({ weight: 0, listen: [], discovery: [bootstrap([addressOf(first)])] })
     for (const node of [first, client]) await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
@@ -82,7 +82,7 @@ describe('a value in a folder does not come back', () => {
     expect(await group.get('removed')).to.equal(undefined)
   })
 
-  it('that a member removed which stops when it is asked about that', async () => {
+  it('if the member that removed it stops when it is asked for its removals', async () => {
     const first = await startNode({ folder })
     const asker = await startNode({ folder, weight: 0, discovery: [bootstrap([addressOf(first)])] })
     for (const node of [first, asker]) await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })

@@ -18,7 +18,7 @@ const NEWS = newsTopicOf('default')
 /** What is looked at of a member's gossipsub and peer store. */
 interface Watched { pubsub: GossipSub & { score: { rejectInvalidMessage: (id: string, topic: string) => void } }, rejected: string[] }
 
-describe('over gossipsub', () => {
+describe('in gossipsub,', () => {
   let offender: Libp2p
 
   afterEach(async () => {
@@ -56,7 +56,7 @@ describe('over gossipsub', () => {
     messages: Array.from({ length: count }, (_, i) => ({ from: offender.peerId.toMultihash().bytes, data: Uint8Array.of(i), seqno: new Uint8Array(8), topic, signature: new Uint8Array(64) }))
   })
 
-  it('nobody leaves one topic thousands of times at once, and who leaves it costs no entry in the peer store', async () => {
+  it('a peer cannot unsubscribe thousands of times at once, or fill the peer store by it', async () => {
     const { pubsub, say, tags, rejected } = await start()
     let count = 0
     pubsub.addEventListener('gossipsub:prune', () => { count++ })

@@ -8,7 +8,7 @@ import type { Group, GroupOptions, StandaloneGroupcache } from '../../src/index.
 
 type Nodes = [StandaloneGroupcache, StandaloneGroupcache, StandaloneGroupcache]
 
-describe('guarantees', () => {
+describe('with real members,', () => {
   /** Keys in the order in which any node's loader was called. */
   let loaded: string[]
 
@@ -37,7 +37,7 @@ describe('guarantees', () => {
     expect(nodes[0].members.map(member => member.name)).to.have.members(['n0', 'n1'])
   })
 
-  it('a member that comes back under its old key and name takes its place again', async () => {
+  it('a member that restarts with the same key and name rejoins', async () => {
     const nodes = await testNodes(2)
     const [first, second] = nodes as [StandaloneGroupcache, StandaloneGroupcache]
     await second.stop()

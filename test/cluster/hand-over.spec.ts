@@ -27,7 +27,7 @@ describe('a name', () => {
   beforeEach(() => { loaded = [] })
   afterEach(stopNodes)
 
-  it('is kept by the older of two live nodes; the newer is told, owns nothing, and reads all the same', async () => {
+  it('stays with the older of two members; the newer gets an error, owns no keys, and can read', async () => {
     const [older, another] = await startCluster(2) as [StandaloneGroupcache, StandaloneGroupcache]
     const newer = await startNode({ name: 'n0', discovery: [bootstrap([addressOf(another)])] })
     const [group, there] = [groupAt(newer), groupAt(older)]

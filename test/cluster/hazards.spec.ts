@@ -11,7 +11,7 @@ import type { Group, StandaloneGroupcache } from '../../src/index.js'
 
 type Node = StandaloneGroupcache
 
-describe('hazards:', () => {
+describe('in a real process,', () => {
   afterEach(stopClusters)
 
   it('a jump of the wall clock expires nothing, because only the remaining ttl travels', async () => {
@@ -27,7 +27,7 @@ describe('hazards:', () => {
     }
   })
 
-  it('what is kept does not keep the network\'s buffers alive', async () => {
+  it('cached values do not keep network buffers alive', async () => {
     setFlagsFromString('--expose-gc')
     const collect = runInNewContext('gc') as () => void
     const nodes = await testNodes(2) as [Node, Node]

@@ -22,7 +22,7 @@ class Gone extends Error {
 const failing: Record<string, () => Error> = { 'not found': () => new NotFound('no such product'), gone: () => new Gone('sold out'), broken: () => new Error('no database') }
 
 describe('an error that a loader throws for a web framework', () => {
-  it('is answered as it would be without the cache, from here and from afar', async () => {
+  it('gives the same response as without the cache, whoever owns the key', async () => {
     await using cluster = await createTestCluster(2)
     const load = async (key: string): Promise<string> => { throw (failing[key.split(':')[0] ?? ''] as () => Error)() }
     const loaded = cluster.group('loaded', { load })
@@ -49,7 +49,7 @@ describe('an error that a loader throws for a web framework', () => {
     }
   })
 
-  it('has its status, headers and the name of its class also where another process has thrown it', async () => {
+  it('keeps its status, headers and class name when it comes from another member', async () => {
     await using cluster = await createTestCluster(2)
     const [group] = cluster.group('g', { loadLocallyOnLoadError: false, load: async key => { throw (failing[key] as () => Error)() } })
     for (const [key, fields, name] of [['not found', { status: 404, statusCode: 404 }, 'NotFound'], ['gone', { status: 410, statusCode: 410, expose: true }, 'Gone']] as const) {

@@ -17,11 +17,11 @@ function nameOf (work: Promise<unknown>): Promise<string> {
   return work.then(() => 'no error', (err: Error) => err.name)
 }
 
-describe('life and calls at the wrong time', () => {
+describe('lifecycle:', () => {
   afterEach(stopNodes)
   afterEach(stopClusters)
 
-  it('a node that starts again does not believe in those who stopped meanwhile', async () => {
+  it('a restarted member does not list members that stopped meanwhile', async () => {
     const [a, b] = await testNodes(2) as [StandaloneGroupcache, StandaloneGroupcache]
     await a.stop()
     expect(a.members.map(member => member.name)).to.deep.equal(['n0'])
@@ -33,7 +33,7 @@ describe('life and calls at the wrong time', () => {
     expect(group.stats()).to.include({ peerGets: 0, loads: 20 })
   })
 
-  it('start and stop right behind each other end stopped', async () => {
+  it('start() immediately followed by stop() leaves the member stopped', async () => {
     const node = await startNode()
     await node.stop()
     const starting = node.start()
@@ -43,7 +43,7 @@ describe('life and calls at the wrong time', () => {
     expect(node.multiaddrs).to.deep.equal([])
   })
 
-  it('stop and start right behind each other end started', async () => {
+  it('stop() immediately followed by start() leaves the member running', async () => {
     const node = await startNode()
     await Promise.all([node.stop(), node.start()])
     expect(node.libp2p.status).to.equal('started')
@@ -52,7 +52,7 @@ describe('life and calls at the wrong time', () => {
     expect(node.libp2p.status).to.equal('started')
   })
 
-  it('a node that is stopped twice at once says goodbye, and both wait until it has stopped', async () => {
+  it('two concurrent calls of stop() announce one departure, and both wait for the end', async () => {
     const [a, b] = await testNodes(2) as [StandaloneGroupcache, StandaloneGroupcache]
     const events: string[] = []
     for (const kind of ['leave', 'fail'] as const) a.addEventListener(`member:${kind}`, ({ detail }) => { events.push(`${kind} ${detail.name}`) })
@@ -62,7 +62,7 @@ describe('life and calls at the wrong time', () => {
     expect(events).to.deep.equal(['leave n1'])
   })
 
-  it('nodes that have stopped leave nothing, not even for the round of the event loop in which they say so', async () => {
+  it('no socket or timer is left at the moment when stop() resolves', async () => {
     const open = (kind: string): number => process.getActiveResourcesInfo().filter(each => each.startsWith(kind)).length
     const kinds = ['TCP', 'Timeout']
     // mocha has a timer of its own from then on
@@ -76,7 +76,7 @@ describe('life and calls at the wrong time', () => {
     for (const [i, kind] of kinds.entries()) expect(open(kind), kind).to.be.at.most(before[i] as number)
   })
 
-  it('a node whose peer store is read as it stops leaves no timer, though each round of the event loop takes long', async () => {
+  it('stop() leaves no timer if the peer store is being read and the event loop is slow', async () => {
     const node = await startNode()
     const timers = new TimerWatch()
     let isBusy = true
@@ -97,7 +97,7 @@ describe('life and calls at the wrong time', () => {
     expect(left).to.deep.equal([])
   })
 
-  it('ready, addPeer and setPeers of a stopped node say so, and ready does when the node stops', async () => {
+  it('ready, addPeer and setPeers reject with a NotStartedError once the member stops', async () => {
     const [node, other] = await Promise.all([startNode(), startNode()])
     expect(await nameOf(node.ready({ members: 5, signal: AbortSignal.abort('no error') }))).to.equal('AbortError')
     const waiting = nameOf(node.ready({ members: 5 }))
@@ -108,7 +108,7 @@ describe('life and calls at the wrong time', () => {
     expect(await nameOf(node.setPeers([addressOf(other)]))).to.equal('NotStartedError')
   })
 
-  it('a node that cannot listen leaves no discovery source that was started and not stopped', async () => {
+  it('a member that cannot listen starts no discovery source', async () => {
     const other = await startNode()
     const calls: string[] = []
     const starting = createGroupcache({
@@ -121,7 +121,7 @@ describe('life and calls at the wrong time', () => {
     expect(calls).to.deep.equal([])
   })
 
-  it('what libp2p knows of peers that have gone is seen to while the node runs, however it was started and is stopped, and not after it could not listen', async () => {
+  it('departed peers are purged from libp2p exactly while the member runs', async () => {
     const calls: string[] = []
     const record = (name: 'start' | 'stop') => patch(GonePeers, name, original => function (this: GonePeers) {
       original.call(this)
@@ -171,7 +171,7 @@ describe('life and calls at the wrong time', () => {
   })
   let timer: NodeJS.Timeout | undefined
 
-  it('a peer is known by the address it was added with, a DNS name without a peer id', async () => {
+  it('a peer that was added by a DNS name can be listed and removed by that name', async () => {
     const [node, other] = await Promise.all(['node', 'other'].map(name => startNode({ name, membership: 'manual' }))) as [StandaloneGroupcache, StandaloneGroupcache]
     const address = addressOf(other).replace(/\/p2p\/.*/, '').replace('/ip4/127.0.0.1', '/dns4/localhost')
     await node.addPeer(address)
@@ -182,12 +182,12 @@ describe('life and calls at the wrong time', () => {
     expect(node.members).to.have.length(1)
   })
 
-  it('a node has room for the connections of as many members as there may be', async () => {
+  it('the connection limit allows the largest supported cluster', async () => {
     const { components } = (await startNode()).libp2p as unknown as { components: { connectionManager: { getMaxConnections: () => number } } }
     expect(components.connectionManager.getMaxConnections()).to.be.at.least(MAX_MEMBERS)
   })
 
-  it('a node tells the public addresses that it listens on, which libp2p keeps to itself', async () => {
+  it('a member announces its public addresses, which libp2p would withhold', async () => {
     const node = await startNode()
     const { components } = node.libp2p as unknown as { components: { transportManager: { getAddrs: () => Multiaddr[] } } }
     const addresses = components.transportManager.getAddrs()
@@ -195,7 +195,7 @@ describe('life and calls at the wrong time', () => {
     expect(node.multiaddrs.map(String)).to.include.members(['/ip4/198.41.0.4/tcp/4001', '/ip6/2001:503:ba3e::2:30/tcp/4001'].map(address => `${address}/p2p/${node.peerId.toString()}`))
   })
 
-  it('a member in manual mode is dialled again where it said that it listens', async () => {
+  it('a manual peer is redialled at the address that it announced', async () => {
     const [a, b] = await startManual(2) as [StandaloneGroupcache, StandaloneGroupcache]
     const [atA] = [a, b].map(node => node.group<string>('group', { load: key => `${key} from ${node.name}`, hot: false }))
     await a.libp2p.hangUp(b.peerId)
@@ -205,7 +205,7 @@ describe('life and calls at the wrong time', () => {
     expect(await atA?.get(key)).to.equal(`${key} from n1`)
   })
 
-  it("one caller's abort of addPeer is its own", async () => {
+  it('aborting one addPeer does not abort another for the same peer', async () => {
     const [node, other] = await Promise.all([startNode(), startNode()])
     const controller = new AbortController()
     const aborted = nameOf(node.addPeer(addressOf(other), { signal: controller.signal }))

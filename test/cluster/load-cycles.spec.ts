@@ -28,7 +28,7 @@ describe('loaders in a cycle', () => {
   }
   const keys = (): [string, string, string] => [0, 1, 2].map(index => cluster.keyOwnedBy(index, names)) as [string, string, string]
 
-  it('are found out, whoever owns the keys and however many there are', async () => {
+  it('fail with an error that names the cycle, whatever its length and whoever owns the keys', async () => {
     const [a, b, c] = keys()
     for (const next of [{ [a]: a }, { [a]: b, [b]: a }, { [a]: b, [b]: c, [c]: a }]) {
       for (const group of chain(next)) {
@@ -38,20 +38,20 @@ describe('loaders in a cycle', () => {
     }
   })
 
-  it('are found out when several callers begin at different places', async () => {
+  it('are detected when callers enter the cycle at different keys at once', async () => {
     const [a, b, c] = keys()
     const groups = chain({ [a]: b, [b]: c, [c]: a })
     const errors = await Promise.all([a, b, c].map((key, i) => rejection((groups[i] as Group<string>).get(key))))
     for (const err of errors) expect(err).to.have.property('message').that.includes('in a cycle')
   })
 
-  it('are none where many wait for one, or one for many', async () => {
+  it('are not confused with several loaders that wait for the same key', async () => {
     const [a, b, c] = keys()
     const groups = chain({ [a]: c, [b]: c })
     expect(await Promise.all([a, b, a].map((key, i) => (groups[i] as Group<string>).get(key)))).to.deep.equal([`${a} < ${c}`, `${b} < ${c}`, `${a} < ${c}`])
   })
 
-  it('are looked for where loaders ask for others: after a hundred loads that did not, from the first that runs into its timeout on', async () => {
+  it('are not looked for after 100 loads without a nested get, until a load times out', async () => {
     const [key] = keys()
     const [group]: Array<Group<string>> = cluster.group<string>('seldom', index => ({
       loadTimeout: 1_000,
@@ -65,7 +65,7 @@ describe('loaders in a cycle', () => {
     expect(await rejection((group as Group<string>).get(key))).to.have.property('message').that.includes('in a cycle')
   })
 
-  it('may be a closure that asks for its own key', async () => {
+  it('include a getOrSet closure that asks for its own key', async () => {
     const [group] = cluster.group<string>('own')
     const own = (): Promise<string> => group?.getOrSet('k', own) as Promise<string>
     expect(await rejection(own())).to.have.property('message').that.includes('in a cycle: "k" of "own" → "k" of "own"')

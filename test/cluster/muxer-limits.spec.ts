@@ -32,13 +32,13 @@ describe('a connection', () => {
     return { connection: victim.libp2p.getConnections(offender.peerId)[0] as Connection, far, sendRaw: bytes => { muxer.maConn.send(bytes) } }
   }
 
-  it('ends when a longer frame is announced than any stream may have under way, before it has come', async () => {
+  it('closes as soon as a frame is announced that exceeds the window of a stream', async () => {
     const { connection, sendRaw } = await start()
     sendRaw(header(1, STREAM_BYTES + 1))
     await until(() => connection.status !== 'open', { what: 'it ends' })
   })
 
-  it('goes on when the longest is announced that there may be', async () => {
+  it('stays open when a frame of the maximum length is announced', async () => {
     const { connection, far, sendRaw } = await start()
     sendRaw(header(9_999, STREAM_BYTES))
     sendRaw(new Uint8Array(1_000))
@@ -48,7 +48,7 @@ describe('a connection', () => {
     expect([connection.status, far.status]).to.deep.equal(['open', 'open'])
   })
 
-  it('may close just when a stream is opened on it', async () => {
+  it('that closes while a stream is being opened causes no uncaught error', async () => {
     const { connection } = await start()
     const { muxer } = connection as unknown as { muxer: { onCreateStream: () => Stream, maConn: { abort: (err: Error) => void } } }
     // what is thrown in a microtask fails the test, and would end a process
@@ -58,7 +58,7 @@ describe('a connection', () => {
     expect(() => { stream.send(new Uint8Array(1)) }).to.throw()
   })
 
-  it('may have frames of 16 MiB where Yamux has the window that it has by itself', () => {
+  it('accepts frames of up to 16 MiB with the default window of Yamux', () => {
     const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: { length: 12, subarray: () => header(1, length) } } }
     let length = 16 * 1024 * 1024
     expect(limitConnection({ maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection, NO_LIMITS)).to.equal(true)
@@ -68,7 +68,7 @@ describe('a connection', () => {
     expect(() => { onData(new Uint8Array(0)) }).to.throw('announces 16777217 bytes, expected at most 16777216')
   })
 
-  it('has a limit for what waits to be written below its streams', async () => {
+  it('limits the write buffers below its streams', async () => {
     const { connection } = await start()
     const { maConn, muxer } = connection as unknown as { maConn: { maxWriteBufferLength: number }, muxer: { maConn: { maxWriteBufferLength: number } } }
     expect([maConn.maxWriteBufferLength, muxer.maConn.maxWriteBufferLength]).to.deep.equal([MAX_CONNECTION_BYTES, MAX_CONNECTION_BYTES])
@@ -84,7 +84,7 @@ describe('a connection', () => {
     await until(() => connection.status !== 'open', { what: 'it ends' })
   })
 
-  it('loses a stream that brings much and does not say what it is for', async () => {
+  it('resets a stream that sends too much before it has chosen a protocol', async () => {
     const { far } = await start()
     const { muxer } = far as unknown as { muxer: { createStream: (options: object) => Promise<Stream> } }
     const stream = await muxer.createStream({})
@@ -96,7 +96,7 @@ describe('a connection', () => {
     expect(far.status).to.equal('open')
   })
 
-  it('of another kind is left as it is', () => {
+  it('without Yamux is not patched', () => {
     expect(limitConnection({} as Connection, NO_LIMITS)).to.equal(false)
   })
 })

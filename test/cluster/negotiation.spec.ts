@@ -65,7 +65,7 @@ async function listener (data: Uint8Array): Promise<string> {
   return `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`
 }
 
-describe('the choice of a protocol', () => {
+describe('protocol negotiation', () => {
   let reads = 0
   let undo = (): void => {}
 
@@ -85,16 +85,16 @@ describe('the choice of a protocol', () => {
 
   /** Each resolves when the node has ended it. */
   const attempts: Record<string, (victim: StandaloneGroupcache, flood: Uint8Array) => Promise<void>> = {
-    'of an encryption, by who connects': async (victim, flood) => {
+    'of an encryption, with a peer that connects': async (victim, flood) => {
       const socket = connect(Number(addressOf(victim).split('/')[4]), '127.0.0.1').on('error', () => {}).on('data', () => {})
       const closed = new Promise<void>(resolve => { socket.on('close', () => { resolve() }) })
       socket.end(flood)
       await closed
     },
-    'of an encryption, by who is dialled': async (victim, flood) => {
+    'of an encryption, with a peer that is dialled': async (victim, flood) => {
       await victim.libp2p.dial(multiaddr(await listener(flood))).catch(() => { /* it was cut off */ })
     },
-    'of a multiplexer, by who connects': async (victim, flood) => {
+    'of a multiplexer, with a peer that connects': async (victim, flood) => {
       const closed = Promise.withResolvers<void>()
       const other = await plainNode(({ connection }) => {
         connection.addEventListener('close', () => { closed.resolve() })
@@ -103,18 +103,18 @@ describe('the choice of a protocol', () => {
       await other.dial(victim.multiaddrs).catch(() => { /* it was cut off */ })
       await closed.promise
     },
-    'of a multiplexer, by who is dialled': async (victim, flood) => {
+    'of a multiplexer, with a peer that is dialled': async (victim, flood) => {
       const other = await plainNode(({ connection }) => { connection.send(flood) })
       await victim.libp2p.dial(other.getMultiaddrs()).catch(() => { /* it was cut off */ })
     },
-    'for a stream, by who opens it': async (victim, flood) => {
+    'for a stream, with a peer that opens it': async (victim, flood) => {
       const connection = await (await plainNode()).dial(victim.multiaddrs)
       const stream = await (connection as unknown as Muxed).muxer.createStream({})
       const closed = new Promise(resolve => { stream.addEventListener('close', resolve) })
       stream.send(flood)
       await closed
     },
-    'for a stream, by who is asked': async (victim, flood) => {
+    'for a stream, with a peer that is asked': async (victim, flood) => {
       const other = await plainNode()
       const closed = Promise.withResolvers<void>()
       await other.unhandle('/ipfs/id/1.0.0')
@@ -128,9 +128,9 @@ describe('the choice of a protocol', () => {
   }
   for (const [who, attempt] of Object.entries(attempts)) {
     // who proposes reads one answer to each proposal
-    const floods = { 'a length that does not end': ENDLESS, ...(who.includes('by who is') ? {} : { 'proposals without end': PROPOSALS }) }
+    const floods = { 'a length that does not end': ENDLESS, ...(who.includes('that is') ? {} : { 'proposals without end': PROPOSALS }) }
     for (const [what, flood] of Object.entries(floods)) {
-      it(`${who}, ends with ${what}`, async () => {
+      it(`${who}, is cut off early on ${what}`, async () => {
         const victim = await startNode(who.includes('encryption') ? { secret: SECRET } : {})
         reads = 0
         await attempt(victim, flood)
@@ -141,7 +141,7 @@ describe('the choice of a protocol', () => {
 
   describe('with a node of plain libp2p', () => {
     for (const [how, onSecured] of [['within the handshake', undefined], ['behind the handshake', () => {}]] as const) {
-      it(`goes on as ever where the multiplexer is chosen ${how}`, async () => {
+      it(`succeeds when the multiplexer is chosen ${how}`, async () => {
         for (const dials of ['it', 'the member'] as const) {
           const [member, plain] = [await startNode(), await plainNode(onSecured)]
           const identified = [member.libp2p, plain].map(node => new Promise(resolve => { node.addEventListener('peer:identify', resolve) }))
@@ -153,7 +153,7 @@ describe('the choice of a protocol', () => {
       })
     }
 
-    it('leaves what comes right behind it to the protocol, whatever it is', async () => {
+    it('passes any bytes that directly follow it on to the chosen protocol', async () => {
       const [member, plain] = [await startNode(), await plainNode()]
       const heard = Promise.withResolvers<Uint8Array>()
       await member.libp2p.handle('/test', stream => { stream.addEventListener('message', ({ data }) => { heard.resolve(data.subarray()) }) })

@@ -18,7 +18,7 @@ async function offend (offender: StandaloneGroupcache, victim: StandaloneGroupca
   await closed
 }
 
-describe('a member that breaks the rules', () => {
+describe('a member that violates the protocol or its limits', () => {
   afterEach(stopNodes)
 
   it('loses only the stream, however often it does so', async () => {
@@ -29,7 +29,7 @@ describe('a member that breaks the rules', () => {
     expect(victim.members).to.have.length(2)
   })
 
-  it('does not get a stream for requests beyond its number: the oldest of its own ends', async () => {
+  it('loses its oldest request stream when it opens too many', async () => {
     const [victim, offender] = await startManual(2) as [StandaloneGroupcache, StandaloneGroupcache]
     const streams: Stream[] = []
     // on a connection of their own: what else there is between the two is not its business
@@ -38,7 +38,7 @@ describe('a member that breaks the rules', () => {
     expect(streams.at(-1)?.status).to.equal('open')
   })
 
-  it('does not get a connection beyond its number', async () => {
+  it('cannot keep more connections open than the limit', async () => {
     const [victim, offender] = [await startNode(), await startNode({ cluster: 'another' })]
     const connections: Connection[] = []
     let refused = 0

@@ -8,7 +8,7 @@ import type { Discovery, StandaloneGroupcache } from '../../src/index.js'
 
 const SECRET = 'a secret that only one process has'
 
-describe('ready() that waits only for members that there are', () => {
+describe('ready({ ifThere: true })', () => {
   const nodes: StandaloneGroupcache[] = []
   afterEach(async () => { await Promise.all(nodes.splice(0).map(node => node.stop())) })
 
@@ -18,7 +18,7 @@ describe('ready() that waits only for members that there are', () => {
     return node
   }
 
-  it('resolves long before its time is up where nobody is: no source, an empty list, an address that nobody has', async () => {
+  it('resolves early if there is no source, an empty list or only an unused address', async () => {
     for (const discovery of [[], [pull(async () => [])], [bootstrap(['/ip4/127.0.0.1/tcp/1'])]]) {
       const node = await start(...discovery)
       await node.ready({ members: 2, ifThere: true, signal: AbortSignal.timeout(60_000) })
@@ -26,7 +26,7 @@ describe('ready() that waits only for members that there are', () => {
     }
   })
 
-  it('rejects where the others refuse this process, until one lets it in', async () => {
+  it('rejects while the other members refuse this process', async () => {
     const other = await createGroupcache({ cluster: 'if there', listen: ['127.0.0.1:0'], discovery: [], secret: SECRET })
     nodes.push(other)
     const node = await start(bootstrap(other.multiaddrs))
@@ -35,7 +35,7 @@ describe('ready() that waits only for members that there are', () => {
     await node.ready({ members: 3, ifThere: true })
   })
 
-  it('resolves with the others where they are, however long a source takes to name them', async () => {
+  it('waits for existing members, however long a source takes to list them', async () => {
     const first = await start()
     const addresses = first.multiaddrs.map(String)
     const node = await start(pull(async () => { await wait(2_500); return addresses }))

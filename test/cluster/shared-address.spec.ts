@@ -9,7 +9,7 @@ import { until } from '../support/until.js'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import type { StandaloneGroupcache } from '../../src/index.js'
 
-describe('members with one address for all', function () {
+describe('members behind one shared address', function () {
   this.timeout(120_000)
   const nodes: StandaloneGroupcache[] = []
   const services: Server[] = []

@@ -76,7 +76,7 @@ describe('the packed package in three processes', function () {
     expect(loaded.sort()).to.deep.equal([...KEYS].sort())
   })
 
-  it('goes on without a failed get when one of them is killed, and ends when it is stopped', async () => {
+  it('fails no get when one process is killed, and lets the others exit after stop()', async () => {
     const [victim, ...others] = services as [Service, ...Service[]]
     await Promise.all(services.map(service => service.readOn(KEYS)))
     victim.process.kill('SIGKILL')

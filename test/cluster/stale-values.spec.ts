@@ -5,8 +5,8 @@ import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { until } from '../support/until.js'
 import type { OldValues, StandaloneGroupcache } from '../../src/index.js'
 
-describe('a group that lives on old values because loading fails', () => {
-  it('is told of by an event and one warning, with since when and why, and when that is over', async () => {
+describe('a group that serves stale values because its loads fail', () => {
+  it('emits an event and a warning with the time and the cause, and again when it recovers', async () => {
     await using cluster = await createTestCluster(1)
     const [node] = cluster.nodes as [StandaloneGroupcache]
     const told: OldValues[] = []
@@ -38,7 +38,7 @@ describe('a group that lives on old values because loading fails', () => {
     }
   })
 
-  it('is told of in the log of the application, where it has given one', async () => {
+  it('reports that in the application\'s log, if there is one', async () => {
     const lines: string[] = []
     await using cluster = await createTestCluster(1, { log: { info: line => { lines.push(line) }, warn: line => { lines.push(line) } } })
     let isDown = false

@@ -21,7 +21,7 @@ describe('a store with a folder', () => {
     await rm(folder, { recursive: true })
   })
 
-  it('has its values after a restart of everything, where the applications share the folder', async () => {
+  it('restores its values after a full restart, if the applications share the folder', async () => {
     const loads: string[] = []
     for (const life of ['first', 'second']) {
       const store = await startNode({ name: 'store', store: true, folder })

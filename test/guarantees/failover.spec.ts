@@ -114,7 +114,7 @@ describe('a get', () => {
   })
 
   describe('between members whose rings differ', () => {
-    it('is forwarded once at most, counts as a request at each hop, and leaves no copy that the owner does not know of', async () => {
+    it('is forwarded at most once, counts at each hop, and leaves no copy unknown to the owner', async () => {
       const cluster = await startCluster(['a', 'b', 'c', 'd'], MANUAL)
       for (const [name, owner] of [['a', 'b'], ['b', 'c'], ['c', 'd']] as const) await cluster.setRing([owner], name)
       const { a, b, c } = await cluster.group()
@@ -152,7 +152,7 @@ describe('a get', () => {
       expect([origin.aborted, c.stats().loads]).to.deep.equal([[true], 1])
     })
 
-    it('is forwarded to the successor of a dead owner, and loaded by the forwarder if that is the successor or the successor is silent', async () => {
+    it('whose owner is dead goes to the successor, or is loaded by the member that forwards it', async () => {
       const cluster = await startCluster(['a', 'b', 'c', 'x'], MANUAL)
       await cluster.setRing(['b'], 'a')
       const { a, b, c } = await cluster.group()

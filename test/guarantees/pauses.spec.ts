@@ -13,7 +13,7 @@ const MANUAL = { membership: 'manual' } as const
 describe('a process that was paused', () => {
   useVirtualTime()
 
-  it('answers neither callers nor members before all others have told what it missed, and keeps the rest', async () => {
+  it('serves nothing until it has fetched the removals that it missed, and keeps its other values', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
     const { a, b, c } = await cluster.group({ load: new CountingOrigin().load })
     const keys = cluster.keys(4, 'a') as [string, string, ...string[]]
@@ -31,7 +31,7 @@ describe('a process that was paused', () => {
     expect(await Promise.all(gets)).to.deep.equal([['v5', 'v2', 'v3', 'v4'], 'v2', 'v2', ['v3', 'v4']])
   })
 
-  it('drops everything when a member does not tell in time, but not for a member that is dead', async () => {
+  it('drops all values if a live member does not report its removals in time', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
     const { a } = await cluster.group({ load: new CountingOrigin().load })
     const key = cluster.key('a')

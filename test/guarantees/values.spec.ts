@@ -168,7 +168,7 @@ describe('values:', () => {
     ['an unnamed codec', { encode: value => Buffer.from(JSON.stringify(value)), decode: encoded => JSON.parse(Buffer.from(encoded).toString()) as unknown }, Number]
   ]
   for (const [name, codec, valueOf] of codecs) {
-    it(`that ${name} wrote are never misread by another codec: that member loads for itself`, async () => {
+    it(`that ${name} wrote are not misread by a member with another codec, which loads its own`, async () => {
       // each of these texts is valid in several formats, with different meanings
       const texts = ['5', '53', '0', '1000']
       const keys = cluster.keys(texts.length, 'b')

@@ -21,7 +21,7 @@ const TARBALL = `./groupcache-${version}.tgz`
 // where `npx -p … -c …` runs the tests, an inner npx would take those options for its own
 const env = { ...process.env, npm_config_call: undefined, npm_config_package: undefined }
 
-describe('installed into an empty folder', function () {
+describe('the package works when it is installed into an empty folder', function () {
   // npm installs all tools of a clone to build it
   this.timeout(900_000)
   let folder: string

@@ -98,7 +98,7 @@ describe('tests outside test/unit/ and test/support/', () => {
 })
 
 describe('the names of classes and types', () => {
-  it('each stand for one thing', () => {
+  it('are unique in the source', () => {
     const filesByName = new Map<string, string[]>()
     for (const file of sourceFiles()) {
       for (const [name] of readFileSync(join(SRC, file), 'utf8').matchAll(/(?<=^(?:export )?(?:abstract )?(?:class|interface|type) )\w+/gm)) {

@@ -38,7 +38,7 @@ describe('the types of the released version', function () {
       .filter(text => !text.includes("missing the following properties from type 'Group<V>'"))
   }
 
-  it('are all there, and what they name can be used as before', async function () {
+  it('are all still exported, and accept the same uses', async function () {
     if (!hasReleased()) this.skip()
     const released = fileURLToPath(new URL('src', await buildReleased()))
     folder = mkdtempSync(join(dirname(released), 'types-'))

@@ -11,7 +11,7 @@ const MSGPACKR = fileURLToPath(new URL('../../node_modules/msgpackr/index.d.ts',
 describe('the types', function () {
   this.timeout(120_000)
 
-  it('know what a value is, and whether it may be absent, and ask for no types of the DOM', () => {
+  it('infer the type of a value and whether it may be absent, without the DOM types', () => {
     const program = ts.createProgram([PROGRAM], {
       strict: true,
       noEmit: true,

@@ -48,7 +48,7 @@ describe('an application without a cluster name', function () {
       await cache.stop()`)
   }
 
-  it('keeps apart from another one in reach, and both are told once what to set', async () => {
+  it('does not join a different application, and both warn once about what to set', async () => {
     const warnings: string[] = []
     const onWarning = ({ message }: Error): void => { if (message.includes('cluster')) warnings.push(message) }
     process.on('warning', onWarning)
@@ -67,7 +67,7 @@ describe('an application without a cluster name', function () {
     }
   })
 
-  it('has its values once for all its new processes, though that of another one has been there for a while', async () => {
+  it('shares its values among its new processes, even next to an older, different application', async () => {
     const node = await startNode()
     const begin = performance.now()
     // new members wait for the place of one that stops where a cluster is ten seconds old
@@ -85,7 +85,7 @@ describe('an application without a cluster name', function () {
     expect(one).to.deep.equal(other)
   })
 
-  it('is one with its other releases, and whoever names the cluster joins whatever runs there', async () => {
+  it('joins its other releases, and can be joined by a process that names the cluster', async () => {
     for (const [application, options] of [['groupcache', ''], ['crm', ", cluster: 'default'"]] as const) {
       const node = await startNode()
       node.group<string>('users', { load: key => `${key} of this one` })

@@ -42,7 +42,7 @@ describe('five processes', function () {
   })
 
   for (const [count, word] of [[1, 'one is'], [2, 'two are']] as const) {
-    it(`[gate] go on without one failed get when ${word} killed, all forget it long before they would a silent one, and no more is loaded than was lost`, async () => {
+    it(`[gate] fail no get when ${word} killed, notice it early, and reload only the lost keys`, async () => {
       const victims = workers.slice(0, count)
       const survivors = workers.slice(count)
       const names = victims.map(({ name }) => name)
@@ -78,7 +78,7 @@ describe('a frozen process', function () {
   this.timeout(180_000)
   afterEach(endWorkers)
 
-  it('fails no get of four others, who drop it, and have it back when it goes on', async () => {
+  it('fails no get at the other members, is declared dead, and rejoins when it resumes', async () => {
     const [victim, ...survivors] = await startWorkers(5, { cluster: randomUUID(), discovery: 'host', loadDelay: 20 }) as [WorkerProcess, ...WorkerProcess[]]
     await Promise.all(survivors.map(worker => worker.call('hammer', KEYS)))
     await hammered(survivors, 500)

@@ -93,7 +93,7 @@ describe('five processes under load, one of them frozen for a while', function (
   }
   const updatesWithin = ({ from, to }: Freeze): Update[] => updates.done.filter(({ begin, end, error }) => begin > from && end < to && error === undefined)
 
-  it(`[gate] answer no get with what had been removed before it began, and fail none; seed ${SEED}`, async () => {
+  it(`[gate] fail no get, and return no value that was removed before the get; seed ${SEED}`, async () => {
     const [shortly, long, dying] = workers as [WorkerProcess, WorkerProcess, WorkerProcess]
     const part = (SECONDS * 1_000 - SHORT_FREEZE - LONG_FREEZE) / 4
     await updates.keepUp(workers, part)

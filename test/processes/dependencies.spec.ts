@@ -8,13 +8,13 @@ import { warnUnpatched } from '../../src/transport/internals.js'
 import { until } from '../support/until.js'
 
 describe('the dependencies', () => {
-  it('are as they are known to be: two members work, and nothing is said', async function () {
+  it('cause no warning in the tested versions', async function () {
     this.timeout(300_000)
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [...argumentsOf(new URL('../support/two-members.ts', import.meta.url))])
     expect([stdout.trim(), stderr]).to.deep.equal(['well', ''])
   })
 
-  it('that have changed inside are named in a warning, each once', async () => {
+  it('cause one warning each if their internals have changed', async () => {
     const warnings: Array<Error & { code?: string }> = []
     const listen = (warning: Error): void => { warnings.push(warning) }
     process.on('warning', listen)

@@ -56,7 +56,7 @@ describe('a cluster of processes', function () {
     }
   }
 
-  it('[gate] restarts one after the other, and the origin hardly notices', async () => {
+  it('[gate] fails no get and reloads at most 5 % of its keys in a rolling restart', async () => {
     await begin(5)
     for (const { name } of [...workers]) {
       await leave(workers.find(worker => worker.name === name) as WorkerProcess)
@@ -67,7 +67,7 @@ describe('a cluster of processes', function () {
     expect(loads.length, loads.join()).to.be.at.most(KEYS.length * PART)
   })
 
-  it('has the values of a process that was told to end by a signal', async () => {
+  it('keeps the values of a process that gets SIGTERM', async () => {
     await begin(2)
     const [stays, ends] = workers as [WorkerProcess, WorkerProcess]
     await ends.call('endHammer')

@@ -17,7 +17,7 @@ describe('a hostile peer', function () {
 
   for (const attack of attacks) {
     if ((attack.ms ?? 0) > MAX_ATTACK) continue
-    it(`that makes ${attack.name}: ${attack.isLogged === undefined ? '' : 'it is noticed, '}memory stays bounded, and the others are served`, async () => {
+    it(`neither exhausts a member's memory nor fails other gets with: ${attack.name}`, async () => {
       const { grown, wrong, lines } = await arena.meet(attack)
       expect(wrong.slice(0, 3), wrong[0]).to.deep.equal([])
       expect(grown, `bytes; ${attack.mayHold.because}`).to.be.at.most(attack.mayHold.bytes)

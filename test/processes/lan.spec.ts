@@ -40,7 +40,7 @@ describe('three hosts on a LAN', function () {
   after(() => { lan.remove() })
   afterEach(endWorkers)
 
-  it('find each other by mDNS, load once, and forget one that is killed', async () => {
+  it('find each other by mDNS, load each key once, and drop a killed member', async () => {
     await startAll()
     for (let i = 0; i < 10; i++) {
       const answers = await Promise.all(workers.map(worker => worker.call('getTimes', `key-${i}`, 100)))

@@ -72,7 +72,7 @@ describe('three machines of four processes, with copies: 2', function () {
     if (folder !== undefined) await rm(folder, { recursive: true })
   })
 
-  it(`no get fails or is stale, and next to nothing is loaded again, when one is cut off and dies whole; seed ${SEED}`, async () => {
+  it(`survive the loss of a machine with no failed or stale get and few reloads; seed ${SEED}`, async () => {
     const [seed] = workers as [WorkerProcess]
     // A process that gets all keys at once, beside the traffic, may stall on a small machine. It then drops everything, and takes nobody's second copies for 20 seconds.
     const all = [...STEADY, ...KEYS]

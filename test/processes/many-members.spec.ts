@@ -8,7 +8,7 @@ describe('twenty-five nodes that start at once in one process', function () {
   this.timeout(300_000)
   afterEach(stopNodes)
 
-  it('see each other and agree', async () => {
+  it('see each other, and agree on the owner of each key', async () => {
     const seed = await startNode({ name: 'n0' })
     const others = await Promise.all(Array.from({ length: 24 }, (_, i) => startNode({ name: `n${i + 1}`, discovery: [bootstrap([addressOf(seed)])] })))
     const nodes = [seed, ...others]

@@ -65,7 +65,7 @@ describe('two of three hosts that cannot reach each other', function () {
   after(() => origin?.stop())
 
   for (const [how, verdict, subnet] of [['refuses', 'reject with tcp reset', '10.231.9'], ['drops what they send', 'drop', '10.231.10']] as const) {
-    it(`go round a firewall that ${how}: no get fails, nothing removed is read, and both hosts are named; seed ${SEED}`, async () => {
+    it(`relay around a firewall that ${how}, and warn about it; seed ${SEED}`, async () => {
       lan = new Lan(subnet)
       const at = lan.addSwitch()
       const hosts = [lan.addHost(at), lan.addHost(at), lan.addHost(at)] as [Host, Host, Host]
@@ -84,7 +84,7 @@ describe('two of three hosts that cannot reach each other', function () {
   }
 })
 
-describe('hosts whose network goes wrong under way', function () {
+describe('members whose network breaks while they run', function () {
   this.timeout(150_000)
   let lan: Lan
   let origin: Origin
@@ -109,7 +109,7 @@ describe('hosts whose network goes wrong under way', function () {
     return workers
   }
 
-  it(`have values elsewhere where large packets vanish, and the operator is told between whom; seed ${SEED}`, async () => {
+  it(`fail no get when large packets are lost, and name the affected pair; seed ${SEED}`, async () => {
     lan = new Lan('10.231.11')
     const at = lan.addSwitch()
     const hosts = [lan.addHost(at), lan.addHost(at), lan.addHost(at)] as [Host, Host, Host]
@@ -134,7 +134,7 @@ describe('hosts whose network goes wrong under way', function () {
     expect(workers.flatMap(({ events }) => events.filter(({ event }) => event === 'member:fail'))).to.deep.equal([])
   })
 
-  it('replace a large value by another way where large packets between two vanish, and else remove the old one and say why', async () => {
+  it('relay a large set if large packets are lost, or else remove the old value and reject', async () => {
     lan = new Lan('10.231.14')
     const at = lan.addSwitch()
     const hosts = [lan.addHost(at), lan.addHost(at), lan.addHost(at)] as [Host, Host, Host]
@@ -162,7 +162,7 @@ describe('hosts whose network goes wrong under way', function () {
     for (const worker of workers) expect([await worker.call('get', small), await worker.call('getMany', [small])], worker.name).to.deep.equal(['small', ['small']])
   })
 
-  it(`go round a firewall that comes between two members that are connected; seed ${SEED}`, async () => {
+  it(`relay around a new firewall between two connected members; seed ${SEED}`, async () => {
     lan = new Lan('10.231.12')
     const at = lan.addSwitch()
     const hosts = [lan.addHost(at), lan.addHost(at), lan.addHost(at)] as [Host, Host, Host]
@@ -172,7 +172,7 @@ describe('hosts whose network goes wrong under way', function () {
     expect(workers.some(({ said }) => /shop-[23] cannot reach shop-[23] at [\d.:]+, though shop-1 can/.test(said))).to.equal(true)
   })
 
-  it('have new connections, with manual membership, before a get needs those that a firewall has forgotten', async () => {
+  it('replace idle connections that a firewall has dropped, also with manual membership', async () => {
     lan = new Lan('10.231.15')
     const at = lan.addSwitch()
     const hosts = [lan.addHost(at), lan.addHost(at)] as [Host, Host]

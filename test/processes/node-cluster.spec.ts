@@ -44,7 +44,7 @@ describe('workers of node:cluster', function () {
   })
 
   for (const [type, prefix, listen] of [['udp4', '10.231.9', '/ip4/0.0.0.0/tcp/0'], ['udp6', 'fd00:231:9::', '/ip6/::/tcp/0']] as const) {
-    it(`find each other through mdns(), each with a ${type} socket of its own: on a shared one, a packet reaches one worker`, async function () {
+    it(`find each other through mdns(), each with its own ${type} socket`, async function () {
       const reason = obstacle()
       if (reason !== undefined) leaveOut(this, reason)
       const lan = new Lan(prefix)

@@ -10,7 +10,7 @@ import type { Outcome } from '../stress/overload/overload-run.js'
 /** MiB that a member may take beside what it had: bounds, not measurements. */
 const MOST_MEMORY = 700
 
-describe('three processes that are asked for more than they can do', function () {
+describe('three overloaded processes answer correctly, bound their memory, and recover', function () {
   this.timeout(300_000)
   let run: OverloadRun
 
@@ -31,21 +31,21 @@ describe('three processes that are asked for more than they can do', function ()
     expect(recovery, 'answers afterwards').to.be.lessThan(Infinity)
   }
 
-  it('by a loader that is slower than what comes', async () => {
+  it('when gets arrive faster than the loader can answer', async () => {
     const outcome = await run.run({ scenario: 'slow loader', loops: 20, calm: 500, ms: 5_000, perSecond: 6_000, within: 2_000 })
     expectWell(outcome)
     expect(outcome.rejected).to.be.greaterThan(0)
     expect(outcome.answered).to.be.greaterThan(0)
   })
 
-  it('by a key that everybody wants while its load stalls', async () => {
+  it('when the load of a popular key stalls', async () => {
     const outcome = await run.run({ scenario: 'hot key', loops: 4, calm: 500, ms: 5_000, perSecond: 15_000, within: 2_000 })
     expectWell(outcome)
     // its copies live for 100 ms, a load takes 50: were it loaded for each get, or at each member, it would be many more
     expect(outcome.loads).to.be.within(1, 60)
   })
 
-  it('by values of 64 MiB', async () => {
+  it('when the values have 64 MiB', async () => {
     const outcome = await run.run({ scenario: 'huge values', loops: 1, calm: 250, ms: 1_500, perSecond: 8, within: 2_000, recovers: 'gets' })
     expectWell(outcome)
     expect(outcome.answered).to.be.greaterThan(0)

@@ -71,7 +71,7 @@ describe('five hosts, and a partition between two and three of them', function (
     return done
   }
 
-  it(`answer nothing that either half has removed once they are together again, and fail no get; seed ${SEED}`, async () => {
+  it(`fail no get, and serve no removed value once the partition has healed; seed ${SEED}`, async () => {
     const updates = new Updates(seeded(SEED))
     const busy = new Updates(seeded(SEED + 1), BUSY_KEYS)
     await Promise.all(workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: READS_PER_SECOND })))

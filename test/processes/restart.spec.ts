@@ -35,7 +35,7 @@ describe('values in a folder, with real processes', function () {
   const loads = async (workers: readonly WorkerProcess[]): Promise<number> =>
     (await Promise.all(workers.map(worker => worker.call('loads')))).flat().length
 
-  it('are there when four processes stop together and start again, and only their owner can read the files', async () => {
+  it('survive a restart of four processes, in files that only their user can read', async () => {
     const workers = await startWorkers(4, options)
     await workers[0]?.call('getAll', KEYS)
     expect(await loads(workers)).to.equal(KEYS.length)
@@ -51,7 +51,7 @@ describe('values in a folder, with real processes', function () {
     expect(await loads(next)).to.be.at.most(KEYS.length / 100)
   })
 
-  it('are there when `node --watch` starts a process again', async () => {
+  it('survive a restart by `node --watch`', async () => {
     const { flags, file } = program(new URL('../support/watched.ts', import.meta.url))
     const main = join(folder, 'main.mjs')
     const save = (expected: number): Promise<void> => writeFile(main, `process.env.EXPECTED = ${expected}\nawait import(${JSON.stringify(pathToFileURL(file).href)})\n`)

@@ -40,7 +40,7 @@ describe('a process', function () {
     expect(member.members).to.have.length(1)
   })
 
-  it('on loopback without a secret is warned of nothing', async () => {
+  it('on loopback gets no warning about a missing secret', async () => {
     expect(await warningsOf("{ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [] }")).to.deep.equal([])
   })
 
@@ -61,7 +61,7 @@ describe('a process', function () {
       expect(said[0]).to.match(/^GROUPCACHE_NO_SECRET anybody who can reach \/ip4\/0\.0\.0\.0\/tcp\/0 can join/)
     })
 
-    it('is not warned with a secret, with a list, or when it is told not to', async () => {
+    it('is not warned if it has a secret or an allow list, or has turned the warning off', async () => {
       expect(await warningsOf("{ discovery: [], secret: 'what only the members know' }", { prefix })).to.deep.equal([])
       expect(await warningsOf('{ discovery: [], allow: [] }', { prefix })).to.deep.equal([])
       expect(await warningsOf('{ discovery: [] }', { expected: 1, prefix, flags: ['--disable-warning=GROUPCACHE_NO_SECRET'] })).to.deep.equal([])

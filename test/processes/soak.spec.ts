@@ -21,7 +21,7 @@ describe('four processes under constant load, of which two come and go', functio
 
   const vitals = (): Promise<Vitals[]> => Promise.all(STAYING.map(name => cluster.worker(name).call('vitals')))
 
-  it(`answer everything rightly for ${SECONDS} s, and hold no handle, stream or listener more afterwards (seed ${SEED})`, async () => {
+  it(`answer correctly for ${SECONDS} s, and leak no handle, stream or listener (seed ${SEED})`, async () => {
     // streams are opened when they are first needed
     await cluster.startLoad()
     await pause(2_000)

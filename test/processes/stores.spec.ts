@@ -20,7 +20,7 @@ describe('two stores, and three applications of weight 0 without an open port', 
   this.timeout(300_000)
   afterEach(() => Promise.all([endServed(), endWorkers()]))
 
-  it('load each value once; applications that are replaced load nothing again, and a killed store loses next to nothing', async () => {
+  it('load each value once, and keep the values through a deploy and the crash of a store', async () => {
     const cluster = randomUUID()
     const first = await serve('s0', [], ['--cluster', cluster, '--max-bytes', '200MB'], {}, 'store')
     const second = await serve('s1', [first.address], ['--cluster', cluster], { GROUPCACHE_MAX_BYTES: '200MB' }, 'store')
@@ -60,7 +60,7 @@ describe('two stores, and three applications of weight 0 without an open port', 
     expect((await loadsOf([...next, ...last])).length).to.be.at.most(LOST_AT_MOST * had)
   })
 
-  it('answer a process that was frozen, as a serverless function is between two calls, with what is new, and soon', async () => {
+  it('give a process that was frozen the current value soon after it resumes', async () => {
     const cluster = randomUUID()
     const store = await serve('s0', [], ['--cluster', cluster], {}, 'store')
     const [frozen, other] = [new WorkerProcess('frozen'), new WorkerProcess('other')]
@@ -77,7 +77,7 @@ describe('two stores, and three applications of weight 0 without an open port', 
     expect(performance.now() - begin).to.be.below(SOON)
   })
 
-  it('end when they are told to, though something else listens to their parent, as PM2 has it', async () => {
+  it('exit on SIGINT even if an IPC listener is open, as under PM2', async () => {
     const { flags, file } = program(new URL('../../src/integrations/cli/main.ts', import.meta.url))
     const listens = 'data:text/javascript,process.on("message", () => {})'
     const store = fork(file, ['store', '--cluster', randomUUID(), '--discovery', 'none'], { execArgv: [...flags, '--import', listens], stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })

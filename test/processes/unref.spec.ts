@@ -15,7 +15,7 @@ describe('a process whose cache was unref()ed', () => {
   const script = argumentsOf(new URL('../support/unref-script.ts', import.meta.url))
   const run = async (...args: string[]): Promise<string> => (await promisify(execFile)(process.execPath, [...script, ...args], { timeout: 25_000 })).stdout
 
-  it('has its values first, and then ends by itself', async () => {
+  it('finishes its gets, and then exits by itself', async () => {
     const cluster = `unref-${process.pid}`
     const node = await startNode({ cluster })
     // longer than all it asks for takes by itself: it is waited for
@@ -23,7 +23,7 @@ describe('a process whose cache was unref()ed', () => {
     expect(await run(cluster, addressOf(node), LOOPBACK)).to.equal('8 values')
   })
 
-  it('ends by itself also where it looks for others by multicast, and not before it has stopped', async () => {
+  it('stops the cache and exits by itself, also with multicast discovery', async () => {
     const cluster = `unref-host-${process.pid}`
     const node = await startNode({ cluster, discovery: [host()] })
     const group = node.group<string>('g', { load: async key => key })

@@ -19,15 +19,15 @@ async function expectWell (seed: number): Promise<void> {
   ].join('\n'))
 }
 
-describe('members in virtual time, with everything that befalls them', () => {
-  it('are the same run for the same seed', async () => {
+describe('the membership simulation', () => {
+  it('produces the same run for the same seed', async () => {
     const [once, again, traced] = [await simulate(1), await simulate(1), await simulate(1, { isTraced: true })]
     expect({ hash: again.hash, events: again.events, counts: again.counts }).to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts })
     expect(traced.hash, 'with the trace switched on').to.equal(once.hash)
     expect((await simulate(2)).hash).to.not.equal(once.hash)
   })
 
-  it(ONE === undefined ? `are one again after ${COUNT} runs of faults` : `are one again after run ${ONE}`, async function () {
+  it(`ends with all members in agreement, in ${ONE === undefined ? `${COUNT} runs` : `run ${ONE}`}`, async function () {
     this.timeout(0)
     if (ONE !== undefined) await expectWell(ONE)
     else for (let seed = 0; seed < COUNT; seed++) await expectWell(seed)

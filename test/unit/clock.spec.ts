@@ -4,7 +4,7 @@ import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
 
 describe('the clock of the process', () => {
-  it('runs a task whose time is over already, and Node.js warns of nothing', async () => {
+  it('runs an overdue task without a warning from Node.js', async () => {
     let hasRun = false
     const warnings = await warningsOf('TimeoutNegativeWarning', () => {
       systemClock.setTimeout(() => { hasRun = true }, -5)

@@ -43,7 +43,7 @@ describe('an error', () => {
     })
   }
 
-  it('of this library has a row here', () => {
+  it('class of this library is never missing from this spec', () => {
     const classes = Object.values(errors).filter(value => typeof value === 'function' && value.prototype instanceof Error)
     for (const one of classes) expect(rows.some(({ err }) => err.constructor === one), (one as { name: string }).name).to.equal(true)
   })
@@ -57,8 +57,8 @@ describe('an error', () => {
   })
 })
 
-describe('what is the loader\'s fault', () => {
-  it('is what it threw, what could not be encoded, and what is too large; nothing else', () => {
+describe('isLoadFailure', () => {
+  it('is true only for a LoadError, a CodecError and a ValueTooLargeError', () => {
     const faults = rows.filter(({ err }) => errors.isLoadFailure(err)).map(({ name }) => name)
     expect(new Set(faults)).to.deep.equal(new Set(['LoadError', 'CodecError', 'ValueTooLargeError']))
     for (const other of [undefined, null, 'x', new Error('x')]) expect(errors.isLoadFailure(other)).to.equal(false)
@@ -70,5 +70,5 @@ describe('a value in a message', () => {
     ['short', '"short"'], ['a "quote"', '"a \\"quote\\""'], ['x'.repeat(61), 'a string of 61 characters'], [5, '5'], [-0, '0'], [NaN, 'NaN'], [5n, '5n'], [true, 'true'], [null, 'null'], [undefined, 'undefined'],
     [[1, 2], 'an array of 2'], [() => 1, 'a function'], [class {}, 'a function'], [{}, '[object Object]'], [Symbol('s'), '[object Symbol]'], [new Map(), '[object Map]'], [Object.create(null), '[object Object]']
   ]
-  for (const [value, text] of shown) it(`is ${text}`, () => { expect(errors.show(value)).to.equal(text) })
+  for (const [value, text] of shown) it(`is shown as ${text}`, () => { expect(errors.show(value)).to.equal(text) })
 })

@@ -7,8 +7,8 @@ import { FAR, NEAR } from '../support/rpc-pair.js'
 
 const HOUR = 3_600_000
 
-describe('what libp2p knows of connected peers', () => {
-  it('is written down again long before it expires after six hours: gossipsub is told of who goes by it', async () => {
+describe('the peer store\'s records of connected peers', () => {
+  it('are renewed before they expire, because gossipsub needs them to notice a disconnect', async () => {
     const clock = new FakeClock()
     const connections = [FAR, FAR, NEAR].map(remotePeer => ({ remotePeer, status: 'open' }))
     const writtenAt = new Map<string, number>()

@@ -42,7 +42,7 @@ function watched (work: Promise<void>): { isOver: boolean } {
   return state
 }
 
-describe('the lifecycle of a service', () => {
+describe('a libp2p service', () => {
   it('joins when the node has started all its services', async () => {
     const { life, steps, over } = start()
     life.beforeStart()
@@ -64,7 +64,7 @@ describe('the lifecycle of a service', () => {
     expect(starting.isOver).to.equal(true)
   })
 
-  it('is started once by all who start it meanwhile, and they wait for it', async () => {
+  it('starts once for concurrent calls of start(), which all wait for it', async () => {
     const { life, steps, over } = start()
     const both = [life.start(), life.start()].map(watched)
     await settled()
@@ -75,7 +75,7 @@ describe('the lifecycle of a service', () => {
     expect(steps).to.deep.equal(['listen', 'join'])
   })
 
-  it('is stopped once by all who stop it meanwhile: leaving is not cut short, and they wait for the end', async () => {
+  it('stops once for concurrent calls of stop(), which all wait until it has left', async () => {
     const { life, steps, over } = await joined()
     const all = [life.stop(), life.beforeStop(), life.stop()].map(watched)
     await settled()
@@ -90,7 +90,7 @@ describe('the lifecycle of a service', () => {
     expect(steps).to.deep.equal(['leave', 'end'])
   })
 
-  it('begins again when it has ended', async () => {
+  it('that is started during a stop starts when the stop has finished', async () => {
     const { life, steps, over } = await joined()
     void life.stop()
     await settled()
@@ -104,7 +104,7 @@ describe('the lifecycle of a service', () => {
     expect([again.isOver, steps]).to.deep.equal([true, ['leave', 'end', 'listen', 'join']])
   })
 
-  it('does not begin again when it was stopped once more before it could', async () => {
+  it('stays stopped if stop() is called again before a pending start', async () => {
     const { life, steps, over } = await joined()
     void life.stop()
     await settled()

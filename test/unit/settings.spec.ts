@@ -140,18 +140,18 @@ describe('the options of a node:', () => {
 describe('the times of the failure detector', () => {
   const refusalOf = (membership: object): string => String(thrownBy(() => settingsOf({ membership })))
 
-  it('are refused when a suspicion ends later with confirmations than without: the message names both', () => {
+  it('are refused if suspicionMin exceeds suspicionMax, and the message names both', () => {
     expect(refusalOf({ suspicionMin: 4_000, suspicionMax: 3_999 })).to.equal('InvalidParametersError: membership.suspicionMax: expected at least suspicionMin, 4000, got 3999')
     expect(refusalOf({ preset: 'wan', suspicionMax: 5_000 })).to.include('suspicionMin, 6000, got 5000')
     expect(settingsOf({ membership: { suspicionMin: 4_000, suspicionMax: 4_000 } }).membership).to.include({ suspicionMin: 4_000, suspicionMax: 4_000 })
   })
 
-  it('are refused when a member would be declared dead that does not know yet that it was frozen', () => {
+  it('are refused if a member could be declared dead for a stall that it cannot notice', () => {
     expect(refusalOf({ probeTimeout: 400, suspicionMin: 1_699 })).to.equal('InvalidParametersError: membership: expected 2 · probeTimeout + suspicionMin of at least 2500 ms, got 2 · 400 + 1699: a member that stalls for less than that must keep its keys')
     expect(settingsOf({ membership: { probeTimeout: 400, suspicionMin: 1_700 } }).membership).to.include({ probeTimeout: 400, suspicionMin: 1_700 })
   })
 
-  it('of one node are its own: a preset is not changed by it', () => {
+  it('can be overridden for one node without changing the preset', () => {
     const { membership } = settingsOf({ membership: 'gossip' })
     const { probeInterval } = TIMINGS.lan
     ;(membership as Timing).probeInterval = 5
@@ -189,7 +189,7 @@ describe('a key', () => {
     for (const key of ['', 'k', '/', '\0', '日本', '😀', 'k'.repeat(65_535), 'é'.repeat(32_767) + 'x', '日'.repeat(21_845)]) checkKey(key)
   })
 
-  it('is refused otherwise, with the reason', () => {
+  it('that is invalid is refused with the reason', () => {
     for (const key of ['k'.repeat(65_536), 'é'.repeat(32_768), '日'.repeat(21_846)]) expect(() => { checkKey(key) }).to.throw(InvalidParametersError, 'key: expected at most 65535 bytes of UTF-8, got a string of')
     for (const key of ['\ud800', 'x\udfff', '\ude00\ud83d']) expect(() => { checkKey(key) }).to.throw(InvalidParametersError, 'lone surrogates')
     for (const key of [undefined, null, 5, 5n, Symbol('s'), {}, ['k'], () => 'k']) expect(() => { checkKey(key) }).to.throw(InvalidParametersError, `key: expected a string, got ${show(key)}`)
@@ -215,6 +215,6 @@ describe('tags', () => {
     [[longestTag + 'x'], 'a tag in tags: expected a well-formed string of 1 to 255 bytes, got a string of 129 characters'],
     [Array.from({ length: 1_025 }, (_, i) => `t${i}`), 'tags: expected at most 1024 tags, got an array of 1025']
   ] as const) {
-    it(`are refused otherwise: ${message}`, () => { expect(() => tagsOption('tags', value)).to.throw(InvalidParametersError, message) })
+    it(`that are invalid are refused: ${message}`, () => { expect(() => tagsOption('tags', value)).to.throw(InvalidParametersError, message) })
   }
 })

@@ -54,7 +54,7 @@ describe('stopping on a signal', () => {
     expect(killed).to.deep.equal([['kill', process.pid, 'SIGUSR2'], ['exit', 128 + constants.signals.SIGUSR2]])
   }))
 
-  it('takes a signal that comes again for the same one, unless it is Ctrl-C and comes later', () => withoutKilling(async killed => {
+  it('ignores a repeated signal, except a later second Ctrl-C', () => withoutKilling(async killed => {
     const stopping = Promise.withResolvers<void>()
     const others = process.listeners('SIGINT')
     let now = performance.now()
@@ -78,7 +78,7 @@ describe('stopping on a signal', () => {
     for (const listener of others) process.on('SIGINT', listener)
   }))
 
-  it('does not cut short what somebody else does who listened once', () => withoutKilling(async killed => {
+  it('does not cut short the work of another one-time listener', () => withoutKilling(async killed => {
     const timers = new TimerWatch()
     try {
       process.once('SIGUSR2', () => {})
@@ -104,7 +104,7 @@ describe('stopping on a signal', () => {
     expect(listenerCounts).to.deep.equal([2, 1])
   })
 
-  it('has a web server answer first, although clients keep their connections', () => withoutKilling(async killed => {
+  it('lets a web server finish its requests, despite keep-alive connections', () => withoutKilling(async killed => {
     const agent = new Agent({ keepAlive: true })
     const reached = Promise.withResolvers<void>()
     const held = Promise.withResolvers<void>()
@@ -129,7 +129,7 @@ describe('stopping on a signal', () => {
     agent.destroy()
   }))
 
-  it('answers what comes on an open connection just then, and says that it ends', () => withoutKilling(async killed => {
+  it('answers a late request on an open connection with Connection: close', () => withoutKilling(async killed => {
     const agent = new Agent({ keepAlive: true })
     const server = createServer((_request, response) => { response.end('answered') }).listen(0, '127.0.0.1')
     await once(server, 'listening')
@@ -191,7 +191,7 @@ describe('stopping on a signal', () => {
     expect(isStopped).to.equal(true)
   }))
 
-  it('ends a server of HTTP/2, which cannot close all of its connections', () => withoutKilling(async killed => {
+  it('closes an HTTP/2 server, which lacks closeAllConnections()', () => withoutKilling(async killed => {
     const server = createSecureServer({ allowHTTP1: true }).listen(0, '127.0.0.1')
     await once(server, 'listening')
     const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
@@ -204,12 +204,12 @@ describe('stopping on a signal', () => {
     expect(isStopped).to.equal(true)
   }))
 
-  it('refuses what is not a web server, as the application of Express', () => {
+  it('refuses an object that is not a server, such as an Express app', () => {
     const app = Object.assign(() => {}, { listen: () => {} })
     expect(() => stopOnSignals({ stop: async () => {} }, { server: app as never })).to.throw('server: expected a web server, as app.listen() returns it, got a function')
   })
 
-  it('leaves the end to others who listen, and listens no more after its listeners were removed', () => withoutKilling(async killed => {
+  it('leaves the exit to other listeners, and can be uninstalled', () => withoutKilling(async killed => {
     const stopped: string[] = []
     const listener = (): void => {}
     process.on('SIGUSR2', listener)

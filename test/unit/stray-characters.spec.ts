@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { settingsOf } from '../../src/api/settings.js'
 import { warningsOf } from '../support/warnings.js'
 
-describe('what a file of environment variables leaves in an option', () => {
+describe('stray whitespace or quotes from an environment file', () => {
   const cases = [
     ['prod\r', '"prod\\r" ends with a carriage return'],
     ['prod\n', '"prod\\n" ends with a line break'],
@@ -14,7 +14,7 @@ describe('what a file of environment variables leaves in an option', () => {
   ] as const
 
   for (const option of ['cluster', 'zone', 'folder'] as const) {
-    it(`stays in the ${option}, as at members of earlier releases, and is named once`, async () => {
+    it(`stay in the ${option} for compatibility, and cause one warning`, async () => {
       for (const [value, cause] of cases) {
         const said = await warningsOf('GROUPCACHE_ENCODING', () => {
           for (let i = 0; i < 2; i++) expect(settingsOf({ [option]: value })[option]).to.equal(value)
@@ -25,7 +25,7 @@ describe('what a file of environment variables leaves in an option', () => {
     })
   }
 
-  it('is not seen in names that have whitespace or quotes inside', async () => {
+  it('are not reported when they are inside a name', async () => {
     expect(await warningsOf('GROUPCACHE_ENCODING', () => ['prod', 'my shop', 'Küche', '"a" shop', 'l’été'].map(cluster => settingsOf({ cluster })))).to.deep.equal([])
   })
 })

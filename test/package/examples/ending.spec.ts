@@ -20,7 +20,7 @@ describe('a server of the examples', function () {
 
   // stopOnSignals ends the process by the signal; the other two end it themselves
   for (const [file, signal, end] of [['kubernetes/server.ts', 'SIGTERM', [null, 'SIGTERM']], ['node-cluster/worker.js', 'SIGTERM', [0, null]], ['pm2/server.js', 'SIGINT', [0, null]]] as const) {
-    it(`${file} ends in order when ${signal} comes twice`, async () => {
+    it(`${file} finishes its requests when it gets ${signal} twice`, async () => {
       const [port, cachePort] = [await freePort(), await freePort()]
       const server = spawn(process.execPath, ['--import', 'tsx', `${ROOT}examples/${file}`], {
         stdio: ['ignore', 'ignore', 'inherit'],

@@ -35,7 +35,7 @@ describe('the systemd unit of the examples', function () {
     expect(await complaints(unit)).to.equal('')
   })
 
-  it('starts a program that is there, and gives it the time that it takes to end', () => {
+  it('starts an existing program, and gives it enough time to stop', () => {
     const program = readFileSync(`${FOLDER}${/^ExecStart=\S+ (.*)$/m.exec(unit)?.[1]}`, 'utf8')
     const patience = Number(/^const PATIENCE = ([\d_]+)$/m.exec(program)?.[1]?.replaceAll('_', ''))
     expect(Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)?.[1]) * 1_000).to.be.greaterThan(patience)

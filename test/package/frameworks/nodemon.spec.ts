@@ -16,7 +16,7 @@ const SAY_END = "import cluster from 'node:cluster'; if (cluster.isWorker) proce
 describe('the workers of node:cluster under nodemon', function () {
   this.timeout(300_000)
 
-  it('all end in order at a restart', async function () {
+  it('all stop gracefully at a restart', async function () {
     if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
     // what npm tells these tests, npx would take for its own
     const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^npm_/i.test(name)))

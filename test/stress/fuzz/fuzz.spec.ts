@@ -14,7 +14,7 @@ const LEAST_ACCEPTED = 0.03
 /** Cases over sockets wait for the machine, and say as much in fewer. */
 const most = ({ name }: Target): { most?: number } => name === 'socket' ? { most: 60 } : {}
 
-describe(`hostile bytes, seed ${SEED}`, () => {
+describe(`malformed input (seed ${SEED}) causes no crash, hang or leak in`, () => {
   const targets = TARGETS.map(target => ({ ...target, ...most(target) }))
   const cases = casesOf(targets, CASES)
   let watchdog: Watchdog

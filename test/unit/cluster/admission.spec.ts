@@ -44,7 +44,7 @@ const TO_B = '/ip4/127.0.0.1/tcp/1'
 const TO_C = '/ip4/127.0.0.1/tcp/2'
 
 describe('lists of peers', () => {
-  it('that come at once are applied one after the other, as they were when they came: the last one holds', async () => {
+  it('that arrive together are applied in order, and the last one wins', async () => {
     const { admission, connecting, admitted, expelled } = start()
     const first = [TO_B]
     const all = Promise.all([admission.replace(first), admission.replace([TO_C])])
@@ -55,7 +55,7 @@ describe('lists of peers', () => {
     expect([admitted, expelled]).to.deep.equal([[B, C], [B]])
   })
 
-  it('keep two members that have moved, one to where the other one was', async () => {
+  it('keep two members that have moved, even if one has taken the other\'s address', async () => {
     const { admission, connecting, expelled, ports } = start()
     connecting.resolve()
     await admission.replace([TO_B, TO_C])

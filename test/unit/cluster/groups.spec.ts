@@ -25,7 +25,7 @@ function reports (view: View, change: () => unknown): boolean {
 }
 
 describe('the keys of a group', () => {
-  it('are those of the members that have it, each key the first one\'s in its order', () => {
+  it('belong to the first member in their ring order that has the group', () => {
     const view = new View(A, { groups: pages(terms(true)) })
     for (const member of [record(A), announcing(B, 'jobs'), announcing(C, 'jobs', 'pages')]) view.put(member)
     expect([ownersIn(view), ownersIn(view, 'pages'), ownersIn(view, 'jobs')]).to.deep.equal([[A, B, C], [A, C], [B, C]])
@@ -43,20 +43,20 @@ describe('the keys of a group', () => {
     expect([before.size, ring.current.size]).to.deep.equal([2, 1])
   })
 
-  it('are also those of members that do not announce which groups they have, as of an older version', () => {
+  it('may belong to a member that does not announce its groups', () => {
     const view = viewOf(A, B)
     view.put(announcing(C))
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B])
   })
 
-  it('are not those of such a member that says that it lacks it, until it asks for a value', () => {
+  it('do not belong to a member that has denied having the group, until it asks for a value', () => {
     const view = viewOf(A, B)
     view.begin('pages')
     expect([reports(view, () => { view.ringOf('pages').lacksGroup(B) }), ownersIn(view, 'pages'), ownersIn(view, 'jobs')]).to.deep.equal([true, [A], [A, B]])
     expect([reports(view, () => { view.askedBy(B, 'jobs') }), reports(view, () => { view.askedBy(B, 'pages') }), reports(view, () => { view.askedBy(B, 'pages') }), ownersIn(view, 'pages')]).to.deep.equal([false, true, false, [A, B]])
   })
 
-  it('are also those of members that were there when this one began it, until they say that they lack it, and once they announce it', () => {
+  it('may belong to any member at first, until that member denies having the group', () => {
     const view = viewOf(A)
     view.put(announcing(B))
     view.begin('pages')
@@ -68,7 +68,7 @@ describe('the keys of a group', () => {
     expect([reports(view, () => { view.ringOf('pages').lacksGroup(B) }), ownersIn(view, 'pages')]).to.deep.equal([false, [A, B, C]])
   })
 
-  it('are announced in few bytes, and not at all where even these are too many: then a member is taken to have each group', () => {
+  it('may belong to a member that has too many groups to announce them', () => {
     const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `a group with a long name ${i}`)
     const long = { ...announcing(A, ...names(1_000)), name: 'é'.repeat(127) }
     expect(encodeRecord(long).byteLength).to.be.lessThan(MAX_RECORD_BYTES * 0.6)
@@ -84,7 +84,7 @@ describe('an application', () => {
   const names: Record<string, string> = { '/srv/shop': 'shop', '/home/me': 'everything of mine', '/home/me/crm': 'crm' }
   const of = (script?: string, folder = '/'): string | undefined => applicationOf(script, folder, at => names[at])
 
-  it('has the name of the nearest package above its main script that has one, else that of the script', () => {
+  it('is named after the nearest named package above its main script, or after the script', () => {
     expect(of('/srv/shop/web.js')).to.equal('shop')
     expect(of('dist/jobs/worker.js', '/srv/shop')).to.equal('shop')
     expect(of('/home/me/crm/index.js')).to.equal('crm')
@@ -92,7 +92,7 @@ describe('an application', () => {
     expect([of('/opt/v1/report.mjs'), of('/opt/v2/report.mjs')]).to.deep.equal(['report.mjs', 'report.mjs'])
   })
 
-  it('has that name also if an editor of Windows has saved its package.json', () => {
+  it('gets its name from a package.json with a byte order mark', () => {
     const folder = mkdtempSync(join(tmpdir(), 'groupcache-'))
     try {
       writeFileSync(join(folder, 'package.json'), '\ufeff{ "name": "shop" }\r\n')
@@ -102,7 +102,7 @@ describe('an application', () => {
     }
   })
 
-  it('that a tool runs is the one in whose folder that was started', () => {
+  it('that is started by a tool is named after the working directory\'s package', () => {
     expect(of('/srv/shop/node_modules/.bin/next', '/srv/shop')).to.equal('shop')
     expect(of('/usr/lib/node_modules/next/dist/bin/next', '/home/me/crm/web')).to.equal('crm')
   })
@@ -115,7 +115,7 @@ describe('an application', () => {
 describe('the keys of a group that some members load', () => {
   const saying = (id: string, hasLoader: boolean, ttl?: number): ReturnType<typeof record> => record(id, { groups: encodeGroups(pages(terms(hasLoader, ttl))) as string })
 
-  it('go by the terms of a member that chose them, with a loadTimeout that a timer can take', () => {
+  it('follow the settings of a member that chose them, with a valid loadTimeout', () => {
     const view = new View(A, { isStore: true })
     const announce = (id: string, rest: Partial<GroupTerms>): void => { view.put(record(id, { groups: encodeGroups(pages({ ...terms(false), ...rest })) as string })) }
     announce(B, { isOnlyNamed: true })
@@ -128,7 +128,7 @@ describe('the keys of a group that some members load', () => {
     }
   })
 
-  it('are theirs alone, and those of members that do not say whether they do', () => {
+  it('belong only to members that have a loader, or have not said whether they do', () => {
     const view = new View(A, { groups: pages(terms(false)) })
     for (const member of [record(A), saying(B, true, 60_000), saying(C, false)]) view.put(member)
     expect(ownersIn(view, 'pages')).to.deep.equal([B])
@@ -137,7 +137,7 @@ describe('the keys of a group that some members load', () => {
     expect(ownersIn(view, 'pages')).to.deep.equal([B, C])
   })
 
-  it('no longer go by the terms of a member that loaded them and has left without a change of the ring', () => {
+  it('stop following the settings of a member that has left, even if the ring is unchanged', () => {
     const view = new View(A, { groups: pages(terms(false)) })
     for (const member of [record(A, { weight: 0 }), record(B), { ...saying(C, true, 60_000), weight: 0 }]) view.put(member)
     expect(view.ringOf('pages').loadedUnder('k')?.ttl).to.equal(60_000)
@@ -145,14 +145,14 @@ describe('the keys of a group that some members load', () => {
     expect(view.ringOf('pages').loadedUnder('k')).to.equal(undefined)
   })
 
-  it('are everybody\'s where nobody loads it, or is known to', () => {
+  it('belong to all members while no loader is known', () => {
     const view = new View(A, { groups: pages(terms(false)) })
     for (const member of [record(A), saying(B, false), announcing(C, 'pages')]) view.put(member)
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B, C])
     expect(view.ringOf('pages').loadedUnder(KEYS.find(key => view.ringOf('pages').owner(key) === B) ?? '')).to.equal(undefined)
   })
 
-  it('are not those of a member that announces no terms, and has answered that there is no value, whatever it asks for', () => {
+  it('do not belong to a member that announces no settings and has answered with a miss', () => {
     const view = viewOf(A)
     view.put(announcing(B, 'pages'))
     expect([reports(view, () => view.ringOf('pages').lacksLoader(B)), reports(view, () => view.ringOf('pages').lacksLoader(B)), reports(view, () => { view.askedBy(B, 'pages') }), ownersIn(view, 'pages')]).to.deep.equal([true, false, false, [A]])
@@ -160,13 +160,13 @@ describe('the keys of a group that some members load', () => {
     expect(ownersIn(view, 'pages')).to.deep.equal([A, B])
   })
 
-  it('stay with who keeps them where those that load own no keys, also when it has answered that there is no value', () => {
+  it('stay with a store after a miss, if only client-only members have the loader', () => {
     const view = new View(A, { groups: pages(terms(true)) })
     for (const member of [record(A, { weight: 0 }), saying(B, false)]) view.put(member)
     expect([reports(view, () => view.ringOf('pages').lacksLoader(B)), ownersIn(view, 'pages')]).to.deep.equal([false, [B]])
   })
 
-  it('have values that others load for a member to keep only as long as it owns them', () => {
+  it('are loaded remotely for a member only while it owns them', () => {
     const view = new View(A, { groups: pages(terms(false)) })
     for (const member of [record(A), announcing(B), { ...saying(C, true), weight: 0 }]) view.put(member)
     view.begin('pages')
@@ -175,7 +175,7 @@ describe('the keys of a group that some members load', () => {
     expect([view.ringOf('pages').loaders(), view.ringOf('pages').loaders(B), view.ringOf('pages').mayLoad()]).to.deep.equal([[], [], [B, C]])
   })
 
-  it('come with terms that members of the released version read as no group of theirs', () => {
+  it('are announced with settings that the previous release does not mistake for a group', () => {
     const text = encodeGroups(['pages', 'jobs'].map(name => [name, { terms: terms(name === 'jobs', 90_000.5) }])) as string
     expect(text.startsWith(['pages', 'jobs'].map(tagOf).sort().join(''))).to.equal(true)
     expect(text).to.match(/!(.{4}n?,90000.5;){2}$/)

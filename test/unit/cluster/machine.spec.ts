@@ -10,7 +10,7 @@ describe('the name of a machine', () => {
     expect(one).to.not.include(thisMachine(() => one))
   })
 
-  it('comes from the name of the host where there is no such id', () => {
+  it('is derived from the hostname if the kernel has no boot id', () => {
     const missing = thisMachine(file => readSystemFile(`${file}-missing`))
     expect([missing, thisMachine(() => '')]).to.deep.equal([thisMachine(() => ' '), missing])
     expect(missing).to.match(/^[\w-]{12}$/)

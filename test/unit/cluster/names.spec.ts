@@ -8,8 +8,8 @@ import type { View } from '../../../src/cluster/view.js'
 const KEYS = Array.from({ length: 100 }, (_, i) => `k${i}`)
 const ownersIn = (view: View): Set<string | undefined> => new Set(KEYS.map(key => view.owner(key)))
 
-describe('members of one name', () => {
-  it('have one ring position: that of the one which is there for the longest, in whatever order they come', () => {
+describe('members with the same name', () => {
+  it('share one ring position, which the oldest holds, in whatever order they are seen', () => {
     const claims = [record(A, { name: 'n', since: 3 }), record(B, { name: 'n', since: 1 }), record(C, { name: 'n', since: 2 })]
     for (const order of [[0, 1, 2], [2, 1, 0], [1, 0, 2]]) {
       const view = viewOf('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
@@ -29,7 +29,7 @@ describe('members of one name', () => {
     expect(view.holder('n')).to.equal(A)
   })
 
-  it('do not wait for one that is about to leave', () => {
+  it('take the position from one that is about to leave', () => {
     const view = viewOf(C)
     view.put(record(A, { name: 'n', since: 1 }))
     expect(view.put(record(B, { name: 'n', since: 2 }))).to.include({ ringChanged: false })
@@ -37,7 +37,7 @@ describe('members of one name', () => {
     expect(view.holder('n')).to.equal(B)
   })
 
-  it('may change their names', () => {
+  it('get separate positions when one is renamed', () => {
     const view = viewOf(C)
     view.put(record(A, { name: 'n' }))
     view.put(record(B, { name: 'n', since: 5 }))
@@ -64,7 +64,7 @@ function later (): Checked {
 }
 
 describe('a node whose name another member has', () => {
-  it('asks that one whether it is alive, once, and reports that when it answers', async () => {
+  it('pings that member once, and reports the conflict if it answers', async () => {
     const { view, check, pinged, answers, answer } = later()
     check.check()
     expect([check.isPending, pinged]).to.deep.equal([false, []])
@@ -79,7 +79,7 @@ describe('a node whose name another member has', () => {
     expect([pinged, answers.length]).to.deep.equal([[A], 1])
   })
 
-  it('has it when that one has gone', async () => {
+  it('gets the name when that member has left', async () => {
     const { view, check, answers, answer } = later()
     view.put(record(A, { name: 'n', since: 1 }))
     check.check()
@@ -105,7 +105,7 @@ describe('a node whose name another member has', () => {
     expect([pinged, clock.timers]).to.deep.equal([[A, A], 0])
   })
 
-  it('discards the result when it stops', async () => {
+  it('reports no conflict after it has stopped', async () => {
     const { clock, view, check, pinged, answer } = later()
     view.put(record(A, { name: 'n', since: 1 }))
     check.check()
@@ -124,7 +124,7 @@ describe('a node whose name another member has', () => {
     expect([pinged, silent.pinged, clock.timers, silent.clock.timers]).to.deep.equal([[A], [A], 0, 0])
   })
 
-  it('does not mind when it is younger, or when this node is about to leave', () => {
+  it('reports no conflict if the other member is younger, or if it is leaving itself', () => {
     const { view, check, pinged } = later()
     view.put(record(A, { name: 'n', since: 9 }))
     check.check()

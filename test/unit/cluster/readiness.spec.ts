@@ -33,7 +33,7 @@ describe('waiting until a node is ready', () => {
     await ready
   })
 
-  it('does not end before a whole table is applied: its last member may have the name', async () => {
+  it('lasts until a whole table is applied, whose last member may have the same name', async () => {
     const cluster = new Growing()
     const ready = rejection(cluster.readiness.wait(2, undefined))
     cluster.join()

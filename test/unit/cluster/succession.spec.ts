@@ -47,8 +47,8 @@ function start (answer: (question: string) => boolean, isFlexible = true, age = 
 const OWN = { name: A, weight: 1 }
 const NONE = { name: A, weight: 0 }
 
-describe('the position of a process that has just started', () => {
-  it('is its own at once where the first member that it meets is new as well, does not know the question, or does not answer', async () => {
+describe('succession:', () => {
+  it('a new process takes its own position if the first member is new too, or cannot answer', async () => {
     const unknown = (): never => { throw new UnsupportedProtocolError('what?') }
     for (const answer of [() => false, unknown]) {
       const { succession, taken } = start(answer)
@@ -60,7 +60,7 @@ describe('the position of a process that has just started', () => {
     }
   })
 
-  it('is its own where the user has given it a name, or it was there alone for a while: then others may wait for one', async () => {
+  it('a process takes its own position if it has a name, or has been alone for a while', async () => {
     const named = start(() => true, false)
     await named.succession.meet(B)
     const lone = start(() => true)
@@ -71,7 +71,7 @@ describe('the position of a process that has just started', () => {
     expect([named.taken, lone.taken]).to.deep.equal([[], []])
   })
 
-  it('depends on members of its own application alone', async () => {
+  it('only members of the same application affect the position of a new process', async () => {
     const { succession, taken } = start(() => true, true, id => id === B ? 'other' : 'old')
     await succession.meet(B)
     expect([taken, succession.mayBeAnnounced]).to.deep.equal([[], false])
@@ -80,7 +80,7 @@ describe('the position of a process that has just started', () => {
     expect(['shop', 'admin', ''].map(application => succession.ageFor(application))).to.deep.equal(['old', 'other', 'old'])
   })
 
-  it('is that of the first member that offers one of the same weight', async () => {
+  it('a new process takes the first offered position that has its own weight', async () => {
     const { succession, taken, view } = start(() => true)
     await succession.meet(B)
     view.put(unnamed(B, { since: 1 }))
@@ -95,7 +95,7 @@ describe('the position of a process that has just started', () => {
     expect(view.holder(B)).to.equal(A)
   })
 
-  it('is its own again where whoever offered the position keeps it, or has it once more', async () => {
+  it('a replacement returns to its own position if its predecessor keeps or regains the old one', async () => {
     const { succession, taken, view, clock } = start(() => true)
     await succession.meet(B)
     view.put(unnamed(B, { since: 1 }))
@@ -115,7 +115,7 @@ describe('the position of a process that has just started', () => {
     expect(other.taken.at(-1)).to.deep.equal(OWN)
   })
 
-  it('is waited for although others wait as well, until somebody dies, or nobody is left that has one', async () => {
+  it('a new process waits for a position until a member dies, or no member has one', async () => {
     for (const how of ['fail', 'leave'] as const) {
       const { succession, taken, view } = start(() => true)
       await succession.meet(B)
@@ -128,7 +128,7 @@ describe('the position of a process that has just started', () => {
     }
   })
 
-  it('is its own after five seconds where nobody has one, and else after a minute', async () => {
+  it('a new process waits five seconds if no member has a position, and a minute otherwise', async () => {
     for (const [weight, patience] of [[0, 5_000], [1, 60_000]] as const) {
       const { succession, taken, view, clock } = start(() => true)
       await succession.meet(B)
@@ -141,7 +141,7 @@ describe('the position of a process that has just started', () => {
     }
   })
 
-  it('is not asked for before the node takes part: a member that comes earlier waits', async () => {
+  it('a new process asks about positions only once it has joined', async () => {
     const { succession } = start(() => true)
     succession.stop()
     let isKnown = false
@@ -153,7 +153,7 @@ describe('the position of a process that has just started', () => {
     expect(await succession.succeed(B, { name: B, weight: 1 })).to.equal(true)
   })
 
-  it('is none for one that is about to stop, whatever happens until then', async () => {
+  it('a process that is about to stop takes no position', async () => {
     const { succession, taken, view, clock } = start(() => true)
     await succession.meet(B)
     view.put(unnamed(B, { since: 1 }))
@@ -166,7 +166,7 @@ describe('the position of a process that has just started', () => {
     expect([taken.length, await succession.succeed(C, { name: C, weight: 1 })]).to.deep.equal([2, false])
   })
 
-  it('is none for one that begins to stop while it tells the others of the position that it has taken', async () => {
+  it('a process that begins to stop while it announces a position gives it up', async () => {
     const { succession, taken, view, clock } = start(() => true)
     await succession.meet(B)
     view.put(unnamed(B, { since: 1 }))
@@ -175,7 +175,7 @@ describe('the position of a process that has just started', () => {
     expect(taken).to.deep.equal([NONE, { name: B, weight: 1 }])
   })
 
-  it('is that of one member alone, which brings its values first, unless that one goes', async () => {
+  it('a replacement is reserved for one predecessor, unless that one goes away', async () => {
     const { succession, view, taken } = start(() => true)
     await succession.meet(B)
     for (const id of [B, C]) view.put(unnamed(id, { since: 1 }))
@@ -188,7 +188,7 @@ describe('the position of a process that has just started', () => {
     expect([succession.nominate(C, 1), await succession.succeed(C, { name: C, weight: 1 }), taken.at(-1)]).to.deep.equal([true, true, { name: C, weight: 1 }])
   })
 
-  it('is waited for though the member that is asked stands still for a while, as busy ones do in a deploy', async () => {
+  it('a new process keeps waiting for a position if the member that it asks stalls briefly', async () => {
     const { succession, clock, taken, peers } = start(() => true)
     peers.standstill = 1_500
     const met = succession.meet(B)
@@ -197,7 +197,7 @@ describe('the position of a process that has just started', () => {
     expect(taken).to.deep.equal([NONE])
   })
 
-  it('is handed on though the newcomer stands still for a while', async () => {
+  it('a position is passed on even if the replacement stalls briefly', async () => {
     const asked: string[] = []
     const { succession, view, clock, peers } = start(question => asked.push(question) > 0)
     await clock.advance(10_000)
@@ -210,7 +210,7 @@ describe('the position of a process that has just started', () => {
     expect(asked).to.deep.equal(['heir', 'succeed'])
   })
 
-  it('is offered to those without one, until one is to have it, and then takes it', async () => {
+  it('a stopping member offers its position to waiting processes until one accepts', async () => {
     const asked: string[] = []
     const { succession, view, clock } = start(question => {
       asked.push(question)

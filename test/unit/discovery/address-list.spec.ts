@@ -83,7 +83,7 @@ describe('a list of addresses', () => {
   })
 
   for (const seed of SEEDS) {
-    it(`dials what refuses less and less often, at least once in about a minute, forever, and logs that once (seed ${seed})`, async () => {
+    it(`redials a refusing address with back-off up to a minute, and logs once (seed ${seed})`, async () => {
       const { list, clock, dialled, log } = setUp(() => { throw new Error('refused') }, seeded(seed))
       const turns = async (count: number): Promise<number> => {
         const before = dialled.length
@@ -100,7 +100,7 @@ describe('a list of addresses', () => {
     })
   }
 
-  it('logs when a failure becomes another one, and when it is over', async () => {
+  it('logs when the reason of a failure changes, and when the address answers again', async () => {
     const answers: Array<string | undefined> = ['refused', 'refused', 'no route', undefined]
     const { list, clock, log } = setUp((_address, peers) => {
       const failure = answers.shift()
@@ -114,7 +114,7 @@ describe('a list of addresses', () => {
     expect(log.lines.map(line => /refused|no route|answers again/.exec(line)?.[0])).to.deep.equal(['refused', 'no route', 'answers again'])
   })
 
-  it('dials an address that turns out to be its own no more, and logs that once; a name it tries again', async () => {
+  it('stops dialling an IP address that leads to this node, but retries such a DNS name', async () => {
     const name = multiaddr('/dns4/cache/tcp/1')
     const { list, clock, dialled, log } = setUp(() => { throw new InvalidParametersError('own') })
     for (let turn = 0; turn < 60; turn++) {
@@ -127,7 +127,7 @@ describe('a list of addresses', () => {
     expect(log.lines.map(line => /leads to this node itself/.test(line))).to.deep.equal([true, true])
   })
 
-  it('forgets what is listed no more, also an address that waits for its turn', async () => {
+  it('does not dial a queued address that is no longer listed', async () => {
     const many = Array.from({ length: 20 }, (_, i) => multiaddr(`/ip4/10.0.1.${i}/tcp/1`))
     const slow = Promise.withResolvers<PeerId>()
     const { list, dialled, peers } = setUp(() => slow.promise)
@@ -155,7 +155,7 @@ describe('a list of addresses', () => {
     expect(dialled).to.have.length(12)
   })
 
-  it('tries an address again of which nobody could say whose it is when its turn came', async () => {
+  it('retries an address whose ownership check has failed', async () => {
     const many = Array.from({ length: 17 }, (_, i) => multiaddr(`/ip4/10.0.1.${i}/tcp/1`))
     const slow = Promise.withResolvers<PeerId>()
     const { list, clock, dialled, known, log, peers } = setUp(() => slow.promise)
@@ -173,7 +173,7 @@ describe('a list of addresses', () => {
     expect(dialled).to.have.length(17)
   })
 
-  it('ends with stop: what is in flight is aborted and not logged, and nothing is dialled any more', async () => {
+  it('aborts its dials silently when it stops, and starts no more', async () => {
     const dial = Promise.withResolvers<PeerId>()
     const { list, dialled, signals, log } = setUp(() => dial.promise)
     list.set([A])

@@ -38,7 +38,7 @@ describe('bootstrap()', () => {
     expect(dialled.length).to.be.within(360, 370)
   })
 
-  it('redials a name that led to this node, which it logs once: there may be another one behind it next time', async () => {
+  it('redials a DNS name that led to this node, and logs that once', async () => {
     let isOwn = true
     const { dialled, clock, log } = start(() => { if (isOwn) throw new InvalidParametersError('own') }, ['/dns4/cache/tcp/4001'])
     await clock.advance(60_000)
@@ -70,7 +70,7 @@ describe('bootstrap()', () => {
     expect(alone.dialled).to.have.length(1)
   })
 
-  it('reaches the others behind a name whose first address is silent, or another cluster\'s, and stays with them', async () => {
+  it('reaches the other addresses of a name whose first one is silent or refuses', async () => {
     const found = ['10.0.0.1', '10.0.0.2']
     for (const first of ['silent', 'refused'] as const) {
       const { clock, dialled, source } = start(address => {
@@ -95,7 +95,7 @@ describe('bootstrap()', () => {
     expect(own.log.lines[0]).to.match(/leads to this node itself/)
   })
 
-  it('dials a seed once that is listed twice, sixteen at a time, and of a huge list the first thousand', async () => {
+  it('dials each seed once, sixteen at a time, and at most a thousand', async () => {
     const many = Array.from({ length: 1_500 }, (_, i) => `/ip4/10.0.${i >> 8}.${i & 255}/tcp/1`)
     let underWay = 0
     let most = 0
@@ -124,7 +124,7 @@ describe('bootstrap()', () => {
     expect(dialled).to.have.length(2)
   })
 
-  it('ends with stop: no timer, the dial in flight is aborted, no other begins', async () => {
+  it('aborts its dial when it stops, and leaves no timer', async () => {
     for (const isDialling of [true, false]) {
       const { dialled, clock, source, signals } = start(() => isDialling ? new Promise(() => {}) : undefined)
       await settled()
@@ -136,7 +136,7 @@ describe('bootstrap()', () => {
     }
   })
 
-  it('ends with stop also when the dial in flight ends after it', async () => {
+  it('leaves no timer if a dial ends after it has stopped', async () => {
     for (const isWell of [true, false]) {
       const dial = Promise.withResolvers<void>()
       const { clock, source } = start(() => dial.promise)
@@ -150,7 +150,7 @@ describe('bootstrap()', () => {
   })
 
   for (const wrong of ['nonsense', '', 5, null, {}, '10.0.0.7']) {
-    it(`refuses the address ${JSON.stringify(wrong)} where it is written`, () => {
+    it(`throws at once for the address ${JSON.stringify(wrong)}`, () => {
       expect(() => bootstrap([wrong as string])).to.throw(InvalidParametersError, /expected a multiaddr such as .+, got /)
     })
   }

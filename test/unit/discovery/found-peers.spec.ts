@@ -35,7 +35,7 @@ describe('peers that were found', () => {
     expect(dialled).to.deep.equal([])
   })
 
-  it('are told apart: this node among them, and addresses without an id, do not keep the others from being tried', async () => {
+  it('are dialled even if the list includes this node, or addresses without an id', async () => {
     const { found, clock, dialled, context } = setUp()
     found('/ip4/10.0.0.1/tcp/1', `/ip4/10.0.0.2/tcp/1/p2p/${context.peerId.toString()}`, `/ip4/10.0.0.3/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.4/tcp/1/p2p/${LOWER}`)
     context.connected = () => false

@@ -66,7 +66,7 @@ describe('pull()', () => {
     expect(log.lines[0]).to.include('pull').and.to.include('answers again')
   })
 
-  it('passes on the good addresses of a list that has others, with those known before, and logs that once', async () => {
+  it('skips invalid addresses, keeps those that it knew, and logs that once', async () => {
     const answers = [[SEED, '/ip4/10.0.0.8/tcp/1'], ['nonsense', null, 5, SEED, {}], ['nonsense', SEED], [SEED]]
     const { replaced, clock, log } = start(() => answers.shift() as string[])
     await clock.advance(3_000)
@@ -83,7 +83,7 @@ describe('pull()', () => {
     expect(log.errors[0]).to.include('first 1000 addresses')
   })
 
-  it('goes on when what it found could not be used', async () => {
+  it('keeps polling after a list could not be applied', async () => {
     const { context, clock } = start(() => [SEED])
     let calls = 0
     context.replace = async () => {
@@ -108,7 +108,7 @@ describe('pull()', () => {
     expect(signals[1]?.aborted).to.equal(false)
   })
 
-  it('ends with stop: no timer, the signal aborts, and a late answer is not used', async () => {
+  it('aborts its call when it stops, ignores the answer, and leaves no timer', async () => {
     const answer = Promise.withResolvers<string[]>()
     let signal: AbortSignal | undefined
     const { replaced, clock, source } = start(options => {

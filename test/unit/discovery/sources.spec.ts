@@ -57,7 +57,7 @@ function idle (): { discovery: Discovery, context: () => DiscoveryContext, start
   }
 }
 
-describe('the sources of a node', () => {
+describe('the discovery sources of a node', () => {
   const quiet = { start () {}, stop () {} }
   const failing: Array<[string, unknown]> = [
     ['throws when it is made', () => { throw new Error('no') }],
@@ -72,7 +72,7 @@ describe('the sources of a node', () => {
     ['rejects in start', () => ({ ...quiet, start: () => Promise.reject(new Error('no')) })]
   ]
   for (const [what, discovery] of failing) {
-    it(`start and stop, one of which ${what}: that is logged once`, async () => {
+    it(`start and stop even if one ${what}, which is logged once`, async () => {
       const [before, after] = [idle(), idle()]
       const { sources, log, clock } = setUp([before.discovery, discovery, after.discovery])
       await sources.start()
@@ -102,7 +102,7 @@ describe('the sources of a node', () => {
     }
   })
 
-  it('are waited for while they start: who is at once there when the node is', async () => {
+  it('have started by the time that the node has', async () => {
     const start = Promise.withResolvers<void>()
     const { sources } = setUp([() => ({ ...quiet, start: () => start.promise })])
     let isDone = false
@@ -113,7 +113,7 @@ describe('the sources of a node', () => {
     await starting
   })
 
-  it('stop, one of which throws or rejects', async () => {
+  it('all stop, even if one throws or rejects', async () => {
     for (const stop of [() => { throw new Error('stuck') }, () => Promise.reject(new Error('stuck'))]) {
       const other = idle()
       const { sources, log } = setUp([() => ({ ...quiet, stop }), other.discovery])
@@ -141,7 +141,7 @@ describe('the sources of a node', () => {
     expect([source.started(), source.stopped()]).to.deep.equal([2, 2])
   })
 
-  it('may leave a failed connect alone', async () => {
+  it('cause no unhandled rejection if they ignore a failed connect', async () => {
     const source = idle()
     const unhandled: unknown[] = []
     const onUnhandled = (err: unknown): void => { unhandled.push(err) }
@@ -159,7 +159,7 @@ describe('the sources of a node', () => {
   })
 
   describe('with gossip', () => {
-    it('have what they list dialled, each list by itself', async () => {
+    it('have their lists dialled independently, until they stop', async () => {
       const [one, two] = [idle(), idle()]
       const { sources, dialled } = setUp([one.discovery, two.discovery])
       await sources.start()
@@ -202,7 +202,7 @@ describe('the sources of a node', () => {
       expect([dialled.length, most, log.errors.length]).to.deep.equal([2_000, 16, 2])
     })
 
-    it('are told of a value that is not a list', async () => {
+    it('get an error for a value that is not a list', async () => {
       const source = idle()
       const { sources } = setUp([source.discovery])
       await sources.start()
@@ -214,7 +214,7 @@ describe('the sources of a node', () => {
   })
 
   describe('in manual mode', () => {
-    it('make the peers together: the list of one does not undo that of another', async () => {
+    it('add up: the list of one does not replace that of another', async () => {
       const [one, two] = [idle(), idle()]
       const { sources, sets } = setUp([one.discovery, two.discovery], { isManual: true })
       await sources.start()
@@ -253,7 +253,7 @@ describe('the sources of a node', () => {
       expect(sets.map(({ peers }) => peers)).to.deep.equal([[A, B], [C, A, B], [C]])
     })
 
-    it('are heard one after the other, and the last one with all that is known by then', async () => {
+    it('are applied one at a time, the last time with all lists known by then', async () => {
       const [one, two] = [idle(), idle()]
       const gates = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
       let calls = 0

@@ -11,8 +11,8 @@ function collector (): () => void {
   return runInNewContext('gc') as () => void
 }
 
-describe('the first of several signals to abort', () => {
-  it('aborts with its reason', () => {
+describe('a signal that combines several others', () => {
+  it('aborts with the reason of the first one that aborts', () => {
     const [one, other] = [new AbortController(), new AbortController()]
     const first = firstOf(one.signal, other.signal)
     expect(first.aborted).to.equal(false)

@@ -3,7 +3,7 @@ import { lacksReturn } from '../../../src/group/loader-warnings.js'
 
 const db = { find: async (id: string) => ({ id }) }
 
-describe('a loader without a return', () => {
+describe('the check for a missing return statement', () => {
   const rows: Array<[boolean, (...args: never[]) => unknown]> = [
     [true, async (id: string) => { await db.find(id) }],
     [true, async function (id: string) { await db.find(id) }],
@@ -15,5 +15,5 @@ describe('a loader without a return', () => {
     [false, async (id: string) => { const found = await db.find(id); return found }],
     [false, db.find.bind(db)]
   ]
-  for (const [lacks, load] of rows) it(`is ${lacks ? '' : 'not '}${load.toString().replace(/\s+/g, ' ')}`, () => { expect(lacksReturn(load.toString())).to.equal(lacks) })
+  for (const [lacks, load] of rows) it(`${lacks ? 'flags' : 'accepts'} ${load.toString().replace(/\s+/g, ' ')}`, () => { expect(lacksReturn(load.toString())).to.equal(lacks) })
 })

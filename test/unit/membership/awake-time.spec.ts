@@ -12,7 +12,7 @@ function start (): { awake: AwakeTime, at: (ms: number) => void } {
 }
 
 describe('the time that a process was awake', () => {
-  it('counts what a timer waits for its turn after a sleep, and nothing from before the sleep that was known already', () => {
+  it('excludes the delay of timers after a stall, and no stall twice', () => {
     const { awake, at } = start()
     at(3_000)
     awake.wasLate(1_000)
@@ -26,7 +26,7 @@ describe('the time that a process was awake', () => {
     expect(awake.now()).to.equal(1_000 + 8_000 - 3_400)
   })
 
-  it('is never negative, never more than the clock says, and short of it by each sleep from its first timer on', () => {
+  it('is the clock\'s time minus each stall, counted from its first late timer', () => {
     const sleep = fc.record({ awakeFor: fc.integer({ min: 1, max: 3_000 }), asleepFor: fc.integer({ min: 0, max: 10_000 }), dues: fc.array(fc.integer({ min: 0, max: 10_000 }), { maxLength: 4 }) })
     fc.assert(fc.property(fc.array(sleep, { maxLength: 8 }), sleeps => {
       const { awake, at } = start()

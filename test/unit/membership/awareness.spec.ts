@@ -3,7 +3,7 @@ import * as fc from 'fast-check'
 import { Awareness } from '../../../src/membership/awareness.js'
 
 describe('the local health multiplier', () => {
-  it('stays from 1 to 9 whatever happens, and either end is left at the first sign', () => {
+  it('rises with each failure and falls with each answer, between 1 and 9', () => {
     fc.assert(fc.property(fc.array(fc.boolean(), { maxLength: 60 }), signs => {
       const health = new Awareness()
       let expected = 1

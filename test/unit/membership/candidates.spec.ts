@@ -19,7 +19,7 @@ function start (outcome: 'connected' | 'refused'): { clock: FakeClock, candidate
   return { clock, candidates, calls }
 }
 
-describe('a candidate', () => {
+describe('a candidate for membership', () => {
   it('is dialled once, asked for its table unless it sends that by itself, and then forgotten', async () => {
     const { clock, candidates, calls } = start('connected')
     for (const id of ['quiet', 'quiet', 'speaks']) candidates.add(alive(id))
@@ -34,7 +34,7 @@ describe('a candidate', () => {
     expect(candidates.pending.get('x')?.record.addresses).to.deep.equal(['/3'])
   })
 
-  it('is one of a limited number, and makes room when it is not found', async () => {
+  it('is ignored beyond the limit, and is dropped if its dial fails', async () => {
     const { clock, candidates, calls } = start('refused')
     for (let i = 0; i < 2 * MAX_CANDIDATES; i++) candidates.add(alive(`x${i}`))
     expect(candidates.pending.size).to.equal(MAX_CANDIDATES)

@@ -95,7 +95,7 @@ for (const seed of SEEDS) {
       await net.until(() => net.isOneView(), 45_000, 'all see the new one only')
     })
 
-    it('is one again after a partition has healed, and each side is one meanwhile', async () => {
+    it('splits into two clusters in a partition, and merges again afterwards', async () => {
       const net = new Scenario({ seed })
       const nodes = await net.cluster(7)
       const sides = [nodes.slice(0, 3), nodes.slice(3)] as const
@@ -106,7 +106,7 @@ for (const seed of SEEDS) {
       expect(await net.until(() => net.isOneView(), 90_000, 'all see all'), 'virtual ms to heal').to.be.lessThan(60_000)
     })
 
-    it('is one again although two members declared each other dead before they had met', async () => {
+    it('merges even if two members declared each other dead before they had met', async () => {
       const net = new Scenario({ seed })
       const { weathers } = net.network
       const first = net.start()

@@ -55,7 +55,7 @@ describe('connections to new members', () => {
     expect(dialled).to.deep.equal([['x3', 0]])
   })
 
-  it('that are refused are a death; those that fail a doubt, and are tried again for as long as nobody declares the member dead', async () => {
+  it('mean death if refused, and are otherwise retried until the member is declared dead', async () => {
     const { clock, connector, dialled, outcome, said, members } = start()
     outcome.next = 'refused'
     connector.connect('x1')
@@ -103,7 +103,7 @@ describe('a connection that was lost', () => {
     expect(dialled).to.have.length(9)
   })
 
-  it('says nothing of a member that is connected, or declared dead, when the dial ends', async () => {
+  it('causes no report if the member is connected or dead by the end of the redial', async () => {
     for (const end of ['connected', 'dead', 'stopped'] as const) {
       for (const how of ['refused', 'failed'] as const) {
         const { clock, connector, outcome, members, connected, said } = start()

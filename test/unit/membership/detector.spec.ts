@@ -73,7 +73,7 @@ describe('a probe', () => {
     expect([heard, clock.timers]).to.deep.equal([['x'], 0])
   })
 
-  it('that is not answered says nothing of the member while this process is behind with its handshakes, for a minute', async () => {
+  it('that fails raises no suspicion for a minute while local handshakes are queued', async () => {
     const { clock, detector, silent, behaviour } = start(['x', 'a'], {}, true)
     behaviour.set('x', 'silent')
     void detector.probe('x')
@@ -85,7 +85,7 @@ describe('a probe', () => {
     expect(silent).to.deep.equal(['x'])
   })
 
-  it('that is answered says that the member is there, and nobody else is asked', async () => {
+  it('that is answered promptly involves no other member', async () => {
     const { clock, detector, heard, silent, asked, behaviour } = start(['x', 'a', 'b'])
     behaviour.set('x', { after: 0.4 * TIMEOUT - 1 })
     void detector.probe('x')
@@ -93,7 +93,7 @@ describe('a probe', () => {
     expect([heard, silent, asked]).to.deep.equal([['x'], [], []])
   })
 
-  it('has others asked, as many as indirectProbes says and never the member itself, when there is no answer for 0.4 of its time', async () => {
+  it('asks `indirectProbes` other members after 40 % of its timeout', async () => {
     for (const indirectProbes of [0, 1, 3, 16]) {
       const { clock, detector, asked, behaviour } = start(['x', 'a', 'b', 'c', 'd', 'e'], { indirectProbes })
       behaviour.set('x', 'silent')
@@ -110,7 +110,7 @@ describe('a probe', () => {
     }
   })
 
-  it('asks only those who are connected', async () => {
+  it('is relayed only through connected members', async () => {
     const { clock, detector, asked, behaviour, connected } = start(['x', 'a', 'b'])
     behaviour.set('x', 'silent')
     connected.delete('a')
@@ -119,7 +119,7 @@ describe('a probe', () => {
     expect(asked.map(([via]) => via)).to.deep.equal(['b'])
   })
 
-  it('is answered when one of those who were asked has an answer, or a late one comes to us', async () => {
+  it('succeeds on an indirect answer, or on a late direct one', async () => {
     for (const late of [true, false]) {
       const { clock, detector, heard, silent, behaviour, helpers } = start(['x', 'a', 'b', 'c'])
       behaviour.set('x', late ? { after: 0.9 * TIMEOUT } : 'silent')
@@ -130,7 +130,7 @@ describe('a probe', () => {
     }
   })
 
-  it('says that the member is silent when nobody hears it, and not before its time is over', async () => {
+  it('reports a silent member only when its timeout has passed', async () => {
     const { clock, detector, heard, silent, behaviour } = start(['x', 'a', 'b'])
     behaviour.set('x', 'silent')
     void detector.probe('x')
@@ -140,7 +140,7 @@ describe('a probe', () => {
     expect([heard, silent, detector.awareness.multiplier]).to.deep.equal([[], ['x'], 1])
   })
 
-  it('worsens the health of a node that hears none of those it asked, and improves it where one answers: others may be gone together', async () => {
+  it('worsens local health if no helper responds, and improves it if one does', async () => {
     for (const [helpers, multiplier] of [[['unheard', 'unheard', 'unheard'], 3], [['silent', 'unheard', 'unheard'], 1], [['silent', 'silent', 'silent'], 1]] as const) {
       const started = start(['x', 'a', 'b', 'c'])
       started.behaviour.set('x', 'silent')
@@ -152,7 +152,7 @@ describe('a probe', () => {
     }
   })
 
-  it('is one at a time for each member, and another one may follow', async () => {
+  it('runs only once at a time for each member', async () => {
     const { clock, detector, silent, pinged, behaviour } = start(['x', 'y'])
     behaviour.set('x', 'silent')
     for (let i = 0; i < 5; i++) void detector.probe('x')
@@ -164,7 +164,7 @@ describe('a probe', () => {
     expect(pinged).to.deep.equal(['x', 'y', 'x'])
   })
 
-  it('says nothing when its time ran out while this process slept', async () => {
+  it('reports nothing if it timed out while this process was stalled', async () => {
     const { clock, detector, heard, silent, behaviour } = start(['x', 'a'])
     behaviour.set('x', 'silent')
     void detector.probe('x')
@@ -175,7 +175,7 @@ describe('a probe', () => {
     expect(detector.awake.now()).to.equal(TIMEOUT)
   })
 
-  it('has as many times its time as this node is unhealthy', async () => {
+  it('multiplies its timeout by the local health multiplier', async () => {
     const { clock, detector, silent, behaviour } = start(['x'])
     behaviour.set('x', 'silent')
     detector.awareness.worse()
@@ -207,7 +207,7 @@ describe('the failure detector', () => {
     for (let round = 0; round + 3 <= pinged.length; round += 3) expect([...pinged.slice(round, round + 3)].sort()).to.deep.equal(['a', 'b', 'c'])
   })
 
-  it('probes less often while this node is unhealthy, and has its periods all the same', async () => {
+  it('probes less often while this node is unhealthy, but keeps its period', async () => {
     // nobody whom it could ask: its health stays as it is
     const { clock, detector, pinged, periods, behaviour } = start(['a', 'b', 'c', 'd', 'e', 'f'], { indirectProbes: 0 })
     for (const id of ['a', 'b', 'c', 'd', 'e', 'f']) behaviour.set(id, 'silent')
@@ -218,7 +218,7 @@ describe('the failure detector', () => {
     expect(pinged.length).to.be.within(8, 12)
   })
 
-  it('takes a late period for a sleep of its own', async () => {
+  it('treats a late period as a stall of its own process', async () => {
     const { clock, detector, silent } = start([])
     detector.start()
     await clock.advance(1_000)

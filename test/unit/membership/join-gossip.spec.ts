@@ -19,16 +19,16 @@ describe('a member that keeps hearing of new members', () => {
     return told
   }
 
-  it('announces itself each second among few, and less often among many, but once more after the last', async () => {
+  it('announces itself every second in a small cluster, and less often in a large one', async () => {
     expect(await toldAt(8)).to.deep.equal([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
     expect(await toldAt(58)).to.deep.equal([1, 22])
   })
 
-  it('announces a change of its own after a second, also among many', async () => {
+  it('announces its own change within a second, even in a large cluster', async () => {
     expect(await toldAt(58, 3_000)).to.deep.equal([1, 4, 25])
   })
 
-  it('asks its sponsor three more times after the last one, but only among many', async () => {
+  it('pulls its sponsor\'s table three more times afterwards, but only in a large cluster', async () => {
     const askedAt = async (size: number): Promise<number[]> => {
       const clock = new FakeClock()
       const [begin, asked] = [clock.now(), [] as number[]]

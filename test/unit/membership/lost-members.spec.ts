@@ -34,7 +34,7 @@ describe('a member whose connection is lost', () => {
     }
   })
 
-  it('and that cannot be reached is suspected, not dead; it is dead after its time, dialled again and again meanwhile', async () => {
+  it('and that cannot be reached is suspected, redialled, and finally declared dead', async () => {
     const node = await startWith(['x', 'y', 'z'])
     lose(node, 'failed')
     await node.clock.advance(2_000)
@@ -61,7 +61,7 @@ describe('a member whose connection is lost', () => {
     expect(node.changes).to.deep.equal(['fail x'])
   })
 
-  it('is of no concern when it is no member, or dead', async () => {
+  it('is not redialled if it is dead or unknown', async () => {
     const node = await startWith(['x'])
     lose(node, 'refused')
     await settled()
@@ -74,7 +74,7 @@ describe('a member whose connection is lost', () => {
 })
 
 describe('a member that is silent on an open connection', () => {
-  it('is suspected, and dead after its time; the others are notified of both', async () => {
+  it('is suspected and then declared dead, and both are gossiped', async () => {
     const node = await startWith(['x', 'y', 'z'])
     node.silent.add('x')
     await node.clock.advance(1_500)

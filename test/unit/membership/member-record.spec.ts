@@ -21,7 +21,7 @@ const honest = record.map((of): MemberRecord => ({ ...of, name: `${of.id}${of.in
 const alive = (id: string, incarnation = 0): MemberRecord => ({ id, name: id, weight: 1, state: 'alive', incarnation, since: 0, addresses: ['/ip4/127.0.0.1/tcp/1'] })
 
 describe('a record of a member', () => {
-  it('wins by a higher incarnation, and by the worse state at the same', () => {
+  it('supersedes one with a lower incarnation, or with the same one and a better state', () => {
     const states = ['alive', 'suspect', 'dead', 'left'] as const
     for (const [i, worse] of states.entries()) {
       for (const better of states.slice(0, i)) expect(supersedes({ ...alive('a'), state: worse }, { ...alive('a'), state: better })).to.equal(true)
@@ -32,7 +32,7 @@ describe('a record of a member', () => {
 })
 
 describe('a record from the network', () => {
-  it('is taken as it is when all of it is right, and only its known parts', () => {
+  it('is accepted if it is valid, without its unknown fields', () => {
     fc.assert(fc.property(record, fc.string(), (good, extra) => {
       expect(parseRecord({ ...good, ['x' + extra]: 1 })).to.deep.equal(good)
     }))
@@ -53,13 +53,13 @@ describe('a record from the network', () => {
     })
   }
 
-  it('is one without what a member need not say of itself, where that is wrong', () => {
+  it('is accepted without the optional fields that are invalid', () => {
     const good = { ...alive('a'), app: 'shop', groups: 'AbcdEfgh', zone: 'eu-1a', machine: 'm1' }
     expect(parseRecord(good)).to.deep.equal(good)
     for (const wrong of [5, null, {}, 'x'.repeat(9_000)]) expect(parseRecord({ ...good, app: wrong, groups: wrong, zone: wrong, machine: wrong })).to.deep.equal(alive('a'))
   })
 
-  it('travels as JSON; malformed bytes, too many, or of no peer are refused', () => {
+  it('is refused if it is malformed JSON, too long, or has no valid peer id', () => {
     const good = alive('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', 7)
     expect(decodeRecord(encodeRecord(good))).to.deep.equal(good)
     expect(decodeRecord(encodeRecord(alive('nobody')))).to.equal(undefined)
@@ -92,14 +92,14 @@ describe('the member table', () => {
   }
   const sorted = (records: readonly MemberRecord[]): string[] => records.map(one => JSON.stringify(one)).sort()
 
-  it('does not depend on the order either as to who is present, unknown members included', () => {
+  it('has the same present members in whatever order records arrive', () => {
     fc.assert(fc.property(fc.array(honest, { maxLength: 6 }), fc.infiniteStream(fc.nat()), (records, order) => {
       const shuffled = records.map(one => ({ one, at: order.next().value as number })).sort((x, y) => x.at - y.at).map(({ one }) => one)
       expect(sorted(tableOf(records).present())).to.deep.equal(sorted(tableOf(shuffled).present()))
     }), { numRuns: 500 })
   })
 
-  it('never goes back', () => {
+  it('never replaces a record with an older one', () => {
     fc.assert(fc.property(fc.array(honest, { maxLength: 20 }), records => {
       const table = new MemberTable()
       for (const one of records) {
@@ -112,7 +112,7 @@ describe('the member table', () => {
     }))
   })
 
-  it('is bounded, whoever is told of; room is made by forgetting who is dead the longest', () => {
+  it('is bounded, and evicts the member that has been dead the longest', () => {
     const table = new MemberTable()
     for (let i = 0; i < MAX_MEMBERS + 500; i++) table.merge(alive(`m${i}`), i)
     expect(table.all()).to.have.length(MAX_MEMBERS)

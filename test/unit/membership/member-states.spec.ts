@@ -56,7 +56,7 @@ type Row = [known: MemberRecord | undefined, told: MemberRecord, becomes: string
 
 function check (rows: readonly Row[], tell: (states: MemberStates, told: MemberRecord) => void): void {
   for (const [known, told, becomes, change] of rows) {
-    it(`${known === undefined ? 'unknown' : `${known.state} ${known.incarnation}`}, told ${told.state} ${told.incarnation}: ${becomes}${change === undefined ? '' : `, a ${change}`}`, () => {
+    it(`${known === undefined ? 'unknown' : `${known.state} ${known.incarnation}`} becomes ${becomes} on "${told.state} ${told.incarnation}"${change === undefined ? '' : `, a ${change}`}`, () => {
       const { states, x, changes } = start(known)
       tell(states, told)
       expect([x(), changes]).to.deep.equal([becomes, change === undefined ? [] : [`${change} x`]])
@@ -66,7 +66,7 @@ function check (rows: readonly Row[], tell: (states: MemberStates, told: MemberR
 
 const { suspicionMin: SUSPICION_MIN, suspicionMax: SUSPICION_MAX } = TIMINGS.lan
 
-describe('a record from the member itself, known here as', () => {
+describe('a member\'s own record changes its state:', () => {
   check([
     [undefined, alive('x'), 'alive 0', 'join'], [undefined, left('x'), 'left 0', undefined],
     [alive('x'), alive('x'), 'alive 0', undefined], [alive('x'), alive('x', 1), 'alive 1', 'update'], [alive('x'), left('x'), 'left 0', 'leave'], [alive('x', 2), alive('x', 1), 'alive 2', undefined],
@@ -78,7 +78,7 @@ describe('a record from the member itself, known here as', () => {
   ], (states, told) => { states.applyOwn(told) })
 })
 
-describe('the table of another member, of one that is known here as', () => {
+describe('a record in another member\'s table:', () => {
   check([
     [undefined, alive('x', 2 ** 40), `alive ${2 ** 40}`, 'join'], [undefined, suspect('x'), 'suspect 0', 'join'], [undefined, dead('x'), 'dead 0', undefined],
     [alive('x'), alive('x', 1), 'alive 1', 'update'], [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x'), dead('x'), 'suspect 0', 'update'], [alive('x'), left('x', 1), 'suspect 1', 'update'], [alive('x', 1), dead('x'), 'alive 1', undefined],
@@ -87,7 +87,7 @@ describe('the table of another member, of one that is known here as', () => {
     [alive('x'), alive('x', 1_000), 'alive 1000', 'update']
   ], (states, told) => { states.applyRelayed('a', told) })
 
-  it('that is not present is no reason to take it for a member, unless that one is the first this node has met, a moment ago: it becomes a candidate', async () => {
+  it('an absent member becomes only a candidate, unless a recent sponsor lists it', async () => {
     for (const [known, told] of [[undefined, alive('x')], [undefined, suspect('x', 7)], [dead('x'), alive('x', 1)], [left('x'), suspect('x', 1)]] as const) {
       const { states, clock, x, changes, introduced } = start(known)
       await clock.advance(SPONSORED_FOR)
@@ -99,13 +99,13 @@ describe('the table of another member, of one that is known here as', () => {
     }
   })
 
-  it('that is not the first one is no reason from the beginning', () => {
+  it('an unknown member becomes only a candidate if the sender is not the sponsor', () => {
     const { states, x, introduced } = start()
     states.applyRelayed('b', alive('x'))
     expect([x(), introduced]).to.deep.equal(['unknown', ['x']])
   })
 
-  it('that was never heard of, and is dead or gone, is of no interest', async () => {
+  it('an unknown member that is dead or has left is ignored', async () => {
     for (const told of [dead('x'), left('x')]) {
       const { states, clock, x, introduced } = start()
       await clock.advance(SPONSORED_FOR)
@@ -114,7 +114,7 @@ describe('the table of another member, of one that is known here as', () => {
     }
   })
 
-  it('that is present is as before', async () => {
+  it('a present member is updated whoever sends it', async () => {
     const { states, clock, x, introduced } = start(alive('x'))
     await clock.advance(SPONSORED_FOR)
     states.applyRelayed('a', alive('x', 1))
@@ -122,7 +122,7 @@ describe('the table of another member, of one that is known here as', () => {
     expect([x(), introduced]).to.deep.equal(['suspect 1', []])
   })
 
-  it('is trusted again by one that has lost all others', async () => {
+  it('a node that has lost all members trusts a new sponsor', async () => {
     const { states, clock, x } = start()
     await clock.advance(SPONSORED_FOR)
     for (const id of ['a', 'b', 'c', 'd']) states.applyOwn(left(id))
@@ -133,7 +133,7 @@ describe('the table of another member, of one that is known here as', () => {
 })
 
 describe('a candidate', () => {
-  it('is dropped when it says that it is there, or that it leaves', () => {
+  it('stops being one when its own record arrives', () => {
     for (const told of [alive('x'), left('x')]) {
       const { states, settled } = start()
       settled.length = 0
@@ -143,7 +143,7 @@ describe('a candidate', () => {
   })
 })
 
-describe('an accusation in gossip, of one that is known here as', () => {
+describe('an accusation in gossip:', () => {
   check([
     [undefined, suspect('x'), 'unknown', undefined], [undefined, dead('x'), 'unknown', undefined],
     [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x', 1), suspect('x'), 'alive 1', undefined],
@@ -152,14 +152,14 @@ describe('an accusation in gossip, of one that is known here as', () => {
     [dead('x'), suspect('x'), 'dead 0', undefined], [dead('x'), suspect('x', 1), 'suspect 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined]
   ], (states, told) => { states.applyAccusation('a', told) })
 
-  it('dead causes a probe', async () => {
+  it('a newer suspicion of a dead member makes it a candidate', async () => {
     const { states, clock, x, changes, introduced } = start(dead('x', 1))
     await clock.advance(SPONSORED_FOR)
     for (const incarnation of [0, 1, 2]) states.applyAccusation('a', suspect('x', incarnation))
     expect([x(), changes, introduced]).to.deep.equal(['dead 1', [], ['x']])
   })
 
-  it('anything is not believed from a non-member, or from one that is gone', () => {
+  it('it is ignored if its author is not a present member', () => {
     for (const gone of [undefined, left('x'), dead('x')]) {
       const { states, changes, probed } = start(gone)
       for (const news of [suspect('b'), dead('b')]) states.applyAccusation('x', news)
@@ -169,7 +169,7 @@ describe('an accusation in gossip, of one that is known here as', () => {
 })
 
 describe('a reported death', () => {
-  it('is forgotten when the member answers, which is in doubt all the same', () => {
+  it('is discarded when the member answers, which is then asked to refute it', () => {
     const { states, x } = start(alive('x'))
     expect(states.answered('x')).to.equal(false)
     states.applyAccusation('a', dead('x'))
@@ -179,7 +179,7 @@ describe('a reported death', () => {
     expect(states.answered('x')).to.equal(true)
   })
 
-  it('that is outdated when the probe has found nobody does not keep the member', async () => {
+  it('that has become outdated leaves the member to the ordinary suspicion timeout', async () => {
     const { clock, states, x } = start(alive('x'))
     states.applyAccusation('a', dead('x'))
     states.applyAccusation('b', suspect('x', 1))
@@ -191,7 +191,7 @@ describe('a reported death', () => {
     expect(x()).to.equal('dead 1')
   })
 
-  it('is forgotten when the member refutes, and of no interest when it has done so before', () => {
+  it('is discarded once the member has refuted it', () => {
     const { states, x, probed } = start(alive('x'))
     states.applyAccusation('a', dead('x'))
     states.applyOwn(alive('x', 1))
@@ -203,7 +203,7 @@ describe('a reported death', () => {
 })
 
 describe('a member that nobody hears', () => {
-  it('is a suspect, which is published once; after its time it is probed once more, and dead, which is published as well', async () => {
+  it('is suspected, probed again at the timeout, and then declared dead', async () => {
     const { clock, states, x, changes, published, probed } = start(alive('x'))
     states.silent('x')
     states.silent('x')
@@ -219,7 +219,7 @@ describe('a member that nobody hears', () => {
     expect([x(), changes, published]).to.deep.equal(['dead 0', ['update x', 'fail x'], [suspect('x'), dead('x')]])
   })
 
-  it('has less time when others say so too; what they pass on in tables does not count', async () => {
+  it('is declared dead sooner if others confirm it by gossip, but not by tables', async () => {
     const { clock, states, probed } = start(alive('x'))
     states.silent('x')
     for (const id of ['a', 'b', 'c', 'd']) states.applyRelayed(id, suspect('x'))
@@ -231,7 +231,7 @@ describe('a member that nobody hears', () => {
     expect(probed).to.deep.equal(['x'])
   })
 
-  it('has its whole time again once it has refuted', async () => {
+  it('gets a full suspicion timeout again after it has refuted', async () => {
     const { clock, states, x, probed } = start(alive('x'))
     states.silent('x')
     await clock.advance(SUSPICION_MAX - 200)
@@ -242,7 +242,7 @@ describe('a member that nobody hears', () => {
     expect([x(), probed]).to.deep.equal(['suspect 1', []])
   })
 
-  it('and answers after all, has its whole time again, to refute, and is told of it', async () => {
+  it('gets a full suspicion timeout again if it answers the last probe', async () => {
     const { clock, states, x, probed } = start(alive('x'))
     states.silent('x')
     await clock.advance(SUSPICION_MAX)
@@ -254,7 +254,7 @@ describe('a member that nobody hears', () => {
     expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
   })
 
-  it('is one of many: they are probed a few at a time', async () => {
+  it('is probed together with at most fifteen other suspects', async () => {
     const { clock, states, probed } = start(alive('x'))
     const ids = Array.from({ length: 40 }, (_, i) => `y${i}`)
     for (const id of ids) {
@@ -269,7 +269,7 @@ describe('a member that nobody hears', () => {
     expect(new Set(probed)).to.have.length(32)
   })
 
-  it('and is back before its death was told is not said to be dead', async () => {
+  it('is not gossiped as dead if it returns before the notice is sent', async () => {
     const { clock, states, published } = start(alive('x'))
     states.declareDead('x')
     states.applyOwn(alive('x', 1))
@@ -277,7 +277,7 @@ describe('a member that nobody hears', () => {
     expect(published).to.deep.equal([])
   })
 
-  it('list nobody who is not known, or dead', () => {
+  it('causes no change if it is unknown, dead or has left', () => {
     for (const known of [undefined, dead('x'), left('x')]) {
       const { states, changes, published } = start(known)
       states.silent('x')
@@ -288,7 +288,7 @@ describe('a member that nobody hears', () => {
 })
 
 describe('the members that are probed', () => {
-  it('are those who are present', () => {
+  it('are exactly the present ones', () => {
     const { states, order } = start(dead('x'))
     expect(order()).to.deep.equal(['a', 'b', 'c', 'd'])
     states.applyOwn(alive('x', 1))

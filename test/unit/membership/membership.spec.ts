@@ -5,8 +5,8 @@ import { startMembership as start, startWith } from '../../support/one-membershi
 import { alive, dead, left, suspect } from '../../support/records.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
 
-describe('what a member says of itself', () => {
-  it('refutes whoever says that it is dead, suspect or gone, with a higher incarnation, by table or gossip', () => {
+describe('a member', () => {
+  it('refutes with a higher incarnation any report that it is dead, suspect or has left', () => {
     for (const record of [dead('m', 4), left('m', 4), suspect('m', 4)]) {
       for (const how of ['learn', 'hear'] as const) {
         if (how === 'hear' && record.state === 'left') continue
@@ -21,7 +21,7 @@ describe('what a member says of itself', () => {
     }
   })
 
-  it('takes no notice of what is older, or the same as it says', () => {
+  it('ignores records of itself in a table that are outdated or identical', () => {
     const { membership, published } = start()
     membership.readdress(['/n'])
     published.length = 0
@@ -35,7 +35,7 @@ describe('what a member says of itself', () => {
     expect(membership.self).to.include({ name: 'm', incarnation: 1 })
   })
 
-  it('says when it was taken for dead, and not when it was suspected, or in an earlier process', () => {
+  it('reports that it was declared dead, but not a suspicion or an outdated death', () => {
     const { membership, changes } = start()
     changes.length = 0
     membership.hear('x', suspect('m', 4))
@@ -45,7 +45,7 @@ describe('what a member says of itself', () => {
     expect(changes[1]).to.equal('given up')
   })
 
-  it('gives others more time once it was suspected itself, and less when they answer', async () => {
+  it('probes less often after it was suspected, and recovers as probes are answered', async () => {
     const { membership, clock, pinged } = await startWith(['x'])
     const rate = async (): Promise<number> => {
       pinged.length = 0
@@ -59,7 +59,7 @@ describe('what a member says of itself', () => {
     expect(await rate()).to.be.within(9, 11)
   })
 
-  it('refutes at once, and what is said soon after a moment later, all in one', async () => {
+  it('refutes the first accusation at once, and a following burst in one message', async () => {
     const { membership, published, clock } = await startWith(['x'])
     for (let i = 0; i < 50; i++) membership.hear('x', suspect('m', i))
     expect(published.map(({ incarnation }) => incarnation)).to.deep.equal([1])
@@ -70,7 +70,7 @@ describe('what a member says of itself', () => {
     expect(published.map(({ incarnation }) => incarnation)).to.deep.equal([1, 50, 51])
   })
 
-  it('is sent first, and then the known state of those who have spoken to it, and of nobody else', async () => {
+  it('sends a table with itself first, and only members that it has heard from directly', async () => {
     const { membership, clock, connected } = start()
     membership.learn('z', [alive('z'), alive('told')])
     membership.learn('a', [alive('a')])
@@ -85,7 +85,7 @@ describe('what a member says of itself', () => {
     expect(membership.records().map(({ id }) => id)).to.include('told')
   })
 
-  it('changes when it is reached elsewhere, and only then', () => {
+  it('announces its addresses only when they change', () => {
     const { membership, published } = start()
     membership.readdress(['/m'])
     expect(published).to.have.length(0)
@@ -94,7 +94,7 @@ describe('what a member says of itself', () => {
   })
 })
 
-describe('the lifecycle of a member', () => {
+describe('the membership', () => {
   it('does nothing before start and after stop, and leaves no timer', async () => {
     const idle = start({ isStarted: false })
     const stopped = start()
@@ -113,7 +113,7 @@ describe('the lifecycle of a member', () => {
     }
   })
 
-  it('ends by announcing that it leaves, by gossip and to each connected member, and refutes nobody any more', async () => {
+  it('announces a departure by gossip and to each connected member, and then refutes nothing', async () => {
     const { membership, published, exchanged, connected } = await startWith(['x', 'y'])
     connected.delete('y')
     await membership.leave()

@@ -6,7 +6,7 @@ import { startMembership as start, startWith } from '../../support/one-membershi
 import { alive, dead, left, suspect } from '../../support/records.js'
 
 describe('gossip about this node', () => {
-  it('that is outdated is refuted all the same: whoever spreads it has missed what was said since', async () => {
+  it('is refuted even if it is outdated, because its author has missed the last refutation', async () => {
     const { membership, clock, published } = await startWith(['x', 'y'])
     membership.hear('x', suspect('m'))
     await clock.advance(1_000)
@@ -34,7 +34,7 @@ describe('the groups of this node', () => {
 })
 
 describe('the groups of another member', () => {
-  it('are what it says itself, also when others, who may have left them out, were first with the same record', () => {
+  it('are taken only from its own records, even if a relayed one arrived first', () => {
     const { membership, changes } = start()
     membership.learn('x', [alive('x'), { ...alive('y', 1), groups: 'a lie' }])
     expect(membership.get('y')).to.deep.equal(alive('y', 1))
@@ -49,7 +49,7 @@ describe('the groups of another member', () => {
 })
 
 describe('a member whose connection is lost silently', () => {
-  it('is connected to again, or found dead, when tables are compared', async () => {
+  it('is redialled at the next exchange of tables', async () => {
     const { clock, connected, outcome, changes } = await startWith(['x', 'y'])
     connected.delete('x')
     outcome.next = 'refused'
@@ -59,7 +59,7 @@ describe('a member whose connection is lost silently', () => {
 })
 
 describe('gossip about other members', () => {
-  it('is believed from nobody but the member itself when it says that one is alive, or leaves', () => {
+  it('is ignored if it says that a member other than its author is alive or has left', () => {
     const { membership, changes } = start()
     membership.learn('x', [alive('x')])
     membership.hear('x', alive('y'))
@@ -73,7 +73,7 @@ describe('gossip about other members', () => {
     expect(changes).to.deep.equal(['join x', 'join y', 'update y', 'leave y'])
   })
 
-  it('of a death is verified: not believed while the dead answers, at once when it is silent', async () => {
+  it('that reports a death is believed only if a probe fails', async () => {
     for (const isSilent of [false, true]) {
       const { membership, clock, silent, changes, pinged, exchanged } = await startWith(['x', 'y'])
       if (isSilent) silent.add('x')
@@ -87,8 +87,8 @@ describe('gossip about other members', () => {
   })
 })
 
-describe('a table', () => {
-  it('names nobody that is a member before it has spoken, unless it is that of the first member there was: it is connected to and asked, and so is the first member', async () => {
+describe('a member table', () => {
+  it('from anyone but the sponsor adds a member only once that member has spoken', async () => {
     const { membership, clock, changes, dialled, exchanged, published } = await startWith(['first', 'x'])
     membership.learn('x', [alive('x'), alive('y'), suspect('z')])
     await clock.advance(2_000)
@@ -98,14 +98,14 @@ describe('a table', () => {
     expect(changes).to.deep.equal(['join y', 'join z'])
   })
 
-  it('tells where one listens that is no member yet, or none any more', async () => {
+  it('supplies the addresses of candidates and former members', async () => {
     const { membership } = await startWith(['first', 'x', 'y'])
     membership.hear('y', left('y'))
     membership.learn('x', [alive('x'), alive('z'), { ...alive('y', 1), addresses: ['/elsewhere'] }])
     expect(['x', 'y', 'z', 'nobody'].map(id => membership.addressesOf(id))).to.deep.equal([['/x'], ['/elsewhere', '/y'], ['/z'], []])
   })
 
-  it('of thousands is bounded', async () => {
+  it('with thousands of records leaves a bounded number of records and timers', async () => {
     const { membership, clock, outcome } = start()
     outcome.next = 'failed'
     membership.learn('x0', Array.from({ length: MAX_MEMBERS + 1_000 }, (_, i) => alive(`x${i}`)))
@@ -116,7 +116,7 @@ describe('a table', () => {
     expect(clock.timers).to.equal(0)
   })
 
-  it('of new members is followed by another one, within a fraction of a second: whoever sent it may know more', async () => {
+  it('with new members causes another exchange within a fraction of a second', async () => {
     const { membership, exchanged, clock, connected } = start()
     connected.add('x')
     membership.learn('x', [alive('x')])
@@ -129,7 +129,7 @@ describe('a table', () => {
     expect(exchanged).to.have.length(1)
   })
 
-  it('that names candidates is followed by none of another member where the first one is gone', async () => {
+  it('with candidates causes no further exchange if the sponsor is gone', async () => {
     const { membership, exchanged, clock, connected, outcome } = await startWith(['first', 'x'])
     outcome.next = 'never'
     connected.delete('first')
@@ -138,7 +138,7 @@ describe('a table', () => {
     expect(exchanged).to.deep.equal([])
   })
 
-  it('of a new member that names nobody else is followed by no other one: a deploy would make three exchanges of each', async () => {
+  it('whose only new member is its sender causes no further exchange', async () => {
     const { membership, exchanged, clock, connected } = await startWith(['x'])
     connected.add('y')
     membership.learn('y', [alive('y'), alive('x')])
@@ -146,7 +146,7 @@ describe('a table', () => {
     expect(exchanged).to.deep.equal([])
   })
 
-  it('of new members is followed by an announcement of this one, unless all have exchanged tables with it', async () => {
+  it('with new members causes an announcement, unless all have exchanged tables with this node', async () => {
     const { membership, clock, published, outcome } = await startWith(['x'])
     for (const id of ['y', 'z']) membership.learn(id, [alive(id)])
     await clock.advance(3_000)
@@ -158,7 +158,7 @@ describe('a table', () => {
     expect(published).to.deep.equal([membership.self])
   })
 
-  it('is asked for half the time of the first member there was, as long as that one is believed', async () => {
+  it('is requested from the sponsor half of the time, while the sponsor is trusted', async () => {
     for (const [after, from, to] of [[0, 17, 45], [SPONSORED_FOR, 1, 14]] as const) {
       const { clock, exchanged } = await startWith(['first', 'b', 'c', 'd', 'e', 'f'], { timing: { exchangeInterval: 400 } })
       await clock.advance(after)

@@ -24,7 +24,7 @@ describe('the order of probes', () => {
     }))
   })
 
-  it('has a new member at any index among those who are left', () => {
+  it('inserts a new member at a random position of the current round', () => {
     const places = new Set(Array.from({ length: 200 }, (_, i) => {
       const order = orderOf(names(4), seeded(i))
       order.add('new')
@@ -33,7 +33,7 @@ describe('the order of probes', () => {
     expect([...places].sort()).to.deep.equal([0, 1, 2, 3, 4])
   })
 
-  it('never has one that was deleted, and all the others as before', () => {
+  it('omits a deleted member, and keeps all others', () => {
     fc.assert(fc.property(seed, fc.integer({ min: 2, max: 20 }), fc.nat({ max: 40 }), fc.nat({ max: 19 }), (seed, count, done, which) => {
       const ids = names(count)
       const order = orderOf(ids, seeded(seed))
@@ -47,7 +47,7 @@ describe('the order of probes', () => {
     }))
   })
 
-  it('has one that comes and goes many times in a round once, and keeps the others no longer from their turn', () => {
+  it('has a member only once per round, however often it leaves and rejoins', () => {
     fc.assert(fc.property(seed, size, (seed, count) => {
       const order = orderOf(names(count), seeded(seed))
       for (let i = 0; i < 50; i++) {
@@ -59,7 +59,7 @@ describe('the order of probes', () => {
     }))
   })
 
-  it('passes over those who are not eligible, and has them as soon as they are', () => {
+  it('skips members while they are not eligible', () => {
     fc.assert(fc.property(seed, fc.integer({ min: 2, max: 20 }), (seed, count) => {
       const order = orderOf(names(count), seeded(seed))
       expect(take(order, 3 * count, id => id !== 'm0')).to.not.include('m0')
@@ -68,7 +68,7 @@ describe('the order of probes', () => {
     }))
   })
 
-  it('is empty when there list nobody, or nobody eligible, and after a clear', () => {
+  it('is empty without eligible members, and after clear()', () => {
     const order = orderOf([], seeded(1))
     expect(order.next(anybody)).to.equal(undefined)
     order.add('a')
@@ -79,7 +79,7 @@ describe('the order of probes', () => {
   })
 
   for (const seed of SEEDS) {
-    it(`is another one each round, in which every index is as likely, seed ${seed}`, () => {
+    it(`is shuffled uniformly for each round, seed ${seed}`, () => {
       const [count, rounds] = [5, 2_000]
       const order = orderOf(names(count), seeded(seed))
       const places = new Array<number>(count).fill(0)
@@ -93,7 +93,7 @@ describe('the order of probes', () => {
 })
 
 describe('a sample of members', () => {
-  it('is of different eligible ones, as many as there are up to the count', () => {
+  it('has distinct eligible members, up to the requested count', () => {
     fc.assert(fc.property(seed, size, fc.nat({ max: 25 }), (seed, count, wanted) => {
       const order = orderOf(names(count), seeded(seed))
       order.delete('m1')

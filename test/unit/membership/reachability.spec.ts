@@ -33,7 +33,7 @@ function start (says: Record<string, Said>, connects: Record<string, 'refused' |
 }
 
 describe('a member that refuses a connection', () => {
-  it('is heard where a single other member hears it, and all are asked before it counts as silent', async () => {
+  it('counts as silent only if all other members were asked, and none hears it', async () => {
     const silent = { a: 'gone', b: 'gone', c: 'gone', d: 'gone', e: 'gone' } as const
     expect(await start({ ...silent, e: 'answers' }).reach.unreached('x')).to.equal('heard')
     const { reach, asked } = start(silent)
@@ -47,17 +47,17 @@ describe('a member that refuses a connection', () => {
     expect([await reach.unreached('x'), asked.length]).to.deep.equal(['unknown', 3])
   })
 
-  it('may be healthy if another member has no answer from it, and is not refused either: what it sends may be lost', async () => {
+  it('may be healthy if another member gets neither an answer nor a refusal from it', async () => {
     expect(await start({ a: 'gone', b: 'silent' }).reach.unreached('x')).to.equal('unknown')
   })
 
-  it('may be healthy if another member does not say, but not where that one is gone itself: two processes may die together', async () => {
+  it('may be healthy if a helper does not respond, unless that helper is gone too', async () => {
     expect(await start({ a: 'gone', b: 'unheard' }).reach.unreached('x')).to.equal('unknown')
     expect(await start({ a: 'gone', b: 'unheard' }, { b: 'failed' }).reach.unreached('x')).to.equal('unknown')
     expect(await start({ a: 'gone', b: 'unheard' }, { b: 'refused' }).reach.unreached('x')).to.equal('silent')
   })
 
-  it('may be healthy if one that refuses as well is heard by others: that one may hear it', async () => {
+  it('may be healthy if a helper that also refuses is heard by others', async () => {
     for (const said of ['answers', 'silent', 'unheard'] as const) expect(await start({ a: 'gone', b: 'answers' }, { b: 'refused' }, said).reach.unreached('x')).to.equal('unknown')
     const many = { b: 'answers', c: 'answers', d: 'answers', e: 'answers' } as const
     expect(await start({ a: 'gone', ...many }, { b: 'refused', c: 'refused', d: 'refused', e: 'refused' }, 'answers').reach.unreached('x'), 'where a whole machine is lost').to.equal('silent')
@@ -75,7 +75,7 @@ describe('a member that only others reach', () => {
     expect(told).to.deep.equal(['x by a', 'x by a'])
   })
 
-  it('is looked for through the member first that led there last', async () => {
+  it('is first probed through its last relay', async () => {
     const { reach, asked } = start({ a: 'answers', b: 'answers', c: 'answers', d: 'answers' })
     reach.setRelay('x', 'd')
     await reach.unreached('x')

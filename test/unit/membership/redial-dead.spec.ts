@@ -41,7 +41,7 @@ describe('dead members', () => {
     expect([...dialled].sort()).to.deep.equal(['a', 'a', 'b'])
   })
 
-  it('are dialled less and less often where their host says that they are not there, and every eighth round at least', async () => {
+  it('whose host refuses are redialled with back-off, at least every eighth round', async () => {
     const { clock, dialled } = start(['a'], { outcome: 'refused' })
     await clock.advance(62 * INTERVAL)
     expect(dialled.length).to.be.within(8, 11)

@@ -18,11 +18,11 @@ function accusedBy (accusers: readonly string[], size = 10): number {
 }
 
 describe('a suspicion', () => {
-  it('is due the sooner the more members suspect', () => {
+  it('expires sooner the more members confirm it', () => {
     expect([['a'], ['a', 'b'], ['a', 'b', 'c'], ['a', 'b', 'c', 'd'], ['a', 'b', 'c', 'd', 'e']].map(accusers => accusedBy(accusers))).to.deep.equal([5_000, 3_000, 1_840, 1_000, 1_000])
   })
 
-  it('counts the same accuser once, and says so', () => {
+  it('counts each accuser once', () => {
     const suspicions = new Suspicions(TIMES)
     expect([suspicions.accuse('x', 'a', 0), suspicions.accuse('x', 'a', 0), suspicions.accuse('x', 'b', 0), suspicions.accuse('x', 'a', 0)]).to.deep.equal([true, false, true, false])
     expect(dueAt(suspicions, 10)).to.equal(3_000)
@@ -33,7 +33,7 @@ describe('a suspicion', () => {
     expect(['a', 'b', 'c', 'd', 'e', 'f'].map(accuser => suspicions.accuse('x', accuser, 0))).to.deep.equal([true, true, true, true, false, false])
   })
 
-  it('that is only passed on has no accuser: the first one who speaks is no confirmation', () => {
+  it('that was relayed does not count its first accuser as a confirmation', () => {
     expect([accusedBy([]), accusedBy(['a'])]).to.deep.equal([5_000, 5_000])
     const suspicions = new Suspicions(TIMES)
     suspicions.accuse('x', 'a', 0)
@@ -61,7 +61,7 @@ describe('a suspicion', () => {
     expect(suspicions.due(1e9, 10)).to.deep.equal([])
   })
 
-  it('expects no more confirmations than there are other members: none of three, one of four', () => {
+  it('expects no more confirmations than there are other members', () => {
     const of = (size: number, accusers: string[]): number => {
       const suspicions = new Suspicions(TIMES)
       for (const accuser of accusers) suspicions.accuse('x', accuser, 0)

@@ -4,7 +4,7 @@ import { TIMINGS } from '../../../src/membership/timings.js'
 
 describe('the presets of the failure detector', () => {
   for (const [preset, { probeTimeout, suspicionMin, suspicionMax }] of Object.entries(TIMINGS)) {
-    it(`of ${preset} declare nobody dead who was frozen for no longer than it takes to notice that oneself`, () => {
+    it(`(${preset}) declare no member dead for a stall that is too short for it to notice`, () => {
       expect(2 * probeTimeout + suspicionMin).to.be.at.least(MAX_STANDSTILL + 500)
       expect(suspicionMax).to.be.at.least(suspicionMin)
     })

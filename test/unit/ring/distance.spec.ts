@@ -3,7 +3,7 @@ import { permutationOf, distanceOf, rankOf, slotOf, SLOTS } from '../../../src/r
 
 describe('the distance of a slot', () => {
   for (const name of ['', 'a', 'web-1', 'web-2', '10.0.0.1:7000', '日本語']) {
-    it(`has each rank once for a member named '${name}'`, () => {
+    it(`uses each rank exactly once for a member named '${name}'`, () => {
       const { offset, factor } = permutationOf(name)
       const taken = new Uint8Array(SLOTS)
       let repeated = 0
@@ -16,7 +16,7 @@ describe('the distance of a slot', () => {
     })
   }
 
-  it('grows with the rank, is never less, and is the logarithm that makes shares as weights', () => {
+  it('grows logarithmically with the rank, so that shares match weights', () => {
     let [wrong, last] = [0, 0]
     for (let rank = 0; rank < SLOTS; rank++) {
       const distance = distanceOf(rank)
@@ -27,7 +27,7 @@ describe('the distance of a slot', () => {
     expect(wrong).to.equal(0)
   })
 
-  it('is of as many slots as there are, each with as many hashes', () => {
+  it('is defined for every slot, and all slots cover equally many hashes', () => {
     expect([0, 2 ** 32 / SLOTS - 1, 2 ** 32 / SLOTS, 2 ** 31, 2 ** 32 - 1].map(slotOf)).to.deep.equal([0, 0, 1, SLOTS / 2, SLOTS - 1])
   })
 })

@@ -33,7 +33,7 @@ const peers = fc.uniqueArray(peer, { selector: ({ id }) => id, minLength: 1, max
 
 describe('the ring', () => {
   for (const seed of SEEDS) {
-    it(`is what the rule says, for few peers and many, of equal weights and others (seed ${seed})`, () => {
+    it(`ranks peers by weighted distance, then by name and id (seed ${seed})`, () => {
       const random = seeded(seed)
       const below = (count: number): number => Math.floor(random() * count)
       for (let step = 0; step < 200; step++) {
@@ -70,7 +70,7 @@ describe('the ring', () => {
     expect(after).to.deep.equal(before)
   })
 
-  it('says which part of the keys each of its peers owns, near enough', () => {
+  it('estimates each peer\'s share of the keys to within 2 %', () => {
     expect([...ringOf([]).shares()]).to.deep.equal([])
     const ring = ringOf(Object.entries({ a: 1, b: 2, c: 1 }).map(([name, weight]) => ({ id: name, name, weight })))
     const shares = ring.shares()

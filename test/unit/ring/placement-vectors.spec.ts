@@ -13,13 +13,13 @@ interface Vectors {
 
 const vectors = JSON.parse(readFileSync(new URL('../../support/vectors/placement.json', import.meta.url), 'utf8')) as Vectors
 
-describe('the test vectors of placement', () => {
-  it('are those of the hash', () => {
+describe('placement matches the published test vectors', () => {
+  it('for hashes', () => {
     expect(vectors.hashes).to.have.length(13)
     for (const { text, hash, second } of vectors.hashes) expect([hash32(text), hash32(text, 0x9747b28c)], text).to.deep.equal([hash, second])
   })
 
-  it('are those of the ranks', () => {
+  it('for ranks', () => {
     expect(vectors.ranks).to.have.length(6)
     for (const { name, offset, factor, ranks } of vectors.ranks) {
       expect(permutationOf(name), name).to.deep.equal({ offset, factor })
@@ -27,12 +27,12 @@ describe('the test vectors of placement', () => {
     }
   })
 
-  it('are those of the distances, to the last bit', () => {
+  it('for distances, to the last bit', () => {
     expect(vectors.distances).to.have.length(12)
     for (const { rank, distance } of vectors.distances) expect(distanceOf(rank), String(rank)).to.equal(distance)
   })
 
-  it('are those of owners and successors', () => {
+  it('for owners and successors', () => {
     expect(vectors.rings).to.have.length(4)
     for (const { members, owners } of vectors.rings) {
       const ring = new HashRing(Array.from(members, ({ name, weight }) => ({ id: name, name, weight })))

@@ -22,7 +22,7 @@ const successors = (ring: HashRing): Array<string | undefined> => KEYS.map(key =
 const seconds = (ring: HashRing): Array<string | undefined> => KEYS.map(key => placement(ring, hash32(key), 2)[1])
 const THREE_MACHINES = ['x', 'x', 'x', 'x', 'y', 'y', 'y', 'y', 'z', 'z', 'z', 'z']
 
-describe('the second copy of a value', () => {
+describe('the replica of a value', () => {
   it('is never on the machine of the owner, where there is another one', () => {
     for (const [owner, second] of pairs(ringOf(...THREE_MACHINES))) expect(second.machine).to.not.equal(owner.machine)
   })
@@ -37,7 +37,7 @@ describe('the second copy of a value', () => {
     for (const [owner, second] of pairs(ringOf('a/1', 'b/1', 'a/2'))) expect(second.machine).to.not.equal(owner.machine)
   })
 
-  it('leaves the owner as it is, and is nobody on a ring of one', () => {
+  it('does not affect the owner, and does not exist on a ring of one member', () => {
     const ring = ringOf(...THREE_MACHINES)
     expect(KEYS.map(key => placement(ring, hash32(key), 2)[0])).to.deep.equal(KEYS.map(key => ring.owner(hash32(key))))
     expect(KEYS.map(key => placement(ring, hash32(key), 1))).to.deep.equal(KEYS.map(key => [ring.owner(hash32(key))]))
@@ -56,7 +56,7 @@ describe('the second copy of a value', () => {
     expect(seconds(ringWith([...peers].reverse()))).to.deep.equal(seconds(ringWith(peers)))
   })
 
-  it('is at the successor where that one or the owner says nothing of its machine, as members of earlier versions: they look nowhere else', () => {
+  it('is at the successor if that member or the owner does not announce its machine', () => {
     const ring = ringOf('x', 'x', '', 'y', 'y')
     for (const key of KEYS) {
       const [owner, successor] = ring.owners(hash32(key), 2)
@@ -64,7 +64,7 @@ describe('the second copy of a value', () => {
     }
   })
 
-  it('is where the present owner finds it that has joined since', () => {
+  it('can be found by an owner that joined later', () => {
     const before = ringOf(...THREE_MACHINES)
     const now = ringOf(...THREE_MACHINES, 'x')
     const taken = KEYS.filter(key => now.owner(hash32(key)) === 'm12')

@@ -12,8 +12,8 @@ import type { Value } from '../../../src/rpc/wire/ask.js'
 const get = (id: number): Uint8Array => written(frames => { frames.get(id, 'get', 'g', ['k']) })
 const cancel = (id: number): Uint8Array => written(frames => { frames.frame(FrameType.cancel, id) })
 
-describe('a get that nobody wants any more', () => {
-  describe('at the asking end', () => {
+describe('a cancelled get', () => {
+  describe('at the requester', () => {
     it('keeps its id until the answer comes, which is dropped, whatever it is', async () => {
       for (const write of [plain(Uint8Array.of(1)), undefined, 'failed'] as const) {
         const { stream, requester, closed } = startAskingEnd()
@@ -31,7 +31,7 @@ describe('a get that nobody wants any more', () => {
       }
     })
 
-    it('is not cancelled once it is answered, not even when its id is in use again', async () => {
+    it('sends no CANCEL if it was already answered', async () => {
       const { stream, requester } = startAskingEnd()
       const caller = new Cancellation()
       const answer = getOn(requester, 'g', 'k', 'get', caller)
@@ -44,7 +44,7 @@ describe('a get that nobody wants any more', () => {
     })
   })
 
-  describe('at the answering end', () => {
+  describe('at the responder', () => {
     const serving = (): { end: ReturnType<typeof startAnsweringEnd>, aborted: string[], answer: PromiseWithResolvers<Value | undefined> } => {
       const aborted: string[] = []
       const answer = Promise.withResolvers<Value | undefined>()
@@ -57,7 +57,7 @@ describe('a get that nobody wants any more', () => {
       return { end, aborted, answer }
     }
 
-    it('is answered as cancelled, and not again with what comes of its load', async () => {
+    it('is answered once, as cancelled, even if its load finishes', async () => {
       const { end, answer } = serving()
       end.stream.receive(Buffer.concat([get(1), cancel(1)]))
       answer.resolve(plain(Uint8Array.of(1)))
@@ -73,7 +73,7 @@ describe('a get that nobody wants any more', () => {
       expect([aborted.length, end.stream.frames.map(({ type, id }) => [type, id])]).to.deep.equal([1, [[FrameType.failed, 0], [FrameType.miss, 0xffffffff], [FrameType.miss, 1]]])
     })
 
-    it('is said to be a moment after its stream was lost: the peer may ask again on a new one until then', async () => {
+    it('is assumed two seconds after its stream was lost, so that the peer can ask again first', async () => {
       const { end, aborted } = serving()
       end.stream.receive(get(1))
       end.stream.closeByPeer('close')
@@ -83,7 +83,7 @@ describe('a get that nobody wants any more', () => {
       expect(aborted).to.have.length(1)
     })
 
-    it('may be unknown, having been answered meanwhile', async () => {
+    it('is ignored if it is unknown or already answered', async () => {
       const { end, answer, aborted } = serving()
       end.stream.receive(Buffer.concat([cancel(7), get(1)]))
       answer.resolve(undefined)
@@ -95,7 +95,7 @@ describe('a get that nobody wants any more', () => {
       expect(end.stream.abortedWith).to.equal(undefined)
     })
 
-    it('has an id that is not used twice at a time', () => {
+    it('is unambiguous, because reusing an open id is a protocol violation', () => {
       const { end } = serving()
       end.stream.receive(Buffer.concat([get(1), get(1)]))
       expect(end.stream.abortedWith?.name).to.equal('ProtocolViolationError')

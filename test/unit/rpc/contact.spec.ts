@@ -31,7 +31,7 @@ describe('contact with a peer', () => {
     expect([requester.contact.provenAt, requester.contact.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
   })
 
-  it('is proven by failures as well: they are answers', async () => {
+  it('is also proven by an answer that reports a failure', async () => {
     const end = startPatiently()
     const answer = rejection(getOn(end.requester, 'g', 'k', 'get'))
     await settled()
@@ -40,8 +40,8 @@ describe('contact with a peer', () => {
     expect(end.requester.contact.provenAt).to.equal(0)
   })
 
-  describe('1. begins anew', () => {
-    it('with a lease of its own when the old one has lapsed, which stays so', async () => {
+  describe('(rule 1) starts a new lease', () => {
+    it('when the old one has expired, which is not revived', async () => {
       const end = startPatiently()
       const { lease } = await answered(end, 1)
       await end.clock.advance(LEASE)
@@ -54,7 +54,7 @@ describe('contact with a peer', () => {
       expect(lease?.until).to.equal(LEASE)
     })
 
-    it('when the old one is about to lapse and of no use, so that it does not lapse during a slow load', async () => {
+    it('when the old one is unused and could expire during a slow load', async () => {
       const end = startPatiently()
       await answered(end, 1)
       await end.clock.advance(LEASE - 100)
@@ -65,7 +65,7 @@ describe('contact with a peer', () => {
       expect(end.closed).to.deep.equal([])
     })
 
-    it('not while copies live on the old one', async () => {
+    it('only if no local copy depends on the old one', async () => {
       const end = startPatiently()
       const { lease } = await answered(end, 1)
       lease?.need(60_000)
@@ -75,7 +75,7 @@ describe('contact with a peer', () => {
     })
   })
 
-  describe('2. is lost, and all that is open with it, when the lease lapses with requests open:', () => {
+  describe('(rule 2) is lost when its lease expires with open requests,', () => {
     const lost = async (end: AskingEnd, requests: Array<Promise<unknown>>, act: () => void): Promise<void> => {
       const errors = requests.map(rejection)
       await end.clock.advance(LEASE)
@@ -88,13 +88,13 @@ describe('contact with a peer', () => {
       expect(end.closed).to.have.length(1)
     }
 
-    it('seen when an answer comes: it may be from before a removal that this node was not told of', async () => {
+    it('so a late answer is refused, because it may predate a missed removal', async () => {
       const end = startPatiently()
       const requests = [getOn(end.requester, 'g', 'a', 'get'), getOn(end.requester, 'g', 'b', 'get')]
       await lost(end, requests, () => { end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) })) })
     })
 
-    it('seen when something else is asked, which is rejected as well', async () => {
+    it('so the next request is rejected with them', async () => {
       const end = startPatiently()
       const requests = [getOn(end.requester, 'g', 'a', 'get')]
       await lost(end, requests, () => { requests.push(getOn(end.requester, 'g', 'b', 'get')) })
@@ -102,7 +102,7 @@ describe('contact with a peer', () => {
       expect(end.stream.requests.filter(({ type }) => type === FrameType.get)).to.have.length(1)
     })
 
-    it('not a moment before', async () => {
+    it('but not a millisecond earlier', async () => {
       const end = startPatiently()
       const answer = getOn(end.requester, 'g', 'a', 'get')
       await end.clock.advance(LEASE - 1)
@@ -111,7 +111,7 @@ describe('contact with a peer', () => {
       expect(end.closed).to.deep.equal([])
     })
 
-    it('and this process that stood still is not taken for a peer that is silent', async () => {
+    it('but a stall of this process is not blamed on the peer', async () => {
       const end = startPatiently()
       const answer = rejection(getOn(end.requester, 'g', 'slow', 'get'))
       await settled()
@@ -121,7 +121,7 @@ describe('contact with a peer', () => {
     })
   })
 
-  it('4. ends with the stream', async () => {
+  it('(rule 4) ends with the stream', async () => {
     const end = startPatiently()
     const { lease } = await answered(end, 1)
     end.requester.close(new Error('enough'))
@@ -130,8 +130,8 @@ describe('contact with a peer', () => {
   })
 })
 
-describe('contact with a peer: 3. is kept up with pings', () => {
-  it('while a request is open, so that a slow load takes as long as it takes', async () => {
+describe('pings that maintain contact (rule 3)', () => {
+  it('are sent while a request is open, so that a load may take any time', async () => {
     const end = startPatiently()
     const answer = getOn(end.requester, 'g', 'slow', 'get')
     await advanceAnswering(end, 20 * LEASE)
@@ -140,7 +140,7 @@ describe('contact with a peer: 3. is kept up with pings', () => {
     expect(pings(end).length).to.be.within(20, 45)
   })
 
-  it('although other requests are answered all the time, when those that are were sent long ago', async () => {
+  it('are sent while the only answers are to old requests', async () => {
     const end = startPatiently()
     for (let i = 0; i < 100; i++) getOn(end.requester, 'g', `k${i}`, 'get').catch(() => {})
     for (let id = 1; id <= 50; id++) {
@@ -151,7 +151,7 @@ describe('contact with a peer: 3. is kept up with pings', () => {
     expect(pings(end)).to.not.deep.equal([])
   })
 
-  it('while somebody holds copies, and so their lease does not lapse', async () => {
+  it('keep the lease running exactly while local copies need it', async () => {
     const end = startPatiently()
     const { lease } = await answered(end, 1)
     lease?.need(10 * LEASE)
@@ -164,7 +164,7 @@ describe('contact with a peer: 3. is kept up with pings', () => {
     expect([pings(end).length, end.clock.timers, lease?.isRunning(end.clock.now())]).to.deep.equal([length, 0, false])
   })
 
-  it('of which each leaves the peer at least a quarter of the lease to answer, however requests are timed', async () => {
+  it('leave the peer at least a quarter of the lease to answer', async () => {
     for (let offset = 0; offset < LEASE / 2; offset += 170) {
       const end = startPatiently()
       await answered(end, 1)
@@ -176,14 +176,14 @@ describe('contact with a peer: 3. is kept up with pings', () => {
     }
   })
 
-  it('not when nothing is open and nobody holds copies: an idle link is silent', async () => {
+  it('are not sent without open requests or local copies', async () => {
     const end = startPatiently()
     await answered(end, 1)
     await end.clock.advance(100 * LEASE)
     expect([pings(end), end.clock.timers]).to.deep.equal([[], 0])
   })
 
-  it('not for copies whose lease has lapsed: they are dead', async () => {
+  it('are not sent for local copies whose lease has expired', async () => {
     const end = startPatiently()
     const { lease } = await answered(end, 1)
     lease?.need(100 * LEASE)
@@ -191,7 +191,7 @@ describe('contact with a peer: 3. is kept up with pings', () => {
     expect([pings(end), end.clock.timers]).to.deep.equal([[], 0])
   })
 
-  it('and gives up a peer that does not answer them', async () => {
+  it('end the stream and the lease if they are not answered', async () => {
     const end = startPatiently()
     const { lease } = await answered(end, 1)
     lease?.need(60_000)
@@ -201,10 +201,10 @@ describe('contact with a peer: 3. is kept up with pings', () => {
   })
 })
 
-describe('the asking end of a stream, when the peer is silent,', () => {
+describe('a requester whose peer is silent', () => {
   const pings = (stream: FakeStream): number[] => stream.frames.filter(({ type }) => type === PING.type).map(({ id }) => id)
 
-  it('takes at most a quarter longer however the requests are timed', async () => {
+  it('closes the stream after its timeout, and at most a quarter later', async () => {
     for (let offset = 0; offset < TIMEOUT; offset += 70) {
       const { stream, requester, clock, closed } = start()
       const first = getOn(requester, 'g', 'a', 'get')
@@ -220,7 +220,7 @@ describe('the asking end of a stream, when the peer is silent,', () => {
     }
   })
 
-  it('is not held against an idle stream, which is not watched', async () => {
+  it('does not count the time in which the stream was idle', async () => {
     const { stream, requester, clock, closed } = start()
     const answer = getOn(requester, 'g', 'k', 'get')
     await settled()
@@ -234,7 +234,7 @@ describe('the asking end of a stream, when the peer is silent,', () => {
     expect(closed).to.have.length(0)
   })
 
-  it('is told from slow loads even when as many requests wait as may', async () => {
+  it('sends a ping even if the maximum number of requests is pending', async () => {
     const { stream, requester, clock } = start()
     for (let i = 0; i < MAX_PENDING_REQUESTS; i++) getOn(requester, 'g', 'k', 'get').catch(() => {})
     await clock.advance(TIMEOUT / 2)

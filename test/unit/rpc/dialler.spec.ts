@@ -67,7 +67,7 @@ async function dialled<T> (dial: () => Promise<T>): Promise<T> {
 }
 
 describe('a dial', () => {
-  it('ends with the connection that the peer makes meanwhile, whatever becomes of it', async () => {
+  it('resolves with a connection that the peer opens meanwhile', async () => {
     const { dialler, dial, opened } = setUp()
     const [one, another] = [dialler.connect(FAR), dialler.connect(FAR)]
     const inbound = connectionTo(FAR, 'inbound')
@@ -78,7 +78,7 @@ describe('a dial', () => {
     dial.reject(new Error('no answer'))
   })
 
-  it('does not end with the connection of somebody else', async () => {
+  it('does not resolve with the connection of another peer', async () => {
     const { dialler, dial, opened } = setUp()
     const connected = dialler.connect(FAR)
     opened(connectionTo(NEAR, 'inbound'))
@@ -90,7 +90,7 @@ describe('a dial', () => {
 })
 
 describe('a dialler', () => {
-  it('begins with another address of a peer where the first one took all the time that there was', async () => {
+  it('starts with another address after the first one has timed out', async () => {
     const addresses = ['127.0.0.1', '198.41.0.4', '198.41.0.5'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`))
     const tried: string[] = []
     const dialler = new Dialler({
@@ -117,7 +117,7 @@ describe('a dialler', () => {
     expect(begunWith).to.deep.equal([b, c, a, b])
   })
 
-  it('gives each address of a peer its turn, and those that were merely late another one: a dead one in front does not cost the peer', async () => {
+  it('tries every address of a peer, and retries those that were only slow', async () => {
     const [dead, refusing, slow] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`)) as [Multiaddr, Multiaddr, Multiaddr]
     const connection = connectionTo(FAR, 'outbound')
     const tried: string[] = []
@@ -140,7 +140,7 @@ describe('a dialler', () => {
     expect(tried).to.deep.equal([dead, refusing, slow, dead, slow].map(String))
   })
 
-  it('gives the last address all the time that is left where the others have failed: a slow handshake is not begun twice', async () => {
+  it('gives the last address all the remaining time if the others have failed', async () => {
     const [refusing, slow] = ['10.0.0.1', '10.0.0.2'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`)) as [Multiaddr, Multiaddr]
     const connection = connectionTo(FAR, 'outbound')
     const tried: string[] = []
@@ -163,7 +163,7 @@ describe('a dialler', () => {
     expect(tried).to.deep.equal([refusing, slow].map(String))
   })
 
-  it('takes a peer for gone when nothing listens any more where it was connected last, whatever its other addresses do', async () => {
+  it('reports a refusal if the last working address refuses, whatever the others do', async () => {
     const [last, silent] = ['10.0.0.2', '172.18.0.1'].map(ip => multiaddr(`/ip4/${ip}/tcp/4001`)) as [Multiaddr, Multiaddr]
     const events = new TypedEventEmitter<Libp2pEvents>()
     const dialler = new Dialler({
@@ -184,7 +184,7 @@ describe('a dialler', () => {
     expect(await dialled(() => dialler.tryConnect(FAR))).to.equal('refused')
   })
 
-  it('cuts all connections to a peer, and those as well on which there is nothing left to say goodbye', () => {
+  it('aborts all connections to a peer, even if aborting one throws', () => {
     const stream = {} as Stream
     const [closed, open] = [connectionWith(() => Promise.reject(new Error('not expected')), [stream]), connectionWith(() => Promise.reject(new Error('not expected')), [stream])]
     for (const cut of [(dialler: Dialler) => { dialler.abort(FAR, new Error('silent')) }, (dialler: Dialler) => { dialler.abortConnectionOf(stream, FAR, new Error('silent')) }]) {
@@ -198,7 +198,7 @@ describe('a dialler', () => {
 describe('a stream', () => {
   const closing = (): Error => Object.assign(new Error('closing'), { name: 'ConnectionClosedError' })
 
-  it('has all its time again on a second connection', async () => {
+  it('gets a full timeout again on a second connection', async () => {
     const stream = {} as Stream
     let firstTime: AbortSignal | undefined
     const first = connectionWith(async signal => {
@@ -214,13 +214,13 @@ describe('a stream', () => {
     expect([first.abortedWith.length, second.abortedWith.length]).to.deep.equal([1, 0])
   })
 
-  it('is opened on a new connection when both of a pair turn out to be closing', async () => {
+  it('is opened on a third connection if two turn out to be closing', async () => {
     const stream = {} as Stream
     const lost = (): ReturnType<typeof connectionWith> => connectionWith(() => Promise.reject(closing()))
     expect(await connected(lost(), lost(), connectionWith(() => Promise.resolve(stream))).openStream(FAR, '/test')).to.equal(stream)
   })
 
-  it('that the peer ends at once is tried once more, and fails with an error, whatever libp2p throws', async () => {
+  it('that the peer closes at once is retried once, and then fails with a typed error', async () => {
     let tries = 0
     const refusing = connectionWith(() => {
       tries++
@@ -231,7 +231,7 @@ describe('a stream', () => {
     expect(tries).to.equal(2)
   })
 
-  it('that nobody answers in time is given up with its connection, and not tried on another one', async () => {
+  it('that times out while opening aborts its connection, and is not retried', async () => {
     const silent = connectionWith(async signal => {
       await new Promise(resolve => { signal.addEventListener('abort', resolve) })
       signal.throwIfAborted()
@@ -242,7 +242,7 @@ describe('a stream', () => {
     expect([silent.abortedWith.length, other.abortedWith.length]).to.deep.equal([1, 0])
   })
 
-  it('takes its own connection along when it is of no use, and no newer one', () => {
+  it('that is silent aborts its own connection, and no newer one', () => {
     const [stream, another] = [{}, {}] as [Stream, Stream]
     const [old, newer] = [connectionWith(() => Promise.resolve(stream), [stream]), connectionWith(() => Promise.resolve(another), [another])]
     connected(old, newer).abortConnectionOf(stream, FAR, new Error('silent'))
@@ -250,7 +250,7 @@ describe('a stream', () => {
   })
 })
 
-describe('many dials at once', () => {
+describe('concurrent dials', () => {
   const at = (port: number): Multiaddr => multiaddr(`/ip4/10.0.0.2/tcp/${port}`)
 
   function crowd (): { dialler: Dialler, clock: FakeClock, begun: string[], end: (index: number) => Promise<void> } {
@@ -281,7 +281,7 @@ describe('many dials at once', () => {
     return { dialler, clock, begun, end }
   }
 
-  it('to one peer are one, which goes on when one of its callers leaves', async () => {
+  it('to one peer are merged, and continue when one caller aborts', async () => {
     const { dialler, begun, end } = crowd()
     const leaving = new AbortController()
     const [left, stayed] = [rejection(dialler.connect(FAR, leaving.signal)), dialler.connect(FAR)]
@@ -290,7 +290,7 @@ describe('many dials at once', () => {
     expect([(await left).name, (await stayed).remotePeer, begun.length]).to.deep.equal(['AbortError', FAR, 1])
   })
 
-  it('open no stream that is not wanted any more when the connection has come', async () => {
+  it('open no stream that is no longer wanted once they have connected', async () => {
     const stream = connected(connectionWith(() => Promise.reject(new Error('not expected')))).openStream(FAR, '/test', { onConnected: () => { throw new Error('too late') } })
     expect((await rejection(stream)).message).to.equal('too late')
   })
@@ -304,7 +304,7 @@ describe('many dials at once', () => {
     expect(begun.slice(4)).to.deep.equal([NEAR, at(5), FAR].map(String))
   })
 
-  it('go on behind those that nobody answers, unless the process lacks time', async () => {
+  it('do not wait behind unanswered ones, unless the event loop is late', async () => {
     const { dialler, clock, begun } = crowd()
     for (let port = 1; port <= 16; port++) void dialler.connect(at(port))
     await clock.advance(5)

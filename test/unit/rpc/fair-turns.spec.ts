@@ -15,7 +15,7 @@ const gets = (from: number, count: number): Uint8Array => written(frames => { fr
 /** Of many frames with one key. */
 const singly = (from: number, count: number): Uint8Array => Buffer.concat(Array.from({ length: count }, (_, i) => gets(from + i, 1)))
 
-describe('the reading end of a stream of requests', () => {
+describe('a responder under a flood of requests', () => {
   let clock: FakeClock
   let turns: FairTurns
   let busy: AnsweringEnd
@@ -43,7 +43,7 @@ describe('the reading end of a stream of requests', () => {
   }
 
   for (const [what, flood] of [['one frame', gets], ['many frames', singly]] as const) {
-    it(`leaves time for others than who asks for much in ${what}, does not read it meanwhile, and answers all in the end, in order`, async () => {
+    it(`in ${what} serves other peers meanwhile, and answers all in order`, async () => {
       busy.stream.receive(flood(0, FLOOD))
       expect([busy.stream.frames.length < FLOOD / 4, busy.stream.isPaused]).to.deep.equal([true, true])
       calm.stream.receive(gets(1, 3))
@@ -56,7 +56,7 @@ describe('the reading end of a stream of requests', () => {
     })
   }
 
-  it('keeps the order of what comes while something waits, wherever it is cut', async () => {
+  it('keeps their order, wherever the stream is split', async () => {
     const bytes = Buffer.concat([gets(0, FLOOD / 2), singly(FLOOD / 2, FLOOD / 2)])
     // a transport that is told to pause may have some more on its way
     busy.stream.pause = () => {}
@@ -65,7 +65,7 @@ describe('the reading end of a stream of requests', () => {
     expect(busy.stream.frames.map(({ id }) => id)).to.deep.equal(Array.from({ length: FLOOD }, (_, id) => id))
   })
 
-  it('forgets what waits when the stream ends', async () => {
+  it('drops the queued ones when the stream ends', async () => {
     busy.stream.receive(gets(0, FLOOD))
     const answered = busy.stream.frames.length
     busy.stream.closeByPeer('close')
@@ -73,14 +73,14 @@ describe('the reading end of a stream of requests', () => {
     expect([busy.stream.frames.length, busy.closed(), turns.waiting]).to.deep.equal([answered, 1, 0])
   })
 
-  it('cuts off who has sent nonsense when its turn comes', async () => {
+  it('aborts the stream when it reaches a malformed frame', async () => {
     busy.stream.receive(Buffer.concat([gets(0, FLOOD), written(frames => { frames.frame(99, 1) })]))
     expect(busy.stream.abortedWith).to.equal(undefined)
     await untilDone()
     expect([busy.stream.abortedWith?.name, busy.closed()]).to.deep.equal(['ProtocolViolationError', 1])
   })
 
-  it('answers no more than the other side reads, and goes on when it has read', async () => {
+  it('pauses while the peer does not read, and resumes when it does', async () => {
     busy.stream.accepts = false
     busy.stream.receive(gets(0, FLOOD))
     busy.stream.writeBufferLength = MAX_OUTBOX_BYTES + 1

@@ -15,7 +15,7 @@ import type { PeerId } from '@libp2p/interface'
 const far = FAR.toString()
 const refusal = (): Error => Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' })
 
-describe('a member is gone', () => {
+describe('a member', () => {
   const failures: Array<[string, () => Error, boolean]> = [
     ['its host refuses', refusal, true],
     ['its host refuses at every address', () => new AggregateError([refusal(), new Error('dial', { cause: refusal() })]), true],
@@ -23,7 +23,7 @@ describe('a member is gone', () => {
     ['nothing answers', () => new Error('timeout'), false]
   ]
   for (const [what, failure, isGone] of failures) {
-    it(`${isGone ? '' : 'not '}when ${what}`, async () => {
+    it(`${isGone ? 'counts' : 'does not count'} as gone when ${what}`, async () => {
       const pair = await startRpcPair()
       expect(pair.near.network.peer(far).isGone).to.equal(false)
       pair.near.dial = () => Promise.reject(failure())
@@ -33,7 +33,7 @@ describe('a member is gone', () => {
     })
   }
 
-  it('until it is reached, or reaches this node', async () => {
+  it('no longer counts as gone once either side reaches the other', async () => {
     const returns: Array<(pair: Awaited<ReturnType<typeof startRpcPair>>) => Promise<unknown>> = [
       pair => pair.near.network.peer(FAR).call(PING, undefined),
       pair => pair.near.network.peer(FAR).connect(),
@@ -57,7 +57,7 @@ describe('a member is gone', () => {
     }
   })
 
-  it('not when it was reached while the refusal was on its way, or is tried again and does not answer', async () => {
+  it('does not count as gone if it connects during the refused dial, or a later dial times out', async () => {
     for (const turn of ['reaches this node', 'does not answer']) {
       const pair = await startRpcPair()
       const refused = Promise.withResolvers<never>()
@@ -76,7 +76,7 @@ describe('a member is gone', () => {
   })
 
   // 1. It has died, and is dialled; 2. it is started anew, and loads a value; 3. that is removed; 4. the refusal arrives. Taken for dead, it would answer with the value
-  it('not to a removal that was called after it was dialled: it is tried once more, and told', async () => {
+  it('is redialled for a removal that was called after a refused dial had begun', async () => {
     const told: Ticket[] = []
     const pair = await startRpcPair({ far: { forget: async (_peer, ticket) => { told.push(ticket) } } })
     const refused = Promise.withResolvers<never>()
@@ -91,7 +91,7 @@ describe('a member is gone', () => {
     expect(told).to.deep.equal([7])
   })
 
-  it('not when it is heard on a stream of its own, whatever its addresses do', async () => {
+  it('does not count as gone while it sends requests, even if its addresses refuse', async () => {
     const pair = await startRpcPair()
     await pair.far.network.peer(NEAR).call(PING, undefined)
     pair.near.dial = () => Promise.reject(refusal())
@@ -103,19 +103,19 @@ describe('a member is gone', () => {
   })
 })
 
-describe('a peer is forgotten', () => {
+describe('the state of a peer is dropped', () => {
   const who = (id: string): PeerId => ({ toString: () => id }) as PeerId
   /** More than anybody looks through at each of them. */
   const newcomers = (network: Network, name: string): void => { for (let i = 0; i < 1_000; i++) network.peer(who(`${name} ${i}`)) }
 
-  it('when it was never heard', async () => {
+  it('if the peer has never sent anything', async () => {
     const { near: { network } } = await startRpcPair()
     const idle = network.peer(who('idle'))
     newcomers(network, 'a')
     expect(network.peer(who('idle'))).to.not.equal(idle)
   })
 
-  it('when it was heard, and is gone, only after as many others as there may be members', async () => {
+  it('only after MAX_MEMBERS others have departed, if the peer had been in contact', async () => {
     const { clock, near } = await startRpcPair()
     const heard = Array.from({ length: MAX_MEMBERS + 1 }, (_, i) => who(`heard ${i}`))
     for (const peer of heard) {
@@ -133,7 +133,7 @@ describe('a peer is forgotten', () => {
     expect(lastContacts.at(-1)).to.equal(MAX_MEMBERS)
   })
 
-  it('also among those who would be told of a removal, though there never is one', async () => {
+  it('from the lease holders even if no removal ever happens', async () => {
     const { clock, near } = await startRpcPair()
     const stream = new FakeStream()
     near.accept(stream, who('visitor'))

@@ -21,7 +21,7 @@ function start (...vias: Array<string | undefined>): { link: Link, streams: Fake
 }
 
 describe('the stream to a peer', () => {
-  it('is on the connection that the peer makes while a third member is being looked for', async () => {
+  it('uses a direct connection that the peer opens during the search for a relay', async () => {
     const { link, streams } = start('third', undefined)
     const opening = link.requester()
     link.preferDirect()
@@ -29,7 +29,7 @@ describe('the stream to a peer', () => {
     expect([link.via, streams.map(({ status }) => status)]).to.deep.equal([undefined, ['aborted', 'open']])
   })
 
-  it('leads through the third member all the same if that connection is of no use', async () => {
+  it('uses the relay if the peer\'s new direct connection does not work', async () => {
     const { link, streams } = start('third', 'third')
     const opening = link.requester()
     link.preferDirect()

@@ -53,7 +53,7 @@ class WindowedStream extends RawStream {
   }
 }
 
-describe('the writing end of a stream', () => {
+describe('a responder on a stream with a send window', () => {
   function start (turns: FairTurns): { stream: WindowedStream, clock: FakeClock, answered: number[], closed: Error[] } {
     const answered: number[] = []
     const closed: Error[] = []
@@ -82,7 +82,7 @@ describe('the writing end of a stream', () => {
     expect(askedInOneTurn(() => new Promise(() => {}))).to.equal(FRAMES_PER_TURN)
   })
 
-  it('sends all that was asked for to who reads it, though it was far behind', async () => {
+  it('delivers every answer to a peer that reads slowly', async () => {
     const turns = new FairTurns()
     const { stream, answered, closed } = start(turns)
     stream.onData(gets(0, KEYS))

@@ -12,8 +12,8 @@ import { PING } from '../../../src/rpc/messages/cluster.js'
 
 const [near, far] = [NEAR.toString(), FAR.toString()]
 
-describe('a member, to the one that asks it,', () => {
-  it('grants a lease while it is in touch', async () => {
+describe('a peer that this member asks', () => {
+  it('grants a lease that ends with the contact', async () => {
     const { clock, near: { network } } = await startRpcPair()
     expect(network.peer(far).lease).to.equal(undefined)
     const value = await network.peer(FAR).fetch('g', 'k', 'get')
@@ -29,7 +29,7 @@ describe('a member, to the one that asks it,', () => {
     expect([network.peer(far).lease, next?.lease?.isRunning(clock.now())]).to.deep.equal([undefined, false])
   })
 
-  it('grants none before it has answered: a request that is open proves nothing', async () => {
+  it('grants no lease before its first answer', async () => {
     const { near: { network } } = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
     void rejection(network.peer(FAR).fetch('g', 'k', 'get'))
     await settled()
@@ -38,7 +38,7 @@ describe('a member, to the one that asks it,', () => {
     expect(network.peer(far).lease?.peer).to.equal(far)
   })
 
-  it('was last heard when that was, in either direction, also after the streams have ended', async () => {
+  it('has a time of last contact that covers both directions, and outlasts the streams', async () => {
     const { clock, near: { network }, far: { network: other } } = await startRpcPair()
     expect(network.peer(far).lastContact).to.equal(undefined)
     await other.peer(NEAR).call(PING, undefined)
@@ -55,7 +55,7 @@ describe('a member, to the one that asks it,', () => {
     expect([network.peer(far).lastContact, other.peer(near).lastContact]).to.deep.equal([200, 200])
   })
 
-  it('is not in touch by answering alone: only when it has a stream to this one is it known what this one missed', async () => {
+  it('does not count as in contact until it has opened a stream of its own', async () => {
     const { clock, near: { network } } = await startRpcPair()
     await clock.advance(100)
     await network.peer(FAR).call(PING, undefined)
@@ -64,7 +64,7 @@ describe('a member, to the one that asks it,', () => {
     expect(network.peer(far).lastContact).to.equal(undefined)
   })
 
-  it('has not been heard when its stream has begun: what was missed counts from before that', async () => {
+  it('keeps its earlier time of last contact until the catch-up on a new stream is done', async () => {
     const pair = await startRpcPair()
     await pair.near.network.peer(FAR).call(PING, undefined)
     await pair.clock.advance(1_000)
@@ -77,7 +77,7 @@ describe('a member, to the one that asks it,', () => {
     expect(pair.far.network.peer(near).lastContact).to.equal(1_000)
   })
 
-  it('has not been heard on a stream that never became ready', async () => {
+  it('does not count as in contact through a stream that never became ready', async () => {
     const pair = await startRpcPair()
     const ready = Promise.withResolvers<void>()
     pair.far.onPeer = () => ready.promise
@@ -90,7 +90,7 @@ describe('a member, to the one that asks it,', () => {
 })
 
 describe('a member whose machine was suspended, and its clocks with it', () => {
-  it('is told what it has missed since the others last heard of it, whatever it says', async () => {
+  it('gets all removals since its last contact, even if it asks for a shorter time', async () => {
     const asked: number[] = []
     const { clock, near: { network } } = await startRpcPair({
       far: {
@@ -113,8 +113,8 @@ describe('a member whose machine was suspended, and its clocks with it', () => {
   })
 })
 
-describe('a member that asks', () => {
-  it('may hold a lease until one has passed since it was last active', async () => {
+describe('a peer that asks this member', () => {
+  it('counts as a lease holder for one lease after its last request', async () => {
     const { clock, near: { network }, far: { network: other } } = await startRpcPair()
     expect(other.holders()).to.deep.equal(new Map())
     await clock.advance(100)
@@ -129,7 +129,7 @@ describe('a member that asks', () => {
     expect(other.holders()).to.deep.equal(new Map())
   })
 
-  it('may hold it although its stream has ended, and the latest one counts', async () => {
+  it('still counts as a lease holder after its stream has ended', async () => {
     const { clock, near: { network }, far: { network: other, accept } } = await startRpcPair()
     await clock.advance(100)
     await network.peer(FAR).fetch('g', 'k', 'get')
@@ -145,7 +145,7 @@ describe('a member that asks', () => {
     expect(other.holders()).to.deep.equal(new Map())
   })
 
-  it('counts on being told of removals when it has asked what it missed, whether it may be answered or not', async () => {
+  it('counts as a lease holder from its catch-up request, even if its stream is not ready', async () => {
     const pair = await startRpcPair()
     const { clock, near: { network }, far: { network: other } } = pair
     const ready = Promise.withResolvers<void>()
@@ -162,7 +162,7 @@ describe('a member that asks', () => {
 })
 
 describe('a member that is cut off', () => {
-  it('is not answered, nor asked, for the timeout', async () => {
+  it('loses its streams and its lease, and is not asked until the timeout has passed', async () => {
     const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) }, near: { get: () => new Promise(() => {}) }, timeout: 10_000 })
     const { network, aborted } = pair.near
     const answers = [network.peer(FAR).fetch('g', 'k', 'get'), pair.far.network.peer(NEAR).fetch('g', 'k', 'get')].map(rejection)
@@ -184,7 +184,7 @@ describe('a member that is cut off', () => {
     await network.peer(FAR).call(PING, undefined)
   })
 
-  it('is told of removals all the same, and asked for values again when that has succeeded', async () => {
+  it('is still notified of removals, and is asked again once it acknowledges one', async () => {
     const told: unknown[] = []
     const pair = await startRpcPair({ far: { forget: (...args) => { told.push(args) } } })
     const { network } = pair.near
@@ -201,7 +201,7 @@ describe('a member that is cut off', () => {
     await network.peer(FAR).call(PING, undefined)
   })
 
-  it('is not asked once more by those whose requests were cut off', async () => {
+  it('gets no retry of the requests that were open', async () => {
     const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
     const { network, streams } = pair.near
     const answer = rejection(network.peer(FAR).fetch('g', 'k', 'get'))
@@ -211,14 +211,14 @@ describe('a member that is cut off', () => {
     expect(streams).to.have.length(1)
   })
 
-  it('is cut off once, also for its silence', async () => {
+  it('for a timeout has its connection aborted only once', async () => {
     const pair = await startRpcPair()
     await pair.near.network.peer(FAR).call(PING, undefined)
     pair.near.network.peer(FAR).cutOff(Object.assign(new Error('silent'), { name: 'TimeoutError' }))
     expect(pair.near.aborted).to.deep.equal([far])
   })
 
-  it('is cut off also while its stream is being opened', async () => {
+  it('also loses a stream that is still being opened', async () => {
     const pair = await startRpcPair()
     const gate = Promise.withResolvers<void>()
     pair.near.dial = () => gate.promise
@@ -232,7 +232,7 @@ describe('a member that is cut off', () => {
     expect(await rejection(pair.near.network.peer(FAR).call(PING, undefined))).to.be.instanceOf(PeerUnreachableError)
   })
 
-  it('stays so for the timeout although an attempt to reach it fails meanwhile', async () => {
+  it('stays cut off for the whole timeout, even if a dial fails meanwhile', async () => {
     const pair = await startRpcPair()
     const gate = Promise.withResolvers<void>()
     pair.near.dial = () => gate.promise

@@ -18,7 +18,7 @@ const [near, far] = [NEAR.toString(), FAR.toString()]
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
 
 describe('requests between two members', () => {
-  it('take no more streams than an honest member opens, where the peer ends each at once', async () => {
+  it('open streams at a limited rate if the peer closes each at once', async () => {
     const pair = await startRpcPair()
     const ask = async (): Promise<string> => {
       const outcome = await pair.near.network.peer(FAR).call(PING, undefined).then(() => 'answered', (err: unknown) => (err as Error).name)
@@ -35,7 +35,7 @@ describe('requests between two members', () => {
     expect(await ask()).to.equal('answered')
   })
 
-  it('are not waited for on a stream that was lost before anybody could hear of it', async () => {
+  it('are not expected on a stream that was already closed when it was accepted', async () => {
     const pair = await startRpcPair()
     const lost = new FakeStream()
     lost.abort(new Error('lost'))
@@ -46,7 +46,7 @@ describe('requests between two members', () => {
     expect(pair.far.network.peer(near).openSince).to.equal(pair.clock.now())
   })
 
-  it('fail as they failed there', async () => {
+  it('reject with the type and the fields of the remote error', async () => {
     const tooLarge = new ValueTooLargeError({ group: 'g', key: 'k', bytes: 12, limit: 3 })
     const errors = [tooLarge, Object.assign(new Error('enough'), { name: 'AbortError' }), new InvalidationIncompleteError({ group: 'g', members: [NEAR, FAR] })]
     const fail = async (): Promise<never> => { throw errors.shift() ?? new Error('no error left') }
@@ -61,7 +61,7 @@ describe('requests between two members', () => {
     expect(String(incomplete.members)).to.equal([near, far].join(','))
   })
 
-  it('that lost touch are made once more, on a new stream', async () => {
+  it('are retried on a new stream if the lease expired before their answer', async () => {
     const waiting: Array<PromiseWithResolvers<ReturnType<typeof plain>>> = []
     const pair = await startRpcPair({
       far: {
@@ -87,7 +87,7 @@ describe('requests between two members', () => {
     expect((await answer)?.bytes.toString()).to.equal('new')
   })
 
-  it('are given up after their timeout, and a get is cancelled then', async () => {
+  it('reject at their timeout, which also cancels a get', async () => {
     const pair = await startRpcPair({ far: { get: () => new Promise(() => {}), remove: () => new Promise(() => {}), set: () => new Promise(() => {}), forget: () => new Promise(() => {}) } })
     const { network, streams } = pair.near
     const options = { timeout: 100 }
@@ -141,7 +141,7 @@ describe('requests between two members', () => {
     expect(pair.near.streams[0]?.[0].abortedWith).to.not.equal(undefined)
   })
 
-  it('wait for no stream to a peer that is parted with, and make a new one later', async () => {
+  it('stop waiting for a dial when the peer is dropped, and later use a new stream', async () => {
     const pair = await startRpcPair()
     const { network, streams } = pair.near
     const dial = Promise.withResolvers<void>()
@@ -160,7 +160,7 @@ describe('requests between two members', () => {
     expect(streams).to.have.length(2)
   })
 
-  it('do not wait for ever for a stream that never opens, whatever libp2p does, and what opens too late is ended', async () => {
+  it('reject if no stream opens in time, and a late stream is aborted', async () => {
     const pair = await startRpcPair()
     const dial = Promise.withResolvers<void>()
     pair.near.dial = () => dial.promise
@@ -172,7 +172,7 @@ describe('requests between two members', () => {
     expect(pair.near.streams[0]?.[0].abortedWith?.message).to.equal('no stream within 10000 ms')
   })
 
-  it('are not made once more at a peer that was given up', async () => {
+  it('are not retried at a peer that was declared dead', async () => {
     const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) } })
     const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
     await settled()
@@ -200,7 +200,7 @@ describe('requests between two members', () => {
   })
 })
 
-describe('a kind of request that is declared apart', () => {
+describe('a new kind of request', () => {
   const ECHO: Message<string, string> = {
     name: 'echo',
     type: 200,
@@ -209,7 +209,7 @@ describe('a kind of request that is declared apart', () => {
     answer: answer({ write: (_fields, text) => Buffer.from(text), read: fields => fields.restAsText() })
   }
 
-  it('has a type of its own', async () => {
+  it('cannot be registered with the type number of another', async () => {
     const { far: { answers } } = await startRpcPair()
     expect(() => answers.on({ ...ECHO, type: PING.type }, (_peer, text) => text)).to.throw('echo and ping')
   })

@@ -20,7 +20,7 @@ describe('a member that is asked for a probe', () => {
     return [id, type === DIGEST.type ? readFrame(DIGEST, frame) : readFailure(frame)]
   })
 
-  it('answers 1 when the other one answers, 2 when it does not, 0 when its host refuses, each as soon as it knows', async () => {
+  it('answers 1 if the target responds, 2 if it is silent, and 0 if its host refuses', async () => {
     const asked: string[][] = []
     const heard = new Map(['slow', 'silent', 'well'].map(id => [id, Promise.withResolvers<Probed>()]))
     const { stream } = startAnsweringEnd({
@@ -41,8 +41,8 @@ describe('a member that is asked for a probe', () => {
   })
 })
 
-describe('a probe by way of another member', () => {
-  it('is answered also by a member that is asked nothing else for a while, as is a ping: whether it is silent is not for this node to say', async () => {
+describe('an indirect probe', () => {
+  it('is sent, like a ping, even to a member that gets avoid', async () => {
     const { near: { network } } = await startRpcPair({ far: { probe: async () => 'answers' } })
     const far = FAR.toString()
     for (const probe of [() => network.ping(far, 100), () => network.pingBy(far, 'well', 100)]) {
@@ -52,7 +52,7 @@ describe('a probe by way of another member', () => {
     }
   })
 
-  it('is to the membership an answer, a silence, or nothing heard of the one that was asked', async () => {
+  it('tells a silent or gone target from a helper that fails or does not respond', async () => {
     const pair = await startRpcPair({ far: { probe: (_peer, member) => member === 'fails' ? Promise.reject(new Error('no')) : member === 'hangs' ? new Promise(() => {}) : Promise.resolve(member === 'well' ? 'answers' : member === 'ill' ? 'silent' : 'gone') } })
     const { network } = pair.near
     const far = FAR.toString()

@@ -26,8 +26,8 @@ function start (): AnsweringEnd & { ready: PromiseWithResolvers<void>, asked: st
 }
 const seen = ({ stream }: AnsweringEnd): Array<[number, number]> => stream.frames.map(({ type, id }) => [type, id])
 
-describe('the answering end of a stream, before it is ready,', () => {
-  it('keeps gets waiting, and answers them in their order when it is', async () => {
+describe('a responder that has not caught up yet', () => {
+  it('queues gets, and answers them in order afterwards', async () => {
     const end = start()
     end.stream.receive(Buffer.concat([get(1), get(2)]))
     end.stream.receive(get(3))
@@ -43,7 +43,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect(seen(end).at(-1)).to.deep.equal([129, 4])
   })
 
-  it('works on what has come meanwhile in turns, however much it is', async () => {
+  it('spreads the queued gets over several turns of the event loop afterwards', async () => {
     const ready = Promise.withResolvers<void>()
     const { stream } = startAnsweringEnd({ get: () => plain(new Uint8Array(4_096)) }, { ready: ready.promise })
     for (let id = 0; id < 3 * FRAMES_PER_TURN; id++) stream.receive(get(id))
@@ -56,7 +56,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect([...counts]).to.include.members([1, 2, 3])
   })
 
-  it('answers everything else', async () => {
+  it('answers pings, removals and catch-up requests at once', async () => {
     const end = start()
     end.stream.receive(written(frames => {
       writeFrame(frames, 1, PING, undefined)
@@ -80,7 +80,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[PING.answer.type, 1]])
   })
 
-  it('keeps no more waiting than it works on at a time', async () => {
+  it('refuses gets beyond its request limit', async () => {
     const end = start()
     end.stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS + 1 }, (_, i) => get(i))))
     await end.caughtUp()
@@ -88,7 +88,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect(end.stream.frames[0]?.rest[0]).to.equal(Status.overloaded)
   })
 
-  it('does not ask for what was cancelled while it waited', async () => {
+  it('does not look up a get that was cancelled in the queue', async () => {
     const end = start()
     end.stream.receive(Buffer.concat([get(1), get(2), written(frames => { frames.frame(FrameType.cancel, 1) })]))
     end.ready.resolve()
@@ -99,7 +99,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]]).sort()).to.deep.equal([[FrameType.value, 2, 8], [FrameType.failed, 1, Status.cancelled]])
   })
 
-  it('aborts the stream when it does not become ready', async () => {
+  it('aborts the stream if the catch-up fails', async () => {
     const end = start()
     end.stream.receive(get(1))
     end.ready.reject(new Error('nobody said what was missed'))
@@ -108,7 +108,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect([end.asked, seen(end), end.closed(), end.log.errors]).to.deep.equal([[], [], 1, []])
   })
 
-  it('asks for nothing when the stream has ended meanwhile', async () => {
+  it('drops its queued gets if the stream ends', async () => {
     const end = start()
     end.stream.receive(get(1))
     end.stream.closeByPeer('close')
@@ -118,7 +118,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect(end.responder.activeAt).to.equal(-Infinity)
   })
 
-  it('does not count as contact: what was missed is still to be found out', async () => {
+  it('does not count requests as contact', async () => {
     const end = start()
     await end.clock.advance(10)
     end.stream.receive(Buffer.concat([get(1), written(frames => { writeFrame(frames, 2, PING, undefined) })]))
@@ -128,7 +128,7 @@ describe('the answering end of a stream, before it is ready,', () => {
     expect(end.responder.activeAt).to.equal(10)
   })
 
-  it('counts as contact once it is ready, although nothing is answered then: what came before it is from then on', async () => {
+  it('counts queued requests as contact once it has, even if none is answered', async () => {
     const end = startAnsweringEnd({ get: () => new Promise(() => {}) }, { ready: Promise.resolve() })
     end.stream.receive(get(1))
     expect(end.responder.activeAt).to.equal(-Infinity)
@@ -137,8 +137,8 @@ describe('the answering end of a stream, before it is ready,', () => {
   })
 })
 
-describe('the answering end of a stream', () => {
-  it('knows when the peer was last heard, and last answered', async () => {
+describe('a responder', () => {
+  it('records the time of the last bytes received or answer sent', async () => {
     const slow = Promise.withResolvers<undefined>()
     const { stream, clock, responder } = startAnsweringEnd({ get: () => slow.promise })
     expect(responder.activeAt).to.equal(-Infinity)

@@ -48,8 +48,8 @@ const heardOn = (stream: FakeStream): string[] => {
   return heard
 }
 
-describe('a stream through a member in the middle', () => {
-  it('brings what either end sends to the other one, which knows whom it is from', async () => {
+describe('a relayed stream', () => {
+  it('carries data both ways, and names its origin and its relay', async () => {
     const { open, accepted } = await start()
     const near = await open()
     const [{ from, via, stream: far }] = accepted as [Accepted]
@@ -62,7 +62,7 @@ describe('a stream through a member in the middle', () => {
     expect([atFar, atNear]).to.deep.equal([['question'], ['answer']])
   })
 
-  it('ends at one end when it ends at the other: what waits there is asked anew', async () => {
+  it('closes at one end when the other end aborts', async () => {
     const { open, accepted } = await start()
     const near = await open()
     let isClosed = false
@@ -91,7 +91,7 @@ describe('a stream through a member in the middle', () => {
     ['the member in the middle is not connected to the other one', { isConnected: false }, 'not connected to that member either'],
     ['the other one does not let this one in', { isWelcome: false }, 'it is not admitted there']
   ] as const) {
-    it(`is not there where ${why}`, async () => {
+    it(`is refused if ${why}`, async () => {
       const { open, accepted } = await start(options)
       expect((await rejection(open())).message).to.include(message)
       expect(accepted).to.deep.equal([])

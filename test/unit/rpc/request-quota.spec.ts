@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import { MAX_SERVED_BYTES } from '../../../src/util/constants.js'
 import { RequestQuota } from '../../../src/rpc/request-quota.js'
 
-describe('the requests of a peer that are worked on', () => {
-  it('are limited in bytes, but one is always taken', () => {
+describe('the open requests of a peer', () => {
+  it('are limited in bytes, but a single one of any size is admitted', () => {
     const quota = new RequestQuota()
     expect(quota.admit(1, MAX_SERVED_BYTES + 1)).to.equal(undefined)
     quota.release(1, MAX_SERVED_BYTES + 1)

@@ -19,8 +19,8 @@ import type { Requester } from '../../../src/rpc/requester.js'
 
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
 
-describe('the asking end of a stream', () => {
-  it('sends the gets of one tick in one send', async () => {
+describe('a requester', () => {
+  it('sends the gets of one tick in one write', async () => {
     const { stream, requester } = start()
     for (let i = 0; i < 64; i++) void getOn(requester, 'g', `k${i}`, 'get')
     expect(stream.sends).to.have.length(0)
@@ -31,7 +31,7 @@ describe('the asking end of a stream', () => {
     expect(requester.pending).to.equal(64)
   })
 
-  it('rejects what does not fit into a frame, and goes on', async () => {
+  it('rejects a request that does not fit into a frame, and stays usable', async () => {
     const { stream, requester } = start()
     const longest = 'k'.repeat(MAX_KEY_BYTES)
     for (const refused of [
@@ -45,7 +45,7 @@ describe('the asking end of a stream', () => {
   })
 
   for (const how of ['close', 'remoteCloseWrite'] as const) {
-    it(`rejects all that is open, and all that follows, after '${how}'`, async () => {
+    it(`rejects open and later requests after '${how}'`, async () => {
       const { stream, requester, closed, clock } = start()
       const answers = [getOn(requester, 'g', 'a', 'get'), requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }), requester.call(CATCH_UP, 1), requester.call(PING, undefined)].map(rejection)
       await settled()
@@ -71,7 +71,7 @@ describe('the asking end of a stream', () => {
     ['an unknown type', Buffer.from('00000005ff' + '00000000', 'hex')]
   ]
   for (const [what, bytes] of garbage) {
-    it(`cuts the stream at ${what}`, async () => {
+    it(`aborts the stream on ${what}`, async () => {
       const { stream, requester, closed } = start()
       const answer = rejection(getOn(requester, 'g', 'k', 'get'))
       await settled()
@@ -82,7 +82,7 @@ describe('the asking end of a stream', () => {
     })
   }
 
-  describe('cuts the stream at an answer of the wrong type:', () => {
+  describe('checks the type of each answer:', () => {
     const asks: Record<string, (requester: Requester) => Promise<unknown>> = {
       get: requester => getOn(requester, 'g', 'k', 'get'),
       remove: requester => requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
@@ -102,7 +102,7 @@ describe('the asking end of a stream', () => {
     for (const [asked, ask] of Object.entries(asks)) {
       for (const [answered, answer] of Object.entries(answers)) {
         const isRight = (right[asked] ?? ['done']).includes(answered)
-        it(`${asked} answered with ${answered}${isRight ? ', which is not one' : ''}`, async () => {
+        it(`${asked} answered with ${answered} is ${isRight ? 'accepted' : 'a violation'}`, async () => {
           const { stream, requester } = start()
           const outcome = ask(requester).then(() => undefined, (err: unknown) => err)
           await settled()
@@ -114,7 +114,7 @@ describe('the asking end of a stream', () => {
     }
   })
 
-  describe('and backpressure', () => {
+  describe('under backpressure', () => {
     it('sends nothing more until the stream has drained', async () => {
       const { stream, requester } = start()
       stream.accepts = false
@@ -131,7 +131,7 @@ describe('the asking end of a stream', () => {
       expect(stream.requests).to.have.length(11)
     })
 
-    it('refuses the request that is one too many', async () => {
+    it('refuses requests beyond MAX_PENDING_REQUESTS', async () => {
       const { stream, requester } = start()
       for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
       expect(await rejection(getOn(requester, 'g', 'k', 'get'))).to.be.instanceOf(OverloadedError)
@@ -141,7 +141,7 @@ describe('the asking end of a stream', () => {
       expect(requester.pending).to.equal(MAX_PENDING_REQUESTS)
     })
 
-    describe('with as many keys open as the peer works on', () => {
+    describe('with the peer\'s limit of open keys reached', () => {
       function startFull (): AskingEnd {
         const end = start(10_000, undefined, true)
         const keys = new Array<string>(MAX_SERVED_REQUESTS).fill('k')
@@ -176,7 +176,7 @@ describe('the asking end of a stream', () => {
       })
     })
 
-    it('pings, probes, has forgotten and asks what it missed although as many requests wait as may', async () => {
+    it('still sends pings, probes, invalidations and catch-ups when its queue is full', async () => {
       const { stream, requester } = start()
       for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
       expect(await rejection(requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }))).to.be.instanceOf(OverloadedError)
@@ -197,7 +197,7 @@ describe('the asking end of a stream', () => {
       expect(requester.pending).to.equal(1)
     })
 
-    it('is closed by a stream that cannot be written to', async () => {
+    it('fails its requests if the stream cannot be written to', async () => {
       const { stream, requester } = start()
       stream.breaksWith = new Error('broken pipe')
       expect((await rejection(getOn(requester, 'g', 'k', 'get'))).message).to.equal('broken pipe')

@@ -17,8 +17,8 @@ function failures (stream: FakeStream): Array<{ status: number, message: string 
   return stream.frames.filter(({ type }) => type === FrameType.failed).map(({ rest }) => readFailure(Buffer.concat([Buffer.alloc(5), rest])))
 }
 
-describe('the answering end of a stream and its limits', () => {
-  it('refuses what is more than it works on at a time, still answers pings, and takes new work when some is done', async () => {
+describe('a responder at its limits', () => {
+  it('refuses further gets until one finishes, but still answers pings', async () => {
     const waiting: Array<() => void> = []
     const { stream } = start({ get: () => new Promise(resolve => { waiting.push(() => { resolve(undefined) }) }) })
     for (let id = 1; id <= MAX_SERVED_REQUESTS; id++) stream.receive(get(id))
@@ -33,7 +33,7 @@ describe('the answering end of a stream and its limits', () => {
     expect(stream.isPaused).to.equal(false)
   })
 
-  it('hears of removals although it works on as much as it may, and of no more than so many', async () => {
+  it('still accepts invalidations, which have their own limit', async () => {
     const { stream, caughtUp } = start({ get: () => new Promise(() => {}), forget: () => new Promise(() => {}) })
     const forget = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, INVALIDATE, { ticket: id, removal: REMOVAL }) })
     stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => get(i))))
@@ -56,7 +56,7 @@ describe('the answering end of a stream and its limits', () => {
     expect(stream.isPaused).to.equal(false)
   })
 
-  it('refuses requests whose keys are more bytes than it works on at once', () => {
+  it('refuses gets once the keys of open ones exceed MAX_SERVED_BYTES', () => {
     const { stream } = start({ get: () => new Promise(() => {}) })
     const key = 'k'.repeat(MAX_KEY_BYTES)
     const fit = Math.floor(MAX_SERVED_BYTES / (MAX_KEY_BYTES + 32))

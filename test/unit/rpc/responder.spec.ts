@@ -29,7 +29,7 @@ function failures (stream: FakeStream): Array<{ status: number, message: string 
   return stream.frames.filter(({ type }) => type === FrameType.failed).map(({ rest }) => readFailure(Buffer.concat([Buffer.alloc(5), rest])))
 }
 
-describe('the answering end of a stream', () => {
+describe('a responder', () => {
   it('sends the answers of one load together, though their promises settle one after the other', async () => {
     const load = Promise.withResolvers<void>()
     let last = load.promise
@@ -45,7 +45,7 @@ describe('the answering end of a stream', () => {
     expect([stream.frames.length, stream.sends.length]).to.deep.equal([4, 1])
   })
 
-  it('hands on the trace that a request is part of, and no other one\'s', () => {
+  it('attaches a trace context only to the request that it belongs to', () => {
     const carriers: unknown[] = []
     const onStart = (trace: unknown): void => { carriers.push([(trace as RpcTrace).key, (trace as RpcTrace).carrier]) }
     const { stream } = start()
@@ -62,7 +62,7 @@ describe('the answering end of a stream', () => {
     expect(carriers).to.deep.equal([['a', { traceparent: 'p', tracestate: 's' }], ['b', {}], ['c', {}], ['d', {}]])
   })
 
-  it('cuts off a peer whose trace is longer than one may be', () => {
+  it('aborts the stream on a trace context that is too long', () => {
     const { stream } = start()
     stream.receive(written(frames => { frames.frame(FrameType.trace, 1, Buffer.alloc(MAX_TRACE_BYTES + 1)) }))
     expect(stream.abortedWith).to.be.instanceOf(ProtocolViolationError)
@@ -83,7 +83,7 @@ describe('the answering end of a stream', () => {
       [new Error('odd'), Status.internal, 'odd']
     ]
     for (const [err, status, message] of table) {
-      it(`tells ${err.name} from other failures, thrown or rejected`, async () => {
+      it(`answers a thrown or rejected ${err.name} with its own status`, async () => {
         const { stream } = start({ get: (_peer, _group, key) => { if (key === 'throw') throw err; else return Promise.reject(err) } })
         stream.receive(Buffer.concat([get(1, 'throw'), get(2, 'reject')]))
         await settled()
@@ -93,7 +93,7 @@ describe('the answering end of a stream', () => {
 
     for (const [what, make] of ODD_THROWS) {
       for (const how of ['throws', 'rejects with'] as const) {
-        it(`says so in a bounded message without a stack when it ${how} ${what}`, async () => {
+        it(`sends a bounded message without a stack if it ${how} ${what}`, async () => {
           const { stream } = start({
             get: () => {
               const odd = make()
@@ -113,7 +113,7 @@ describe('the answering end of a stream', () => {
       }
     }
 
-    it('fails a removal that rejects later, and confirms one only when it is done', async () => {
+    it('reports a failed removal, and acknowledges another only when it is done', async () => {
       const removal = Promise.withResolvers<number>()
       const { stream } = start({ remove: (_peer, ticket) => ticket === 1 ? Promise.reject(new Error('no')) : removal.promise })
       stream.receive(Buffer.concat([remove(1), remove(2)]))
@@ -125,7 +125,7 @@ describe('the answering end of a stream', () => {
     })
   })
 
-  it('fails what cannot be sent, and goes on', async () => {
+  it('answers with a failure if a value cannot be encoded, and stays usable', async () => {
     const tags = ['t'.repeat(MAX_TAG_BYTES + 1)]
     const { stream } = start({ get: (_peer, _group, key) => key === 'sync' ? { ...valueOf(''), tags } : Promise.resolve({ ...valueOf(''), tags }) })
     stream.receive(Buffer.concat([get(1, 'sync'), get(2, 'async'), ping(3)]))
@@ -133,7 +133,7 @@ describe('the answering end of a stream', () => {
     expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1], [DIGEST.type, 3], [FrameType.failed, 2]])
   })
 
-  describe('and hostile bytes', () => {
+  describe('on malformed input', () => {
     for (const type of [0, 10, 128, FrameType.value, FrameType.miss, DIGEST.type, FrameType.failed, MISSED.type, 255]) {
       it(`cuts off a peer that sends a frame of type ${type}, and says so in the log`, () => {
         const { stream, log, closed } = start()
@@ -146,7 +146,7 @@ describe('the answering end of a stream', () => {
   })
 
   for (const how of ['close', 'remoteCloseWrite'] as const) {
-    it(`ends with '${how}'; answers that are ready later are not sent, and nothing is logged as an attack`, async () => {
+    it(`closes on '${how}' without logging an error, and sends no late answer`, async () => {
       let finish: (value: Value) => void = () => {}
       const { stream, closed, log } = start({ get: () => new Promise(resolve => { finish = resolve }) })
       stream.receive(get(1))

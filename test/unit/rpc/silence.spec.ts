@@ -18,7 +18,7 @@ function ask ({ requester, clock }: AskingEnd, waits: GetReceiver['waits']): Pro
 }
 
 describe('a silent peer', () => {
-  it('is left after 1.5 s by who has waited for another one, and after five by all others that can go elsewhere', async () => {
+  it('fails impatient gets after one second, and other gets with a fallback after four', async () => {
     const end = start()
     const briefly = ask(end, 'briefly')
     const long = ask(end, 'long')
@@ -29,7 +29,7 @@ describe('a silent peer', () => {
     expect(end.silences).to.deep.equal([1_000, 4_000])
   })
 
-  it('is not looked for once a ping on an idle stream is answered, and again from the next request on', async () => {
+  it('is watched only while a request is open', async () => {
     const end = start()
     await end.clock.advance(10_000)
     const pinged = end.requester.call(PING, undefined)
@@ -43,7 +43,7 @@ describe('a silent peer', () => {
     expect(await briefly).to.equal('11100 PeerUnreachableError')
   })
 
-  it('is not waited for any more by who comes later', async () => {
+  it('fails later gets at once', async () => {
     const end = start()
     void ask(end, undefined)
     await end.clock.advance(1_000)
@@ -52,7 +52,7 @@ describe('a silent peer', () => {
     expect(await ask(end, 'long')).to.equal('4000 PeerUnreachableError')
   })
 
-  it('is none as long as it answers pings: it loads', async () => {
+  it('is not confused with a slow one that answers pings', async () => {
     const end = start()
     let isOver = false
     void ask(end, 'briefly').then(() => { isOver = true })
@@ -60,7 +60,7 @@ describe('a silent peer', () => {
     expect([isOver, end.silences, end.requester.isSilent]).to.deep.equal([false, [], false])
   })
 
-  it('is heard again with its first answer', async () => {
+  it('stops counting as silent with its first answer', async () => {
     const end = start()
     void ask(end, undefined)
     await end.clock.advance(1_000)
@@ -69,7 +69,7 @@ describe('a silent peer', () => {
     expect(end.requester.isSilent).to.equal(false)
   })
 
-  it('may be none where this process stood still: it is asked once more', async () => {
+  it('is pinged again instead of blamed if this process has stalled', async () => {
     const end = start()
     void ask(end, 'briefly')
     await end.clock.advance(500)

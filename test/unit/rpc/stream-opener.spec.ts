@@ -37,8 +37,8 @@ function start (direct: Dialler['openStream'], { heardBy = [], report = 'silent'
   return { clock, apart, directs: () => directs, open: () => opener.open(FAR, 5_000, () => { directs++ }) }
 }
 
-describe('the way to a peer', () => {
-  it('is a connection of the two where there is one, and nobody else is asked', async () => {
+describe('the route to a peer', () => {
+  it('is direct if a connection can be made', async () => {
     const { open, apart } = start(async () => new FakeStream().stream, { heardBy: ['b'] })
     expect([(await open()).via, apart]).to.deep.equal([undefined, []])
   })
@@ -59,7 +59,7 @@ describe('the way to a peer', () => {
     expect((await opening).via).to.equal('b')
   })
 
-  it('is not looked for elsewhere while dials wait for their turn', async () => {
+  it('is not relayed while dials are queued', async () => {
     let isCrowded = true
     const { clock, open } = start(() => new Promise(() => {}), { heardBy: ['b'], isCrowded: () => isCrowded })
     const openedAt = open().then(() => clock.now())
@@ -101,7 +101,7 @@ describe('the way to a peer', () => {
     expect([directs(), stream.status]).to.deep.equal([1, 'aborted'])
   })
 
-  it('ends at a host that refuses only if no other member hears the peer: else it is no dead process', async () => {
+  it('reports a refusal only if no other member may hear the peer', async () => {
     expect(isRefusal(await rejection(start(refused).open()))).to.equal(true)
     expect(isRefusal(await rejection(start(refused, { report: 'unknown' }).open()))).to.equal(false)
     expect(isRefusal(await rejection(start(refused, { heardBy: ['old'], leads: false }).open())), 'with members of earlier versions, which lead nobody on').to.equal(false)

@@ -24,7 +24,7 @@ function start (): { stream: FakeStream, next: () => Promise<number | undefined>
 }
 
 describe('a stream that is paused again while it resumes', () => {
-  it('grants its peer nothing more: libp2p does so once it has handed on what had waited', () => {
+  it('does not reopen its peer\'s send window', () => {
     let waiting = 1
     const stream = {
       grants: true,
@@ -55,7 +55,7 @@ describe('the messages of a stream', () => {
     expect([await next(), await next(), await next(), await next()]).to.deep.equal([3, 4, 5, undefined])
   })
 
-  it('are not read further while too much of them waits', async () => {
+  it('stop being read while too many bytes are queued', async () => {
     const { stream, next } = start()
     for (let i = 0; i < 3; i++) stream.receive(message(500))
     expect(stream.isPaused).to.equal(true)
@@ -65,7 +65,7 @@ describe('the messages of a stream', () => {
     expect(stream.isPaused).to.equal(false)
   })
 
-  it('that are too long end it with an error, as does a stream that is lost', async () => {
+  it('end with an error if one is too long, or the stream is lost', async () => {
     const long = start()
     long.stream.receive(message(601))
     expect((await rejection(long.next())).message).to.match(/too long/i)

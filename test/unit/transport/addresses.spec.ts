@@ -22,25 +22,25 @@ describe('a node that is not told where to listen', () => {
   })
 })
 
-describe('the text of a peer id', () => {
-  it('is that of any Ed25519 key', () => {
+describe('the parser of peer ids', () => {
+  it('accepts the id of any Ed25519 key', () => {
     fc.assert(fc.property(key, bytes => {
       const id = text([...ED25519, ...bytes])
       expect([isPeerIdText(id), isCanonical(id)]).to.deep.equal([true, true])
     }))
   })
 
-  it('is that of the first and of the last key, and not the text beyond them', () => {
+  it('accepts the lowest and the highest Ed25519 id, and nothing beyond them', () => {
     const ids = [[0x1f, 255], [0x20, 0], [0x20, 255], [0x21, 0]].map(([length = 0, byte = 0]) => text([...ED25519.slice(0, -1), length, ...new Uint8Array(32).fill(byte)]))
     expect(ids.map(isPeerIdText)).to.deep.equal([false, true, true, false])
   })
 
-  it('is that of the hash of another key', () => {
+  it('accepts the hashed id of another type of key', () => {
     const id = 'QmcgpsyWgH8Y8ajJz1Cu72KnS5uo2Aa2LpzU7kinSupNKC'
     expect([isPeerIdText(id), isCanonical(id)]).to.deep.equal([true, true])
   })
 
-  it('is none of the other texts for it, nor anything near it', () => {
+  it('refuses other spellings of an id, and near misses', () => {
     fc.assert(fc.property(key, fc.nat(5), fc.nat(255), (bytes, at, byte) => {
       const id = text([...ED25519, ...bytes])
       const others = [

@@ -8,7 +8,7 @@ const A = '12D3KooWGC6TvWhfapngX6wvJHMYvKpDMXPb3ZnCZ6dMoaMtimQ5'
 const B = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN'
 
 describe('the allow list', () => {
-  it('is of peer ids, as text or as libp2p has them; an empty one lets nobody in', () => {
+  it('takes peer ids as strings or objects, and admits nobody if it is empty', () => {
     expect(allowOption(undefined)).to.equal(undefined)
     expect([...allowOption([A, peerIdFromString(B)]) ?? []]).to.deep.equal([A, B])
     expect(allowOption([])?.size).to.equal(0)

@@ -21,13 +21,13 @@ describe('a dial that failed', () => {
     ['its host refuses at one address, and does not answer at the other one', [refused, late], false]
   ]
   for (const [what, errors, isGone] of dials) {
-    it(`says ${isGone ? '' : 'nothing of whether'} the peer is gone where ${what}`, () => {
+    it(`${isGone ? 'proves' : 'does not prove'} that the peer is gone if ${what}`, () => {
       const failure = errors.length === 1 ? errors[0] : new AggregateError(errors, 'All multiaddr dials failed')
       expect(isRefusal(withoutOwnAnswers(failure, SELF))).to.equal(isGone)
     })
   }
 
-  it('is told as it was where this node was not in it', () => {
+  it('keeps its error if it did not lead to this node itself', () => {
     for (const failure of [refused, new AggregateError([refused, late]), 'a string']) expect(withoutOwnAnswers(failure, SELF)).to.equal(failure)
   })
 })
@@ -54,7 +54,7 @@ describe('the reason of a refusal', () => {
     expect(refusalReason(new AggregateError([GONE, REFUSED]))).to.include('`secret`')
   })
 
-  it('is not read into other failures', () => {
+  it('is not inferred from unrelated failures', () => {
     const others = [
       GONE, new AggregateError([]), new AggregateError([GONE, GONE]), undefined, 'Protocol selection failed',
       error('UnsupportedProtocolError', REFUSED.message),

@@ -44,7 +44,7 @@ function arrives (gate: Gate, port: number, host?: string): FakeConnection & Mul
   return connection
 }
 
-describe('the gate', () => {
+describe('the connection gate', () => {
   let log: FakeLog
   let clock: FakeClock
 
@@ -59,7 +59,7 @@ describe('the gate', () => {
     return gate
   }
 
-  it('without a list lets everybody in and out', () => {
+  it('admits every peer if there is no allow list', () => {
     const open = gate()
     const { connectionGater } = open
     expect(connectionGater.denyDialPeer?.(STRANGER)).to.equal(false)
@@ -69,7 +69,7 @@ describe('the gate', () => {
     expect(open.allows(STRANGER.toString())).to.equal(true)
   })
 
-  it('with a list lets in and out who is on it, and nobody else', () => {
+  it('admits and dials only the peers on its allow list', () => {
     const strict = gate([LISTED.toString()])
     const { connectionGater } = strict
     for (const [peer, denied] of [[LISTED, false], [STRANGER, true]] as const) {
@@ -82,7 +82,7 @@ describe('the gate', () => {
     expect(log.lines.join()).to.include(STRANGER.toString()).and.not.include(LISTED.toString())
   })
 
-  it('notes once per address who did not finish the handshake, and does not note a connection that did', () => {
+  it('logs unfinished handshakes once per address, and no finished one', () => {
     const open = gate()
     for (let port = 1; port <= 50; port++) arrives(open, port).close()
     arrives(open, 1, '10.0.0.8').close()
@@ -94,7 +94,7 @@ describe('the gate', () => {
     expect(log.lines[1]).to.include('10.0.0.8')
   })
 
-  it('notes who is not on the list once, by its id', () => {
+  it('logs an unlisted peer once, by its id', () => {
     const strict = gate([LISTED.toString()])
     const connection = arrives(strict, 1)
     void strict.connectionGater.denyInboundEncryptedConnection?.(STRANGER, connection)
@@ -103,7 +103,7 @@ describe('the gate', () => {
     expect(log.lines[0]).to.include(STRANGER.toString()).and.include('allow')
   })
 
-  it('lets no host have more than its share of the handshakes under way', () => {
+  it('limits the concurrent handshakes of each host', () => {
     const open = gate()
     const pending = Array.from({ length: MAX_PENDING_PER_HOST }, (_, i) => arrives(open, i + 1))
     const another = (): unknown => open.connectionGater.denyInboundConnection?.(new FakeConnection(9_999) as FakeConnection & MultiaddrConnection)
@@ -118,7 +118,7 @@ describe('the gate', () => {
     expect([another(), another(), another()]).to.deep.equal([false, false, true])
   })
 
-  it('ends a handshake that goes on for ever, and counts nothing after it', () => {
+  it('aborts a handshake that sends without end, and does not limit later traffic', () => {
     const open = gate()
     const [endless, good] = [arrives(open, 1), arrives(open, 2)]
     for (const connection of [endless, good]) connection.onData(new Uint8Array(MAX_HANDSHAKE_BYTES))
@@ -141,7 +141,7 @@ describe('the gate', () => {
     }
   }
 
-  it('ends the connections of a host that never finishes a handshake before there is one, but for a few a second', async () => {
+  it('rate-limits a host that never finishes a handshake', async () => {
     const open = gate()
     exhaust(open, connection => { connection.close() })
     expect([denies(open), denies(open, '10.0.0.8')]).to.deep.equal([true, false])
@@ -158,7 +158,7 @@ describe('the gate', () => {
     expect(denies(open)).to.equal(false)
   })
 
-  it('counts connections that end right behind their handshake, and not those that live on', async () => {
+  it('counts a connection as failed if it closes right after its handshake', async () => {
     const open = gate()
     const ends: FakeConnection[] = []
     exhaust(open, connection => {
@@ -177,7 +177,7 @@ describe('the gate', () => {
     exhaust(open, () => {})
   })
 
-  it('counts them however long their handshake took', async () => {
+  it('counts a short-lived connection as failed however long its handshake took', async () => {
     const open = gate()
     const ends: Array<FakeConnection & MultiaddrConnection> = []
     exhaust(open, connection => { ends.push(connection) })
@@ -189,7 +189,7 @@ describe('the gate', () => {
     expect(denies(open)).to.equal(true)
   })
 
-  it('does not count who only looks whether the port is open', () => {
+  it('does not count a port check as a failed connection', () => {
     const open = gate()
     for (let port = 1; port <= 2 * FLEETING_BURST; port++) arrives(open, port).close()
     expect(denies(open)).to.equal(false)
@@ -198,7 +198,7 @@ describe('the gate', () => {
 
 const DAY = 24 * 3_600_000
 
-describe('connections that come to nothing', () => {
+describe('failed connections', () => {
   /** @returns whether the gate let the connection begin */
   function waste (gate: Gate, host: string): boolean {
     const connection = new FakeConnection(1, host) as FakeConnection & MultiaddrConnection
@@ -214,7 +214,7 @@ describe('connections that come to nothing', () => {
     return tries
   }
 
-  it('are forgotten with time, and never saved up for', async () => {
+  it('count less as time passes, and a host cannot save up credit', async () => {
     const clock = new FakeClock()
     const gate = new Gate(undefined, clock)
     expect(exhaust(gate, '10.0.0.1')).to.equal(FLEETING_BURST)
@@ -230,7 +230,7 @@ describe('connections that come to nothing', () => {
     expect(exhaust(gate, '10.0.0.1')).to.equal(1)
   })
 
-  it('are remembered of a bounded number of hosts, the latest', () => {
+  it('are tracked only for a bounded number of recent hosts', () => {
     const gate = new Gate(undefined, new FakeClock())
     exhaust(gate, '10.0.0.1')
     for (let i = 1; i < MAX_FLEETING_HOSTS; i++) waste(gate, `10.1.${i >> 8}.${i & 255}`)
@@ -241,7 +241,7 @@ describe('connections that come to nothing', () => {
 })
 
 describe('the log of refused connections', () => {
-  it('tells of an address once in a while, and how often it was refused since', async () => {
+  it('reports an address periodically, with the number of refusals since the last time', async () => {
     const clock = new FakeClock()
     const log = new RefusalLog(clock)
     expect(log.refused('10.0.0.1')).to.equal(1)
@@ -254,7 +254,7 @@ describe('the log of refused connections', () => {
     expect(log.refused('10.0.0.1')).to.equal(0)
   })
 
-  it('holds a limited number of addresses, and tells of no more than those', async () => {
+  it('tracks and reports a bounded number of addresses', async () => {
     const clock = new FakeClock()
     const log = new RefusalLog(clock)
     let told = 0

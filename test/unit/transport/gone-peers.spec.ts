@@ -24,8 +24,8 @@ function start (): { clock: FakeClock, gone: GonePeers, stored: Set<string>, pre
   return { clock, gone, stored, present, errors, fail: err => { failure = err } }
 }
 
-describe('what libp2p remembers of peers', () => {
-  it('is forgotten of those that have gone, once a minute, and of no others', async () => {
+describe('the purge of libp2p\'s peer store', () => {
+  it('deletes only departed peers, once a minute', async () => {
     const { clock, stored, present } = start()
     await clock.advance(SWEEP_INTERVAL - 1)
     expect([...stored]).to.deep.equal([A, B, C])
@@ -36,7 +36,7 @@ describe('what libp2p remembers of peers', () => {
     expect([...stored]).to.deep.equal([A])
   })
 
-  it('is looked at again after a failure, which is in the log', async () => {
+  it('logs a failure, and runs again', async () => {
     const { clock, stored, errors, fail } = start()
     const err = new Error('no datastore')
     fail(err)
@@ -47,7 +47,7 @@ describe('what libp2p remembers of peers', () => {
     expect(stored.size).to.equal(2)
   })
 
-  it('is looked at no more after a stop, also one in the middle of a look; and once a minute after a second start', async () => {
+  it('ends at a stop, even in mid-run, and resumes after a restart', async () => {
     const { clock, gone } = start()
     clock.jump(SWEEP_INTERVAL)
     gone.stop()

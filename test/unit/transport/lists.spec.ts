@@ -11,10 +11,10 @@ function listOf (lengths: readonly number[]): Uint8ArrayList {
   return new Uint8ArrayList(...lengths.map(length => Uint8Array.from({ length }, () => next++ % 251)))
 }
 
-describe('a list of many parts', () => {
+describe('a patched Uint8ArrayList', () => {
   before(() => { consumeAtOnce() })
 
-  it('takes off thousands of them in a few steps', () => {
+  it('consumes thousands of chunks in a few steps', () => {
     const list = listOf(Array.from({ length: 10_000 }, () => 1))
     const { bufs } = list as unknown as Parts
     let steps = 0
@@ -28,7 +28,7 @@ describe('a list of many parts', () => {
     expect(steps).to.be.lessThan(10)
   })
 
-  it('has left what it ever had left', () => {
+  it('keeps the same bytes after consume() as an unpatched one', () => {
     const lengths = fc.array(fc.nat(3), { minLength: 1, maxLength: 300 })
     fc.assert(fc.property(lengths, fc.array(fc.integer({ min: -1, max: 400 }), { maxLength: 4 }), (lengths, counts) => {
       const list = listOf(lengths)

@@ -35,8 +35,8 @@ function limited (stream: FakeStream): { stream: FakeStream, excess: string[] } 
   return { stream, excess }
 }
 
-describe('a stream for which a protocol is chosen', () => {
-  it('ends for what came before anybody looked, too', () => {
+describe('a stream that is negotiating its protocol', () => {
+  it('is also aborted for excess bytes that arrived before the limit was installed', () => {
     const early = new FakeStream()
     early.readBuffer.append(new Uint8Array(100).fill(0xff))
     const { stream, excess } = limited(early)
@@ -54,7 +54,7 @@ describe('a stream for which a protocol is chosen', () => {
     { who: 'one that is opened to it, whose choice it has not confirmed yet', direction: 'inbound', begins: CHOICE, endsWith: TOO_MUCH }
   ]
   for (const { who, direction, begins, endsWith } of beginnings) {
-    it(`${endsWith === undefined ? 'may' : 'may not'} bring more than is needed to choose: ${who}`, () => {
+    it(`${endsWith === undefined ? 'may' : 'may not'} exceed the byte limit: ${who}`, () => {
       const { stream } = limited(Object.assign(new FakeStream(), { direction }))
       if (direction === 'outbound') stream.send(CHOICE)
       stream.onData(begins)
@@ -65,7 +65,7 @@ describe('a stream for which a protocol is chosen', () => {
     })
   }
 
-  it('leaves a method alone that somebody puts in the place of its own', () => {
+  it('keeps a method that other code has replaced meanwhile', () => {
     const { stream } = limited(new FakeStream())
     stream.send(Buffer.concat([HEADER, PROPOSAL]))
     stream.onData(Buffer.concat([HEADER, PROPOSAL]))
@@ -81,7 +81,7 @@ describe('a stream for which a protocol is chosen', () => {
     expect([counted, stream.sent, stream.received, stream.abortedWith]).to.deep.equal([1_000, 1_024, 1_024, undefined])
   })
 
-  it('of another kind is left as it is', () => {
+  it('is not patched if its implementation is unknown', () => {
     const stream = { send: () => true }
     limitNegotiation(stream as unknown as Stream, { isHandled: () => false })
     expect(Object.keys(stream)).to.deep.equal(['send'])

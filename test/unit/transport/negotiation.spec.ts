@@ -22,8 +22,8 @@ function proposing (...protocols: string[]): Negotiation {
   return negotiation
 }
 
-describe('the choice of a protocol', () => {
-  it('is over when one is proposed that is handled, whatever comes behind it and in however many parts', () => {
+describe('the check of protocol negotiation', () => {
+  it('ends when a supported protocol is proposed, however the bytes are split', () => {
     fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), fc.array(fc.nat(150), { maxLength: 5 }), (behind, cuts) => {
       const all = Buffer.concat([messages(HEADER, '/a', '/b'), behind])
       const ends = [...cuts, all.length].sort((a, b) => a - b)
@@ -33,7 +33,7 @@ describe('the choice of a protocol', () => {
     }))
   })
 
-  it('is over when the last proposal is repeated, and not when another one is', () => {
+  it('ends when the peer echoes the last proposal, and not another one', () => {
     const negotiation = proposing('/a')
     negotiation.hear(messages(HEADER, 'na', '/b'))
     expect([negotiation.isOver, negotiation.isProposing]).to.deep.equal([false, true])
@@ -44,7 +44,7 @@ describe('the choice of a protocol', () => {
     expect([negotiation.isOver, negotiation.isProposing]).to.deep.equal([true, false])
   })
 
-  it('ends with a length that does not, before it is all there', () => {
+  it('refuses an endless length prefix early', () => {
     for (const negotiation of [answering(), proposing('/a')]) {
       negotiation.hear(messages(HEADER))
       negotiation.hear(ENDLESS.subarray(0, MAX_NEGOTIATION_LENGTH - 1))
@@ -52,7 +52,7 @@ describe('the choice of a protocol', () => {
     }
   })
 
-  it('ends after more messages than anybody needs', () => {
+  it('refuses too many messages', () => {
     const negotiation = answering()
     negotiation.hear(messages(HEADER, ...Array.from({ length: MAX_NEGOTIATION_MESSAGES - 1 }, () => '/a')))
     expect(() => { negotiation.hear(messages('/b')) }).not.to.throw()
@@ -60,7 +60,7 @@ describe('the choice of a protocol', () => {
     expect(() => { endless.hear(Buffer.concat(Array.from({ length: MAX_NEGOTIATION_MESSAGES + 1 }, () => messages('')))) }).to.throw('more than 32 messages')
   })
 
-  it('goes on with what identify tells, which is read in the same way', () => {
+  it('also covers the messages of identify', () => {
     const negotiation = proposing('/ipfs/id/1.0.0')
     negotiation.hear(Buffer.concat([messages(HEADER, '/ipfs/id/1.0.0'), Buffer.from([0xac, 0x02]), Buffer.alloc(300, 0xff)]))
     expect(negotiation.isOver).to.equal(false)

@@ -37,7 +37,7 @@ async function sent (data: Uint8Array | Uint8ArrayList, side: 'secureOutbound' |
 
 describe('messages of an encrypter', () => {
   for (const side of ['secureOutbound', 'secureInbound'] as const) {
-    it(`leave in one piece, however long one may be (${side})`, async () => {
+    it(`are written as one chunk, whatever their length (${side})`, async () => {
       for (const length of [0, 1, 100, 65_535]) {
         const message = new Uint8ArrayList(bytes(2, 7), bytes(length, 9))
         expect(await sent(message, side)).to.deep.equal(Uint8Array.of(...bytes(2, 7), ...bytes(length, 9)))
@@ -79,7 +79,7 @@ function listenTo (connection: MessageStream): () => Buffer {
 }
 
 describe('messages of Noise', () => {
-  it('come out as they went in, wherever what was received is cut', () => {
+  it('survive a round trip, wherever the stream is split', () => {
     const message = fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.constantFrom(255, 256, 65_535).map(length => new Uint8Array(length).fill(7)))
     fc.assert(fc.property(fc.array(message, { maxLength: 6 }), fc.array(fc.integer({ min: 1, max: 3_000 }), { minLength: 1, maxLength: 5 }), fc.boolean(), (messages, sizes, isListed) => {
       const bytes = framed(messages)
@@ -96,7 +96,7 @@ describe('messages of Noise', () => {
     }), { numRuns: 200 })
   })
 
-  it('arrive one byte at a time', () => {
+  it('are decoded if they arrive one byte at a time', () => {
     const decoder = new NoiseMessages()
     const messages = [Uint8Array.of(1, 2, 3), new Uint8Array(300).fill(5), Uint8Array.of(4)]
     const seen: Uint8Array[] = []
@@ -111,7 +111,7 @@ describe('messages of Noise', () => {
 })
 
 describe('the decoder of a Noise connection', () => {
-  it('is known, and replaced without anything being lost, whatever has come before', async () => {
+  it('is replaced without losing bytes, whatever has already arrived', async () => {
     const [near, far] = await securedPair()
     const received = listenTo(far)
     const sent: Buffer[] = []
@@ -128,7 +128,7 @@ describe('the decoder of a Noise connection', () => {
     expect(received().equals(Buffer.concat(sent))).to.equal(true)
   })
 
-  it('hands over what it holds of a message', async () => {
+  it('passes a partial message on to its replacement', async () => {
     const [, far] = await securedPair()
     const { decoder } = far as unknown as { decoder: { decode: (data: Uint8Array) => Iterable<Uint8Array> } }
     const bytes = framed([Uint8Array.of(1, 2, 3, 4)])
@@ -138,7 +138,7 @@ describe('the decoder of a Noise connection', () => {
     expect(hex(ours.decode(bytes.subarray(4)))).to.deep.equal(['01020304'])
   })
 
-  it('is left as it is on any other connection', () => {
+  it('is not replaced if its implementation is unknown', () => {
     const decode = (): Uint8Array[] => []
     for (const other of [{}, { decoder: undefined }, { decoder: {} }, { decoder: { decode } }, { decoder: { decode, buffer: 5 } }, { decoder: { decode, buffer: { byteLength: 5 } } }, { decoder: { decode: 1, buffer: [] } }]) {
       const before = { ...other }
@@ -167,7 +167,7 @@ describe('the cipher', () => {
 })
 
 describe('the key derivation of a handshake', () => {
-  it('has the results of the one that Noise brings, also for an empty input', () => {
+  it('matches that of @libp2p/noise, also for an empty input', () => {
     fc.assert(fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), fc.uint8Array({ maxLength: 32 }), (key, input) => {
       expect(Buffer.concat(noiseCrypto().getHKDF(key, input))).to.deep.equal(Buffer.concat(pureJsCrypto.getHKDF(key, input)))
     }), { examples: [[new Uint8Array(32), new Uint8Array()]] })

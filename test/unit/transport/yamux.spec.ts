@@ -51,7 +51,7 @@ async function sendAll ({ sender, received }: Pair, chunks: number, bytes: numbe
 }
 
 describe('window updates', () => {
-  it('are sent for every frame by yamux itself: what is saved here', async () => {
+  it('are sent for every frame by unpatched Yamux, so the patch is still needed', async () => {
     const pair = await setUp(false)
     await sendAll(pair, 50, 1_000, 'one by one')
     expect(pair.answers()).to.equal(50)
@@ -65,7 +65,7 @@ describe('window updates', () => {
     await until(() => pair.answers() === 1, { what: 'one update' })
   })
 
-  it('are sent in time: whatever the sizes, a sender never waits for ever', async () => {
+  it('never leave a sender waiting forever, whatever the frame sizes', async () => {
     for (const bytes of [1_000, WINDOW / 2 - 1, WINDOW / 2, WINDOW / 2 + 1, WINDOW, 3 * WINDOW + 7]) {
       const pair = await setUp(true)
       const chunks = Math.ceil(10 * WINDOW / bytes)
@@ -74,7 +74,7 @@ describe('window updates', () => {
     }
   })
 
-  it('are left as they are on what is no stream of yamux', () => {
+  it('are not patched on a stream of another multiplexer', () => {
     const send = (): void => {}
     for (const other of [{ send }, { sendWindowUpdate: send }, { sendWindowUpdate: send, recvWindow: 1 }, { sendWindowUpdate: 1, recvWindow: 1, recvWindowCapacity: 1 }]) {
       const before = { ...other }

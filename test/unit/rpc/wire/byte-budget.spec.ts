@@ -29,7 +29,7 @@ describe('the budget for large values that wait to be sent', () => {
     expect(budget.taken).to.equal(0)
   })
 
-  it('takes one value always, however large', () => {
+  it('always admits a single value, however large', () => {
     const budget = new ByteBudget(MIB)
     const frames = new FrameWriter(budget)
     frames.value(1, large(2))
@@ -48,7 +48,7 @@ describe('the budget for large values that wait to be sent', () => {
 })
 
 describe('a large value that nobody waits for any more', () => {
-  it('does not leave, if it had not begun to: its request is answered in a few bytes', async () => {
+  it('is answered as cancelled, unless its transmission has begun', async () => {
     const { stream } = startAnsweringEnd({ get: (_peer, _group, key) => large(key === 'first' ? 2 : 1) })
     stream.accepts = false
     stream.receive(written(frames => { frames.get(1, 'get', 'g', ['first']) }))
@@ -63,7 +63,7 @@ describe('a large value that nobody waits for any more', () => {
   })
 })
 
-describe('the budget for large values that are put together', () => {
+describe('the budget for large values that are being received', () => {
   const bytes = (id: number, mib: number): Uint8Array => {
     const frames = new FrameWriter()
     frames.value(id, large(mib))
@@ -77,7 +77,7 @@ describe('the budget for large values that are put together', () => {
     return Buffer.concat([head, Buffer.alloc(length)])
   }
 
-  it('is shared by all streams of a node; one for which there is none is left out and said to be, and the next one comes', () => {
+  it('is shared by all streams; a value beyond it fails as overloaded, and later ones arrive', () => {
     const arrivals = new ByteBudget(3 * MIB)
     const seen: string[] = []
     const reader = (name: string): FrameSink => new FrameSink(frame => { seen.push(`${name} got ${idOf(frame)}`) }, arrivals, (id, { status }) => { seen.push(`${name} left out ${id}: ${status}`) })
@@ -92,7 +92,7 @@ describe('the budget for large values that are put together', () => {
     expect(arrivals.taken).to.equal(0)
   })
 
-  it('is free again when a stream is lost, and what still comes on it takes none', () => {
+  it('is released when a stream is lost, and late parts take none of it', () => {
     const arrivals = new ByteBudget(3 * MIB)
     const reader = new FrameSink(() => {}, arrivals)
     const value = bytes(1, 2)
@@ -104,7 +104,7 @@ describe('the budget for large values that are put together', () => {
     expect(arrivals.taken).to.equal(0)
   })
 
-  it('keeps to the rules for parts of a value that is left out', () => {
+  it('does not exempt the parts of a skipped value from validation', () => {
     const arrivals = new ByteBudget(MIB)
     arrivals.taken = 1
     const assembly = new PartAssembler(arrivals)

@@ -65,7 +65,7 @@ function read (chunks: readonly Uint8Array[]): Seen[] {
 }
 
 describe('frames', () => {
-  it('come out as they went in from chunks of any size, taken from the writer at any time', () => {
+  it('survive a round trip in chunks of any size', () => {
     fc.assert(fc.property(fc.array(fc.tuple(step, fc.boolean()), { minLength: 1, maxLength: 12 }), fc.array(fc.integer({ min: 1, max: 5_000 }), { minLength: 1 }), (steps, sizes) => {
       const frames = new FrameWriter()
       const taken: Uint8Array[] = []
@@ -82,7 +82,7 @@ describe('frames', () => {
     }), { numRuns: 100 })
   })
 
-  it('are these bytes: a test vector for other languages', () => {
+  it('match the test vectors of the protocol', () => {
     const hex = (write: (frames: FrameWriter) => void): string => Buffer.from(written(write)).toString('hex')
     expect(hex(frames => { frames.get(258, 'forwarded', 'g', ['ké']) })).to.equal('0000000f' + '01' + '00000102' + '01' + '0167' + '0001' + '0003' + '6bc3a9')
     expect(hex(frames => { frames.get(0xffffffff, 'get', 'g', ['', '', '1']) })).to.equal('00000011' + '01' + 'ffffffff' + '00' + '0167' + '0003' + '0000' + '0000' + '0001' + '31')
@@ -139,7 +139,7 @@ describe('frames', () => {
     }
   })
 
-  it('that are announced and do not come cost next to nothing', () => {
+  it('that are announced but never arrive allocate almost no memory', () => {
     const announced = Buffer.alloc(9)
     announced.writeUInt32BE(MAX_UNCUT_BYTES)
     const before = process.memoryUsage().arrayBuffers
@@ -152,7 +152,7 @@ describe('frames', () => {
     expect(process.memoryUsage().arrayBuffers - before, `held by ${readers.length} readers`).to.be.lessThan(4 * 1024 * 1024)
   })
 
-  it('of a value hold what it was when they were written, where it may lie in memory that is used on', () => {
+  it('copy a small value, so that its memory can be reused at once', () => {
     for (const size of [1, 100, MAX_PACKED_BYTES]) {
       const bytes = Buffer.alloc(size, 7)
       const frames = new FrameWriter()
@@ -162,7 +162,7 @@ describe('frames', () => {
     }
   })
 
-  it('of a value say how long it may be served, in whole milliseconds, never less than none, and never longer than they live', () => {
+  it('carry a ttl in whole milliseconds, rounded down and clamped to the field', () => {
     for (const [ttl, seen] of [[0, 0], [-5, 0], [1.9, 1], [0xfffffffe, 0xfffffffe], [0xffffffff, 0xfffffffe], [2 ** 40, 0xfffffffe], [Infinity, Infinity]] as const) {
       expect(read([written(frames => { frames.value(1, plain(Uint8Array.of(1), ttl)) })])).to.deep.equal([[FrameType.value, 1, plain(Buffer.of(1), seen)]])
     }
@@ -178,7 +178,7 @@ describe('frames', () => {
   })
 
   describe('of a failure', () => {
-    it('are cut between characters, never inside one', () => {
+    it('truncate a long message between characters', () => {
       fc.assert(fc.property(fc.nat({ max: 4 }), fc.constantFrom('é', '日', '😀'), (offset, character) => {
         const message = 'x'.repeat(offset) + character.repeat(1_000)
         const [frame] = framesIn(written(frames => { frames.failed(1, { status: 1, message }) }))
@@ -189,7 +189,7 @@ describe('frames', () => {
       }))
     })
 
-    it('with a longer message are a protocol violation', () => {
+    it('with an overlong message are a protocol violation', () => {
       expect(readFailure(Buffer.alloc(HEAD_BYTES + 1 + MAX_MESSAGE_BYTES, 'x')).message).to.have.length(MAX_MESSAGE_BYTES)
       expect(() => readFailure(Buffer.alloc(HEAD_BYTES + 2 + MAX_MESSAGE_BYTES, 'x'))).to.throw(ProtocolViolationError)
     })
@@ -206,14 +206,14 @@ function gets (bytes: Uint8Array): Array<ReturnType<typeof readGet> & { id: numb
 const taken = (frames: FrameWriter): Uint8Array => Uint8Array.from(frames.take().subarray())
 
 describe('keys that are asked for together', () => {
-  it('share a frame, behind that of their trace', () => {
+  it('share a frame, which follows that of their trace context', () => {
     const bytes = written(frames => { frames.get(5, 'get', 'g', ['a', 'b'], { traceparent: 'parent', tracestate: 'state' }) })
     expect(gets(bytes)).to.deep.equal(['other', { id: 5, ask: 'get', group: 'g', keys: ['a', 'b'] }])
     const [trace] = framesIn(bytes)
     expect([trace?.type, trace?.id, trace?.rest.toString()]).to.deep.equal([FrameType.trace, 5, 'parent\nstate'])
   })
 
-  it('are asked for without the trace that is longer than one may be', () => {
+  it('are sent without a trace context that is too long', () => {
     const lengths = [MAX_TRACE_BYTES - 1, MAX_TRACE_BYTES].map(length => gets(written(frames => { frames.get(1, 'get', 'g', ['a'], { traceparent: 'x'.repeat(length) }) })).length)
     expect(lengths).to.deep.equal([2, 1])
   })
@@ -226,13 +226,13 @@ describe('keys that are asked for together', () => {
     }
   })
 
-  it('are refused in a frame that is longer than one which is not sent in parts', () => {
+  it('are refused in a frame that exceeds MAX_UNCUT_BYTES', () => {
     const fields = new FieldWriter().u8(1).u32(1).u8(0).shortText('g').u16(2)
     for (const key of ['k'.repeat(MAX_KEY_BYTES), 'm'.repeat(MAX_KEY_BYTES)]) fields.text(key)
     expect(() => readGet(fields.bytes)).to.throw(ProtocolViolationError, `at most ${MAX_UNCUT_BYTES}`)
   })
 
-  it('are refused when there are none, or more than may be', () => {
+  it('are refused if there are none, or more than MAX_BATCH_KEYS', () => {
     for (const count of [0, MAX_BATCH_KEYS + 1, 0xffff]) {
       const fields = new FieldWriter().u8(1).u32(1).u8(0).shortText('g').u16(count)
       for (let i = 0; i < count; i++) fields.text('')

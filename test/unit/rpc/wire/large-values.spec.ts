@@ -27,7 +27,7 @@ function typesIn (sends: readonly Uint8Array[]): number[] {
 }
 
 describe('a large value', () => {
-  it('leaves part by part, and does not hold up answers to what is asked meanwhile', async () => {
+  it('is sent in parts, and does not delay other answers', async () => {
     const { stream } = startAnsweringEnd({ get: () => plain(large()) })
     stream.receive(get(1))
     await nextTurn()
@@ -53,7 +53,7 @@ describe('a large value', () => {
     expect(stream.frames[0]?.rest.length).to.equal(5 + large().length)
   })
 
-  it('is dropped when its stream ends, without a word', async () => {
+  it('is dropped silently when its stream ends', async () => {
     const { stream, responder, closed } = startAnsweringEnd({ get: () => plain(large()) })
     stream.receive(get(1))
     await nextTurn()

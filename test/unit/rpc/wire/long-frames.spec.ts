@@ -28,7 +28,7 @@ const partOf = (id: number, left: number, piece: Uint8Array): Buffer => {
 describe('long frames', () => {
   const overhead = HEAD_BYTES + 5
   for (const length of [MAX_UNCUT_BYTES - overhead, MAX_UNCUT_BYTES - overhead + 1, 2 * PIECE_BYTES - overhead, 2 * PIECE_BYTES - overhead + 1, 1_000_000]) {
-    it(`come out as they went in: a value of ${length} bytes`, () => {
+    it(`survive a round trip with a value of ${length} bytes`, () => {
       const frames = new FrameWriter()
       const value = { ...plain(content(length), 5), tags: ['t'] }
       frames.value(7, value)
@@ -42,7 +42,7 @@ describe('long frames', () => {
     })
   }
 
-  it('leave one after the other, the shortest of those that wait first', () => {
+  it('are sent one at a time, the shortest first', () => {
     const frames = new FrameWriter()
     const lengths = new Map([[1, 6], [2, 9], [3, 2], [4, 4], [5, 2]])
     const add = (id: number): void => { frames.value(id, plain(content((lengths.get(id) ?? 0) * PIECE_BYTES, id), 5)) }
@@ -54,7 +54,7 @@ describe('long frames', () => {
     for (const { id, rest } of seen) expect(rest.subarray(5).equals(content((lengths.get(id) ?? 0) * PIECE_BYTES, id))).to.equal(true)
   })
 
-  it('are refused when too many bytes of them wait, and one is always taken', () => {
+  it('are refused when too many bytes are queued', () => {
     const frames = new FrameWriter()
     const large = plain(new Uint8Array(MAX_LONG_BYTES / 4), 5)
     for (let id = 1; id <= 3; id++) frames.value(id, large)
@@ -68,7 +68,7 @@ describe('long frames', () => {
   })
 })
 
-describe('parts', () => {
+describe('parts of a long frame', () => {
   const whole = Buffer.concat([Buffer.from([FrameType.value, 0, 0, 0, 9]), content(3 * PIECE_BYTES - HEAD_BYTES - 10)])
   const [one, two, three] = [0, 1, 2].map(i => whole.subarray(i * PIECE_BYTES, (i + 1) * PIECE_BYTES)) as [Buffer, Buffer, Buffer]
   const leftAfter = (count: number): number => whole.length - count * PIECE_BYTES
@@ -95,7 +95,7 @@ describe('parts', () => {
     })
   }
 
-  it('that are announced and do not come cost two megabytes of addresses, which nobody writes to', () => {
+  it('that are announced but never arrive reserve at most two megabytes', () => {
     const before = process.memoryUsage().arrayBuffers
     const assemblies = Array.from({ length: 50 }, () => {
       const assembly = new PartAssembler(new ByteBudget(Infinity))

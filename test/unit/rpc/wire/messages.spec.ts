@@ -43,7 +43,7 @@ const hex = (write: (frames: FrameWriter) => void): string => frameOf(write).toS
 describe('frames for many keys', () => {
   const asking = (group: string, keys: string[]): Buffer => frameOf(frames => { writeFrame(frames, 1, WARM_UP, { group, keys }) })
 
-  it('bring names and keys as they were, in ASCII or not', () => {
+  it('preserve group names and keys, in ASCII or not', () => {
     const ascii = fc.string({ unit: 'binary-ascii', maxLength: 40 })
     fc.assert(fc.property(fc.oneof(ascii, name), fc.oneof(fc.array(ascii, { minLength: 1 }), fc.array(name, { minLength: 1 })), (group, keys) => {
       const read = readFrame(WARM_UP, asking(group, keys))
@@ -51,7 +51,7 @@ describe('frames for many keys', () => {
     }))
   })
 
-  it('tell a name from the previous one whose letters are its bytes', () => {
+  it('do not confuse a UTF-8 name with a previous name that is its Latin-1 reading', () => {
     expect(['Ã©', 'é'].map(group => readFrame(WARM_UP, asking(group, ['k'])).group)).to.deep.equal(['Ã©', 'é'])
   })
 
@@ -72,13 +72,13 @@ describe('frames for many keys', () => {
 })
 
 describe('frames of removals', () => {
-  it('are refused when more was missed than anybody tells', () => {
+  it('are refused if a catch-up answer exceeds 16 MiB', () => {
     const long = Buffer.alloc(16 * 1024 * 1024 + HEAD_BYTES + 1)
     long[0] = MISSED.type
     expect(() => readFrame(MISSED, long)).to.throw(ProtocolViolationError, 'expected at most')
   })
 
-  it('come out as they went in', () => {
+  it('survive a round trip', () => {
     fc.assert(fc.property(removal, hop, ticket, newValue, (removal, hop, ticket, newValue) => {
       expect(readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) }))).to.deep.equal({ hop, ticket, removal })
       expect(readFrame(INVALIDATE, frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal }) }))).to.deep.equal({ ticket, removal })
@@ -90,7 +90,7 @@ describe('frames of removals', () => {
     expect(readFrame(MISSED, frameOf(frames => { writeFrame(frames, 1, MISSED, 'all') }))).to.equal('all')
   })
 
-  it('are these bytes: a test vector for other languages', () => {
+  it('match the test vectors of the protocol', () => {
     const [ticketHex, keysHex] = ['433fffffffffffff', '00' + '0167' + '0002' + '0003' + '6bc3a9' + '0000']
     const keys: Removal = { kind: 'keys', group: 'g', keys: ['ké', ''] }
     expect(hex(frames => { writeFrame(frames, 258, REMOVE, { ticket: Number.MAX_SAFE_INTEGER, removal: keys, hop: 'forwarded' }) })).to.equal('02' + '00000102' + '01' + ticketHex + keysHex)
@@ -110,13 +110,13 @@ describe('frames of removals', () => {
     for (const member of ['', 'x'.repeat(129), 'é'.repeat(65)]) expect(() => readFrame(PROBE, probeOf(member))).to.throw(ProtocolViolationError)
   })
 
-  it('say for how long somebody was away, in whole milliseconds, rather too many, up to what there is room for', () => {
+  it('carry the time of an absence in whole milliseconds, rounded up and clamped', () => {
     for (const [elapsed, seen] of [[-1, 0], [0, 0], [1.2, 2], [0xfffffffe, 0xfffffffe], [0xffffffff, 0xffffffff], [2 ** 40, 0xffffffff], [Infinity, 0xffffffff], [NaN, 0xffffffff]] as const) {
       expect(readFrame(CATCH_UP, frameOf(frames => { writeFrame(frames, 1, CATCH_UP, elapsed) })), String(elapsed)).to.equal(seen)
     }
   })
 
-  it('of more bytes than any member sends are a protocol violation: they would be worked on in one go', () => {
+  it('that exceed MAX_REMOVAL_BYTES are a protocol violation', () => {
     const frame = (keyBytes: number): Removal => ({ kind: 'keys', group: 'g', keys: Array.from({ length: 64 }, (_, i) => `${i}`.padEnd(keyBytes, 'x')) })
     for (const [removal, isTooLong] of [[frame(MAX_REMOVAL_BYTES / 64 - 10), false], [frame(MAX_REMOVAL_BYTES / 64 - 1), true]] as const) {
       const ways = [
@@ -163,13 +163,13 @@ describe('frames of removals', () => {
   describe('that were missed', () => {
     const missedOf = (missed: readonly Removal[]): readonly Announced[] | 'all' => readFrame(MISSED, frameOf(frames => { writeFrame(frames, 1, MISSED, missed.map((removal, ticket) => ({ ticket, removal }))) }))
 
-    it('are everything when they are more than a frame holds', () => {
+    it('are replaced by "all" if they do not fit into a frame', () => {
       const long: Removal = { kind: 'keys', group: 'g', keys: Array<string>(60).fill('k'.repeat(MAX_KEY_BYTES)) }
       expect(missedOf([long, long, long, long])).to.have.length(4)
       expect(missedOf([long, long, long, long, long])).to.equal('all')
     })
 
-    it('are everything when they are more than a log holds', () => {
+    it('are replaced by "all" if they do not fit into the log', () => {
       const tags = Array<Removal>(MAX_LOGGED_REMOVALS).fill({ kind: 'tag', group: 'g', tag: 't' })
       expect(missedOf(tags)).to.have.length(MAX_LOGGED_REMOVALS)
       expect(missedOf([...tags, { kind: 'all', group: 'g' }])).to.equal('all')
@@ -179,7 +179,7 @@ describe('frames of removals', () => {
       expect(missedOf([{ ...keys, keys: [...keys.keys, ''] }])).to.equal('all')
     })
 
-    it('are refused when a peer sends more, whatever it announces', () => {
+    it('are refused if a peer sends more than the log holds', () => {
       const bytes = Buffer.alloc(HEAD_BYTES + 5 + 10 * (MAX_LOGGED_REMOVALS + 1), 0)
       bytes[0] = MISSED.type
       bytes.writeUInt32BE(MAX_LOGGED_REMOVALS + 1, HEAD_BYTES + 1)
@@ -213,7 +213,7 @@ describe('figures of a member', () => {
     news: fc.record({ door: name, events: fc.array(fc.record({ kind: fc.constantFrom('join', 'leave', 'fail', 'dismiss'), ...event }), { maxLength: 3 }), missing: fc.array(fc.record(event), { maxLength: 3 }), holdings: fc.array(fc.record({ name, largest: fc.array(fc.record({ key: name, bytes: fc.nat() }), { maxLength: 2 }), beginnings: fc.array(fc.record({ beginning: name, bytes: fc.nat(), items: fc.nat() }), { maxLength: 2 }), slow: fc.array(fc.record({ key: name, ms: fc.nat(), ago: fc.nat() }), { maxLength: 2 }) }), { maxLength: 2 }) })
   }, { requiredKeys: ['version', 'runtime', 'process', 'waits', 'groups', 'hottest', 'held', 'past'] }) as unknown as fc.Arbitrary<Figures>
 
-  it('come out as they went in, and so does the question for them', () => {
+  it('survive a round trip, as does the request for them', () => {
     fc.assert(fc.property(figures, figures => {
       expect(readFrame(FIGURES.answer, frameOf(frames => { writeFrame(frames, 1, FIGURES.answer, figures) }))).to.deep.equal(figures)
     }))
