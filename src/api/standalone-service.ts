@@ -5,7 +5,7 @@ import { serviceCapabilities, serviceDependencies, type Libp2p, type PeerId, typ
 import { nextRound, setRealTimeout, systemClock } from '../util/clock.js'
 import { listenErrorOf } from '../transport/error-texts.js'
 import { GonePeers } from '../transport/gone-peers.js'
-import { leftoverTimers } from '../transport/leftover-timers.js'
+import { clearLeftoverTimer } from '../transport/leftover-timer.js'
 import { EventLoopHold } from '../transport/event-loop-hold.js'
 import { GroupcacheService } from './groupcache-service.js'
 import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from '../base/types/groupcache.js'
@@ -72,9 +72,8 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
       if (this.libp2p.status !== 'started') return
       // keeps the process running until the node has left the cluster
       this.#hold.ref()
-      const clearTimers = leftoverTimers(this.#components)
       await this.libp2p.stop()
-      clearTimers()
+      clearLeftoverTimer(this.#components.addressManager)
       // closed handles are gone after a round of the event loop. nextRound, because the setImmediate of
       // node:timers/promises recurses forever in Next.js 16.1
       for (let i = 0; i < QUEUE_TIMERS; i++) {
