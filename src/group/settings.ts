@@ -15,9 +15,11 @@ import {
   MAX_VALUE_BYTES
 } from '../util/constants.js'
 import {
-  booleanOption, durationOption, lifetimeOption, methodOption, nameOption, numberOption, oneOf, optionsObject,
+  booleanOption, durationOption, lifetime, lifetimeOption, methodOption, nameOption, numberOption, oneOf, optionsObject,
   refuse, sizeOption
 } from '../base/validation.js'
+import { messageOf } from '../base/errors.js'
+import { warnOnce } from '../util/warnings.js'
 import type { Clone } from '../store/decoded-value.js'
 import type { Codec, GroupOptions, HotOptions, LoadContext, StaleFor } from '../base/types/group.js'
 
@@ -120,7 +122,16 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
 }
 
 function staleOption<V> (what: string, value: GroupOptions<V>['staleIfError']): number | StaleFor<V> {
-  return typeof value === 'function' ? value : lifetimeOption(what, value, 0)
+  if (typeof value !== 'function') return lifetimeOption(what, value, 0)
+  return cached => {
+    try {
+      const time = value(cached)
+      return typeof time === 'string' ? lifetime('its result', time) : time
+    } catch (err) {
+      warnOnce('GROUPCACHE_STALE_FUNCTION', `a ${what} function failed, which counts as 0: ${messageOf(err)}`, what)
+      return 0
+    }
+  }
 }
 
 function hotSettings (hot: GroupOptions<unknown>['hot']): GroupSettings<unknown>['hot'] {

@@ -4,10 +4,10 @@ import './web-types.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** Milliseconds, or a string with one of the units ms, s, m, h and d: `'30s'`, `'1.5 h'`. */
+/** Milliseconds, or a string with a unit of the `ms` package: `'30s'`, `'1.5 h'`, `'2 days'`. */
 export type Duration = number | string
 
-/** Bytes, or a string with one of the units B, kB, MB, GB, KiB, MiB and GiB: `'200MB'`, `'10 MiB'`. */
+/** Bytes, or a string with a unit: `'200MB'`, `'10 MiB'`, `'512Mi'`. */
 export type Size = number | string
 
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
@@ -120,10 +120,10 @@ export interface HotOptions {
 }
 
 /**
- * Returns the milliseconds after its ttl for which a value may still be served. Must be pure and fast, because gets
+ * Returns the time after its ttl for which a value may still be served. Must be pure and fast, because gets
  * wait for it. If it throws, the result counts as 0.
  */
-export type StaleFor<V> = (value: V) => number
+export type StaleFor<V, Time extends Duration = number> = (value: V) => Time
 
 export interface GroupOptions<V> {
   /**
@@ -174,13 +174,13 @@ export interface GroupOptions<V> {
    *
    * @default 0
    */
-  staleWhileRevalidate?: Duration | StaleFor<V> | undefined
+  staleWhileRevalidate?: Duration | StaleFor<V, Duration> | undefined
   /**
    * For this long after its ttl, gets return the stale value if reloading it fails. A function returns the time for
    * each value.
    * @default 0
    */
-  staleIfError?: Duration | StaleFor<V> | undefined
+  staleIfError?: Duration | StaleFor<V, Duration> | undefined
   /**
    * For this long the group remembers a failed load, also one of `getOrSet`: calls that would try again fail at once
    * with the same error.

@@ -22,7 +22,7 @@ export class Config {
   }
 
   /** Flags and the environment have only strings, so a number may be one. Without a unit, its factor is 1. */
-  number (name: string, units: Units = {}, expected = 'a number'): number | undefined {
+  number (name: string, units?: Units, expected = 'a number'): number | undefined {
     return this.#read(name, expected, value => {
       if (typeof value !== 'string') return typeof value === 'number' ? value : undefined
       const isPlain = value.trim() !== '' && !AMBIGUOUS_NUMBER.test(value) && !Number.isNaN(Number(value))

@@ -238,7 +238,7 @@ export class KeyvGroupcache extends EventEmitter {
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     const held = isOther ? undefined : this.#take(id)
     const since = held?.since ?? this.#abandoned.get(id)
-    const ttl = expiry === undefined || expiry < EARLIEST_DATE ? expiry : Math.max(0, expiry - Date.now())
+    const ttl = typeof expiry !== 'number' || expiry < EARLIEST_DATE ? expiry : Math.max(0, expiry - Date.now())
     const options = { tags: tagsOf(this.#namespaceOf(key)), ttl }
     this.#timedOut.delete(id)
     this.#abandoned.delete(id)

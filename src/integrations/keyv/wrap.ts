@@ -3,8 +3,9 @@
 
 import { messageOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
-import { refuse } from '../../base/validation.js'
+import { lifetime, lifetimeOption, refuse } from '../../base/validation.js'
 import { warn } from '../../util/warnings.js'
+import type { Duration } from '../../index.js'
 
 /** A Keyv 5 or 6, or one of the `stores` of cache-manager. */
 export interface Wrapped {
@@ -15,10 +16,10 @@ export interface Wrapped {
 }
 
 export interface WrapOptions {
-  /** Milliseconds. @default the `ttl` of the Keyv */
-  ttl?: number | undefined
-  /** When fewer milliseconds are left, `wrap()` still returns the value, and renews it in the background. @default 0 */
-  refreshThreshold?: number | undefined
+  /** @default the `ttl` of the Keyv */
+  ttl?: Duration | undefined
+  /** When less time is left, `wrap()` still returns the value, and renews it in the background. @default 0 */
+  refreshThreshold?: Duration | undefined
 }
 
 interface FoundEntry { readonly value: unknown, readonly expires?: number | null | undefined }
@@ -40,8 +41,10 @@ export async function wrap<T> (
   keyv: Wrapped,
   key: string,
   make: () => T | Promise<T>,
-  { ttl, refreshThreshold = 0 }: WrapOptions = {}
+  options: WrapOptions = {}
 ): Promise<T> {
+  const ttl = typeof options.ttl === 'string' ? lifetime('ttl', options.ttl) : options.ttl
+  const refreshThreshold = lifetimeOption('refreshThreshold', options.refreshThreshold, 0)
   const { store } = keyv
   if (!isStore(store)) refuse('keyv', 'one whose store is a KeyvGroupcache', store)
   const { group } = store
