@@ -1,6 +1,7 @@
 // Checks options, once, where they come in. A message names the option, what was expected and what was given.
 
 import { InvalidParametersError } from '@libp2p/interface'
+import { distance } from 'fastest-levenshtein'
 import { isIP } from 'node:net'
 import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from '../util/constants.js'
 import { detached } from '../util/strings.js'
@@ -9,6 +10,8 @@ import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/u
 
 /** Characters of a DNS name, the dot at its end included. */
 const MAX_HOSTNAME = 254
+/** The edit distance up to which a name counts as misspelled. Two swapped letters are two edits. */
+const MAX_TYPOS = 2
 
 /** @throws InvalidParametersError */
 export function refuse (what: string, expected: string, value: unknown): never {
@@ -39,9 +42,22 @@ export function optionsObject<T extends object> (
   if (value === undefined) return {} as T
   if (isSignal(value)) refuse(what, 'an object of options, such as { signal }', value)
   for (const name of Object.keys(objectOption(what, value))) {
-    if (!(known as readonly string[]).includes(name)) refuse(what, `options among ${known.join(', ')}`, name)
+    if ((known as readonly string[]).includes(name)) continue
+    throw new InvalidParametersError(
+      `${what}: ${suggestion(name, known)}expected options among ${known.join(', ')}, got ${show(name)}`
+    )
   }
   return value
+}
+
+/** Suggests the known name that `name` misspells or extends, as `tll` and `ttlMs` do with `ttl`; or returns ''. */
+function suggestion (name: string, known: readonly string[]): string {
+  const typed = name.toLowerCase()
+  const editsTo = (option: string): number => distance(typed, option.toLowerCase())
+  const meant = known
+    .toSorted((a, b) => editsTo(a) - editsTo(b))
+    .find(option => editsTo(option) <= MAX_TYPOS || typed.includes(option.toLowerCase()))
+  return meant === undefined ? '' : `did you mean \`${meant}\`? `
 }
 
 export function objectOption<T> (what: string, value: T): T & object {
@@ -130,14 +146,23 @@ export function lifetimeOption (what: string, value: unknown, fallback: number):
   return value === undefined ? fallback : lifetime(what, value)
 }
 
-/** Checks that tags fit the wire format: well-formed, not empty, of limited length and number. Drops duplicates. */
+/**
+ * Checks that tags fit the wire format: well-formed, not empty, of limited length and number. Drops duplicates.
+ * @param max - Infinity accepts tags of any number and length: those of a load, which must not fail its get
+ */
 export function tagsOption (what: string, value: unknown, max: number = MAX_TAGS): string[] {
   if (value === undefined) return []
   if (!Array.isArray(value)) refuse(what, 'an array of strings', value)
+  const check = (tag: unknown): string =>
+    max === Infinity && typeof tag === 'string' && isLongTag(tag) ? tag : tagOption(`a tag in ${what}`, tag)
   // not map(), which skips the holes of a sparse array
-  const tags = [...new Set(Array.from(value, tag => tagOption(`a tag in ${what}`, tag)))]
+  const tags = [...new Set(Array.from(value, check))]
   if (tags.length > max) refuse(what, `at most ${max} tags`, value)
   return tags
+}
+
+export function isLongTag (tag: string): boolean {
+  return Buffer.byteLength(tag) > MAX_TAG_BYTES
 }
 
 export function tagOption (what: string, value: unknown): string {

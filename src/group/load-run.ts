@@ -2,7 +2,8 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { LoadError, messageOf, show } from '../base/errors.js'
-import { MAX_TAGS, UNSET_TTL } from '../util/constants.js'
+import { isLongTag } from '../base/validation.js'
+import { MAX_TAGS, MAX_TAG_BYTES, UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { warnOfLoader } from './loader-warnings.js'
 import type { Abortable } from '../util/cancellation.js'
@@ -119,8 +120,10 @@ export class LoadRun<V> {
     let { value, isError, ttl, tags = NO_TAGS } = this.#rows.get(key) as LoadedRow
     if (isError === true) throw new LoadError({ group: name, key, cause: value })
     const bytes = encoder.encode(key, value as V)
-    if (tags.length > MAX_TAGS) {
-      const problem = `gave ${this.#group.isMemoized ? 'a result' : show(key)} ${tags.length} tags, so it is not cached: the limit is ${MAX_TAGS}`
+    if (tags.length > MAX_TAGS || tags.some(isLongTag)) {
+      const excess = tags.length > MAX_TAGS ? `${tags.length} tags` : 'a tag that is too long'
+      const problem = `gave ${this.#group.isMemoized ? 'a result' : show(key)} ${excess}, so it is not cached: ` +
+        `the limit is ${MAX_TAGS} tags of ${MAX_TAG_BYTES} bytes`
       warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', name, problem)
       ttl = 0
       tags = NO_TAGS

@@ -58,6 +58,13 @@ describe('the tags of a value', () => {
     expect((await rejection(a.set(key, 0, { tags }))).message).to.include('expected at most 1024 tags')
   })
 
+  it('may be too long: callers get the value, and it is not cached', async () => {
+    const [cluster, tags] = [await sharedCluster('a', 'b', 'c'), ['茶'.repeat(90)]]
+    const { a } = await cluster.group(tagging(tags))
+    const key = cluster.key('b')
+    expect([await a.get(key), await a.getOrSet(key, () => 9, { tags }), await a.get(key)]).to.deep.equal([1, 9, 2])
+  })
+
   for (const end of ['stop', 'kill'] as const) {
     it(`stay with it, however many, after a ${end} of its owner`, async () => {
       const [cluster, tags] = [await startCluster(['a', 'b']), tagsOf(1_024)]

@@ -108,7 +108,7 @@ function check (rows: readonly Row[], settings: (options: never) => unknown): vo
         const err = thrownBy(() => given(value))
         expect(err).to.be.instanceOf(InvalidParametersError)
         const { message } = err as Error
-        expect(message).to.match(/^[\w .]+: expected .+, got .+/s)
+        expect(message).to.match(/^[\w .]+: (did you mean \S+ )?expected .+, got .+/s)
         expect(message.startsWith(option.split('.')[0] as string), message).to.equal(true)
         if (typeof value !== 'object' || value === null) expect(message.endsWith(`got ${show(value)}`), message).to.equal(true)
       })
@@ -133,7 +133,7 @@ describe('the options of a node:', () => {
   })
 
   it('a name that is mistyped is refused, and the message lists the known ones', () => {
-    expect(() => settingsOf({ clutser: 'x' } as never)).to.throw(InvalidParametersError, /options: expected options among cluster, .+, got "clutser"/)
+    expect(() => settingsOf({ clutser: 'x' } as never)).to.throw(InvalidParametersError, /options: did you mean `cluster`\? expected options among cluster, .+, got "clutser"/)
   })
 })
 
@@ -163,7 +163,7 @@ describe('the options of a group:', () => {
   check(groupRows, (options: GroupOptions<string>) => groupSettings(options))
 
   it('a name that is mistyped is refused, and the message lists the known ones', () => {
-    expect(() => groupSettings({ load, maxbytes: 5 } as never)).to.throw(InvalidParametersError, /group options: expected options among load, .+, got "maxbytes"/)
+    expect(() => groupSettings({ load, maxbytes: 5 } as never)).to.throw(InvalidParametersError, /group options: did you mean `maxBytes`\? expected options among load, .+, got "maxbytes"/)
   })
 
   it('load, encode and decode may be methods that use `this`', () => {
