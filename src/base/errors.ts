@@ -55,6 +55,22 @@ export function messageOf (thrown: unknown): string {
   }
 }
 
+/**
+ * Says in one line why something failed: the message of the innermost cause. An ORM wraps its driver's error in one
+ * that has only the query and its parameters, and Node.js reports a refused connection as an empty AggregateError.
+ *
+ * @param depth - how many causes to follow: they may form a cycle
+ */
+export function rootCauseOf (thrown: unknown, depth = 8): string {
+  try {
+    const { errors, cause = errors?.[0] } = thrown as { errors?: Error[], cause?: Partial<Error> }
+    const inner = depth > 0 && cause?.message !== undefined ? rootCauseOf(cause, depth - 1) : ''
+    return inner || messageOf(thrown).replaceAll(/\s+/g, ' ').trim()
+  } catch {
+    return messageOf(thrown)
+  }
+}
+
 /** How a wrong value is shown in a message: its type, and its text if that is short. */
 export function show (value: unknown): string {
   if (typeof value === 'string') {

@@ -1,7 +1,7 @@
 // One run of a loader: its timeout, its signal, its values, and what is measured of it.
 
 import { TimeoutError } from '@libp2p/interface'
-import { LoadError, messageOf, show } from '../base/errors.js'
+import { LoadError, rootCauseOf, show } from '../base/errors.js'
 import { isLongTag } from '../base/validation.js'
 import { MAX_TAGS, MAX_TAG_BYTES, UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
@@ -144,7 +144,7 @@ export class LoadRun<V> {
     let isNew = this.#isNew
     if (failure !== undefined) {
       group.counts.loadErrors++
-      if (outcome !== 'left') times.failed(messageOf(failure.cause), now)
+      if (outcome !== 'left') times.failed(rootCauseOf(failure.cause), now)
       if (!hasValues) isNew = this.keys.every(key => memory.roleOf(key) === undefined)
     }
     times.add(key, now - this.#begunAt, now, hasValues ? 'ok' : outcome, isNew)

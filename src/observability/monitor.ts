@@ -1,6 +1,6 @@
 // Reports what happens at a node to everyone who watches it: the metrics, the operator's log and the live page.
 
-import { messageOf, show } from '../base/errors.js'
+import { rootCauseOf, show } from '../base/errors.js'
 import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
 import { systemClock } from '../util/clock.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
@@ -87,7 +87,7 @@ export class Monitor {
       if (!isOver && now - warnedAt >= STALE_WARNING_INTERVAL) {
         warnedAt = now
         const text = `group ${show(group)} is serving stale values, because its loads have failed since ` +
-          `${new Date(since).toISOString()}: ${messageOf(reason)}`
+          `${new Date(since).toISOString()}: ${rootCauseOf(reason)}`
         this.log.always('warn', 'GROUPCACHE_OLD_VALUES', text, { group })
       } else if (isOver && warnedAt >= since) {
         const text = `group ${show(group)} is loading fresh values again, after ${Math.ceil((now - since) / 1_000)} s`

@@ -6,6 +6,7 @@ import { isLoopback } from '../transport/ip-ranges.js'
 import { hostAndPort } from '../transport/addresses.js'
 import { isTooSmall, loaderTrouble } from './troubles.js'
 import { show } from '../base/errors.js'
+import { escaped } from '../util/text.js'
 import { warningOf } from '../util/warnings.js'
 import type { Replaced } from './member-events.js'
 import type { RecentlyServed } from './recent.js'
@@ -106,7 +107,8 @@ export class OperatorLog {
   }
 
   /** Logs a change in the answers that callers get. If the log is off, emits a Node.js warning instead. */
-  always (level: LogLevel, code: string, line: string, fields?: LogFields): void {
+  always (level: LogLevel, code: string, message: string, fields?: LogFields): void {
+    const line = escaped(message)
     const { log, cluster } = this.#init
     const emit = (): void => {
       process.emitWarning(line, level === 'warn' ? warningOf(code) : { type: 'GroupcacheWarning', code })

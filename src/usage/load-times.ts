@@ -1,6 +1,7 @@
 // How the loads of a group went: how long they took, which were slowest, and why the last one failed.
 
 import { messageOf } from '../base/errors.js'
+import { truncated } from '../util/text.js'
 import { EvictedKeys } from './evicted-keys.js'
 import { Outage } from './outage.js'
 import { SLOW_GET } from './waits.js'
@@ -54,7 +55,7 @@ export class LoadTimes {
   }
 
   failed (reason: string, now: number): void {
-    this.#failure = { reason: reason.slice(0, MAX_REASON).toWellFormed(), at: now }
+    this.#failure = { reason: truncated(reason, MAX_REASON).toWellFormed(), at: now }
   }
 
   /**

@@ -2,6 +2,7 @@
 // codes, and `node --disable-warning=<code>` silences one.
 
 import { addTo } from './limits.js'
+import { escaped } from './text.js'
 
 /** @param subject - the member or address that the warning is about, if it may be given for several */
 export type Warn = (code: string, message: string, subject?: string) => void
@@ -12,7 +13,7 @@ export function warningOf (code: string): { type: string, code: string, detail: 
 }
 
 export function warn (code: string, message: string): void {
-  process.emitWarning(message, warningOf(code))
+  process.emitWarning(escaped(message), warningOf(code))
 }
 
 /** Wraps `emit` so that it runs once for each code and subject, for at most `maxSubjects` per code. */

@@ -2,6 +2,7 @@
 
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../base/errors.js'
+import { escaped } from '../../util/text.js'
 import { VERSION } from '../../util/constants.js'
 import { check } from './check.js'
 import { CliError } from './cli-error.js'
@@ -42,7 +43,7 @@ export async function run ([name, ...args]: readonly string[], shell: MainShell)
     // an option that the library refuses is a wrong command line, too
     const isUsage = err instanceof Error && err.name === 'InvalidParametersError'
     const { message, exitCode } = err instanceof CliError ? err : new CliError(messageOf(err), isUsage ? 2 : 1)
-    shell.printError(`groupcache: ${message}`)
+    shell.printError(`groupcache: ${escaped(message)}`)
     return exitCode
   }
 }

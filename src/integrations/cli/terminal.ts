@@ -1,6 +1,9 @@
 // Lays out text for a terminal: tables, wrapped lines, and the reasons of a verdict.
 
+import { escaped, truncated } from '../../util/text.js'
 import type { Verdict } from '../http-server/dashboard/verdict.js'
+
+export { escaped }
 
 /** The width of the output, in columns. */
 export const WIDTH = 100
@@ -20,12 +23,6 @@ export function table (head: string[], rows: Array<Array<string | number>>, maxW
   return [head, ...rows].map((_, row) => columns.map(cells => cells[row]).join('  ').trimEnd()).join('\n')
 }
 
-function truncated (text: string, maxWidth: number): string {
-  if (text.length <= maxWidth) return text
-  const end = Math.floor(maxWidth / 2)
-  return `${text.slice(0, maxWidth - end - 1).toWellFormed()}…${text.slice(-end).toWellFormed()}`
-}
-
 /** Wraps a paragraph between words. @param prefix - of the first line; the others are indented by two spaces */
 export function wrapped (text: string, prefix = '  '): string {
   const lines: string[] = []
@@ -40,12 +37,4 @@ export function wrapped (text: string, prefix = '  '): string {
 /** Each reason with its advice, as a paragraph. */
 export function reasonsOf ({ reasons, help }: Verdict, prefix?: string): string[] {
   return reasons.map((reason, i) => wrapped(`${escaped(reason)}. ${help[i]?.advice ?? ''}`.trimEnd(), prefix))
-}
-
-/** Escapes the characters in an untrusted string that would control the terminal. */
-export function escaped (text: string): string {
-  return text.replaceAll(
-    /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu,
-    char => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`
-  )
 }

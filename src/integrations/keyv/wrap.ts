@@ -1,7 +1,7 @@
 // A `wrap()` that Keyv lacks and cache-manager cannot provide: it makes a value once for the cluster, however long that
 // takes, and waiting callers notice a failure.
 
-import { messageOf } from '../../base/errors.js'
+import { rootCauseOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
 import { lifetime, lifetimeOption, refuse } from '../../base/validation.js'
 import { warn } from '../../util/warnings.js'
@@ -118,7 +118,7 @@ function emitError (store: KeyvGroupcache, err: unknown): void {
     if (!warned.has(store)) {
       warn(
         'GROUPCACHE_LOADER_FAILS',
-        `wrap() could not refresh a value; keyv.on('error') reports each such failure: ${messageOf(err)}`
+        `wrap() could not refresh a value; keyv.on('error') reports each such failure: ${rootCauseOf(err)}`
       )
     }
     warned.add(store)
