@@ -1,24 +1,31 @@
 // Reads the cluster's secret and the HTTP server's token, and explains why a token is malformed.
 
-import { parseEnv } from 'node:util'
 import { CliError } from './cli-error.js'
 import { readBytes, unicodeText, windows1252Text } from './files.js'
 import type { Parsed, Shell } from './command.js'
 
 /**
- * A line of an env file. A bare secret may have `=` too, as base64 does. So the name has to look like a variable's,
- * or the value has to be long enough for a secret.
+ * A variable of an env file. Its value is quoted, or ends with its line or at a `#`. Not `util.parseEnv`, whose results
+ * differ between versions of Node.js.
  */
-const ASSIGNMENT = /^(?:export\s+)?(?:(?:[A-Z_]+|[a-z_]+|[A-Z\d]+_[A-Z\d_]+) *=(?!=)|[A-Za-z_]\w*=[^=].{7})/m
-/** The last line of such a secret may look like an assignment. */
-const WRAPPED_BASE64 = /^[A-Za-z\d+/]{60,}\r?\n/
+const ASSIGNMENT =
+  /^\s*(?:export\s+)?([\w.-]+)[\t\p{Zs}]*=[\t\p{Zs}]*(?:(["'`])((?:(?!\2)[^])*)\2(?=\s*(?:#|$))|([^#\r\n]*))/gmu
+/**
+ * What an env file has and a generated password lacks, though it may contain `=`: the word `export`, a name in capitals
+ * with an underscore, a name that ends with a word for a secret, or a quoted value.
+ */
+const ENV_FILE = [
+  /^\s*(?:export\s.*=|[A-Z][A-Z\d]+(?:_[A-Z\d]{2,})+\s*=|\w+\s*=\s*(["']).*\1$)/m,
+  /^\s*(?:\w*(?:secret|token|password)|(?:\w+_)?key)\s*=/im
+]
+const OWN_VARIABLE = /GROUPCACHE_(?:SECRET|TOKEN)/i
 
 /**
  * Reads the cluster's secret or the HTTP server's token. Takes it from the environment or a file, never from the
  * command line, which other users of a machine can read: the file of `--token-file`, else `GROUPCACHE_TOKEN`, else the
  * file of `GROUPCACHE_TOKEN_FILE`, else the file that a configuration names.
  *
- * @returns for a file: its secret; then, if it differs, the whole text, which version 0.1 takes for the secret
+ * @returns for a file: its secret; then, if it differs, the whole text, for applications that read it as it is
  * @throws CliError
  */
 export async function secretsIn (
@@ -43,14 +50,25 @@ export async function secretsIn (
   return [...new Set([secret, asIs])]
 }
 
-/** Drops comment lines. Of an env file, returns `variable`, or else its only variable. */
+/**
+ * Returns the text without its comment lines, unless it is an env file. Of that, returns `variable`; or else its only
+ * variable, provided that the file mentions none of ours.
+ */
 function secretIn (text: string, variable: string): string | undefined {
-  // a single word is a secret even if it begins with #
-  const content = /[\s=]/.test(text) ? text.replaceAll(/^\s*#.*\s*/gm, '').trim() : text
-  if (!ASSIGNMENT.test(content) || WRAPPED_BASE64.test(content)) return content
-  const variables = parseEnv(content)
-  const values = Object.values(variables)
-  return variables[variable] ?? (values.length === 1 ? values[0] : undefined)
+  // a single word is a password even if it begins with #
+  if (!/\s/.test(text) && !isEnvFile(text.replace(/^#+/, ''))) return text
+  const content = text.replaceAll(/^\s*#.*\s*/gm, '').trim()
+  const assignments = [...content.matchAll(ASSIGNMENT)]
+  const mentionsOurs = OWN_VARIABLE.test(text)
+  // under a comment that names our variable, any `NAME=value` is a variable. Base64 has `=` only at its end
+  if (assignments.length < 2 && !isEnvFile(content) && !(mentionsOurs && /=[^=]/.test(content))) return content
+  const isAnyName = assignments.length === 1 && !mentionsOurs
+  const [, , quote, quoted, plain] = assignments.findLast(([, name]) => isAnyName || name === variable) ?? []
+  return (quote === '"' ? quoted?.replaceAll('\\n', '\n') : quoted ?? plain?.trim())?.replaceAll('\r', '')
+}
+
+function isEnvFile (text: string): boolean {
+  return [OWN_VARIABLE, ...ENV_FILE].some(sign => sign.test(text))
 }
 
 /** Characters that no token has, by kind. The first that matches is named. */

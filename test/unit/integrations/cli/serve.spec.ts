@@ -135,6 +135,7 @@ describe('the files of the program, as people save them', () => {
   it('may be env files, with comments and other variables', async () => {
     const files = [
       '# ours\nthe-real-secret\n',
+      'SENTRY_DSN= \nGROUPCACHE_SECRET=the-real-secret\nNOTE="two\nGROUPCACHE_SECRET=lines"',
       '# ours\r\nCACHE_SECRET=the-real-secret\r\n  # until May\r\n',
       'GROUPCACHE_SECRET=the-real-secret # until May',
       'export K8S_SECRET = \'the-real-secret\'',
@@ -149,10 +150,13 @@ describe('the files of the program, as people save them', () => {
   it('are refused if they are templates that were not filled in', async () => {
     const templates = [
       'GROUPCACHE_SECRET=', 'GROUPCACHE_SECRET=""', 'export cache_secret=\n', 'CACHE_SECRET= # fill in',
-      '# put the secret here', '#GROUPCACHE_SECRET=commented-out', 'GROUPCACHE_SECRET=\nOTHER=something-else'
+      '# put the secret here', '#GROUPCACHE_SECRET=commented-out', 'GROUPCACHE_SECRET= \nOTHER=something-else'
     ]
     for (const file of templates) {
       expect((await rejection(options(file, 'secret-file'))).message, file).to.match(/the secret in .* is empty$/)
+    }
+    for (const file of ['# GROUPCACHE_SECRET=\nmode=production', 'GROUPCACHE_TOKEN=the-token', 'GROUPCACHE_SECRET: x']) {
+      expect((await rejection(options(file, 'secret-file'))).message, file).to.include('expected GROUPCACHE_SECRET')
     }
     const { message } = await rejection(options('ONE=something\nOTHER=something-else', 'token-file'))
     expect(message).to.match(/^--token-file: expected GROUPCACHE_TOKEN among the variables in /)
@@ -160,7 +164,7 @@ describe('the files of the program, as people save them', () => {
 
   it('may be bare secrets that resemble a variable or a comment', async () => {
     const base64 = 'q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA='
-    for (const secret of [base64, `${'Ab'.repeat(32)}\n${base64}`, `${'Ab'.repeat(32)}\nabc=`, 'JBSWY3DPEHPK3PX=', '#r4nd0m!pw', 'r4nd0m#Pw=1']) {
+    for (const secret of [base64, `${'Ab'.repeat(32)}\n${base64}`, `${'Ab'.repeat(32)}\nabc=`, 'JBSWY3DPEHPK3PX=', '#r4nd=0m!pw', 'r4=nd0m&pass#Pw', 'a_b=#r4nd0m']) {
       expect((await options(`${secret}\n`, 'secret-file')).node.secret).to.equal(secret)
     }
   })
