@@ -4,7 +4,6 @@ import { Resolver, lookup } from 'node:dns/promises'
 import {
   durationOption, functionOption, hostnameOption, objectOption, optionsObject, portOption
 } from '../base/validation.js'
-import { onAbortOf } from '../util/abort-signal.js'
 import { FailureFilter } from '../base/failure-filter.js'
 import { NameRecords, type NameResolver } from './name-records.js'
 import { polling } from './polling.js'
@@ -67,14 +66,19 @@ export function dns (init: DnsInit): Discovery {
   return context => {
     const records = new NameRecords(hostname, port)
     const filter = new FailureFilter()
-    return polling(context, {
+    /** Its slow queries go on after their round, because the next round uses their answers. */
+    let system: Resolver | undefined
+    const source = polling(context, {
       ...known,
       what: `dns ${hostname}`,
       interval,
       eager: EAGER,
       query: async ({ signal }) => {
+        system?.cancel()
+        // a new one for each round, because the system's name servers may have changed
+        system = new Resolver(QUERY)
         const { addresses, failure } = await (resolver === undefined
-          ? withSystemResolver(signal, system => records.addresses(system, searchNames(hostname)))
+          ? records.addresses(Object.assign(system, { lookup }), searchNames(hostname), signal)
           : records.addresses(resolver))
         if (failure === undefined) filter.recovers()
         else if (filter.isNew(failure)) {
@@ -83,17 +87,14 @@ export function dns (init: DnsInit): Discovery {
         return addresses
       }
     })
+    return {
+      ...source,
+      stop () {
+        system?.cancel()
+        return source.stop()
+      }
+    }
   }
-}
-
-/**
- * Runs `work` with a new resolver, because the system's name servers may have changed. Removes its abort listener
- * afterwards: Node.js would keep the signal, and so the resolver, alive as long as the listener is there.
- */
-function withSystemResolver<T> (signal: AbortSignal, work: (resolver: NameResolver) => Promise<T>): Promise<T> {
-  const resolver = Object.assign(new Resolver(QUERY), { lookup })
-  const stopListening = onAbortOf(signal, () => { resolver.cancel() })
-  return work(resolver).finally(stopListening)
 }
 
 function checkResolver (resolver: unknown): void {

@@ -4,6 +4,7 @@ import { isIP } from 'node:net'
 import { messageOf, show } from '../base/errors.js'
 import { isPort } from '../base/validation.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../util/constants.js'
+import { systemClock, within } from '../util/clock.js'
 import { Concurrency } from '../util/concurrency.js'
 
 /** The part of node:dns/promises' `Resolver` that is used, so that one with other servers can be given. */
@@ -19,8 +20,21 @@ export interface NameResolver {
 const ABSENT: readonly unknown[] = ['ENOTFOUND', 'ENODATA']
 /** The most failures that one message lists. */
 const MAX_FAILURES = 4
+/** Milliseconds for which the search waits for one form of a name before it asks for the next form too. */
+const NEXT_NAME_AFTER = 400
 
 interface Target { name: string, port: number }
+
+/** `any` is the system's look-up. */
+type RecordType = 'A' | 'AAAA' | 'SRV' | 'any'
+interface Query { send: (resolver: NameResolver, name: string) => unknown, isValid: (record: unknown) => boolean }
+
+const QUERIES: Record<RecordType, Query> = {
+  A: { send: (resolver, name) => resolver.resolve4(name), isValid: isAddress(4) },
+  AAAA: { send: (resolver, name) => resolver.resolve6(name), isValid: isAddress(6) },
+  SRV: { send: (resolver, name) => resolver.resolveSrv(name), isValid: isTarget },
+  any: { send: (resolver, name) => resolver.lookup?.(name, { all: true }), isValid: isEntry }
+}
 
 export class NameRecords {
   readonly #hostname: string
@@ -42,7 +56,8 @@ export class NameRecords {
    */
   async addresses (
     resolver: NameResolver,
-    names = [this.#hostname]
+    names = [this.#hostname],
+    signal?: AbortSignal
   ): Promise<{ addresses: string[], failure: Error | undefined }> {
     const hostname = this.#hostname
     const known = this.#known
@@ -50,42 +65,48 @@ export class NameRecords {
     const answers = new Map<string, unknown[]>()
     const failures = new Map<string, unknown>()
 
-    async function ask<T> (
-      query: string,
-      send: () => unknown,
-      isValid: (record: unknown) => record is T
-    ): Promise<T[]> {
-      let records = (known.get(query) ?? []) as T[]
+    /** Until the answer comes, and if the query fails, `answers` has the previous answer. */
+    async function ask (type: RecordType, name: string): Promise<void> {
+      const query = `${type} ${name}`
+      const previous = known.get(query) ?? []
+      const { send, isValid } = QUERIES[type]
+      if (!answers.has(query)) answers.set(query, previous)
       try {
-        records = validRecords(query, await send(), isValid)
+        answers.set(query, validRecords(query, await send(resolver, name), isValid))
       } catch (err) {
         // the system's look-up also reports "not found" if it could not ask, for example without a free file descriptor
-        const isAnswer = !query.startsWith('any') || records.length === 0
-        if (isAnswer && ABSENT.includes((err as NodeJS.ErrnoException | undefined)?.code)) return []
-        failures.set(query, err)
+        const isAnswer = type !== 'any' || previous.length === 0
+        if (isAnswer && ABSENT.includes((err as NodeJS.ErrnoException | undefined)?.code)) answers.delete(query)
+        else failures.set(query, err)
       }
-      answers.set(query, records)
-      return records
     }
 
-    /** The records of the first name that has any. A failure ends the search: a later name may be somebody else's. */
-    async function search<T> (names: string[], queries: (name: string) => Array<Promise<T[]>>): Promise<T[]> {
+    /**
+     * Returns the records of the first name that has any. A search domain that fails or is slow hides no later name,
+     * unless it had records before: then the later name is somebody else's.
+     */
+    async function search<T> (types: RecordType[], names: string[]): Promise<T[]> {
+      const found = (): unknown[] | undefined => names
+        .map(name => types.flatMap(type => answers.get(`${type} ${name}`) ?? []))
+        .find(records => records.length > 0)
+      const queries: Array<Promise<unknown>> = []
       for (const name of names) {
-        const found = (await Promise.all(queries(name))).flat()
-        if (found.length > 0 || failures.size > 0) return found
+        signal?.throwIfAborted()
+        const answered = Promise.all(types.map(type => ask(type, name)))
+        queries.push(answered)
+        await (name === names.at(-1) ? answered : within(systemClock, NEXT_NAME_AFTER, answered, () => {}))
+        if (found() !== undefined) return found() as T[]
       }
-      return []
+      await Promise.all(queries)
+      return (found() ?? []) as T[]
     }
 
     /** Asks the name servers, which know all members; then the system, which may know other names, in /etc/hosts. */
     async function resolveHost (host: string, names: string[]): Promise<string[]> {
       if (isIP(host) !== 0) return [host]
-      const found = await search(names, name => [
-        ask(`A ${name}`, () => resolver.resolve4(name), isAddress(4)),
-        ask(`AAAA ${name}`, () => resolver.resolve6(name), isAddress(6))
-      ])
+      const found = await search<string>(['A', 'AAAA'], names)
       if (found.length > 0 || resolver.lookup === undefined) return found
-      const entries = await ask(`any ${host}`, () => resolver.lookup?.(host, { all: true }), isEntry)
+      const entries = await search<{ address: string }>(['any'], [host])
       // the system knows the name, so it does not matter that the name servers did not answer
       if (entries.length > 0) {
         for (const name of names) for (const type of ['A', 'AAAA']) failures.delete(`${type} ${name}`)
@@ -94,9 +115,7 @@ export class NameRecords {
     }
 
     const isService = hostname.startsWith('_')
-    const targets = isService
-      ? await search(names, name => [ask(`SRV ${name}`, () => resolver.resolveSrv(name), isTarget)])
-      : [{ name: hostname, port: 0 }]
+    const targets = isService ? await search<Target>(['SRV'], names) : [{ name: hostname, port: 0 }]
     const first = targets.sort((a, b) => a.name < b.name ? -1 : 1).slice(0, MAX_LISTED_ADDRESSES)
     // new for each round, because a query that is never answered keeps its slot
     const lookups = new Concurrency(MAX_LIST_DIALS)
@@ -117,7 +136,7 @@ function errorOf (hostname: string, failures: unknown[]): Error {
   return new Error(`${hostname} could not be resolved: ${reasons.join('; ')}`, { cause: failures[0] })
 }
 
-function validRecords<T> (query: string, answer: unknown, isValid: (record: unknown) => record is T): T[] {
+function validRecords (query: string, answer: unknown, isValid: Query['isValid']): unknown[] {
   if (!Array.isArray(answer)) throw new TypeError(`${query}: expected an array of records, got ${show(answer)}`)
   const records = answer.filter(isValid)
   if (records.length > 0 || answer.length === 0) return records
