@@ -10,6 +10,7 @@ import { tcp } from '@libp2p/tcp'
 import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/constants.js'
 import { ownGossipsub } from '../transport/own-gossipsub.js'
 import { lockWithoutTimers } from '../transport/peer-store-lock.js'
+import { listenInRanges, parseAddresses } from '../transport/port-ranges.js'
 import { announcePublicAddresses } from '../transport/public-addresses.js'
 import { withOwnMeters } from '../transport/traffic-meters.js'
 import { newsTopicOf } from '../rpc/news-topic.js'
@@ -28,6 +29,8 @@ import type {
   StandaloneGroupcache
 } from '../base/types/groupcache.js'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
+import type { TransportManager } from '@libp2p/interface-internal'
+import type { Multiaddr } from '@multiformats/multiaddr'
 
 /**
  * Without this, workers of node:cluster (and so of PM2) would share one port and be mistaken for each other. libp2p's
@@ -42,12 +45,13 @@ export async function createGroupcache (options: GroupcacheOptions = {}): Promis
     options,
     [...INIT_OPTIONS, 'listen', 'announce', 'privateKey', 'secret', 'allow', 'metrics']
   )
+  const ranges = (addressesOption('listen', listen) ?? [listenByDefault()]).map(text => parseAddresses(text, 'listen'))
   const addresses = {
-    listen: addressesOption('listen', listen) ?? [listenByDefault()],
-    announce: addressesOption('announce', announce) ?? []
+    listen: ranges.map(([first]) => String(first)),
+    announce: (addressesOption('announce', announce) ?? []).map(text => String(parseAddress(text, 'announce')))
   }
   const transport = tcp({ inboundSocketInactivityTimeout: 0, outboundSocketInactivityTimeout: 0, listenOpts: OWN_PORT })
-  const cache = await buildStandalone({ init, addresses, transport, privateKey, secret, allow, metrics })
+  const cache = await buildStandalone({ init, addresses, ranges, transport, privateKey, secret, allow, metrics })
   await cache.start()
   await cache.ownersFound()
   const exposed = secret === undefined && allow === undefined ? addresses.listen.filter(isExposed) : []
@@ -71,7 +75,7 @@ function addressesOption (what: string, value: unknown): string[] | undefined {
   if (!Array.isArray(value) || !value.every(address => typeof address === 'string')) {
     refuse(what, 'an array of multiaddrs or of host:port', value)
   }
-  return Array.from(value, address => parseAddress(address, what).toString())
+  return [...value]
 }
 
 /** Every member connects to every other, twice if both dial. libp2p's default refuses connections from 300 on. */
@@ -87,6 +91,8 @@ type NodeOptions = { [Name in 'privateKey' | 'metrics' | 'secret' | 'allow']?: G
 interface StandaloneInit extends NodeOptions {
   init: GroupcacheInit
   addresses: { listen: string[], announce: string[] }
+  /** For each listen address, its alternatives in order, beginning with itself. */
+  ranges?: Multiaddr[][]
   transport: NonNullable<Libp2pOptions['transports']>[number]
 }
 
@@ -94,6 +100,7 @@ interface StandaloneInit extends NodeOptions {
 export async function buildStandalone ({
   init,
   addresses,
+  ranges = [],
   transport,
   privateKey,
   metrics,
@@ -130,7 +137,8 @@ export async function buildStandalone ({
     services: {
       identify: identify(),
       pubsub: (components: GossipSubComponents) => ownGossipsub(components, topics),
-      groupcache: (components: GroupcacheComponents) => {
+      groupcache: (components: GroupcacheComponents & { transportManager: TransportManager }) => {
+        listenInRanges(components.transportManager, ranges)
         lockWithoutTimers(components.peerStore)
         announcePublicAddresses(components.addressManager)
         cache = new StandaloneService(components, init, mayJoin)

@@ -7,7 +7,7 @@ import { Concurrency } from '../util/concurrency.js'
 import { MAX_LISTED_ADDRESSES, MAX_LIST_DIALS } from '../util/constants.js'
 import { optionsObject, refuse } from '../base/validation.js'
 import { AddressList, isOwn } from './address-list.js'
-import { listedAddress } from './read-list.js'
+import { parseAddresses } from '../transport/port-ranges.js'
 import type { Discovery } from '../base/types/groupcache.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -40,6 +40,7 @@ const TRY_OTHERS_AFTER = 1_000
 /**
  * Dials each address, and keeps it connected forever: a seed that is down is redialled with jittered
  * backoff of up to 10 s. Addresses need no peer id: `cache-0.internal:4001` is enough.
+ * `cache-0.internal:4001-4016` stands for one address for each port.
  * This node's own address among them does nothing. A name may resolve to several members, this node
  * among them, and the system always returns the same one first, so all of them are dialled. Only the first 1,000
  * addresses count.
@@ -53,7 +54,7 @@ export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: B
   const known = optionsObject('bootstrap options', init, ['clock', 'random', 'lookup'])
   const { clock = systemClock, random = Math.random } = known
   const lookup: Lookup = known.lookup ?? systemLookup
-  const listed = Array.from(addresses as ReadonlyArray<string | Multiaddr>, listedAddress)
+  const listed = Array.from(addresses as ReadonlyArray<string | Multiaddr>, address => parseAddresses(address)).flat()
   // an address that is listed twice is dialled once
   const seeds = [...new Map(listed.map(seed => [seed.toString(), seed])).values()]
   return context => {

@@ -4,6 +4,7 @@ import { Resolver, lookup } from 'node:dns/promises'
 import {
   durationOption, functionOption, hostnameOption, objectOption, optionsObject, portOption
 } from '../base/validation.js'
+import { PORT_RANGE, parseAddresses } from '../transport/port-ranges.js'
 import { FailureFilter } from '../base/failure-filter.js'
 import { NameRecords, type NameResolver } from './name-records.js'
 import { polling } from './polling.js'
@@ -20,9 +21,9 @@ export interface DnsInit {
   hostname: string
   /**
    * The port on which the members listen. Required unless `hostname` is an SRV name; there it overrides the records'
-   * ports.
+   * ports. With a range such as `'4001-4016'`, each port is tried.
    */
-  port?: number | undefined
+  port?: number | string | undefined
   /** Time between two look-ups, give or take a quarter. @default 10_000 */
   interval?: Duration | undefined
   /**
@@ -59,7 +60,7 @@ export function dns (init: DnsInit): Discovery {
     'random'
   ])
   const hostname = hostnameOption('dns hostname', known.hostname)
-  const port = known.port === undefined && hostname.startsWith('_') ? undefined : portOption('dns port', known.port)
+  const port = known.port === undefined && hostname.startsWith('_') ? undefined : portsOption(known.port)
   const interval = durationOption('dns interval', known.interval, 10_000)
   const { resolver } = known
   if (resolver !== undefined) checkResolver(resolver)
@@ -95,6 +96,13 @@ export function dns (init: DnsInit): Discovery {
       }
     }
   }
+}
+
+function portsOption (value: unknown): number | string {
+  if (typeof value !== 'string' || PORT_RANGE.exec(value)?.index !== 0) return portOption('dns port', value)
+  // refuses an invalid range now, and not at each look-up
+  parseAddresses(`/tcp/${value}`, 'dns port')
+  return value
 }
 
 function checkResolver (resolver: unknown): void {

@@ -38,11 +38,11 @@ const QUERIES: Record<RecordType, Query> = {
 
 export class NameRecords {
   readonly #hostname: string
-  readonly #port: number | undefined
+  readonly #port: number | string | undefined
   /** The latest answer to each query of the last round. It is reused when that query fails. */
   #known = new Map<string, unknown[]>()
 
-  constructor (hostname: string, port: number | undefined) {
+  constructor (hostname: string, port: number | string | undefined) {
     this.#hostname = hostname
     this.#port = port
   }

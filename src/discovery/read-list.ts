@@ -1,17 +1,9 @@
 // Parses the lists of addresses that the user and discovery sources supply.
 
 import { messageOf, show } from '../base/errors.js'
-import { parseAddress } from '../transport/addresses.js'
+import { parseAddresses } from '../transport/port-ranges.js'
 import { MAX_LISTED_ADDRESSES } from '../util/constants.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
-
-/**
- * Parses an address without the whitespace and byte order mark that a file or a split string leaves around it.
- * @throws InvalidParametersError
- */
-export function listedAddress (item: string | Multiaddr): Multiaddr {
-  return parseAddress(typeof item === 'string' ? item.trim() : item)
-}
 
 /**
  * Parses a list, which may be endless, up to MAX_LISTED_ADDRESSES items.
@@ -28,19 +20,18 @@ export function readList (list: unknown, known: readonly Multiaddr[] = []): { ad
   const faults: string[] = []
   let count = 0
   for (const item of list as Iterable<string>) {
-    if (++count > MAX_LISTED_ADDRESSES) {
+    if (Math.max(count++, unique.size) >= MAX_LISTED_ADDRESSES) {
       faults.push(`only the first ${MAX_LISTED_ADDRESSES} addresses are used`)
       break
     }
     try {
-      const address = listedAddress(item)
-      unique.set(address.toString(), address)
+      for (const address of parseAddresses(item)) unique.set(address.toString(), address)
     } catch (err) {
       // a single example is enough to find what is wrong
       faults[0] ??= messageOf(err)
     }
   }
-  const addresses = [...unique.values()]
+  const addresses = [...unique.values()].slice(0, MAX_LISTED_ADDRESSES)
   if (faults.length === 0) return { addresses }
   return { addresses: unique.size === 0 ? [] : readList([...addresses, ...known]).addresses, fault: faults.join('; ') }
 }

@@ -1,6 +1,6 @@
 // Turns the flags, the environment and the config file of `serve` into options for a member and its HTTP server.
 
-import { defined, portOption } from '../../base/validation.js'
+import { defined } from '../../base/validation.js'
 import { bootstrap, dns, host, mdns, type Discovery, type GroupcacheOptions } from '../../index.js'
 import { CliError } from './cli-error.js'
 import { Config, fromEnvironment, fromFile } from './config.js'
@@ -60,13 +60,13 @@ export async function serveOptions (flags: Parsed['flags'], env: Shell['env'], i
 }
 
 function discoveryOf (words: readonly string[]): Discovery[] {
-  const seeds = words.filter(word => /^[/[]|^[^:]+:\d+$/.test(word))
+  const seeds = words.filter(word => /^[/[]|^[^:]+:[\d-]+$/.test(word))
   const others = words.filter(word => !seeds.includes(word) && word !== 'none').map(word => {
     if (word === 'mdns') return mdns()
     if (word === 'host') return host()
     const [how, hostname, port] = word.split(':')
     if (how === 'dns' && hostname !== undefined) {
-      return dns({ hostname, port: port === undefined ? undefined : portOption('dns port', Number(port) || port) })
+      return dns({ hostname, port: Number(port) || port })
     }
     throw new CliError('discovery: expected mdns, host, none, dns:NAME:PORT, dns:SRV-NAME, HOST:PORT or a multiaddr, ' +
       `got ${JSON.stringify(word)}`)
