@@ -4,7 +4,7 @@
 
 import { execFileSync } from 'node:child_process'
 import { chmodSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
-import { isBuiltin } from 'node:module'
+import { builtinModules, isBuiltin } from 'node:module'
 import { dirname, join, posix, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 
@@ -75,7 +75,10 @@ async function pack () {
     legalComments: 'none',
     chunkNames: 'shared/[name]-[hash]',
     metafile: true,
-    plugins: [{ name: 'page-files', setup: ({ onLoad }) => { onLoad({ filter: /page-files\.js$/ }, evaluated) } }],
+    plugins: [
+      { name: 'page-files', setup: ({ onLoad }) => { onLoad({ filter: /page-files\.js$/ }, evaluated) } },
+      { name: 'required-builtins', setup: provideBuiltins }
+    ],
     logLevel: 'warning'
   })
   // uPlot is among the files of the live page
@@ -120,6 +123,14 @@ async function convertToCommonJs (outputs) {
     banner: { js: '"use strict";\nconst importMetaUrl = require("node:url").pathToFileURL(__filename).href;' },
     plugins: [{ name: 'commonjs-paths', setup: ({ onResolve }) => { onResolve({ filter: /./ }, redirect) } }]
   })
+}
+
+/** Lets bundled CommonJS packages require the modules of Node.js, although an ES module has no `require`. */
+function provideBuiltins ({ onResolve, onLoad }) {
+  const namespace = 'builtin'
+  const filter = new RegExp(`^(node:)?(${builtinModules.join('|')})$`)
+  onResolve({ filter }, ({ kind, path }) => kind === 'require-call' ? { path, namespace } : undefined)
+  onLoad({ filter, namespace }, ({ path }) => ({ contents: `module.exports = process.getBuiltinModule('${path}')` }))
 }
 
 /** Loads a module as the data that it exports, so that the files which it reads are part of the bundle. */

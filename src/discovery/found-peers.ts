@@ -1,6 +1,5 @@
 // Connects to the peers that multicast DNS has found.
 
-import { parsePeerId, peerIdIn } from '../transport/addresses.js'
 import { DialOrder } from '../rpc/dial-order.js'
 import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../util/constants.js'
 import { Concurrency } from '../util/concurrency.js'
@@ -36,28 +35,21 @@ export class FoundPeers {
   }
 
   /**
-   * Connects to the peers at `addresses`, but not to this node, nor to peers that are connected, or about to be.
-   * Addresses without a peer id are ignored. A failure is only logged: the source will find the peer again.
+   * Connects to a peer, unless it is connected or about to be. A failure is only logged: the source will find the peer
+   * again.
    */
-  found (addresses: readonly Multiaddr[]): void {
+  found (peerId: PeerId, addresses: readonly Multiaddr[]): void {
     const context = this.#context
-    const self = context.peerId.toString()
-    if (this.#stopping.signal.aborted) return
-    const ids = addresses.map(peerIdIn)
-    for (const id of new Set(ids)) {
-      if (id === undefined || id === self || this.#pending.has(id) || this.#pending.size >= MAX_LISTED_ADDRESSES) {
-        continue
-      }
-      const peerId = parsePeerId(id)
-      if (peerId === undefined || context.connected(peerId)) continue
-      const own = addresses.filter((_, i) => ids[i] === id).slice(0, MAX_ADDRESSES)
-      const connect = (): void => {
-        void this.#dials.run(() => this.#connect(peerId, own)).then(() => this.#pending.delete(id))
-      }
-      this.#pending.add(id)
-      if (self < id) connect()
-      else this.#timers.after(DIAL_DELAY, connect)
+    const id = peerId.toString()
+    if (this.#stopping.signal.aborted || context.connected(peerId)) return
+    if (this.#pending.has(id) || this.#pending.size >= MAX_LISTED_ADDRESSES) return
+    const withId = addresses.slice(0, MAX_ADDRESSES).map(address => address.encapsulate(`/p2p/${id}`))
+    const connect = (): void => {
+      void this.#dials.run(() => this.#connect(peerId, withId)).then(() => this.#pending.delete(id))
     }
+    this.#pending.add(id)
+    if (context.peerId.toString() < id) connect()
+    else this.#timers.after(DIAL_DELAY, connect)
   }
 
   /** Dials one address after the other, until one answers. */

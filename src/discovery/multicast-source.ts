@@ -1,44 +1,30 @@
-// Queries and answers by multicast DNS, on the loopback interface or on the local network. On the network, libp2p's
-// mDNS discovery does the search over IPv4. This file adds the same on each interface with IPv6: a network, or some of
-// its hosts, may lack either.
+// Finds peers with `@libp2p/mdns`: on the loopback interface, or on the local network by IPv4 and on each interface with
+// IPv6, since a network or some of its hosts may lack either. The module queries and reads the answers. This file gives
+// the answers, because the module announces only private addresses, and does not limit their rate.
 
-import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
 import { createHash } from 'node:crypto'
-import { createSocket } from 'node:dgram'
 import { networkInterfaces } from 'node:os'
 import { isLoopback } from '../transport/ip-ranges.js'
-import { limitMulticast, socketsMadeBy, type Packet } from '../transport/multicast-packets.js'
+import { startOnLink, type MdnsModule, type MulticastLink } from '../transport/multicast-socket.js'
 import { MAX_ADDRESSES } from '../util/constants.js'
 import { Timers } from '../util/timers.js'
 import { FoundPeers } from './found-peers.js'
 import type { DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
+import type { Packet } from '../transport/multicast-packets.js'
 import type { Clock } from '../util/clock.js'
-import type { libp2pMdns } from './multicast-dns.js'
-import type { Startable } from '@libp2p/interface'
-import type createMdns from 'multicast-dns'
+import type { PeerInfo } from '@libp2p/interface'
 
-/** The port and the IPv6 group of multicast DNS, RFC 6762 §3. */
-const PORT = 5353
-const IPV6_GROUP = 'ff02::fb'
+/** The groups of multicast DNS, RFC 6762 §3. */
+const IPV4: MulticastLink = { type: 'udp4', group: '224.0.0.251' }
+const IPV6: MulticastLink = { type: 'udp6', group: 'ff02::fb' }
+/** Precedes an address in a TXT string. Answers on loopback lack it, so that nodes which use `mdns()` ignore them. */
+const PREFIX = 'dnsaddr='
 /** A TXT string holds 255 bytes. */
 const MAX_TXT_BYTES = 255
 /** Least milliseconds between two answers of one node, RFC 6762 §6: one answer serves fifty nodes that ask at once. */
 const ANSWER_INTERVAL = 1_000
-/** Milliseconds between the first queries on loopback. Processes that start together meet by the second query. */
-const FIRST_DELAYS = [100, 200, 300, 400]
-/** Milliseconds after which the first IPv6 query is repeated: a node that starts at once may not have listened yet. */
-const IPV6_REPEAT = 1_000
-
-interface MulticastSocket {
-  send: (packet: createMdns.QueryOutgoingPacket | createMdns.ResponseOutgoingPacket) => void
-  close: () => Promise<void>
-}
-
-/** libp2p types its module only as a discovery, because it starts and stops the module itself. */
-type MdnsModule = ReturnType<ReturnType<typeof libp2pMdns>> & Startable & {
-  mdns?: createMdns.MulticastDNS
-  _queryInterval?: NodeJS.Timeout
-}
+/** Milliseconds after which the first query is repeated while nobody answers: others may not have listened yet. */
+const REPEATS = { loopback: [100, 300, 600, 1_000], network: [1_000] }
 
 export class MulticastSource implements DiscoverySource {
   readonly #context: DiscoveryContext
@@ -49,9 +35,7 @@ export class MulticastSource implements DiscoverySource {
   readonly #timers: Timers
   readonly #peers: FoundPeers
   readonly #answer: () => void
-  #sockets: MulticastSocket[] = []
-  /** A query was heard since this node's last turn, possibly its own. */
-  #isAsked = false
+  readonly #modules: MdnsModule[] = []
   /** Another process has answered. */
   #isAnswered = false
   #isStopped = false
@@ -67,112 +51,51 @@ export class MulticastSource implements DiscoverySource {
   }
 
   async start (): Promise<void> {
-    const { libp2pMdns, multicastDns } = await import('./multicast-dns.js')
+    const { mdns } = await import('@libp2p/mdns')
     if (this.#isStopped) return
-    if (this.#isLocal) {
-      this.#sockets = [this.#open(multicastDns, { interface: '127.0.0.1' })]
-      // processes that run already learn of this node at once, not at their next query
-      this.#answer()
-      this.#queryLocally(0)
-      return
-    }
-    const onIPv6 = interfacesWithIPv6()
-      .map(zone => this.#open(multicastDns, { type: 'udp6', ip: IPV6_GROUP, interface: `::%${zone}` }))
-    this.#sockets = [...onIPv6]
-    const query = (): void => { this.#query(onIPv6) }
-    query()
-    this.#timers.after(IPV6_REPEAT, query)
-    this.#timers.every(this.#interval, query)
-    await this.#startModule(libp2pMdns)
+    const { peerId, components } = this.#context
+    const init = { serviceTag: this.#tag, interval: this.#interval, peerName: peerId.toString() }
+    const links = this.#isLocal
+      ? [{ ...IPV4, via: '127.0.0.1' }]
+      : [IPV4, ...interfacesWithIPv6().map(zone => ({ ...IPV6, via: `::%${zone}` }))]
+    for (const delay of this.#isLocal ? REPEATS.loopback : REPEATS.network) this.#timers.after(delay, this.#repeatQuery)
+    await Promise.all(links.map(link => this.#run(mdns({ ...init, ip: link.group })(components) as MdnsModule, link)))
   }
 
   async stop (): Promise<void> {
     this.#isStopped = true
     this.#peers.stop()
     this.#timers.clear()
-    await Promise.all(this.#sockets.splice(0).map(({ close }) => close()))
+    await Promise.all(this.#modules.splice(0).map(module => module.stop()))
   }
 
-  /** Starts libp2p's discovery, which queries by itself. */
-  async #startModule (create: typeof libp2pMdns): Promise<void> {
-    const { peerId, components: { logger, addressManager } } = this.#context
-    // `broadcast` announces only private addresses, so nobody would be found on a network with public ones
-    const init = { serviceTag: this.#tag, interval: this.#interval, peerName: peerId.toString(), broadcast: false }
-    const module = create(init)({ logger, addressManager }) as MdnsModule
-    module.addEventListener('peer', ({ detail: { id, multiaddrs } }) => {
-      this.#peers.found(multiaddrs.map(address => address.encapsulate(`/p2p/${id.toString()}`)))
+  #run (module: MdnsModule, link: MulticastLink): Promise<void> {
+    const started = startOnLink(module, link)
+    this.#modules.push(module)
+    module.addEventListener('peer', this.#onPeer)
+    module.mdns.on('error', err => { this.#context.log.error('mDNS failed - %e', err) })
+    // a node hears its own first query too, so the running nodes learn of it at once
+    module.mdns.removeAllListeners('query').on('query', ({ questions }: Packet) => {
+      if (!questions.some(({ name }) => name === this.#tag)) return
+      // one node asks for all, because all hear the answers, RFC 6762 §7.3
+      module._queryInterval.refresh()
+      this.#answer()
     })
-    let started: unknown
-    const [socket] = socketsMadeBy(() => { started = module.start() })
-    const mdns = module.mdns?.on('query', this.#onQuery)
-    if (mdns !== undefined && socket !== undefined) limitMulticast(mdns, socket)
-    module._queryInterval?.unref()
-    this.#sockets.push({
-      send: packet => { mdns?.respond(packet as createMdns.ResponseOutgoingPacket) },
-      close: async () => { await module.stop() }
-    })
-    await started
+    if (this.#isLocal) module.mdns.prependListener('response', addPrefix)
+    return started
   }
 
-  readonly #onQuery = ({ questions }: Packet): void => {
-    if (!questions.some(({ name }) => name === this.#tag)) return
-    this.#isAsked = true
-    this.#answer()
+  readonly #onPeer = ({ detail: { id, multiaddrs } }: CustomEvent<PeerInfo>): void => {
+    this.#isAnswered = true
+    // anybody on this machine can send anything to the multicast group
+    this.#peers.found(id, this.#isLocal ? multiaddrs.filter(isLoopback) : multiaddrs)
   }
 
-  #open (multicastDns: typeof createMdns, options: createMdns.Options): MulticastSocket {
-    const { log, peerId } = this.#context
-    const { type = 'udp4', interface: where } = options
-    const socket = createSocket({ type, reuseAddr: true, ipv6Only: type === 'udp6' })
-    const mdns = multicastDns({ ...options, bind: false, socket })
-    limitMulticast(mdns, socket)
-    mdns.on('query', this.#onQuery)
-    mdns.on('response', (packet: Packet) => {
-      const found = addressesIn(packet, this.#tag, this.#isLocal)
-      // a node hears its own answer, too
-      this.#isAnswered ||= found.some(address => !address.toString().endsWith(`/p2p/${peerId.toString()}`))
-      this.#peers.found(found)
-    })
-    mdns.on('warning', err => { log('mDNS on %s - %e', where, err) })
-    mdns.on('error', err => { log.error('mDNS on %s failed - %e', where, err) })
-    let bound: Promise<void> | undefined
-    return {
-      // the first packet binds the socket, and the next one tries again if another program had the port. Sending has to
-      // wait for that, because an unbound socket would bind itself to a random port
-      send: packet => {
-        // exclusive, because workers of node:cluster would share one socket, and each packet would reach one of them
-        bound ??= new Promise((resolve, reject) =>
-          socket.once('error', reject).bind({ port: PORT, exclusive: true }, resolve)
-        )
-        bound.then(
-          () => {
-            if ('questions' in packet) mdns.query(packet as createMdns.QueryOutgoingPacket)
-            else mdns.respond(packet)
-          },
-          () => {
-            bound = undefined
-          }
-        )
-      },
-      close: () => new Promise(resolve => { mdns.destroy(resolve) })
-    }
-  }
-
-  #query (sockets = this.#sockets): void {
-    for (const { send } of sockets) send({ questions: [{ name: this.#tag, type: 'PTR' }] })
-  }
-
-  /** @param turn - counts from 0 */
-  #queryLocally (turn: number): void {
-    const { log, cluster } = this.#context
-    // needless first queries would use up the answers of the next second, and the next process of a deploy would wait
-    // for them. Later, one process asks for all, because all hear the answers
-    if (turn <= FIRST_DELAYS.length ? !this.#isAnswered : !this.#isAsked) this.#query()
-    this.#isAsked = false
-    if (turn >= FIRST_DELAYS.length && !this.#isAnswered) {
-      log('no other process of this machine has answered yet for cluster "%s"', cluster)
-    }
-    this.#timers.after(FIRST_DELAYS[turn] ?? this.#interval, () => { this.#queryLocally(turn + 1) })
+  readonly #repeatQuery = (): void => {
+    // a needless query would use up the answers of the next second, and the next process of a deploy would wait
+    if (this.#isAnswered) return
+    this.#context.log('no other process has answered yet for cluster "%s"', this.#context.cluster)
+    for (const { mdns } of this.#modules) mdns.query(this.#tag, 'PTR')
   }
 
   /** Announces the loopback addresses on loopback, and all others on the network, public ones too. */
@@ -182,13 +105,13 @@ export class MulticastSource implements DiscoverySource {
     try {
       const records = context.addresses()
         .filter(address => isLoopback(address) === this.#isLocal)
-        .map(address => `${this.#isLocal ? '' : 'dnsaddr='}${address.toString()}`)
+        .map(address => `${this.#isLocal ? '' : PREFIX}${address.toString()}`)
         .filter(text => text.length <= MAX_TXT_BYTES)
         .slice(0, MAX_ADDRESSES)
         .map(data => ({ name, type: 'TXT', ttl: 120, data }) as const)
       if (records.length === 0) return
-      for (const { send } of this.#sockets) {
-        send({ answers: [{ name: this.#tag, type: 'PTR', ttl: 120, data: name }, ...records] })
+      for (const { mdns } of this.#modules) {
+        mdns.respond([{ name: this.#tag, type: 'PTR', ttl: 120, data: name }, ...records])
       }
     } catch (err) {
       context.log.error('could not answer an mDNS query - %e', err)
@@ -196,21 +119,11 @@ export class MulticastSource implements DiscoverySource {
   }
 }
 
-/**
- * The addresses in an answer for `tag`. Parses only the first MAX_ADDRESSES strings, because rejecting one takes time.
- * @param isLocal - only loopback addresses count: anybody on this machine can send anything to the multicast group
- */
-export function addressesIn ({ answers }: Pick<Packet, 'answers'>, tag: string, isLocal = true): Multiaddr[] {
-  if (!answers.some(answer => answer.type === 'PTR' && answer.name === tag)) return []
-  const texts = answers.flatMap(answer => answer.type === 'TXT' && answer.name.endsWith(tag) ? answer.data : [])
-  return texts.slice(0, MAX_ADDRESSES).flatMap(text => {
-    try {
-      const address = multiaddr(isLocal ? text.toString() : text.toString().replace(/^dnsaddr=/, ''))
-      return isLocal && !isLoopback(address) ? [] : [address]
-    } catch {
-      return []
-    }
-  })
+/** Makes an answer on loopback readable for the module. */
+function addPrefix ({ answers }: Packet): void {
+  for (const answer of answers) {
+    if (answer.type === 'TXT') answer.data = answer.data.map(text => Buffer.from(PREFIX + text.toString()))
+  }
 }
 
 export function interfacesWithIPv6 (): string[] {

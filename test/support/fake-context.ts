@@ -29,6 +29,7 @@ export function fakeContext (connect: (address: string) => void | Promise<void> 
     cluster: 'test',
     peerId: peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi'),
     log,
+    components: { logger: { forComponent: () => log } } as never,
     addresses: () => [],
     connect: async (address, options): Promise<PeerId> => {
       dialled.push(address.toString())

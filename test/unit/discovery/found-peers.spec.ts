@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
 import { FoundPeers } from '../../../src/discovery/found-peers.js'
 import { FakeClock } from '../../support/fake-clock.js'
@@ -12,7 +13,11 @@ function setUp (connect?: (address: string) => void | Promise<void>): FakeContex
   const clock = new FakeClock()
   const fake = fakeContext(connect)
   const foundPeers = new FoundPeers(fake.context, clock)
-  return { ...fake, clock, foundPeers, found: (...addresses) => { foundPeers.found(addresses.map(address => multiaddr(address))) } }
+  const found = (...texts: string[]): void => {
+    const id = peerIdFromString(String(texts[0]).replace(/.*\//, ''))
+    foundPeers.found(id, texts.map(text => multiaddr(text.replace(/\/p2p.*/, ''))))
+  }
+  return { ...fake, clock, foundPeers, found }
 }
 
 describe('peers that were found', () => {
@@ -33,14 +38,6 @@ describe('peers that were found', () => {
     connected.is = true
     await clock.advance(1_000)
     expect(dialled).to.deep.equal([])
-  })
-
-  it('are dialled even if the list includes this node, or addresses without an id', async () => {
-    const { found, clock, dialled, context } = setUp()
-    found('/ip4/10.0.0.1/tcp/1', `/ip4/10.0.0.2/tcp/1/p2p/${context.peerId.toString()}`, `/ip4/10.0.0.3/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.4/tcp/1/p2p/${LOWER}`)
-    context.connected = () => false
-    await clock.advance(300)
-    expect(dialled).to.deep.equal([`/ip4/10.0.0.3/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.4/tcp/1/p2p/${LOWER}`])
   })
 
   it('are tried at each of their addresses, sixteen at most, until one answers; that none does is logged', async () => {
@@ -70,7 +67,8 @@ describe('peers that were found', () => {
   it('are left alone after stop: no timer, no dial, no log line', async () => {
     const dial = Promise.withResolvers<void>()
     const { found, clock, dialled, foundPeers, signals, log } = setUp(() => dial.promise)
-    found(`/ip4/10.0.0.7/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.8/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.7/tcp/1/p2p/${LOWER}`)
+    found(`/ip4/10.0.0.7/tcp/1/p2p/${HIGHER}`, `/ip4/10.0.0.8/tcp/1/p2p/${HIGHER}`)
+    found(`/ip4/10.0.0.7/tcp/1/p2p/${LOWER}`)
     await clock.advance(0)
     foundPeers.stop()
     dial.reject(new Error('aborted'))
