@@ -21,7 +21,8 @@ const OUTSIDE = [
   // there must be only one in a process
   'prom-client', '@opentelemetry/api'
 ]
-const SOURCES = ['src', 'docs/troubleshooting.md', 'scripts/build.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
+const WITHOUT_WEBASSEMBLY = './scripts/without-webassembly.mjs'
+const SOURCES = ['src', 'docs/troubleshooting.md', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
 
 if (existsSync(STAMP) && newest(...SOURCES, 'dist') <= statSync(STAMP).mtimeMs) process.exit()
 if (!existsSync(COMPILER)) {
@@ -66,6 +67,7 @@ async function pack () {
     bundle: true,
     splitting: true,
     external: OUTSIDE,
+    alias: { '@chainsafe/as-chacha20poly1305': WITHOUT_WEBASSEMBLY, '@chainsafe/as-sha256': WITHOUT_WEBASSEMBLY },
     format: 'esm',
     platform: 'node',
     target: 'node20',

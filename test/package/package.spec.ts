@@ -61,9 +61,9 @@ describe('the package', function () {
   }
 
   for (const format of ['esm', 'cjs'] as const) {
-    it(`works when it is bundled by esbuild, as ${format}`, async () => {
+    it(`works when it is bundled by esbuild as ${format}, also without WebAssembly`, async () => {
       const { file } = await bundle(PROGRAM, format)
-      expect(await run(file)).to.equal('a0,b0\n')
+      expect(await run('--jitless', file)).to.equal('a0,b0\n')
     })
   }
 
