@@ -55,7 +55,8 @@ describe('the package', function () {
     })
     expect(warnings).to.deep.equal([])
     // our own files say what was packed into them
-    const files = Object.keys(metafile.inputs).flatMap(input => input.startsWith('dist/') ? (JSON.parse(readFileSync(join(ROOT, `${input}.map`), 'utf8')) as { sources: string[] }).sources : input)
+    const files = Object.keys(metafile.inputs).flatMap(input =>
+      input.startsWith('dist/') ? readFileSync(join(ROOT, input), 'utf8').match(/^\/\/ node_modules.*/gm) ?? [] : input)
     const packages = files.flatMap(file => /node_modules\/((?:@[^/]+\/)?[^/]+)\/(?!.*node_modules)/.exec(file)?.[1] ?? [])
     return { file, packages: new Set(packages) }
   }
@@ -166,19 +167,19 @@ describe('the package', function () {
       await Promise.all([own.stop(), other.stop()])`)).to.equal('3000000 true\n')
   })
 
-  it('names its classes in stack traces, and its sources with their maps', async () => {
-    const code = `import('groupcache').then(async ({ createGroupcache }) => {
-      const cache = await createGroupcache({ listen: [], discovery: [] })
-      console.log(await cache.group('g', { load: () => new Error().stack }).get('k'))
-      await cache.stop()
-    })`
-    const [, className = '', method = ''] = /at (?!Object\.)([A-Z]\w{3,})\.(\w+) \(.*\bdist\//.exec(await run('--eval', code)) ?? expect.fail('no frame names a class')
-    for (const flag of ['--enable-source-maps', '--import=tsx']) {
-      const frame = new RegExp(`at ${className}\\.${method} \\(.*\\b(src/.+\\.ts):(\\d+)`).exec(await run(flag, '--eval', code))
-      const [, file = '', line] = frame ?? expect.fail(`${flag}: no frame of ${className}.${method} names a source file`)
-      const above = readFileSync(join(ROOT, file), 'utf8').split('\n').slice(0, Number(line))
-      expect(above.findLast(text => /^(export )?class /.test(text)), flag).to.include(`class ${className}`)
-      expect(above.findLast(text => /^ {2}\w/.test(text)), flag).to.include(method)
+  it('is one copy for import and require, and each entry also loads where require() takes only CommonJS', async () => {
+    const code = "import('groupcache').then(({ LoadError }) => console.log(LoadError === require('groupcache').LoadError))"
+    expect(await run('--eval', code)).to.equal('true\n')
+    const entries = "['', '/keyv', '/next', '/opentelemetry', '/side-door', '/testing']"
+    expect(await run('--no-experimental-require-module', '-p', `${entries}.every(name => require('groupcache' + name))`))
+      .to.equal('true\n')
+  })
+
+  it('has a licence text for each bundled package', () => {
+    const notices = readFileSync(join(ROOT, 'dist/packages.txt'), 'utf8')
+    for (const notice of notices.split('\n==== ')) {
+      const [, id] = /^Distributed under (\S+), whose/m.exec(notice) ?? []
+      expect(id === undefined ? notice : notices.split(`The text of ${id}\n`)[1], notice).to.match(/warrant/i)
     }
   })
 
