@@ -19,7 +19,7 @@ export function openShop (cache: Groupcache, url: string): Shop {
   const product = cache.memoize('product', async (id: number) => {
     const rows = await db.select().from(products).where(eq(products.id, id))
     return rows.at(0) ?? null
-  }, { ttl: '5m', tags: (row, id) => [row === null ? 'products' : `product:${id}`] })
+  }, { ttl: '5m', tags: row => [row === null ? 'products' : `product:${row.id}`] })
 
   const page = cache.memoize('page', ({ category, after }: Filter) => db.select().from(products)
     .where(and(eq(products.category, category), gt(products.id, after)))
@@ -27,10 +27,8 @@ export function openShop (cache: Groupcache, url: string): Shop {
     .limit(PAGE_SIZE), { ttl: '5m', tags: rows => ['products', ...rows.map(row => `product:${row.id}`)] })
 
   async function setPrice (id: number, cents: number): Promise<void> {
-    await db.transaction(async tx => {
-      await tx.update(products).set({ cents }).where(eq(products.id, id))
-    })
-    await cache.removeByTag(`product:${id}`)
+    const rows = await db.transaction(tx => tx.update(products).set({ cents }).where(eq(products.id, id)).returning())
+    for (const row of rows) await cache.removeByTag(`product:${row.id}`)
   }
 
   async function add (row: Product): Promise<void> {

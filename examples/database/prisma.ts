@@ -10,7 +10,7 @@ export function openShop (cache: Groupcache, url: string): Shop {
   const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }) })
 
   const product = cache.memoize('product', (id: number) => prisma.product.findUnique({ where: { id } }), {
-    ttl: '5m', tags: (row, id) => [row === null ? 'products' : `product:${id}`]
+    ttl: '5m', tags: row => [row === null ? 'products' : `product:${row.id}`]
   })
 
   const page = cache.memoize('page', ({ category, after }: Filter) => prisma.product.findMany({
@@ -20,10 +20,8 @@ export function openShop (cache: Groupcache, url: string): Shop {
   }), { ttl: '5m', tags: rows => ['products', ...rows.map(row => `product:${row.id}`)] })
 
   async function setPrice (id: number, cents: number): Promise<void> {
-    await prisma.$transaction(async tx => {
-      await tx.product.update({ where: { id }, data: { cents } })
-    })
-    await cache.removeByTag(`product:${id}`)
+    const row = await prisma.$transaction(tx => tx.product.update({ where: { id }, data: { cents } }))
+    await cache.removeByTag(`product:${row.id}`)
   }
 
   async function add (row: Product): Promise<void> {
