@@ -27,12 +27,13 @@ if [ "${#missing[@]}" -gt 0 ] && command -v apt-get >/dev/null && [ "$(id -u)" =
   step apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
 # Several specs run these, and must not install them at the same time.
-npx --yes pnpm@12 --version && on 22 node --version && on 24 node --version || exit 1
+npx --yes pnpm@12 --version && on 22 node --version && on 24 node --version && on 26 node --version || exit 1
 
 npm run build || exit 1
 step node scripts/test.mjs all
 # Each in one process, which has to end by itself: what is left running shows.
-step both 'on 22 node scripts/test.mjs --jobs 1 --short unit guarantees' 'on 24 node scripts/test.mjs --jobs 1 --short unit guarantees cluster'
+specs='node scripts/test.mjs --jobs 1 --short unit guarantees'
+step both "on 22 $specs && on 24 $specs" "on 26 $specs cluster"
 step both 'on 24 node scripts/simulate.mjs coherence --from 300 --count 1000' 'on 24 node scripts/simulate.mjs coherence --kind crashes --from 60 --count 1000'
 step npm run demo -- --seconds 12
 

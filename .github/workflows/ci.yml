@@ -15,8 +15,8 @@ jobs:
     timeout-minutes: 20
     steps:
       # with the history: members of the released version are built from it
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with: { persist-credentials: false, fetch-depth: 0 }
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with: { node-version: 20, cache: npm }
       - run: .ci/run
