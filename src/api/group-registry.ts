@@ -20,7 +20,7 @@ import type { GroupOptions } from '../base/types/group.js'
 import type { Logger } from '@libp2p/interface'
 
 /** The settings that a store copies from the members that load a group. */
-const ADOPTED = ['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'codec'] as const
+const ADOPTED = ['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'hedge', 'codec'] as const
 
 /** The parts of a node that its groups use. */
 interface NodeParts {

@@ -74,15 +74,16 @@ function encodeTerms (terms: GroupTerms): string {
     terms.format === DEFAULT_FORMAT ? '' : tagOf(terms.format),
     terms.copies === 1 ? '' : terms.copies,
     terms.loadTimeout === DEFAULT_LOAD_TIMEOUT ? '' : terms.loadTimeout ?? '',
-    terms.isOnlyNamed !== true ? '' : terms.makesValues === true ? NAMED_AND_MAKING : ONLY_NAMED
+    terms.isOnlyNamed !== true ? '' : terms.makesValues === true ? NAMED_AND_MAKING : ONLY_NAMED,
+    terms.hedge ?? ''
   ]
   const count = fields.findLastIndex(field => field !== '') + 1
   return fields.slice(0, count).join(BETWEEN)
 }
 
 function decodeTerms (fields: string): GroupTerms {
-  const [loader, ttl, staleWhileRevalidate, staleIfError, format = '', copies, timeout, named] = fields.split(BETWEEN)
-  const loadTimeout = Number(timeout)
+  const [loader, ttl, staleWhileRevalidate, staleIfError, format = '', copies, timeout, named, hedge] =
+    fields.split(BETWEEN)
   const memoized = (['arguments', 'custom'] as const).find(keys => keys[0] === loader)
   return {
     hasLoader: loader !== 'n',
@@ -92,10 +93,16 @@ function decodeTerms (fields: string): GroupTerms {
     staleIfError: decodeTime(staleIfError),
     format: format === '' ? DEFAULT_FORMAT : format,
     copies: copies === '2' ? 2 : 1,
-    ...loadTimeout >= 1 && loadTimeout <= MAX_TIMEOUT && { loadTimeout },
+    ...isDelay(timeout) && { loadTimeout: Number(timeout) },
+    ...isDelay(hedge) && { hedge: Number(hedge) },
+    ...hedge === 'false' && { hedge: false },
     ...named === ONLY_NAMED && { isOnlyNamed: true },
     ...named === NAMED_AND_MAKING && { isOnlyNamed: true, makesValues: true }
   }
+}
+
+function isDelay (text: string | undefined): boolean {
+  return Number(text) >= 1 && Number(text) <= MAX_TIMEOUT
 }
 
 function encodeTime (time: GroupTerms['staleIfError']): string | number {

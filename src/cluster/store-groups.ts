@@ -31,7 +31,7 @@ export class Groups<G> extends Map<string, G> {
  * @param before - the store's settings until now
  */
 export function storeSettings (terms: GroupTerms | undefined, before?: GroupSettings<unknown>): GroupSettings<unknown> {
-  const { ttl = Infinity, copies = 1, format, loadTimeout } = terms ?? {}
+  const { ttl = Infinity, copies = 1, format, loadTimeout, hedge } = terms ?? {}
   // 'by value' stands for a function of the loading members. A store has one only for the groups of its HTTP server
   const of = (option: 'staleWhileRevalidate' | 'staleIfError'): GroupSettings<unknown>[typeof option] | undefined =>
     terms?.[option] !== 'by value' ? terms?.[option] : typeof before?.[option] === 'function' ? before[option] : 0
@@ -44,7 +44,8 @@ export function storeSettings (terms: GroupTerms | undefined, before?: GroupSett
       staleWhileRevalidate: of('staleWhileRevalidate'),
       staleIfError: of('staleIfError'),
       copies,
-      loadTimeout
+      loadTimeout,
+      hedge
     }),
     maxBytes: before?.maxBytes ?? Infinity,
     codec: isSame ? codec : new AnyCodec(isExpected)

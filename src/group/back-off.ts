@@ -45,6 +45,8 @@ export interface LoadReason {
   readonly isAdmitted?: boolean
   /** The owner is another member, and has a stale value. */
   readonly isKnown?: boolean
+  /** The owner is another member and has stalled, so the load must not wait for it. */
+  readonly isHedge?: boolean
 }
 
 /**

@@ -10,7 +10,7 @@ import { abortReason, onAbortOf } from '../util/abort-signal.js'
 import { inNextRound, rightAfter, type Timer } from '../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../util/constants.js'
 import { currentLoad, releasingSlot } from './cycle-detector.js'
-import { NOTHING, type Flight, type FlightResult } from './flights.js'
+import { NOTHING, type Flight, type FlightResult, type Waiter } from './flights.js'
 import type { SignalOptions } from '../base/types/group.js'
 import type { GetTrace } from '../base/tracing.js'
 import type { GroupCounts, GroupState } from './group-state.js'
@@ -25,6 +25,8 @@ export interface WaitOptions extends SignalOptions {
 export interface GetReport {
   /** Replaces the group's counters, for a call that was counted before. */
   counts?: GroupCounts | undefined
+  /** The caller makes a missing value, so it need not wait for a stalled owner to confirm the miss. */
+  makesValue?: boolean
   from?: NonNullable<GetTrace['from']>
   found?: 'fresh' | 'stale' | 'nothing'
 }
@@ -147,6 +149,7 @@ export class Batch<V> {
     const resyncing = group.resync(now)
     const load = currentLoad()
     const started: Flight[] = []
+    const waiter: Waiter = (result, err, index) => { this.#settle(index, result, err) }
     for (const index of missing) {
       const key = this.#keys[index] as string
       // if no member loads the group, a get waits for no load and cannot close a cycle
@@ -165,8 +168,9 @@ export class Batch<V> {
         started.push(flight = gets.start(key))
         flight.isCounted = counts === group.counts
       } else counts.joined++
+      flight.needsLoader ||= this.#report?.makesValue !== true
       this.#flights[index] = flight
-      flight.join((result, err) => { if (this.#flights[index] !== undefined) this.#settle(index, result, err) })
+      flight.join(waiter, undefined, index)
       if (isNested) cycles.follow(load, flight)
     }
     if (this.#report !== undefined) this.#report.from = started.length === 0 ? 'joined' : 'begun'

@@ -4,7 +4,7 @@ import { AsyncResource } from 'node:async_hooks'
 import {
   ConnectionLostError, GroupNotFoundError, OverloadedError, OwnerUnreachableError, isLoadFailure
 } from '../base/errors.js'
-import { CLAIM, SETTLE, type Grant } from '../rpc/messages/read.js'
+import { CLAIM, CLAIM_FOR, SETTLE, type ClaimPurpose, type ClaimQuestion, type Grant } from '../rpc/messages/read.js'
 import { pause, untilNextRound } from '../util/clock.js'
 import { CONNECT_PAUSE, MAX_ASKED } from '../util/constants.js'
 import { outsideButTraced } from '../util/outside.js'
@@ -74,6 +74,7 @@ export class Claimant<V> {
    */
   getOrMake (key: string, maker: Maker<V>, caller: Cancellation, report: GetReport = {}): Promise<V> {
     const group = this.#group
+    report.makesValue = !group.isReadThrough
     return this.#waitingFor(key, async () => {
       for (let looks = 0, misses = 0; ;) {
         if (!group.isReadThrough) {
@@ -130,7 +131,7 @@ export class Claimant<V> {
       for (let looks = 0; ;) {
         const value = group.isReadThrough ? undefined : await this.#look(key, looks++, report)
         if (report.found === 'fresh') return { value: value as V }
-        const held = looks > MAX_MISSES + 1 ? 'unclaimed' : await this.#ask(key)
+        const held = looks > MAX_MISSES + 1 ? 'unclaimed' : await this.#ask(key, 'lock')
         if (held !== 'look again' && group.isEnded) void this.end(held)
         group.checkOpen()
         if (held !== 'look again') return held
@@ -202,13 +203,15 @@ export class Claimant<V> {
     const { key } = flight
     const owner = group.remoteOwner(key)
     const lease = owner === undefined ? undefined : peers.network.peer(owner).lease
-    const held = await (isAlone ? 'unclaimed' : this.#ask(key))
+    const held = await (isAlone ? 'unclaimed' : this.#ask(key, 'make'))
     if (held === 'look again') return NOTHING
     const isOfOwner = held !== 'unclaimed' && held.owner === owner
     const hasStale = held !== 'unclaimed' && held.hasStale
     // a memoized function has no use for `previous`
     const needsStale = isOfOwner && hasStale && (!group.isMemoized || settings.staleIfError !== 0)
     const stale = needsStale ? await fetchStale(group, held.owner, flight) : undefined
+    const end = async (value?: Content): Promise<boolean> =>
+      held !== 'unclaimed' && await group.unlessStalled(held.owner, this.end(held, value)) === true
     const unshare = (): void => {
       this.#unshared.add(flight)
       flight.isDetached = true
@@ -234,7 +237,7 @@ export class Claimant<V> {
     } catch (err) {
       const mayBeStale = (isLoadFailure(err) || err instanceof OverloadedError) && !flight.isDetached
       const answer = owner === undefined ? memory.peek(key, clock.now(), 'ifError') : stale?.()?.ifError
-      await this.end(held)
+      await end()
       if (mayBeStale && answer !== undefined) return answer
       // another caller's closure may succeed. But a refusal is shared, or each caller of a crowd would be refused in
       // turn, and wake all the others
@@ -248,7 +251,7 @@ export class Claimant<V> {
       })
     }
     const madeAt = clock.now()
-    const isKept = await this.end(held, made.isUncacheable === true || this.#unshared.has(flight) ? undefined : made)
+    const isKept = await end(made.isUncacheable === true || this.#unshared.has(flight) ? undefined : made)
     // the lease is older than the claim, so while it runs, every removal since then has reached the flight
     const mayCopy = isKept && isOfOwner && flight.mayKeep(made.tags) && group.remoteOwner(key) === owner
     if (mayCopy && group.isMemoized && settings.hot !== false && settings.hot.promote === 'always') {
@@ -258,7 +261,7 @@ export class Claimant<V> {
   }
 
   /** Asks for the claim of a key, and waits while somebody else holds it. */
-  async #ask (key: string): Promise<ObtainedClaim | 'look again'> {
+  async #ask (key: string, purpose: ClaimPurpose): Promise<ObtainedClaim | 'look again'> {
     const group = this.#group
     const { name, peers } = group
     let owner = group.ring.owner(key) ?? peers.self
@@ -267,24 +270,44 @@ export class Claimant<V> {
       for (let asked = 1; ; asked++) {
         const number = ++claimsAsked
         try {
-          const grant = owner === peers.self
-            ? await this.#claims.grant(key, owner)
-            : await peers.network.peer(owner).call(CLAIM, { group: name, key, number })
-          return grant === 'look again' ? grant : { ...grant, owner }
+          const held = await this.#askAt(owner, { group: name, key, number, purpose })
+          if (held !== 'stalled') return held
+          // a get finds the replica. In other groups, one has come before this claim, and was counted as hedged
+          if (group.isReadThrough && group.settings.copies === 2) return 'look again'
+          if (group.isReadThrough) group.counts.hedgedGets++
+          // without a loader, the successor would not keep the value; see Loads.startClaim
+          if (purpose === 'hedge' || !group.hasLoader) return 'unclaimed'
+          purpose = 'hedge'
         } catch (err) {
           group.checkOpen()
           group.host.log('a key could not be claimed - %e', err)
           if (err instanceof GroupNotFoundError) group.ring.lacksGroup(owner)
-          if (asked === MAX_ASKED || !(err instanceof GroupNotFoundError || peers.network.peer(owner).isGone)) {
+          if (asked >= MAX_ASKED || !(err instanceof GroupNotFoundError || peers.network.peer(owner).isGone)) {
             if (err instanceof ConnectionLostError) void this.#giveBack(owner, key, number)
             return 'unclaimed'
           }
-          owner = group.inPlaceOf(key, owner) ?? peers.self
         }
+        owner = group.inPlaceOf(key, owner) ?? peers.self
       }
     } finally {
       this.claiming--
     }
+  }
+
+  async #askAt (owner: string, question: Required<ClaimQuestion>): Promise<ObtainedClaim | 'look again' | 'stalled'> {
+    const group = this.#group
+    const { key, number, purpose } = question
+    if (purpose !== 'lock' && group.hasStalled(owner)) return 'stalled'
+    const peer = owner === group.peers.self ? undefined : group.peers.network.peer(owner)
+    const asking = peer?.call(peer.isLegacy ? CLAIM : CLAIM_FOR, question) ?? this.#claims.grant(key, owner, purpose)
+    const grant = await (purpose === 'lock' ? asking : group.unlessStalled(owner, asking))
+    if (grant === 'stalled') {
+      // others would wait for a claim that arrives late
+      asking
+        .then(late => late === 'look again' || this.end({ ...late, owner }))
+        .catch(() => this.#giveBack(owner, key, number))
+    }
+    return typeof grant === 'string' ? grant : { ...grant, owner }
   }
 
   /**

@@ -5,14 +5,17 @@
 //   claimant makes the value ── SETTLE ──► owner: 3. stores it, unless it was removed since 1.   4. the flight lands
 //
 // A claimant that fails, leaves the ring, or takes longer than loadTimeout ends the flight without a value; so does a
-// removal. Then the next waiting claimant gets the claim, or the value that was set.
+// removal, and a claimant that stalls while others wait, unless its claim is a lock. Then the next waiting claimant
+// gets the claim, or the value that was set.
 
 import { AbortError } from '@libp2p/interface'
 import { NotMadeError, type ClaimedLoad, type Loads } from './loads.js'
-import { newGrant, type ClaimAnswer, type ClaimId, type Settlement } from '../rpc/messages/read.js'
+import { newGrant, type ClaimAnswer, type ClaimId, type ClaimPurpose, type Settlement } from '../rpc/messages/read.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Flight } from './flights.js'
 import type { GroupState } from './group-state.js'
+
+class HolderStalledError extends NotMadeError {}
 
 export class Claims<V> {
   readonly #group: GroupState<V>
@@ -33,12 +36,14 @@ export class Claims<V> {
   async grant (
     key: string,
     holder: string,
+    purpose: ClaimPurpose = 'lock',
     stream?: { readonly isClosed: boolean },
     number?: number
   ): Promise<ClaimAnswer> {
     const group = this.#group
     const { memory, loads, clock } = group
     const wasOwner = group.isOwner(key)
+    let mayPassOn = purpose !== 'lock'
     for (;;) {
       const resyncing = group.resync(clock.now())
       if (resyncing !== undefined) await resyncing
@@ -49,8 +54,10 @@ export class Claims<V> {
         const granted = this.#granted.get(flight.claim.id)
         if (granted?.number === number && granted.holder === holder) return flight.claim
       }
-      // if the load fails, or the claim ends without a value, the next claimant has its turn
-      await flight.wait().catch(() => {})
+      flight.onAsked?.(holder)
+      // If the load fails, or the claim ends without a value, the next claimant has its turn. A claim is passed on only
+      // once, because a function that blocks the event loop would stall each claimant in turn.
+      await flight.wait().catch((err: unknown) => { mayPassOn &&= !(err instanceof HolderStalledError) })
     }
     group.checkOpen()
     // 1. A member waits for the key.
@@ -64,11 +71,13 @@ export class Claims<V> {
     // ids are random, not counted: a process that restarted under the same peer id would take the result of an earlier
     // claim for that of a later claim
     const grant = newGrant(group.host.random(), memory.describe(key, now, 'expired') !== undefined)
-    const { flight, contact } = this.#loads.startClaim(key)
+    const { flight, contact } = this.#loads.startClaim(key, purpose === 'hedge')
     flight.claim = grant
     const timer = clock.setTimeout(() => { end(flight) }, group.settings.loadTimeout)
     this.#granted.set(grant.id, { holder, number, flight, contact })
-    flight.join(() => {
+    if (mayPassOn) group.watchMaker(flight, holder, () => { flight.settle(undefined, new HolderStalledError()) })
+    flight.join(result => {
+      if (result !== undefined) group.times.took(clock.now() - now)
       this.#granted.delete(grant.id)
       clock.clearTimeout(timer)
     })

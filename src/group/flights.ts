@@ -24,6 +24,9 @@ export const NOTHING: FlightResult = { bytes: new Uint8Array(), ttl: Infinity, t
 /** Receives a result, or else undefined and an error. It must not throw. */
 export type OnResult = (result: FlightResult | undefined, err?: unknown) => void
 
+/** As {@link OnResult}, with the index that the waiter has joined with. So a batch needs no closure for each key. */
+export type Waiter = (result: FlightResult | undefined, err: unknown, index: number) => void
+
 /** Turns work that ends with a callback into a promise. */
 export function resultOf (work: (done: OnResult) => void): Promise<FlightResult> {
   return new Promise((resolve, reject) => {
@@ -52,10 +55,20 @@ export class Flight extends Cancellation {
   isQueued = false
   /** Of a load: the claim, if a caller makes the value instead of the loader; see claims.ts. */
   claim: Grant | undefined
-  /** Of a load: some waiter wants more than a value that is cached somewhere. */
+  /** Some waiter wants more than a value that is cached somewhere. */
   needsLoader = false
+  /** Of a load that another member runs: see {@link GroupState.watchMaker}. */
+  onAsked: ((asker: string | undefined) => void) | undefined
+  stopWatching: (() => void) | undefined
+  /** Of a get: withdraws its key from the latest request to another member. All keys of a request share it. */
+  cancelRequest: ((flight: Flight, reason: Error) => void) | undefined
+  /** Of a get whose member has stalled: the flight that seeks the value elsewhere meanwhile. */
+  hedge: Flight | undefined
   readonly #table: Flights
-  #callbacks: OnResult[] | undefined
+  /** Most flights have one waiter, which needs no list. */
+  #first: Waiter | undefined
+  #firstIndex = 0
+  #others: Array<[Waiter, index: number]> | undefined
   #waiters = 0
 
   constructor (table: Flights, key: string, name: string) {
@@ -79,9 +92,11 @@ export class Flight extends Cancellation {
    * Adds a waiter to a flight that is not over. `callback` is called even if the waiter has left.
    * @param caller - the waiter leaves when this aborts
    */
-  join (callback: OnResult, caller?: Abortable): void {
-    if (this.#callbacks === undefined) this.#callbacks = [callback]
-    else this.#callbacks.push(callback)
+  join (callback: Waiter, caller?: Abortable, index = 0): void {
+    if (this.#first === undefined) {
+      this.#first = callback
+      this.#firstIndex = index
+    } else (this.#others ??= []).push([callback, index])
     this.#waiters++
     this.#table.waiting++
     caller?.whenAborted(() => { this.leave() })
@@ -104,12 +119,16 @@ export class Flight extends Cancellation {
     this.isOver = this.isDetached = true
     this.#table.waiting -= this.#waiters
     this.#table.delete(this, result)
-    for (const callback of this.#callbacks ?? []) callback(result, err)
+    this.stopWatching?.()
+    this.hedge?.leave()
+    this.#first?.(result, err, this.#firstIndex)
+    if (this.#others !== undefined) for (const [callback, index] of this.#others) callback(result, err, index)
   }
 
   /** Stops the flight's work, and fails its waiters. */
   override abort (reason: Error): void {
     this.isDetached = true
+    this.cancelRequest?.(this, reason)
     super.abort(reason)
     this.settle(undefined, reason)
   }

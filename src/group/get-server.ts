@@ -34,7 +34,7 @@ export class GetServer<V> {
     const group = this.#group
     const { memory } = group
     const { ask, keys } = request
-    if (ask === 'get' || ask === 'forwarded' || isCachedOnly(ask)) {
+    if (ask === 'get' || ask === 'forwarded' || ask === 'hedged' || isCachedOnly(ask)) {
       group.counts.serverGets += keys.length
       let callers: Cancellation[] | undefined
       for (let i = 0; i < keys.length; i++) {
@@ -70,11 +70,15 @@ export class GetServer<V> {
         else {
           // only the owner notifies the asker of removals, so only its answer may be kept
           const isOwner = group.isOwner(key)
-          request.answer(index, this.#valueOf(result, isOwner, isOwner && group.memory.asked(key, now)))
+          const value = this.#valueOf(result, isOwner, isOwner && group.memory.asked(key, now))
+          // the asker may never load the group itself, and its default for `hedge` follows the load time
+          const { typical } = group.times
+          if (typical > 0 && !group.peers.network.peer(request.peer).isLegacy) value.loadTime = typical
+          request.answer(index, value)
         }
-      }, { asker: request.peer, isCachedOnly: isCachedOnly(request.ask) })
+      }, { asker: request.peer, isCachedOnly: isCachedOnly(request.ask), isHedge: request.ask.endsWith('hedged') })
     }
-    if (request.ask.endsWith('forwarded') || this.#ownerToAsk(key, request.peer) === undefined) {
+    if (!request.ask.endsWith('get') || this.#ownerToAsk(key, request.peer) === undefined) {
       load()
       return
     }

@@ -4,6 +4,7 @@
 //   this member owns it ───► load it here (loads.ts)
 //   else ask the owner ────► answer, and keep a local copy
 //        unreachable ──────► ask the successor ──► unreachable, or is this member ──► load here, for a few seconds
+//        stalled ──────────► the same in a second flight, the hedge; the first value wins
 //        its load failed ──► load here, or fail with its error (loadLocallyOnLoadError)
 
 import {
@@ -14,9 +15,9 @@ import { LOAD, RPC, inThisContext } from '../base/tracing.js'
 import { MISS } from '../store/group-store.js'
 import { rightAfter } from '../util/clock.js'
 import { MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
-import { NOTHING, type Flight } from './flights.js'
-import type { GetReceiver } from '../rpc/pending-get.js'
-import { askFor, type Value } from '../rpc/wire/ask.js'
+import { NOTHING, separately, type Flight } from './flights.js'
+import type { GetReceiver, SentGet } from '../rpc/pending-get.js'
+import { askFor, type Route, type Value } from '../rpc/wire/ask.js'
 import type { GroupCounts, GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
@@ -25,11 +26,13 @@ import type { Loads } from './loads.js'
  * half a second of the others.
  */
 const VERDICTS_WITHIN = 600
+/** Fewer keys than this are not worth a write of their own; see {@link GroupReader.fetch}. */
+const MIN_HALF = 8
 
 /** A request to one member. */
 interface RemoteRead {
   readonly member: string
-  readonly ask: 'get' | 'forwarded'
+  readonly ask: Route
   /** 1 for the first member that is asked, 2 for the next, and so on. */
   readonly turn: number
   /** The flight of each key, until the key has an outcome. */
@@ -51,6 +54,8 @@ export class GroupReader<V> {
   /** The request to each owner that the gets of this tick share, and the number of keys in them all. */
   #unsent = new Map<string, RemoteRead>()
   #unsentKeys = 0
+  /** How many gets were waiting at the end of the last tick that sent requests. */
+  #lastWaiting = 0
 
   constructor (group: GroupState<V>, loads: Loads<V>) {
     this.group = group
@@ -80,15 +85,28 @@ export class GroupReader<V> {
     return value
   }
 
-  /** Does the work of at most MAX_BATCH_KEYS new flights: loads this member's own keys, and asks for the others. */
+  /**
+   * Does the work of at most MAX_BATCH_KEYS new flights: loads this member's own keys, and asks for the others.
+   *
+   * A request that has half of all waiting gets leaves at once. The owner then works on one half while this process
+   * works on the other, instead of taking turns. Keys for `loadMany` stay together, because each request costs a query.
+   */
   fetch (flights: readonly Flight[]): void {
+    const { group } = this
+    const half = Math.max(this.#lastWaiting, group.gets.waiting) / 2
+    const maySplit = this.#lastWaiting >= 2 * MIN_HALF && group.settings.loadMany === undefined
     if (this.#unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
     for (const flight of flights) {
-      const owner = this.group.remoteOwner(flight.key)
-      if (owner === undefined) this.#loadHere(flight)
-      else {
-        addRead(this.#unsent, owner, 'get', 1, flight)
-        if (this.#unsentKeys++ === 0) rightAfter(this.sendAll)
+      const owner = group.remoteOwner(flight.key)
+      if (owner === undefined) {
+        this.#loadHere(flight)
+        continue
+      }
+      const read = addRead(this.#unsent, owner, 'get', 1, flight)
+      if (this.#unsentKeys++ === 0) rightAfter(this.sendAll)
+      if (maySplit && read.keys.length >= half) {
+        this.#unsent.delete(owner)
+        this.#send(read).sendNow()
       }
     }
     // a request belongs to one trace, so traced gets cannot share it
@@ -100,48 +118,55 @@ export class GroupReader<V> {
     const reads = this.#unsent
     this.#unsent = new Map()
     this.#unsentKeys = 0
+    this.#lastWaiting = this.group.gets.waiting
     for (const read of reads.values()) this.#send(read)
   }
 
-  #send (read: RemoteRead): void {
+  #send (read: RemoteRead): SentGet {
     const { group } = this
-    const { flights } = read
+    const { member, flights } = read
+    let open = flights.length
     let now: number | undefined
-    let failures: FailedRead[] = []
+    let stopWatching: (() => void) | undefined
+    const failures: FailedRead[] = []
     // in the get's trace context, not in the context of the code that opened the stream
-    const failOver = inThisContext((failed: FailedRead[]) => { this.#failed(read, failed) })
+    const failOver = inThisContext(() => { this.#failed(read, failures.splice(0)) })
+    const take = (index: number): Flight => {
+      const flight = flights[index] as Flight
+      flights[index] = undefined
+      if (--open === 0) stopWatching?.()
+      return flight
+    }
     const receiver: GetReceiver = {
       isOnlyThere: !group.hasLoader,
       waits: read.turn > 1 ? 'briefly' : 'long',
       answered: (index, value) => {
-        const flight = flights[index] as Flight
-        flights[index] = undefined
-        const failure = this.#answered(read.member, flight, value, now ??= group.clock.now())
+        const failure = this.#answered(member, take(index), value, now ??= group.clock.now())
         if (failure !== undefined) failures.push(failure)
       },
-      failed: (index, err) => {
-        failures.push({ flight: flights[index] as Flight, err })
-        flights[index] = undefined
-      },
+      failed: (index, err) => { failures.push({ flight: take(index), err }) },
       flush: () => {
         now = undefined
-        if (failures.length === 0) return
-        const failed = failures
-        failures = []
-        failOver(failed)
+        if (failures.length > 0) failOver()
       }
     }
-    group.counts.peerGets += flights.length
+    group.counts.peerGets += open
     const ask = askFor(read.ask, group.isMemoized)
-    const request = group.peers.network.peer(read.member).get(group.name, read.keys, ask, receiver)
-    for (let i = 0; i < flights.length; i++) {
-      flights[i]?.whenAborted(reason => {
-        if (flights[i] === undefined) return
-        group.counts.peerErrors++
-        group.times.unreached++
-        request.cancel(i, reason)
-      })
+    const request = group.peers.network.peer(member).get(group.name, read.keys, ask, receiver)
+    const cancel: Flight['cancelRequest'] = (flight, reason) => {
+      const index = flights.indexOf(flight)
+      if (index < 0) return
+      take(index)
+      group.counts.peerErrors++
+      group.times.unreached++
+      request.cancel(index, reason)
     }
+    for (const flight of flights) {
+      if (flight?.reason !== undefined) cancel(flight, flight.reason)
+      else if (flight !== undefined) flight.cancelRequest = cancel
+    }
+    if (open > 0) stopWatching = group.whenStalled(member, inThisContext(() => { this.#hedge(read) }))
+    return request
   }
 
   /** Lands a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
@@ -157,7 +182,8 @@ export class GroupReader<V> {
     }
     const { memory, encoder, settings: { hot } } = group
     const { key } = flight
-    const { bytes, ttl, tags } = value
+    const { bytes, ttl, tags, loadTime } = value
+    if (loadTime !== undefined) group.times.took(loadTime)
     if (value.format !== encoder.format && !encoder.acceptFormat(value.format)) {
       return { flight, err: new Error(`${member} writes values of this group in another format`), isFinal: true }
     }
@@ -185,6 +211,36 @@ export class GroupReader<V> {
     return undefined
   }
 
+  /**
+   * Fails over with a hedge for each open flight of a request, while the flights go on waiting for the stalled member.
+   * That member may have the value, so a hedge that finds nothing or fails ends a get only if its callers make the
+   * value themselves.
+   */
+  #hedge (read: RemoteRead): void {
+    const { gets, counts } = this.group
+    const err = new PeerUnreachableError(read.member, 'it has stalled')
+    this.#failOver(read, read.flights.flatMap(flight => {
+      if (flight?.isOver !== false) return []
+      const hedge = flight.hedge = gets.start(flight.key, separately(separately(flight.key)))
+      hedge.isCounted = flight.isCounted
+      hedge.needsLoader = flight.needsLoader
+      // Later gets must not join. Otherwise:
+      // 1. The successor begins to load, and the key is removed.
+      // 2. This member is notified first. A get begins, and its hedge joins that load.
+      // 3. The successor is notified, and the removal completes.
+      // 4. Another get joins that of step 2, and reads the removed value.
+      flight.isDetached = hedge.isDetached = true
+      if (!isHedge(flight)) counts.hedgedGets++
+      hedge.join((result, failure) => {
+        const isAnswered = result === undefined ? isAnswer(failure) : result !== NOTHING
+        if (flight.isOver || (!isAnswered && flight.needsLoader)) return
+        flight.cancelRequest?.(flight, err)
+        flight.settle(isAnswered ? result : NOTHING, failure)
+      })
+      return { flight: hedge, err }
+    }))
+  }
+
   #failed (read: RemoteRead, failures: readonly FailedRead[]): void {
     const { peers, ring, clock, times } = this.group
     this.group.counts.peerErrors += failures.length
@@ -203,12 +259,19 @@ export class GroupReader<V> {
   }
 
   /** Sends each flight to the next member in line, or loads its key here. */
-  #failOver ({ member, turn }: RemoteRead, failures: readonly FailedRead[]): void {
+  #failOver (read: RemoteRead, failures: readonly FailedRead[]): void {
     const { group } = this
+    const { member, turn } = read
     const now = group.clock.now()
     const reads = new Map<string, RemoteRead>()
-    for (const { flight, err, isFinal } of failures) {
+    for (const failure of failures) {
+      const { flight, err, isFinal } = failure
       if (flight.isOver) continue
+      if (flight.hedge?.isOver === false) {
+        // the hedge has taken this route already
+        flight.hedge.join(() => { this.#failOver(read, [failure]) }, flight)
+        continue
+      }
       try {
         checkFailOver(group, err)
       } catch (reason) {
@@ -221,7 +284,10 @@ export class GroupReader<V> {
       // the value may have been loaded here for others, while this get waited for a member that could not answer
       if (!group.isMissing(flight, now)) continue
       if (next === undefined || next === group.peers.self) this.#loadHere(flight, err)
-      else addRead(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : 'forwarded', turn + 1, flight)
+      else {
+        const inPlace = isHedge(flight) ? 'hedged' : 'forwarded'
+        addRead(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : inPlace, turn + 1, flight)
+      }
     }
     for (const read of reads.values()) this.#send(read)
   }
@@ -249,7 +315,11 @@ export class GroupReader<V> {
       if (result !== undefined && flight.isCounted) this.group.counts.loaded++
       if (err instanceof LoadError && err !== earlier) err.earlier ??= earlier
       flight.settle(result, err)
-    }, { earlier: isLoadFailure(earlier) ? earlier : undefined, isCachedOnly: this.group.isMemoized })
+    }, {
+      earlier: isLoadFailure(earlier) ? earlier : undefined,
+      isCachedOnly: this.group.isMemoized,
+      isHedge: isHedge(flight)
+    })
   }
 
   /**
@@ -262,7 +332,7 @@ export class GroupReader<V> {
   async #askLoaders (flight: Flight, earlier?: Error): Promise<void> {
     const { name, peers, ring, encoder, counts } = this.group
     const { key } = flight
-    if (this.group.isMemoized) {
+    if (this.group.isMemoized || isHedge(flight)) {
       flight.settle(NOTHING)
       return
     }
@@ -297,15 +367,21 @@ export class GroupReader<V> {
 function addRead (
   reads: Map<string, RemoteRead>,
   member: string,
-  ask: RemoteRead['ask'],
+  ask: Route,
   turn: number,
   flight: Flight
-): void {
+): RemoteRead {
   const route = ask === 'get' ? member : `${ask} ${member}`
   let read = reads.get(route)
   if (read === undefined) reads.set(route, read = { member, ask, turn, flights: [], keys: [] })
   read.flights.push(flight)
   read.keys.push(flight.key)
+  return read
+}
+
+/** Of the flights that a reader works on, only hedges have a name of their own. */
+function isHedge ({ name, key }: Flight): boolean {
+  return name !== key
 }
 
 /** Returns if a get goes on elsewhere after a member's failure. @throws the error that ends the get */

@@ -4,7 +4,7 @@ import { NotStartedError, type Logger } from '@libp2p/interface'
 import { CodecError, PeerUnreachableError, type KeyErrorInit } from '../base/errors.js'
 import { LoadTimes } from '../usage/load-times.js'
 import { GroupStore } from '../store/group-store.js'
-import { MAX_ASKED, MAX_STANDSTILL, UNSET_TTL } from '../util/constants.js'
+import { DEFAULT_HEDGE, MAX_ASKED, MAX_STANDSTILL, UNSET_TTL } from '../util/constants.js'
 import { CycleDetector } from './cycle-detector.js'
 import { Encoder } from './encoder.js'
 import { Flights, NOTHING, type Flight, type FlightResult } from './flights.js'
@@ -47,6 +47,8 @@ export interface GroupHost {
  * through two flights: the asker's and the loader's.
  */
 const MOMENT = MAX_STANDSTILL / 4
+/** By default, a get waits for a stalled member for at least this many typical loads, so expensive loads run once. */
+const HEDGE_LOADS = 10
 
 export class GroupState<V> {
   readonly name: string
@@ -81,6 +83,7 @@ export class GroupState<V> {
     misses: 0,
     peerGets: 0,
     peerErrors: 0,
+    hedgedGets: 0,
     serverGets: 0,
     loads: 0,
     loadErrors: 0
@@ -167,6 +170,47 @@ export class GroupState<V> {
   inPlaceOf (key: string, member: string): string | undefined {
     const owner = this.ring.owner(key)
     return owner === member ? this.after(key, member) : owner
+  }
+
+  /** Milliseconds that this group waits for a member that shows no sign of life; false = it never hedges. */
+  #hedgeDelay (member: string): number | false {
+    const { hedge = Math.max(DEFAULT_HEDGE, HEDGE_LOADS * this.times.typical) } = this.settings
+    return member !== this.peers.self && hedge
+  }
+
+  hasStalled (member: string): boolean {
+    const delay = this.#hedgeDelay(member)
+    return delay !== false && this.peers.network.peer(member).stalls.silentFor(this.clock.now()) >= delay
+  }
+
+  /**
+   * Calls `onStall` once if another member shows no sign of life for as long as the option `hedge` allows.
+   * @returns a function that ends the wait, unless nothing is watched
+   */
+  whenStalled (member: string, onStall: () => void): (() => void) | undefined {
+    const delay = this.#hedgeDelay(member)
+    return delay === false ? undefined : this.peers.network.peer(member).stalls.watch(delay, onStall)
+  }
+
+  /** Waits for a member's answer, unless the member stalls first. */
+  unlessStalled<T> (member: string, answer: Promise<T>): Promise<T | 'stalled'> {
+    return new Promise((resolve, reject) => {
+      void answer.then(resolve, reject).then(this.whenStalled(member, () => { resolve('stalled') }))
+    })
+  }
+
+  /**
+   * Watches the member that makes the value of a load, from the moment when any other member waits for it.
+   * @param onStall - gets that other member; undefined stands for this one
+   */
+  watchMaker (flight: Flight, maker: string, onStall: (asker: string | undefined) => void): void {
+    flight.onAsked = asker => {
+      if (asker === maker) return
+      flight.stopWatching ??= this.whenStalled(maker, () => {
+        this.counts.hedgedGets++
+        onStall(asker)
+      })
+    }
   }
 
   /**

@@ -92,6 +92,7 @@ export class LoadRun<V> {
         clock.clearTimeout(timer)
         cycles.end(watched, this.abortedWith instanceof TimeoutError)
         this.#took = (clock.now() - this.#begunAt) / this.keys.length
+        if (settle !== reject) this.#group.times.took(clock.now() - this.#begunAt)
         settle(outcome)
       }
       const fail = ending(reject)

@@ -58,6 +58,7 @@ export class Loads<V> {
    */
   load (key: string, caller: Abortable, callback: OnResult, reason: LoadReason = NO_REASON): void {
     const flight = this.#group.loads.joinable(key) ?? this.#start(key, reason)
+    if (flight.claim === undefined || this.#canLoad) flight.onAsked?.(reason.asker)
     if (reason.isCachedOnly !== true) flight.needsLoader = true
     if (flight.claim === undefined) flight.join(callback, caller)
     // there is no value yet, and without a loader only claimants wait for a claimed key
@@ -138,15 +139,18 @@ export class Loads<V> {
    * Starts the flight of a claim. If another member owns the key, the value is kept as a fallback, but only in a group
    * with a loader: elsewhere it could hide a value that was set.
    */
-  startClaim (key: string): ClaimedLoad {
+  startClaim (key: string, isHedge: boolean): ClaimedLoad {
     const flight = this.#group.loads.start(key)
     if (this.#canLoad) this.#noteOwner(flight)
-    return { flight, contact: flight.inPlaceOf === undefined ? undefined : this.#touch(flight.inPlaceOf) }
+    return { flight, contact: flight.inPlaceOf === undefined ? undefined : this.#touch(flight.inPlaceOf, isHedge) }
   }
 
-  #touch (owner: string): OwnLoad<V>['contact'] {
+  /** A stalled owner would not answer, so only a lease that is running already counts. */
+  #touch (owner: string, hasStalled: boolean): OwnLoad<V>['contact'] {
     const { peers, clock } = this.#group
-    return within(clock, TOUCH_TIMEOUT, peers.network.peer(owner).touch(), () => 'lost' as const)
+    const peer = peers.network.peer(owner)
+    if (hasStalled) return Promise.resolve(peer.lease ?? 'lost')
+    return within(clock, TOUCH_TIMEOUT, peer.touch(), () => 'lost' as const)
   }
 
   #noteOwner (flight: Flight): void {
@@ -168,12 +172,16 @@ export class Loads<V> {
     if (loads.length === 0) return
     // ask for the leases now, so that the answers come while the loads run
     const contacts = new Map<string, OwnLoad<V>['contact']>()
+    const stalled = new Set<string>()
     for (const load of loads) {
       const owner = load.flight.inPlaceOf
-      if (owner !== undefined && !contacts.has(owner)) contacts.set(owner, this.#touch(owner))
+      if (owner !== undefined) {
+        if (load.reason.isHedge === true) stalled.add(owner)
+        if (!contacts.has(owner)) contacts.set(owner, this.#touch(owner, stalled.has(owner)))
+      }
       load.contact = owner === undefined ? undefined : contacts.get(owner)
     }
-    const fetching = group.transfer.fetch(loads.map(({ flight }) => flight.key), now)
+    const fetching = group.transfer.fetch(loads.map(({ flight }) => flight.key), now, stalled)
     if (fetching === undefined) for (const load of loads) this.#run(load)
     else void fetching.then(values => { this.#fetched(loads, values) })
   }

@@ -65,7 +65,7 @@ export async function findAge<V> (group: GroupState<V>, key: string): Promise<Ag
   const resyncing = group.resync(clock.now())
   if (resyncing !== undefined) await resyncing
   const moving = memory.roleOf(key) === 'moving' ? memory.describe(key, clock.now(), 'fresh') : undefined
-  return ageOfOwned(group, key) ?? toAge(moving ?? (await transfer.fetch([key], clock.now()))?.[0])
+  return ageOfOwned(group, key) ?? toAge(moving ?? (await transfer.fetch([key], clock.now(), new Set()))?.[0])
 }
 
 function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefined {

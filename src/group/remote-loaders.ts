@@ -30,16 +30,29 @@ export class RemoteLoaders<V> {
 
   /** The task ends with NOTHING if no member has a loader, and fails if the loader did or no member could be asked. */
   load ({ flight, reason, done }: LoadTask<V>): void {
-    const members = this.#group.ring.loaders(reason.asker)
-    if (members.length === 0) done(NOTHING)
-    else this.#load(flight, members).then(done, (err: unknown) => { done(undefined, err) })
+    const group = this.#group
+    const members = group.ring.loaders(reason.asker)
+    const [first] = members
+    if (first === undefined) {
+      done(NOTHING)
+      return
+    }
+    this.#load(flight, members).then(done, (err: unknown) => { done(undefined, err) })
+    group.watchMaker(flight, first, asker => {
+      this.#load(flight, group.ring.loaders(asker).filter(id => id !== first)).then(
+        result => { if (result !== NOTHING) done(result) },
+        (err: unknown) => { group.host.log('a hedged load failed - %e', err) }
+      )
+    })
+    flight.onAsked?.(reason.asker)
   }
 
   async #load (flight: Flight, members: readonly string[]): Promise<FlightResult> {
     const { name, memory, encoder, peers, clock, times, host } = this.#group
     const { key } = flight
+    const begunAt = clock.now()
     // only this member knows that it had evicted the value
-    times.evicted.loaded(key, clock.now())
+    times.evicted.loaded(key, begunAt)
     let failure: Error | undefined
     for (const id of members.slice(0, MAX_ASKED)) {
       this.#loading.set(key, id)
@@ -49,6 +62,7 @@ export class RemoteLoaders<V> {
         if (value === undefined) continue
         const { bytes, ttl, tags, format } = value
         if (!encoder.isReadable(format, bytes)) throw new Error(`${id} writes values of this group in another format`)
+        times.took(clock.now() - begunAt)
         return { bytes, ttl, tags, isUncacheable: ttl === 0 && !value.mayKeep }
       } catch (err) {
         if (flight.isOver || isLoadFailure(err)) throw err
@@ -125,8 +139,9 @@ export async function fetchStale<V> (
 ): Promise<OwnersStale<V> | undefined> {
   const { name, encoder, peers, clock } = group
   const { key } = flight
-  const found = await peers.network.peer(owner).fetch(name, key, 'outdated', { caller: flight }).catch(() => undefined)
-  if (found === undefined || !encoder.isReadable(found.format, found.bytes)) return undefined
+  const asking = peers.network.peer(owner).fetch(name, key, 'outdated', { caller: flight }).catch(() => undefined)
+  const found = await group.unlessStalled(owner, asking)
+  if (found === undefined || found === 'stalled' || !encoder.isReadable(found.format, found.bytes)) return undefined
   const since = clock.now() - found.ttl
   const stale = { bytes: found.bytes, tags: found.tags, ttl: 0 }
   const previous = { get value () { return group.decode(key, stale) }, get age () { return clock.now() - since } }

@@ -51,6 +51,8 @@ export interface GroupSettings<V> {
   replace: boolean
   maxConcurrentLoads: number
   loadTimeout: number
+  /** Absent by default: the delay then follows the load time. */
+  hedge: number | false | undefined
   loadLocallyOnLoadError: boolean
   copies: 1 | 2
 }
@@ -72,6 +74,7 @@ const KNOWN: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'replace',
   'maxConcurrentLoads',
   'loadTimeout',
+  'hedge',
   'loadLocallyOnLoadError',
   'copies'
 ]
@@ -116,6 +119,7 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
       integer: true
     }),
     loadTimeout: durationOption('loadTimeout', known.loadTimeout, DEFAULT_LOAD_TIMEOUT),
+    hedge: known.hedge === undefined || known.hedge === false ? known.hedge : durationOption('hedge', known.hedge, 0),
     loadLocallyOnLoadError: booleanOption('loadLocallyOnLoadError', known.loadLocallyOnLoadError, true),
     copies: numberOption('copies', known.copies, { fallback: 1, min: 1, max: 2, integer: true }) as 1 | 2
   }

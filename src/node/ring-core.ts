@@ -47,6 +47,9 @@ export interface RingCoreInit extends RosterInit {
   onNameChecked: NameCheckInit['onAnswer']
 }
 
+/** A sample of this many members shows whether most members are slow. */
+const MAX_WITNESSES = 9
+
 export class RingCore {
   readonly roster: Roster
   readonly view: View
@@ -88,6 +91,7 @@ export class RingCore {
       random,
       // a member that this node cannot connect to can neither relay, nor say whether it hears another one
       others: () => view.others().filter(id => !areClientOnly(init.membership().self, init.membership().get?.(id))),
+      witnesses: () => view.ring.owners(0, MAX_WITNESSES).flatMap(id => id === self ? [] : this.network.peer(id)),
       isWelcome: id => !this.roster.isExcluded(id),
       isLegacy: id => init.membership().all().find(record => record.id === id)?.protocol === undefined,
       observer: init.observer,

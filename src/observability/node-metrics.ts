@@ -32,6 +32,7 @@ const GROUP_COUNTERS: MetricTable = {
   misses: ['groupcache_misses_total', 'Gets that found no value, in groups without a loader.'],
   peerGets: ['groupcache_peer_gets_total', 'Values requested from other members.'],
   peerErrors: ['groupcache_peer_errors_total', 'Values requested from other members that failed to arrive.'],
+  hedgedGets: ['groupcache_hedged_gets_total', 'Values also sought elsewhere, because a member had stalled.'],
   loads: ['groupcache_loads_total', 'Runs of the loader on this node.'],
   loadErrors: ['groupcache_load_errors_total', 'Runs of the loader that returned no value.'],
   takenOver: ['groupcache_taken_over_total', 'Values that came from their previous owners instead of a load.'],

@@ -8,9 +8,10 @@ import { PING, PROBE, type Probed } from './messages/cluster.js'
 import { Link, type LinkSettings } from './link.js'
 import { Responder, type ResponderSettings } from './responder.js'
 import { Call } from './call.js'
-import { PendingGet, type GetReceiver } from './pending-get.js'
+import { PendingGet, type GetReceiver, type SentGet } from './pending-get.js'
 import { RequestQuota, type RequestQuotas } from './request-quota.js'
 import { VERSIONS } from './wire/frames.js'
+import { StallDetector } from './stall-detector.js'
 import type { Dialler } from './dialler.js'
 import type { Lease } from '../store/lease.js'
 import type { Ask, Value } from './wire/ask.js'
@@ -53,6 +54,8 @@ export interface PeerSettings extends LinkSettings, ResponderSettings {
   reach: Pick<Reachability, 'delete'>
   /** A peer adds itself when a stream from or to it opens. */
   active: Set<Peer>
+  /** A few other members that own keys; see stall-detector.ts. @default none */
+  witnesses?: () => Peer[]
   /** Called when a peer has been silent for a second on a direct connection. */
   onSilent?: ((peer: Peer) => void) | undefined
 }
@@ -62,6 +65,7 @@ export class Peer {
   readonly peerId: PeerId
   /** There was a connection to the peer, or a stream. */
   wasMet = false
+  readonly stalls: StallDetector
   readonly #settings: PeerSettings
   readonly #link: Link
   /** The streams on which the peer asks this node, the oldest first. */
@@ -89,6 +93,11 @@ export class Peer {
     this.id = id
     this.peerId = peerId
     this.#settings = settings
+    this.stalls = new StallDetector({
+      answeredAt: () => this.#link.open?.answeredAt ?? -Infinity,
+      ping: () => this.call(PING, undefined),
+      witnesses: () => settings.witnesses?.().flatMap(peer => peer === this ? [] : peer.stalls) ?? []
+    }, settings.clock)
     this.#link = new Link(peerId, settings, {
       onOpen: () => {
         this.wasMet = true
@@ -113,7 +122,7 @@ export class Peer {
    * Asks for the values of 1 to MAX_BATCH_KEYS keys. Keys that lose their stream are sent once more. `receiver`
    * may be called before this returns.
    */
-  get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): Pick<PendingGet, 'cancel'> {
+  get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): SentGet {
     const request = new PendingGet(this.id, group, keys, ask, receiver)
     this.#send(request)
     return request

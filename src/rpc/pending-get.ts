@@ -27,6 +27,9 @@ export interface GetReceiver {
   readonly waits?: SilenceLimit
 }
 
+/** What the asker can do with its request. */
+export type SentGet = Pick<PendingGet, 'cancel' | 'sendNow'>
+
 /** The states of a key. A cancelled key has been sent, and its id stays taken until the answer comes. */
 const WANTED = 0
 const CANCELLED = 1
@@ -63,6 +66,7 @@ export class PendingGet extends PendingRequest {
 
   override downgrade (): void {
     if (isCachedOnly(this.#ask)) this.#ask = 'second'
+    else if (this.#ask === 'hedged') this.#ask = 'forwarded'
   }
 
   /** Nobody waits for a key any more: the peer is notified, and the receiver hears nothing more of it. */
@@ -76,6 +80,11 @@ export class PendingGet extends PendingRequest {
     this.#states[index] = CANCELLED
     this.#outbox.frames.frame(FrameType.cancel, this.id + index)
     this.#outbox.flushSoon()
+  }
+
+  /** Sends what was written without waiting for the end of the tick. */
+  sendNow (): void {
+    this.#outbox?.flush()
   }
 
   /** Writes each run of keys that are still wanted; on the first try that is usually all of them. */

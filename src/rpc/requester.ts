@@ -52,6 +52,8 @@ export class Requester implements Watched {
   readonly protocol: string
   /** How many answers are outstanding, including those whose caller has left: their ids are taken until they come. */
   pending = 0
+  /** {@link Clock.now} when the last bytes arrived. */
+  answeredAt = -Infinity
   readonly #init: RequesterInit
   readonly #settings: RequesterSettings
   readonly #outbox: Outbox
@@ -192,6 +194,7 @@ export class Requester implements Watched {
   readonly onData = (data: BytesOrList): void => {
     const now = this.#watchdog.quietSince = this.#settings.clock.now()
     const reader = this.#reader
+    this.answeredAt = now
     try {
       if (this.pending > 0 && this.contact.isLost(now)) throw lostContact(this.pending)
       reader.add(data)

@@ -86,19 +86,20 @@ export class PreviousValues {
   }
 
   /** See {@link TransferHooks.fetch}. */
-  fetch (keys: readonly string[], now: number): Promise<FetchedValues> | undefined {
+  fetch (keys: readonly string[], now: number, stalled: ReadonlySet<string>): Promise<FetchedValues> | undefined {
     const { memory, sources, mayHaveMoving, settings } = this.#group
     if (sources.size > 0) this.probeAll(now)
     else if (!mayHaveMoving && settings.copies === 1) return undefined
     const mayBeFound = (key: string): boolean =>
       memory.roleOf(key) === 'moving' || memory.hasReplica(key) || this.#sourcesOf(key, now).length > 0
-    return sources.firstProbes !== undefined || keys.some(mayBeFound) ? this.#fetch(keys) : undefined
+    return sources.firstProbes !== undefined || keys.some(mayBeFound) ? this.#fetch(keys, stalled) : undefined
   }
 
-  async #fetch (keys: readonly string[]): Promise<FetchedValues> {
+  async #fetch (keys: readonly string[], stalled: ReadonlySet<string>): Promise<FetchedValues> {
     const { clock } = this.#context
     const { memory, settings } = this.#group
-    await this.#group.sources.firstProbes
+    // a stalled member would not answer its probe
+    if (stalled.size === 0) await this.#group.sources.firstProbes
     // this member may be asking the others right now whether the replicas of a member that has gone are safe
     await untilFenceOpen(this.#context)
     const held = await this.#held(keys, true)
@@ -108,7 +109,7 @@ export class PreviousValues {
     const open = new Map<string, number>()
     for (const [i, key] of keys.entries()) {
       if (held[i] !== undefined || memory.describe(key, now, 'owned') !== undefined) continue
-      const ids = this.#sourcesOf(key, now)
+      const ids = this.#sourcesOf(key, now).filter(id => !stalled.has(id))
       if (ids.length > 0) open.set(key, ids.length)
       for (const id of ids) addTo(bySource, id, key)
     }

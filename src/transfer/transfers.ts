@@ -68,7 +68,7 @@ export class Transfers {
     const previous = this.#previousValues(group)
     this.#groups.set(parts, group)
     return {
-      fetch: (keys, now) => previous.fetch(keys, now),
+      fetch: (keys, now, stalled) => previous.fetch(keys, now, stalled),
       serve: (request, now) => previous.serve(request, now),
       stored: key => { this.#replication.stored(group, key) },
       replicated: key => this.#replication.replicated(group, key),

@@ -12,6 +12,8 @@ const REMEMBERED_FOR = 10 * 60_000
 const MAX_SLOW = 3
 /** Characters of a failure that are kept. */
 const MAX_REASON = 200
+/** The weight of the latest load in the typical load time. */
+const LATEST_WEIGHT = 0.1
 
 interface SlowLoad { readonly key: string, readonly ms: number, readonly at: number }
 
@@ -21,6 +23,8 @@ export class LoadTimes {
   /** The total milliseconds of all loads that have ended, and their number. */
   total = 0
   ended = 0
+  /** The moving average of the milliseconds that successful loads took; 0 before the first. */
+  typical = 0
   /** Counts the keys for which a caller got an error, or ran out of time. */
   failedGets = 0
   /** Counts the keys for which another member sent neither a value nor the failure of a load. */
@@ -52,6 +56,11 @@ export class LoadTimes {
     const others = this.slowest(now).filter(slow => slow.key !== key)
     const slow = this.slowest(now).find(slow => slow.key === key && slow.ms > ms) ?? { key, ms, at: now }
     this.#slow = [...others, slow].sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)
+  }
+
+  /** Counts a successful load, here or at another member, in the typical load time. */
+  took (ms: number): void {
+    this.typical += (ms - this.typical) * (this.typical === 0 ? 1 : LATEST_WEIGHT)
   }
 
   failed (reason: string, now: number): void {

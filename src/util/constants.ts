@@ -40,6 +40,8 @@ export const MAX_ASKED = 4
 export const FALLBACK_TTL = 5_000
 /** A loader that has not settled by then has failed: without a bound it would block its key forever. */
 export const DEFAULT_LOAD_TIMEOUT = 30_000
+/** The least default of the option `hedge`: longer than the usual pauses of a busy process. */
+export const DEFAULT_HEDGE = 500
 /** How long the announcement that a member leaves may delay its stop. */
 export const LEAVE_TIMEOUT = 1_000
 /**

@@ -81,7 +81,7 @@ describe('a get', () => {
   describe('whose owner is silent', () => {
     it('is loaded by the successor, which keeps nothing: the owner may remove the value unnoticed', async () => {
       const cluster = await startCluster(['a', 'b', 'x'], MANUAL)
-      const { a, b } = await cluster.group()
+      const { a, b } = await cluster.group({ hedge: false })
       const key = cluster.key('x', 'b')
       cluster.isolate('x')
       expect([await a.get(key), a.peek(key), b.peek(key)]).to.deep.equal([`${key} from b`, undefined, undefined])

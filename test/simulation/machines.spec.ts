@@ -25,7 +25,8 @@ class Machines extends CalmCluster {
   readonly #random: () => number
 
   constructor (seed: number, places: readonly Place[]) {
-    super(seed, { copies: 2, hot: false }, 'load', false, places)
+    // a hedge would load rather than wait for a replica's holder that is busy as well
+    super(seed, { copies: 2, hot: false, hedge: false }, 'load', false, places)
     this.#random = seeded(seed)
   }
 

@@ -216,6 +216,14 @@ export interface GroupOptions<V> {
   /** A load that takes longer fails with a LoadError whose cause is a TimeoutError. @default 30_000 */
   loadTimeout?: Duration | undefined
   /**
+   * How long a get waits for an owner that shows no sign of life, before it also asks for the replica or has the value
+   * loaded elsewhere. The first value wins. An owner that is merely loading answers pings, so it is waited for. false:
+   * gets wait until the owner is declared dead.
+   *
+   * @default 500 ms, or ten times the group's typical load time if that is more
+   */
+  hedge?: Duration | false | undefined
+  /**
    * If the owner's load fails, the process that asked runs its own loader, as Go's groupcache does; not after a cycle
    * of loaders, or a 4xx error other than 408, 425 and 429. false: the get fails with the owner's error.
    *
@@ -499,6 +507,8 @@ export interface GroupStats {
   peerGets: number
   /** peerGets that returned no value. */
   peerErrors: number
+  /** Values that were also sought elsewhere, because a member had stalled; see {@link GroupOptions.hedge}. */
+  hedgedGets: number
   /**
    * Runs of the loader on this node, for any member's gets and to reload stale values. A call of `loadMany` counts as
    * one.

@@ -3,7 +3,7 @@
 import { MAX_SMALL_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../base/errors.js'
 import { readBytes, readTags, ttlCode, ttlOf, writeTags } from '../wire/frames.js'
-import { list, shortText, struct, text, u16, u32, whole } from './layout.js'
+import { list, oneOf, shortText, struct, text, u16, u32, whole } from './layout.js'
 import { WHETHER, answer, readTicket, type Message } from './message.js'
 import type { NewValue } from '../wire/removal.js'
 
@@ -19,6 +19,19 @@ export interface Grant {
 /** 'look again': there is a value by now, or another member owns the key. */
 export type ClaimAnswer = Grant | 'look again'
 
+/**
+ * - 'lock': the claim stays exclusive even if its holder stalls, as `group.claim()` promises.
+ * - 'make': it passes to the next claimant if its holder stalls.
+ * - 'hedge': as 'make', at a member that is asked because the owner has stalled.
+ */
+export type ClaimPurpose = 'lock' | 'make' | 'hedge'
+
+export interface ClaimQuestion extends KeyOfGroup {
+  readonly number: number
+  /** @default 'lock' */
+  readonly purpose?: ClaimPurpose
+}
+
 /** Only the id travels, so its lowest bit carries `hasStale`. @param random - from 0 to 1 */
 export function newGrant (random: number, hasStale: boolean): Grant {
   return { id: 2 * (1 + Math.floor(random * (Number.MAX_SAFE_INTEGER / 2 - 1))) + Number(hasStale), hasStale }
@@ -31,7 +44,7 @@ export function newGrant (random: number, hasStale: boolean): Grant {
  * 2. Its answer is lost with the stream.
  * 3. The claimant asks again under the same number, and gets that claim.
  */
-export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimAnswer> = {
+export const CLAIM: Message<ClaimQuestion, ClaimAnswer> = {
   name: 'claim',
   type: 31,
   ...struct({ number: whole, group: shortText, key: text }),
@@ -43,6 +56,14 @@ export const CLAIM: Message<KeyOfGroup & { readonly number: number }, ClaimAnswe
     }
   }),
   quota: 'requests'
+}
+
+/** As {@link CLAIM}, with a purpose. */
+export const CLAIM_FOR: Message<Required<ClaimQuestion>, ClaimAnswer> = {
+  ...CLAIM,
+  type: 47,
+  isSince14: true,
+  ...struct({ purpose: oneOf<ClaimPurpose>(['lock', 'make', 'hedge']), number: whole, group: shortText, key: text })
 }
 
 /** The outcome of a claim: a value, or nothing. The owner answers whether it keeps the value. */

@@ -5,7 +5,8 @@ import type { Lease } from '../../store/lease.js'
 /**
  * - 'get': the value, as the owner. A member that does not own it in its own view may ask the owner once.
  * - 'forwarded': the value, wherever it comes from, but without asking anybody else.
- * - 'cached get', 'cached forwarded': as these two, but no loader runs, not even to renew a stale value. For memoized
+ * - 'hedged': as 'forwarded', and without waiting for the owner, which has stalled. Since protocol 1.4.
+ * - 'cached …': as these three, but no loader runs, not even to renew a stale value. For memoized
  *   functions, which their callers run. A legacy member is asked for 'second' instead.
  * - 'moved': the value if it is in memory because the member owned the key before. Never loads.
  * - 'look': where the value is in memory; see group/locate.ts. Never loads, and is counted nowhere.
@@ -17,14 +18,14 @@ import type { Lease } from '../../store/lease.js'
  */
 export type Ask = Route | `cached ${Route}` | 'moved' | 'look' | 'outdated' | 'load' | 'reload' | 'second'
 
-type Route = 'get' | 'forwarded'
+export type Route = 'get' | 'forwarded' | 'hedged'
 
 export function askFor (route: Route, isCachedOnly: boolean): Ask {
   return isCachedOnly ? `cached ${route}` : route
 }
 
 export function isCachedOnly (ask: Ask): boolean {
-  return ask === 'cached get' || ask === 'cached forwarded'
+  return ask.startsWith('cached')
 }
 
 /** An encoded value, and what travels with it. */
@@ -39,6 +40,8 @@ export interface Value {
   mayKeep: boolean
   /** The key is asked for so often that a copy is worth its memory. */
   isPopular: boolean
+  /** Milliseconds of a typical load at the answerer, if this value had to be loaded. Since protocol 1.4. */
+  loadTime?: number | undefined
   /** The lease under which a copy may be served; set by the asking end. */
   lease?: Lease | undefined
 }

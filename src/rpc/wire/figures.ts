@@ -91,6 +91,8 @@ const waits = list(list(number)) as Validator<WaitCounts>
 export type GroupFigures = Valid<typeof isGroup>
 const isGroup = object(OF_GROUP, {
   name: text,
+  /** Version 0.2 does not report this. */
+  hedgedGets: optional(number),
   /** The slowest loads of the last ten minutes, slowest first. */
   slowest: list(object(['ms'], { key: text })),
   /** The error of the last failed load in the last ten minutes; '' = none failed. */

@@ -62,22 +62,23 @@ export class FrameWriter {
     this.frame(FrameType.get, id, bytes)
   }
 
-  value (id: number, { bytes, ttl, tags, format, mayKeep, isPopular }: Value): void {
+  value (id: number, { bytes, ttl, tags, format, mayKeep, isPopular, loadTime }: Value): void {
     if (bytes.length > MAX_VALUE_BYTES) {
       throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.length}`)
     }
-    const isTagged = tags.length > 0
-    const isNamed = format !== DEFAULT_FORMAT
-    if (isTagged || isNamed) scratch.clear()
-    if (isTagged) writeTags(scratch, tags)
-    if (isNamed) scratch.shortText(format)
-    const optional = isTagged || isNamed ? scratch.bytes : undefined
-    const isLong = this.#begin(FrameType.value, id, VALUE_HEAD_BYTES + (optional?.length ?? 0) + bytes.length)
-    this.#buffer[this.#end] =
+    const flags =
       (mayKeep ? Flag.mayKeep : 0) |
       (isPopular ? Flag.popular : 0) |
-      (isTagged ? Flag.tags : 0) |
-      (isNamed ? Flag.format : Flag.defaultFormat)
+      (tags.length > 0 ? Flag.tags : 0) |
+      (format === DEFAULT_FORMAT ? Flag.defaultFormat : Flag.format) |
+      (loadTime === undefined ? 0 : Flag.loadTime)
+    scratch.clear()
+    if (tags.length > 0) writeTags(scratch, tags)
+    if (format !== DEFAULT_FORMAT) scratch.shortText(format)
+    if (loadTime !== undefined) scratch.u32(loadTime)
+    const optional = (flags & (Flag.tags | Flag.format | Flag.loadTime)) === 0 ? undefined : scratch.bytes
+    const isLong = this.#begin(FrameType.value, id, VALUE_HEAD_BYTES + (optional?.length ?? 0) + bytes.length)
+    this.#buffer[this.#end] = flags
     this.#end = this.#buffer.writeUInt32BE(ttlCode(ttl), this.#end + 1)
     if (optional !== undefined) this.#append(optional)
     this.#append(bytes)

@@ -5,7 +5,7 @@
 //   GET      ask u8 · group · count u16 · key*         the id is that of the first key, the next ones follow it
 //   TRACE    traceparent · LF · tracestate, UTF-8     belongs to the GET with the same id, which follows it
 //   CANCEL   –
-//   VALUE    flags u8 · ttl u32 · [tags] · [format] · the encoded value     ttl in milliseconds, 2³²−1 = no end
+//   VALUE    flags u8 · ttl u32 · [tags] · [format] · [loadTime u32] · the value     milliseconds, 2³²−1 = no end
 //   MISS     –
 //   FAILED   status u8 · message, UTF-8
 //   PART     left u32 · piece          of a longer frame, without its length; `left` bytes of it follow
@@ -53,8 +53,8 @@ export interface Failure {
 export const MAX_DETAILS_BYTES = 4_096
 
 /** The bits in the `flags` of a VALUE. */
-export const Flag = { mayKeep: 1, popular: 2, tags: 4, defaultFormat: 8, format: 16 } as const
-const ALL_FLAGS = 31
+export const Flag = { mayKeep: 1, popular: 2, tags: 4, defaultFormat: 8, format: 16, loadTime: 32 } as const
+const ALL_FLAGS = 63
 /** Added to the status of a FAILED that has more than a message. */
 export const DETAILED = 128
 
@@ -83,7 +83,7 @@ export const PIECE_BYTES = 60 * 1024
 /** By their codes in a GET. The codes 3 to 5 are not sent. */
 export const ASKS: readonly Ask[] = [
   'get', 'forwarded', 'moved', 'moved', 'moved', 'moved', 'look', 'outdated', 'load', 'reload', 'second',
-  'cached get', 'cached forwarded'
+  'cached get', 'cached forwarded', 'hedged', 'cached hedged'
 ]
 
 export function idOf (frame: Buffer): number {
@@ -185,7 +185,8 @@ export function readValue (frame: Buffer, lease?: Lease): Value {
   }
   let tags = NO_TAGS
   let format = (flags & Flag.defaultFormat) === 0 ? '' : DEFAULT_FORMAT
-  if ((flags & (Flag.tags | Flag.format)) !== 0) {
+  let loadTime: number | undefined
+  if ((flags & (Flag.tags | Flag.format | Flag.loadTime)) !== 0) {
     const fields = new FieldReader(frame, at)
     if ((flags & Flag.tags) !== 0) {
       tags = readTags(fields)
@@ -196,6 +197,7 @@ export function readValue (frame: Buffer, lease?: Lease): Value {
         throw new ProtocolViolationError('a value that names its format twice, or the default one by its name')
       }
     }
+    if ((flags & Flag.loadTime) !== 0) loadTime = fields.u32()
     at = fields.at
   }
   return {
@@ -205,6 +207,7 @@ export function readValue (frame: Buffer, lease?: Lease): Value {
     format,
     mayKeep: (flags & Flag.mayKeep) !== 0,
     isPopular: (flags & Flag.popular) !== 0,
+    loadTime,
     lease
   }
 }

@@ -107,6 +107,8 @@ class Run {
     this.#random = forNodes
     this.#places = placesOf(IDS.length, forPlaces)
     const plan = this.#plan = withFirewalls(withMakers(planOf(kind, forPlan), makers, forMakers), kind, forFirewalls)
+    // the short delay exceeds a round trip, so only faults and spikes cause hedges
+    plan.options.hedge = ([undefined, 100, 100, 100, undefined, 100, false] as const)[seed % 7]
     const now = (): number => this.#scheduler.now
     // most clusters with a folder are those of one machine
     this.#spread = seed % 5 === 0 ? 3 : 1

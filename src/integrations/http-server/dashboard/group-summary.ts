@@ -12,6 +12,7 @@ export interface GroupSummary extends GroupTotal {
   hits: number
   loads: number
   loadErrors: number
+  hedgedGets: number
   evictions: number
   items: number
   /** Values that other members own: `copies` are local copies, `seconds` are replicas. */
@@ -40,9 +41,9 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
   })))
   return Array.from(groupBy(reports, ({ name }) => name), ([name, parts]) => {
     type Counter = Exclude<keyof GroupFigures, 'name' | 'slowest' | 'failure'>
-    const sum = (field: Counter): number => sumBy(parts, part => part[field])
-    const rate = (field: Counter): number => sumBy(parts, ({ before, seconds, [field]: count }) =>
-      before === undefined || seconds <= 0 ? 0 : Math.max(0, count - before[field]) / seconds)
+    const sum = (field: Counter): number => sumBy(parts, part => part[field] ?? 0)
+    const rate = (field: Counter): number => sumBy(parts, ({ before, seconds, [field]: count = 0 }) =>
+      before === undefined || seconds <= 0 ? 0 : Math.max(0, count - (before[field] ?? 0)) / seconds)
     const [lastFailed] = parts.filter(({ failure }) => failure !== '').sort((a, b) => a.failedAgo - b.failedAgo)
     const summary = {
       name,
@@ -52,6 +53,7 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
       hits: rate('mainHits') + rate('hotHits'),
       loads: rate('loads'),
       loadErrors: rate('loadErrors'),
+      hedgedGets: rate('hedgedGets'),
       evictions: rate('evictions'),
       copies: sum('hotItems'),
       seconds: sum('secondItems'),

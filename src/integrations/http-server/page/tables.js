@@ -135,6 +135,7 @@ const groups = new Table('groups', [
   numeric('loads/s', 'loads', compact),
   numeric('load time', 'loadTime', duration, 'minor'),
   numeric('errors/s', 'loadErrors', compact),
+  numeric('hedged/s', 'hedgedGets', compact, 'spare'),
   numeric('values', 'items', compact, 'minor'),
   computed('copies', ({ copies, seconds }) => copies + seconds, compact, 'spare'),
   {

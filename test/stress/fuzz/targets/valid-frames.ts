@@ -69,6 +69,10 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   INVALIDATE_EXPIRED: { question: announced, answer: () => {} },
   SET: { question: aSet, answer: random => random.u32() },
   STORE: { question: aSet, answer: () => {} },
+  CLAIM_FOR: {
+    question: random => ({ ...aKey(random), number: aTicket(random), purpose: 'make' }),
+    answer: () => 'look again'
+  },
   CLAIM: {
     question: random => ({ ...aKey(random), number: aTicket(random) }),
     answer: random => {

@@ -3,6 +3,8 @@
 import { GroupStore } from '../../../../src/store/group-store.js'
 import { Flight, Flights, separately } from '../../../../src/group/flights.js'
 import { Claims } from '../../../../src/group/claims.js'
+import { Loads } from '../../../../src/group/loads.js'
+import { FallbackLease } from '../../../../src/store/lease.js'
 import { Loader } from '../../../../src/group/loader.js'
 import { all, nothing, patch } from '../../patch.js'
 import * as loads from '../scenarios/loads.js'
@@ -25,8 +27,8 @@ function repeatsClaims (): () => void {
   const given = new WeakMap<object, { count: number, ids: number[] }>()
   const of = (claims: object): { count: number, ids: number[] } => given.get(claims) ?? given.set(claims, { count: 0, ids: [] }).get(claims) as { count: number, ids: number[] }
   return all(
-    patch(Claims<unknown>, 'grant', original => async function (this: Claims<unknown>, key, holder, stream, number) {
-      const grant = await original.call(this, key, holder, stream, number)
+    patch(Claims<unknown>, 'grant', original => async function (this: Claims<unknown>, ...args) {
+      const grant = await original.call(this, ...args)
       if (grant === 'look again') return grant
       const known = of(this)
       const place = known.count++ % 3
@@ -99,6 +101,22 @@ export const mutations: readonly Mutation[] = [
     name: 'a load for an owner joins one in progress',
     scenario: loads.loaderIsNotifiedLast,
     apply: joinsLoadForOwner
+  },
+  {
+    name: 'a get joins one that was hedged',
+    scenario: loads.removalDuringHedge,
+    apply: () => patch(Flights, 'start', original => function (this: Flights, key, name) {
+      const hedged = name === separately(separately(key)) ? this.joinable(key) : undefined
+      if (hedged !== undefined) queueMicrotask(() => { hedged.isDetached = false })
+      return original.call(this, key, name)
+    })
+  },
+  {
+    name: 'the value of a hedge is kept as if its owner were dead',
+    scenario: loads.hedgeOfCutOffMember,
+    apply: () => patch(Loads<unknown>, 'land', original => function (this: Loads<unknown>, flight, result, role) {
+      original.call(this, flight, result, role, new FallbackLease(flight.inPlaceOf ?? '', flight.strayedAt ?? 0))
+    })
   },
   {
     name: 'an expired value stays fresh',

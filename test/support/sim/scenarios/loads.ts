@@ -121,6 +121,58 @@ export const loaderIsNotifiedLast: Scenario = {
   }
 }
 
+/**
+ * 1. The owner seems stalled to a caller, whose hedge has the successor begin a load.
+ * 2. The key is removed. The caller is notified, and the notification of the successor is held up.
+ * 3. Another get begins, and its hedge joins that load.
+ * 4. The removal completes, and a third get begins, which must not join the second.
+ */
+export const removalDuringHedge: Scenario = {
+  guardsAgainst: 'stale read',
+  options: { hedge: 20 },
+  async script (world) {
+    const [owner, caller, successor] = await world.cluster(3)
+    const keys = owner.ownKeys
+    const endLoads = world.database.holdLoads()
+    const release = world.hold(caller, owner)
+    const gets = [caller.get(keys)]
+    await world.wait(MOMENT)
+    const notify = world.hold(owner, successor)
+    const removal = owner.remove(keys)
+    await world.wait(MOMENT)
+    gets.push(caller.get(keys))
+    await world.wait(MOMENT)
+    world.hold(owner, caller)
+    release()
+    notify()
+    await removal
+    gets.push(caller.expectCurrent(keys))
+    endLoads()
+    await Promise.all(gets)
+  }
+}
+
+/**
+ * 1. A member is cut off from the owner, and its hedge loads a value.
+ * 2. The owner removes the key, and waits for that member's lease.
+ * 3. The member gets the key again. The value of step 1 must have ended with the lease.
+ */
+export const hedgeOfCutOffMember: Scenario = {
+  guardsAgainst: 'stale read',
+  options: { hedge: 20 },
+  timing: 'wan',
+  async script (world) {
+    const [owner, caller] = await world.cluster(2)
+    const keys = owner.ownKeys
+    await caller.get(keys.splice(0, 1))
+    world.cut(caller, owner)
+    await world.wait(2_000)
+    await caller.get(keys)
+    await owner.remove(keys)
+    await caller.expectCurrent(keys)
+  }
+}
+
 const SERVES_STALE = { ttl: 600_000, staleWhileRevalidate: 600_000 }
 
 /** 1. A value is expired; 2. a get may still return it, and starts the reload; 3. a later get follows. */

@@ -1,0 +1,145 @@
+import { expect } from 'chai'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
+import { sleep } from '../support/virtual-time.js'
+
+/** Holds back all that these members send and receive. @returns a function that ends the stall */
+function stall<Name extends string> (cluster: VirtualCluster<Name>, ...names: Name[]): () => void {
+  const releases = names.flatMap(name =>
+    cluster.names.flatMap(other => [cluster.hold(name, other), cluster.hold(other, name)]))
+  return () => { for (const release of releases) release() }
+}
+
+function within<T> (ms: number, call: Promise<T>): Promise<T | 'waiting'> {
+  return Promise.race([call, sleep(ms).then(() => 'waiting' as const)])
+}
+
+describe('hedged gets', () => {
+  useVirtualTime()
+
+  it('a get waits 500 ms for a stalled owner, and later gets and lists do not wait again', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
+    const { a } = await cluster.group()
+    const [key = '', ...list] = [...cluster.keys(2, 'b', 'c'), cluster.key('b', 'a')]
+    // the successor's lease from the owner ends meanwhile
+    await sleep(10_000)
+    stall(cluster, 'b')
+    const getting = a.get(key)
+    expect([await within(490, getting), await within(120, getting)]).to.deep.equal(['waiting', `${key} from c`])
+    expect(await within(5, a.getMany(list))).to.deep.equal([`${list[0]} from c`, `${list[1]} from a`])
+    expect(a.stats()).to.include({ gets: 3, hedgedGets: 3, peerHits: 2, loaded: 1 })
+  })
+
+  it('with copies: 2, a hedged get takes the replica, and loads only what has none', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, b } = await cluster.group({ copies: 2, hedge: '20ms' })
+    const [missing = '', ...cached] = [...cluster.keys(2, 'b', 'c'), cluster.key('b', 'a')]
+    const values = await b.getMany(cached)
+    await sleep(500)
+    stall(cluster, 'b')
+    expect(await within(30, a.getMany([missing, ...cached]))).to.deep.equal([`${missing} from c`, ...values])
+  })
+
+  it('a load of five seconds runs once, even if its owner pauses briefly', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a } = await cluster.group(name => ({ hedge: '20ms', load: () => sleep(5_000).then(() => name) }))
+    const getting = a.get(cluster.key('b'))
+    await sleep(1_000)
+    await sleep(100).then(stall(cluster, 'b'))
+    expect([await getting, a.stats().hedgedGets]).to.deep.equal(['b', 0])
+  })
+
+  it('by default a get waits for ten typical loads, also in a process that has loaded nothing', async () => {
+    const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
+    const { a } = await cluster.group(name => ({ load: () => sleep(150).then(() => name) }))
+    const [first = '', second = ''] = cluster.keys(2, 'b')
+    await a.get(first)
+    stall(cluster, 'b')
+    const getting = a.get(second)
+    expect([await within(1_600, getting), await within(400, getting)]).to.deep.equal(['waiting', 'a'])
+  })
+
+  for (const [when, options] of Object.entries({
+    'hedge is false': { hedge: false as const },
+    'the other load is slower': { load: () => sleep(2_000).then(() => 'loaded') },
+    'the other load fails': { load: () => { throw new Error('the source is down') } },
+    'no other member has a value or a loader': { load: undefined }
+  })) {
+    it(`a get returns the value of a stalled owner if ${when}`, async () => {
+      const cluster = await startCluster(['a', 'b', 'c'])
+      const { a, b } = await cluster.group(options)
+      const key = cluster.key('b', 'c')
+      await b.set(key, 'set')
+      void sleep(900).then(stall(cluster, 'b'))
+      expect(await within(910, a.get(key))).to.equal('set')
+    })
+  }
+
+  it('a process does not hedge while most members are stalled', async () => {
+    const cluster = await startCluster(['a', 'b', 'c', 'd'])
+    const { a } = await cluster.group({ hedge: '20ms' })
+    void sleep(300).then(stall(cluster, 'b', 'c', 'd'))
+    expect(await a.get(cluster.key('b', 'a'))).to.match(/from b/)
+  })
+
+  it('a process does not hedge while its own event loop is late', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const { a } = await cluster.group({ hedge: '20ms' })
+    stall(cluster, 'b')
+    const getting = a.get(cluster.key('b'))
+    for (let round = 0; round < 10; round++) {
+      expect(await within(1, getting)).to.equal('waiting')
+      cluster.stall(30)
+    }
+    expect(await within(30, getting)).to.match(/from a/)
+  })
+
+  it('getOrSet makes the value if the owner stalls, before or after it has granted the claim', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, b } = await cluster.group({ load: undefined, hedge: '20ms' })
+    const [first = '', second = ''] = cluster.keys(2, 'b', 'c')
+    const making = a.getOrSet(first, () => sleep(10).then(() => 'one'))
+    await sleep(5)
+    const wake = stall(cluster, 'b')
+    expect([await within(40, making), await within(5, a.getOrSet(second, () => 'two'))]).to.deep.equal(['one', 'two'])
+    await sleep().then(wake).then(() => sleep())
+    expect(await within(5, b.getOrSet(second, () => 'no claim is left'))).to.equal('no claim is left')
+  })
+
+  it('a memoized function runs once for all callers while the owner is stalled', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    let runs = 0
+    const memoizedAt = (name: 'a' | 'b' | 'c') =>
+      cluster.member(name).memoize('f', (_n: number) => sleep(5).then(() => ++runs), { hedge: '20ms' })
+    const [a, b, c] = [memoizedAt('a'), memoizedAt('b'), memoizedAt('c')]
+    await sleep(500)
+    const [warm = 0, n = 0] = [...Array(30).keys()].filter(n => b.group.owner(b.key(n)).self)
+    await Promise.all([a(warm), c(warm)])
+    stall(cluster, 'b')
+    expect(await within(40, Promise.all([a(n), c(n)]))).to.deep.equal([2, 2])
+  })
+
+  it('the turn of a stalled getOrSet passes to the next caller, but a claim stays exclusive', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, c } = await cluster.group({ load: undefined, hedge: '20ms' })
+    const [made = '', claimed = ''] = cluster.keys(2, 'b')
+    const making = a.getOrSet(made, () => sleep(50).then(() => 'from a'))
+    await a.claim(claimed)
+    stall(cluster, 'a')
+    const values = await Promise.all([made, claimed].map(key => within(100, c.getOrSet(key, () => 'from c'))))
+    expect([...values, await making]).to.deep.equal(['from c', 'waiting', 'from a'])
+  })
+
+  it('a client of stores waits neither for a stalled store, nor for a stalled client that loads', async () => {
+    const cluster = await startCluster(['s', 't', 'a', 'b'], name => name < 's' ? { weight: 0 } : { store: true })
+    const { a, b } = await cluster.group(name =>
+      name < 's' ? { hedge: '20ms', load: () => sleep(10).then(() => name) } : undefined)
+    const [first = '', second = ''] = cluster.keys(2, 's')
+    const wake = stall(cluster, 's')
+    expect(await within(50, a.get(first)).finally(wake)).to.equal('a')
+    await sleep(100)
+    const loading = a.get(second)
+    await sleep(5)
+    expect(await within(50, b.get(second)).finally(stall(cluster, 'a'))).to.equal('b')
+    await loading
+  })
+})

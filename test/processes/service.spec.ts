@@ -1,0 +1,38 @@
+// A deploy of a whole service, as npm run bench -- service measures it: what its visitors notice.
+
+import { expect } from 'chai'
+import { MissingError } from '../../bench/contestants/contestant.js'
+import { during, throughput } from '../../bench/service/plan.js'
+import { WORKERS, openShops } from '../../bench/service/shops.js'
+import { leaveOut } from '../support/leave-out.js'
+import { SEEDS } from '../support/seeds.js'
+import type { RunningShop } from '../../bench/service/running-shop.js'
+import type { Shops } from '../../bench/service/shops.js'
+
+const SEED = SEEDS.at(-1) as number
+// A swap is the time that this machine takes to replace a worker of the same shop without a cache. A load that is the
+// same on all machines would leave a fast one idle, and overload a slow one.
+const REQUESTS_PER_SWAP = 100
+
+describe('a web shop whose four workers are replaced while it has visitors', function () {
+  this.timeout(240_000)
+  let opened: Shops | undefined
+
+  before(async function () {
+    opened = await openShops(['no cache', 'groupcache'], SEED).catch((err: unknown) => {
+      if (!(err instanceof MissingError)) throw err
+      return leaveOut(this, err.message)
+    })
+  })
+  after(() => opened?.end())
+
+  it(`fails almost no request, and shows no stale cart; seed ${SEED}`, async () => {
+    const { shops, queries } = opened as Shops
+    const [uncached, shop] = shops as [RunningShop, RunningShop]
+    const swap = await uncached.replaceAll() / WORKERS
+    await throughput([shop], queries, { requests: 4_000, seconds: 60 })
+    const { failed, retried, stale } = await during(shop, REQUESTS_PER_SWAP / swap * 1_000, () => shop.replaceAll())
+    expect(stale).to.equal(0)
+    expect(failed + retried).to.be.at.most(5)
+  })
+})
