@@ -1,317 +1,309 @@
-// The HTTP server of real members: values over HTTP, what it refuses, and what it answers to hostile input.
+// The HTTP server of real members: its routes, what it refuses, and how it opens and closes.
 
 import { expect } from 'chai'
-import { request } from 'node:http'
-import { command } from '../support/cli.js'
-import { stopClusters, testNodes } from '../support/clusters.js'
-import { closeServers, HttpOrigin, openAt, openServer, openServers } from '../support/http-servers.js'
+import { once } from 'node:events'
+import { request, type IncomingMessage, type RequestOptions } from 'node:http'
+import { buffer } from 'node:stream/consumers'
+import { EMPTY, encodeEnvelope } from '../../src/integrations/http-server/envelope.js'
+import { MAX_TAGS } from '../../src/util/constants.js'
+import { stopClusters, testCluster, testNodes } from '../support/clusters.js'
+import {
+  HttpOrigin, closeServers, openAt, openServer, openServers, type OpenServer, type ServerOptions
+} from '../support/http-servers.js'
+import { startNode, stopNodes } from '../support/nodes.js'
+import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 
-afterEach(async () => {
-  await closeServers()
-  await stopClusters()
-})
-
 const TOKEN = 'a-token-of-the-tests'
-const AUTHORIZED = { authorization: `Bearer ${TOKEN}` }
-const ODD_KEYS = ['a/b', 'a//b/', '..', '.', '', ' ', '%', '%2F', '%252F', '?', '#', ':clear', 'tags/x', 'é', '😀', '\n', '\0', '+', '<img src=x onerror=alert(1)>', 'k'.repeat(2_000)]
+const WRONG_TOKEN = { authorization: 'Bearer a-wrong-token-of-tests' }
+const TOO_MANY_TAGS = Array.from({ length: MAX_TAGS + 1 }, (_, i) => `t${i}`)
 
-/** One request to a path as it is written, which fetch would tidy up. */
-function raw (url: string, path: string, { method = 'GET', headers = {} }: { method?: string, headers?: Record<string, string> } = {}): Promise<{ status: number, body: string }> {
-  return new Promise((resolve, reject) => {
-    const { hostname, port } = new URL(url)
-    request({ hostname, port, path, method, headers }, response => {
-      let body = ''
-      response.on('data', chunk => { body += String(chunk) })
-      response.on('end', () => { resolve({ status: response.statusCode ?? 0, body }) })
-    }).on('error', reject).end()
-  })
+/** `line` is a method and a path, which is sent as it is written. An object as the body is sent as JSON. */
+type Request = [server: OpenServer, line: string, body?: string | object, headers?: RequestOptions['headers']]
+
+async function send (...[{ port }, line, body, headers]: Request): Promise<IncomingMessage> {
+  const [method, path] = line.split(' ')
+  const sent = request({ host: '127.0.0.1', port, method, path, headers })
+  sent.end(typeof body === 'object' ? JSON.stringify(body) : body, typeof body === 'object' ? 'utf8' : 'latin1')
+  return (await once(sent, 'response'))[0] as IncomingMessage
 }
 
-async function errorOf (response: Response): Promise<string> {
-  return ((await response.json()) as { error: { name: string } }).error.name
+const status = async (...args: Request): Promise<number | undefined> => (await send(...args)).resume().statusCode
+const text = async (...args: Request): Promise<string> => (await buffer(await send(...args))).toString('latin1')
+const json = async (...args: Request): Promise<unknown> => JSON.parse(await text(...args)) as unknown
+const headersOf = async (...args: Request): Promise<object> => (await send(...args)).resume().headers
+const times = <T>(length: number, work: (nth: number) => Promise<T>): Promise<T[]> =>
+  Promise.all(Array.from({ length }, (_, nth) => work(nth)))
+
+async function expectStatuses (server: OpenServer, statuses: Record<string, number>, headers = {}): Promise<void> {
+  for (const [line, expected] of Object.entries(statuses)) {
+    expect(await status(server, line, '', headers), `${line} ${JSON.stringify(headers)}`).to.equal(expected)
+  }
+}
+
+async function inFrontOf (handler: HttpOrigin['handler'], options?: ServerOptions): Promise<OpenServer> {
+  const { url } = await HttpOrigin.start(handler)
+  return openServer({ ...options, groups: { default: { origin: `${url}/{key}` } } })
 }
 
 describe('the HTTP server', () => {
-  it('keeps bytes and their type as they were put, for all members', async () => {
-    const [one, other] = await openServers(2)
-    const body = Uint8Array.from({ length: 256 }, (_, i) => i)
-    for (const key of ['k0', 'k1', 'k2', 'k3']) {
-      const put = await fetch(`${one!.url}/v1/default/${key}`, { method: 'PUT', body, headers: { 'content-type': 'image/png' } })
-      expect(put.status).to.equal(204)
-      const got = await fetch(`${other!.url}/v1/default/${key}`)
-      expect(got.status).to.equal(200)
-      expect(got.headers.get('content-type')).to.equal('image/png')
-      expect(new Uint8Array(await got.arrayBuffer())).to.deep.equal(body)
-      expect((await fetch(`${other!.url}/v1/default/${key}`, { method: 'DELETE' })).status).to.equal(204)
-      expect((await fetch(`${one!.url}/v1/default/${key}`)).status).to.equal(404)
-    }
+  let a: OpenServer, b: OpenServer
+  before(async () => { [a, b] = await openServers(2) as [OpenServer, OpenServer] })
+  afterEach(() => a.groups.get('default')!.clear())
+  after(() => closeServers().then(stopClusters).then(stopNodes))
+
+  it('keeps bytes and their type for all members, and lets no browser run them', async () => {
+    const body = '<script>alert(1)</script>\0\xff'
+    expect(await status(a, 'PUT /v1/default/k', body, { 'content-type': 'text/html' })).to.equal(204)
+    expect(await text(b, 'GET /v1/default/k')).to.equal(body)
+    expect(await headersOf(b, 'GET /v1/default/k')).to.include({
+      'content-type': 'text/html',
+      'content-security-policy': "sandbox; default-src 'none'",
+      'x-content-type-options': 'nosniff',
+      'cross-origin-resource-policy': 'same-origin',
+      'x-frame-options': 'DENY'
+    })
+    expect(await headersOf(a, 'GET /')).to.have.property('content-security-policy').that.includes("default-src 'none'")
   })
 
-  it('lets one of several changes through that rule each other out, whichever members they come through', async () => {
-    const doors = await openServers(3)
-    const put = async (headers: Record<string, string>): Promise<number[]> => {
-      const statuses = await Promise.all(Array.from({ length: 9 }, async (_, i) => (await fetch(`${doors[i % 3]!.url}/v1/default/k`, { method: 'PUT', body: `${Object.keys(headers).join()} ${i}`, headers })).status))
-      return statuses.sort()
-    }
-    const onlyOne = [204, ...Array<number>(8).fill(412)]
-    expect(await put({ 'if-none-match': '*' })).to.deep.equal(onlyOne)
-    const { headers } = await fetch(`${doors[0]!.url}/v1/default/k`)
-    expect(await put({ 'if-match': headers.get('etag')! })).to.deep.equal(onlyOne)
-  })
-
-  it('is found by the program at a URL with blanks after it', async () => {
-    const { url } = await openServer()
-    for (const blanks of [' ', '/\r']) expect(await command(['status'], { GROUPCACHE_URL: url + blanks })).to.include({ code: 0, err: '' })
-  })
-
-  it('is not asked by the program at a URL with a password, which it does not show', async () => {
-    const { port } = await openServer()
-    const { code, err } = await command(['status'], { GROUPCACHE_URL: `http://joe:hunter2@127.0.0.1:${port}` })
-    expect(code).to.not.equal(0)
-    expect(err).to.include('without a user or password').and.to.not.include('hunter2')
-    for (const scheme of ['redis://', '']) {
-      const wrong = await command(['status'], { GROUPCACHE_URL: `${scheme}joe:hunter2@127.0.0.1:${port}` })
-      expect(wrong.err).to.include(`got "${scheme}…@127.0.0.1:${port}"`).and.to.not.include('hunter2')
-    }
-  })
-
-  it('does not say of a value that the service lacks that it expired decades ago', async () => {
-    const [cache] = await testNodes(1)
-    const { url } = await openAt(cache!, { groups: { users: cache!.group('users') } })
-    const { status, headers } = await fetch(`${url}/v1/users/42`)
-    expect(status).to.equal(404)
-    expect(Number(/ttl=(-?\d+)/.exec(headers.get('cache-status') ?? '')?.[1])).to.be.within(-60, 0)
-  })
-
-  it('reports an error for a value that is not a stored response, and serves the other keys of a batch', async () => {
-    const door = await openServer()
-    await fetch(`${door.url}/v1/default/good`, { method: 'PUT', body: 'good' })
-    await door.groups.get('default')!.set('bad', Buffer.from('not of a side door'))
-    const got = await fetch(`${door.url}/v1/default/bad`)
-    expect([got.status, await errorOf(got)]).to.deep.equal([502, 'EnvelopeError'])
-    const many = await fetch(`${door.url}/v1/default:getMany`, { method: 'POST', body: JSON.stringify({ keys: ['bad', 'good'] }) })
-    const { values } = await many.json() as { values: Array<{ error?: { name: string }, value?: { body: string } }> }
-    expect([values[0]?.error?.name, values[1]?.value?.body]).to.deep.equal(['EnvelopeError', 'good'])
+  it('accepts only one of several conditional changes, whichever members they come through', async () => {
+    const statuses = (headers: Record<string, string>): Promise<unknown[]> =>
+      times(6, i => status(i % 2 === 0 ? a : b, 'PUT /v1/default/k', headers, headers))
+    const onlyOne = [204, 412, 412, 412, 412, 412]
+    expect(await statuses({ 'if-none-match': '*' })).to.have.members(onlyOne)
+    const { etag } = await headersOf(a, 'GET /v1/default/k') as { etag: string }
+    expect(await statuses({ 'if-match': etag })).to.have.members(onlyOne)
   })
 
   it('keeps all keys apart, however odd', async () => {
-    const door = await openServer()
-    const inQuery = (key: string): string => `${door.url}/v1/default:key?key=${encodeURIComponent(key)}`
-    for (const key of ODD_KEYS) expect((await fetch(inQuery(key), { method: 'PUT', body: `value of ${key}` })).status, key).to.equal(204)
-    for (const key of ODD_KEYS) {
-      expect(await (await fetch(inQuery(key))).text()).to.equal(`value of ${key}`)
-      // these no path can hold
-      if (['', '.', '..'].includes(key)) continue
-      expect(await (await fetch(`${door.url}/v1/default/${encodeURIComponent(key)}`)).text(), key).to.equal(`value of ${key}`)
-      expect(door.groups.get('default')!.peek(key), key).not.to.equal(undefined)
+    const keys = ['', '.', '..', ' ', 'k'.repeat(2_000), ...'a/b a//b/ % %2F %252F ? # :clear é 😀 \n \0 +'.split(' ')]
+      .map(encodeURIComponent)
+    for (const key of keys) await status(a, `PUT /v1/default:key?key=${key}`, key)
+    for (const [i, key] of keys.entries()) {
+      // no path can hold the first three
+      expect(await text(a, `GET /v1/default${i < 3 ? ':key?key=' : '/'}${key}`)).to.equal(key)
     }
   })
 
-  it('refuses paths that mean different things to different programs', async () => {
-    const door = await openServer()
-    for (const path of ['/v1/default/..', '/v1/default/%2e%2E/other/k', '/v1/default/./k', '/v1/default/%zz', '/v1/default/%ff', '/v1/default/k?x=y']) {
-      expect((await raw(door.url, path, { method: 'DELETE' })).status, path).to.equal(400)
+  it('refuses ambiguous paths, unknown routes, and malformed bodies and tags', async () => {
+    for (const path of ['..', '%2e%2E/other/k', './k', '%zz', '%ff', 'k?x=y']) {
+      expect(await status(a, `DELETE /v1/default/${path}`), path).to.equal(400)
     }
-    expect((await raw(door.url, '/v1/default/k', { method: 'POST' })).status).to.equal(405)
-    expect((await raw(door.url, '/v1/default:toString')).status).to.equal(404)
-    expect((await raw(door.url, '/v1/nosuch/k')).status).to.equal(404)
-  })
-
-  it('answers many keys at once, each with its own outcome', async () => {
-    const origin = await HttpOrigin.start((request, response) => {
-      if (request.url === '/bad') response.writeHead(500).end()
-      else response.end(request.url === '/binary' ? Buffer.from([0xff, 0xfe]) : `value of ${request.url}`)
+    for (const body of ['no json', [], {}, { keys: 'a', tag: 5 }, { keys: Array(4_097).fill('k'), tag: '' }]) {
+      for (const path of ['default:getMany', 'default:removeByTag', 'default:expireByTag', 'removeByTag']) {
+        expect(await status(a, `POST /v1/${path}`, body), path).to.equal(400)
+      }
+    }
+    for (const tags of [TOO_MANY_TAGS.join(), 'x'.repeat(256)]) {
+      await expectStatuses(a, { 'PUT /v1/default/k': 400, 'GET /v1/default/k': 404 }, { 'cache-tag': tags })
+    }
+    await expectStatuses(a, {
+      'POST /v1/default/k': 405,
+      'GET /v1/default:toString': 404,
+      'GET /v1/default:keys?limit=x': 400,
+      'GET /v1/unknown/k': 404,
+      'GET /metrics': 404
     })
-    const [door] = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
-    const response = await fetch(`${door!.url}/v1/pages:getMany`, { method: 'POST', body: JSON.stringify({ keys: ['a', 'bad', 'binary', 5] }) })
-    expect(response.status).to.equal(200)
-    const { values } = await response.json() as { values: Array<{ key: unknown, value?: { body: string, encoding: string }, error?: { name: string } }> }
-    expect(values.map(({ key, value, error }) => [key, value?.encoding, value?.body, error?.name])).to.deep.equal([
-      ['a', 'utf8', 'value of /a', undefined], ['bad', undefined, undefined, 'LoadError'], ['binary', 'base64', '//4=', undefined], [5, undefined, undefined, 'InvalidParametersError']
+  })
+
+  it('removes a value from all members by key, by list, by a tag in UTF-8 or Latin-1, and by group', async () => {
+    const removals: Array<[string, object?]> = [
+      ['DELETE /v1/default/k'],
+      ['POST /v1/default:expire', { key: 'k' }],
+      ['POST /v1/default:removeMany', { keys: ['k'] }],
+      ['POST /v1/default:removeByTag', { tag: '日本' }],
+      ['POST /v1/default:removeByTag', { tag: 'café' }],
+      ['POST /v1/default:clear']
+    ]
+    const tags = { 'cache-tag': `x, ${Buffer.from('日本').toString('latin1')}`, 'surrogate-key': 'café' }
+    await status(a, 'PUT /v1/default/other', 'v')
+    for (const [line, body = ''] of removals) {
+      await expectStatuses(a, { 'PUT /v1/default/k': 204, 'GET /v1/default/other': 200 }, tags)
+      expect([await status(b, line, body), await status(a, 'GET /v1/default/k')], line).to.deep.equal([204, 404])
+    }
+  })
+
+  it('serves a response whose tag has expired while it is revalidated, and keeps none with too many tags', async () => {
+    let requests = 0
+    const server = await inFrontOf((_request, response) => response.writeHead(200, {
+      'surrogate-key': TOO_MANY_TAGS.slice(requests).join(' '), 'cache-control': 'max-age=60, stale-while-revalidate=60'
+    }).end(`${++requests}`))
+    const get = (): Promise<string> => text(server, 'GET /v1/default/k')
+    expect([await get(), await get(), await get()]).to.deep.equal(['1', '2', '2'])
+    await status(server, 'POST /v1/default:expireByTag', { tag: TOO_MANY_TAGS.at(-1) })
+    expect(await get()).to.equal('2')
+    await until(async () => await get() === '3')
+  })
+
+  it('answers each key of a batch with its own value or error', async () => {
+    const server = await inFrontOf(({ url }, response) =>
+      response.writeHead(url === '/bad' ? 500 : 200).end(url === '/binary' ? Buffer.of(0xff, 0xfe) : url))
+    expect(await json(server, 'POST /v1/default:getMany', { keys: ['a', 'bad', 'binary', 5] })).to.nested.include({
+      'values[0].value.body': '/a',
+      'values[1].error.name': 'LoadError',
+      'values[2].value.encoding': 'base64',
+      'values[2].value.body': '//4=',
+      'values[3].error.name': 'InvalidParametersError'
+    })
+  })
+
+  it('reports a value that is no stored response as an error, and clamps impossible times', async () => {
+    await a.groups.get('default')!.setMany([
+      ['bad', Buffer.from('no envelope')],
+      ['past', encodeEnvelope({ ...EMPTY, storedAt: -1e300 })],
+      ['future', encodeEnvelope({ ...EMPTY, storedAt: 1e300, fresh: 1e300 })]
     ])
-    for (const body of ['no json', '[]', '{}', '{"keys":"a"}', JSON.stringify({ keys: Array(4_097).fill('k') })]) {
-      expect((await fetch(`${door!.url}/v1/pages:getMany`, { method: 'POST', body })).status, body.slice(0, 20)).to.equal(400)
-    }
+    expect(await status(a, 'GET /v1/default/bad')).to.equal(502)
+    expect(await json(a, 'POST /v1/default:getMany', { keys: ['bad', 'past'] }))
+      .to.nested.include({ 'values[0].error.name': 'EnvelopeError', 'values[1].value.age': 2 ** 31 })
+    expect(await headersOf(a, 'GET /v1/default/future'))
+      .to.include({ age: '0', 'cache-status': `groupcache; hit; ttl=${2 ** 31}` })
   })
 
-  it('removes by tag, many, and all', async () => {
-    const [one, other] = await openServers(2)
-    const put = async (key: string): Promise<unknown> => fetch(`${one!.url}/v1/default/${key}`, { method: 'PUT', body: 'v', headers: key.startsWith('red') ? { 'cache-tag': 'red, other' } : {} })
-    const left = async (): Promise<string[]> => {
-      const keys = ['red1', 'red2', 'blue1', 'blue2']
-      const statuses = await Promise.all(keys.map(async key => (await fetch(`${other!.url}/v1/default/${key}`)).status))
-      return keys.filter((_, i) => statuses[i] === 200)
-    }
-    const post = async (operation: string, body = {}): Promise<number> => (await fetch(`${other!.url}/v1/default:${operation}`, { method: 'POST', body: JSON.stringify(body) })).status
-    for (const key of ['red1', 'red2', 'blue1', 'blue2']) await put(key)
-    expect(await left()).to.deep.equal(['red1', 'red2', 'blue1', 'blue2'])
-    expect(await post('removeByTag', { tag: 'red' })).to.equal(204)
-    expect(await left()).to.deep.equal(['blue1', 'blue2'])
-    expect(await post('removeMany', { keys: ['blue1'] })).to.equal(204)
-    expect(await left()).to.deep.equal(['blue2'])
-    expect(await post('clear')).to.equal(204)
-    expect(await left()).to.deep.equal([])
-    expect(await post('removeByTag', { tag: 5 })).to.equal(400)
-    expect(await post('removeByTag', { tag: '' })).to.equal(400)
+  it("serves the application's groups as JSON, and lets no client set their values", async () => {
+    const users = a.cache.group('users', { loadMany: () => new Map([['42', { tags: new Set(['a']), size: 5n }]]) })
+    const server = await openAt(a.cache, { groups: { users, empty: a.cache.group<number>('empty') }, showValues: true })
+    const body = '{"tags":["a"],"size":"5"}'
+    expect(await text(server, 'GET /v1/users/42')).to.equal(body)
+    expect(await json(server, 'GET /v1/users:look?key=42')).to.nested.include({ 'value.text': body })
+    await expectStatuses(server, { 'GET /v1/empty/k': 404, 'PUT /v1/users/42': 405 })
+    expect(await headersOf(server, 'GET /v1/empty/k')).to.have.property('cache-status').that.matches(/ttl=-?\d\d?$/)
   })
 
-  it('serves groups of the service itself where it lists them: to be read and removed, not to be set', async () => {
-    const [one, other] = await testNodes(2)
-    const loaded: string[] = []
-    const groups = [one!, other!].map(cache => cache.group<unknown>('users', {
-      load: id => {
-        loaded.push(id)
-        return id === 'none' ? undefined : id === 'raw' ? Buffer.from([0xff]) : { id, since: new Date(0), tags: new Set(['a']), size: 5n }
+  it('reports where a key is cached, with its tags, but its value only with showValues', async () => {
+    expect(await json(a, 'GET /v1/default:look?key=k')).to.deep.include({ cachedAt: [], unknown: [], held: null })
+    await status(a, 'PUT /v1/default/k', 'secret', { 'cache-tag': 't' })
+    const group = a.groups.get('default')!
+    expect(await json(b, 'GET /v1/default:look?key=k')).to.nested.include({
+      'successor.name': group.successor('k')?.name,
+      'cachedAt[0].name': group.owner('k').name,
+      'held.tags[0]': 't',
+      'held.ttl': null
+    }).and.not.have.property('value')
+  })
+
+  it('lists a member that has left, with no share of the keys', async () => {
+    const [cache, leaving] = await testNodes(2)
+    const server = await openAt(cache!, {})
+    await leaving!.stop()
+    await until(() => cache!.members.length === 1)
+    expect(await json(server, 'GET /v1/members'))
+      .to.nested.include({ 'members[0].share': 1, 'members[1].share': 0, 'members[1].state': 'left' })
+  })
+
+  it('is ready while its member runs, even without an address, and stays healthy afterwards', async () => {
+    const server = await openAt(await startNode({ listen: [], weight: 0 }), { metrics: async () => '' })
+    await expectStatuses(server, { 'GET /readyz': 200, 'GET /metrics': 200 })
+    await server.cache.stop()
+    await expectStatuses(server, { 'GET /healthz': 200, 'GET /readyz': 503, 'GET /v1/default/k': 503 })
+  })
+
+  it('needs the token for changes, and beyond loopback for all data', async () => {
+    expect((await rejection(openAt(a.cache, { host: '0.0.0.0' }))).message).to.include('0.0.0.0 is not loopback')
+    for (const [host, ofReads] of [['127.0.0.1', 200], ['0.0.0.0', 401]] as const) {
+      const server = await openServer({ token: TOKEN, host })
+      for (const line of ['PUT /v1/default/k', 'DELETE /v1/default/k', 'POST /v1/default:clear']) {
+        await expectStatuses(server, { [line]: 401 })
+        await expectStatuses(server, { [line]: 401, 'GET /v1/status': 401 }, WRONG_TOKEN)
+        await expectStatuses(server, { [line]: 204 }, { authorization: `Bearer ${TOKEN}` })
       }
-    }))
-    const { url } = await openAt(one!, { groups: { users: groups[0]!, put: {} } })
-    const got = await fetch(`${url}/v1/users/42`)
-    expect([got.headers.get('content-type'), await got.json()]).to.deep.equal(['application/json', { id: '42', since: '1970-01-01T00:00:00.000Z', tags: ['a'], size: '5' }])
-    expect(new Uint8Array(await (await fetch(`${url}/v1/users/raw`)).arrayBuffer())).to.deep.equal(Uint8Array.of(0xff))
-    expect((await fetch(`${url}/v1/users/none`)).status).to.equal(404)
-    expect((await fetch(`${url}/v1/users/42`, { method: 'PUT', body: '{}' })).status).to.equal(405)
-  })
-
-  it('reports the owner of a key and its successor', async () => {
-    const [one, other] = await openServers(2)
-    const ask = async (url: string): Promise<{ owner: { name: string }, successor: { name: string }, cachedAt: Array<{ name: string, where: string }>, unknown: unknown[] }> => (await fetch(`${url}/v1/default:owner?key=a%2Fb`)).json() as never
-    const answer = await ask(one!.url)
-    const owner = one!.groups.get('default')!.owner('a/b').name
-    expect(answer.owner.name).to.equal(owner)
-    expect(answer.successor.name).to.equal(owner === 'n0' ? 'n1' : 'n0')
-    expect([answer.cachedAt, answer.unknown]).to.deep.equal([[], []])
-    await fetch(`${one!.url}/v1/default/a%2Fb`, { method: 'PUT', body: 'v' })
-    for (const { url } of [one!, other!]) expect((await ask(url)).cachedAt.map(({ name, where }) => [name, where])).to.deep.equal([[owner, 'main']])
-    for (const { url } of [one!, other!]) await fetch(`${url}/v1/default/a%2Fb`)
-    expect((await ask(one!.url)).cachedAt.map(({ name, where }) => [name, where]).sort()).to.deep.equal([['n0', 'n1'].map(name => [name, name === owner ? 'main' : 'hot'])].flat())
-    expect((await ask(other!.url)).owner.name).to.equal(owner)
-  })
-
-  it('shows its cluster, and a member that goes', async () => {
-    const doors = await openServers(3)
-    const members = async (): Promise<Array<{ name: string, state: string, share: number }>> => ((await (await fetch(`${doors[0]!.url}/v1/members`)).json()) as { members: never }).members
-    // on a busy machine a new member may answer a probe late, and is suspect for a moment
-    await until(async () => (await members()).map(({ name, state }) => `${name} ${state}`).join() === 'n0 alive,n1 alive,n2 alive', { what: 'all three are shown as alive' })
-    expect((await members()).reduce((sum, { share }) => sum + share, 0)).to.be.closeTo(1, 1e-9)
-    await doors[2]!.cache.stop()
-    await until(async () => (await members())[2]?.state === 'left')
-    const status = await (await fetch(`${doors[0]!.url}/v1/status`)).json() as Record<string, unknown>
-    expect(status).to.include({ service: 'groupcache', name: 'n0', members: 2, cluster: 'test' })
-  })
-
-  it('is healthy while it runs, and ready while its member does', async () => {
-    const door = await openServer()
-    expect((await fetch(`${door.url}/healthz`)).status).to.equal(200)
-    expect((await fetch(`${door.url}/readyz`)).status).to.equal(200)
-    await door.cache.stop()
-    expect((await fetch(`${door.url}/healthz`)).status).to.equal(200)
-    expect((await fetch(`${door.url}/readyz`)).status).to.equal(503)
-    expect(await errorOf(await fetch(`${door.url}/v1/default/k`))).to.equal('NotStartedError')
-  })
-
-  it('passes metrics on where it is given some', async () => {
-    const [without, withSome] = [await openServer(), await openServer({ metrics: async () => 'groupcache_gets_total 1\n' })]
-    expect((await fetch(`${without.url}/metrics`)).status).to.equal(404)
-    expect(await (await fetch(`${withSome.url}/metrics`)).text()).to.equal('groupcache_gets_total 1\n')
-  })
-})
-
-describe('the safety of the HTTP server', () => {
-  it('refuses to listen beyond loopback without a token', async () => {
-    const err = await openServer({ host: '0.0.0.0' }).then(() => undefined, (err: unknown) => err as Error)
-    expect(err).to.include({ name: 'InvalidParametersError' })
-    expect(err?.message).to.include('0.0.0.0 is not loopback')
-  })
-
-  it('wants the token for changes, and foreverything when it listens beyond loopback', async () => {
-    const local = await openServer({ token: TOKEN })
-    const open = await openServer({ token: TOKEN, host: '0.0.0.0' })
-    const statusOf = async (port: number, path: string, method = 'GET', headers = {}): Promise<number> => (await fetch(`http://127.0.0.1:${port}${path}`, { method, headers, ...(method === 'PUT' ? { body: 'v' } : {}) })).status
-    expect(await statusOf(local.port, '/v1/status')).to.equal(200)
-    expect(await statusOf(open.port, '/v1/status')).to.equal(401)
-    for (const { port } of [local, open]) {
-      for (const method of ['PUT', 'DELETE']) {
-        expect(await statusOf(port, '/v1/default/k', method)).to.equal(401)
-        expect(await statusOf(port, '/v1/default/k', method, { authorization: 'Bearer a-wrong-token-of-tests' })).to.equal(401)
-        expect(await statusOf(port, '/v1/default/k', method, AUTHORIZED)).to.equal(204)
-      }
-      expect(await statusOf(port, '/v1/default:clear', 'POST')).to.equal(401)
-      expect(await statusOf(port, '/v1/default:clear', 'POST', AUTHORIZED)).to.equal(204)
-      expect(await statusOf(port, '/healthz')).to.equal(200)
-      expect(await statusOf(port, '/')).to.equal(200)
-      expect(await statusOf(port, '/', 'POST')).to.equal(401)
+      await expectStatuses(server, {
+        'GET /v1/status': ofReads, 'GET /v1/default:keys': ofReads, 'GET /healthz': 200, 'GET /': 200, 'POST /': 401
+      })
     }
-    for (const path of ['/metrics', '/v1/events', '/v1/members', '/v1/default/k', '/v1/default:owner?key=k']) expect(await statusOf(open.port, path), path).to.equal(401)
-    expect(await statusOf(local.port, '/v1/status', 'GET', { authorization: 'Bearer a-wrong-token-of-tests' })).to.equal(401)
   })
 
-  it('rate-limits a client that guesses tokens', async () => {
-    const door = await openServer({ token: TOKEN })
-    const guess = async (): Promise<number> => (await fetch(`${door.url}/v1/default/k`, { method: 'DELETE', headers: { authorization: 'Bearer a-wrong-token-of-tests' } })).status
-    const statuses = await Promise.all(Array.from({ length: 40 }, guess))
-    expect(new Set(statuses)).to.deep.equal(new Set([401, 429]))
-  })
-
-  it('serves no page of another site, whatever name that gives this address', async () => {
-    const door = await openServer()
-    for (const host of ['evil.example', 'localhost.evil.example', '127.0.0.1.evil.example:4580', '[::2]']) {
-      expect((await raw(door.url, '/v1/status', { headers: { host } })).status, host).to.equal(403)
+  it('rate-limits requests, and wrong tokens', async () => {
+    for (const options of [{ rateLimit: 1 }, { token: TOKEN }]) {
+      const server = await openServer(options)
+      const statuses = (count: number): Promise<unknown[]> =>
+        times(count, () => status(server, 'GET /v1/status', '', WRONG_TOKEN))
+      expect(await statuses(1)).to.not.include(429)
+      await until(async () => (await statuses(20)).includes(429))
     }
-    for (const host of ['localhost', '127.0.0.1:1', 'LOCALHOST:80', '[::1]:80', 'cache.localhost']) {
-      expect((await raw(door.url, '/v1/status', { headers: { host } })).status, host).to.equal(200)
+  })
+
+  it('accepts only its own names in Host; beyond loopback any address, and any name until one is listed', async () => {
+    const options = { host: '0.0.0.0', token: TOKEN }
+    const listed = await openServer({ ...options, allowedHosts: ['cache.example'] })
+    for (const [server, expected, hosts] of [
+      [a, 200, 'localhost 127.0.0.1:1 LOCALHOST:80 [::1]:80 cache.localhost'],
+      [a, 403, 'evil.example localhost.evil.example 127.0.0.1.evil.example:4580 [::2]'],
+      [await openServer(options), 200, 'evil.example'],
+      [listed, 200, 'CACHE.example:80 10.1.2.3:4580 [fd00::1]:4580 localhost'],
+      [listed, 403, 'evil.example 10.1.2.3.evil.example cache.example.evil.example']
+    ] as const) {
+      for (const host of hosts.split(' ')) await expectStatuses(server, { 'GET /healthz': expected }, { host })
     }
-    const clear = async (headers: Record<string, string>): Promise<number> => (await raw(door.url, '/v1/default:clear', { method: 'POST', headers })).status
-    expect(await clear({ origin: 'http://evil.example' })).to.equal(403)
-    expect(await clear({ origin: 'null' })).to.equal(403)
-    expect(await clear({ 'sec-fetch-site': 'cross-site' })).to.equal(403)
-    // alerts link to the manual
-    for (const [path, status] of [['/manual', 200], ['/v1/status', 403]] as const) expect((await raw(door.url, path, { headers: { 'sec-fetch-site': 'cross-site' } })).status, path).to.equal(status)
-    expect(await clear({ origin: door.url, 'sec-fetch-site': 'same-origin' })).to.equal(204)
   })
 
-  it('beyond loopback is asked for by any name until one is listed, and by its addresses always', async () => {
-    const statusFor = async (url: string, host: string): Promise<number> => (await raw(url.replace('0.0.0.0', '127.0.0.1'), '/healthz', { headers: { host } })).status
-    const [open, listed] = [await openServer({ host: '0.0.0.0', token: TOKEN }), await openServer({ host: '0.0.0.0', token: TOKEN, allowedHosts: ['cache.example'] })]
-    expect(await statusFor(open.url, 'evil.example')).to.equal(200)
-    for (const host of ['cache.example', 'CACHE.example:80', '10.1.2.3:4580', '[fd00::1]:4580', '127.0.0.1', 'localhost']) expect(await statusFor(listed.url, host), host).to.equal(200)
-    for (const host of ['evil.example', '10.1.2.3.evil.example', 'cache.example.evil.example']) expect(await statusFor(listed.url, host), host).to.equal(403)
-  })
-
-  it('limits bodies that are put, requests, and what is kept of an origin', async () => {
-    const origin = await HttpOrigin.start((_request, response) => response.end('x'.repeat(2_000)))
-    const door = await openServer({ maxBodyBytes: 1_000, rateLimit: 20, groups: { default: { origin: `${origin.url}/{key}` } } })
-    expect(await errorOf(await fetch(`${door.url}/v1/default/k`, { method: 'PUT', body: 'x'.repeat(1_001) }))).to.equal('BodyTooLarge')
-    expect((await fetch(`${door.url}/v1/default/k`, { method: 'PUT', body: 'x'.repeat(1_000) })).status).to.equal(204)
-    // a stream, whose length is not known before
-    const put = async (text: string): Promise<number> => (await fetch(`${door.url}/v1/default/k`, { method: 'PUT', body: new Blob([text]).stream(), duplex: 'half' })).status
-    expect([await put('x'.repeat(1_001)), await put('streamed')]).to.deep.equal([413, 204])
-    expect(await (await fetch(`${door.url}/v1/default/k`)).text()).to.equal('streamed')
-    for (let i = 0; i < 2; i++) expect((await (await fetch(`${door.url}/v1/default/large`)).text()).length).to.equal(2_000)
-    expect(origin.asked).to.have.length(2)
-    const statuses = await Promise.all(Array.from({ length: 60 }, async () => (await fetch(`${door.url}/healthz`)).status))
-    expect(new Set(statuses)).to.deep.equal(new Set([200, 429]))
-  })
-
-  it('sends headers that leave a hostile value nothing to do in a browser', async () => {
-    const door = await openServer()
-    await fetch(`${door.url}/v1/default/k`, { method: 'PUT', body: '<script>alert(1)</script>', headers: { 'content-type': 'text/html' } })
-    const { headers } = await fetch(`${door.url}/v1/default/k`)
-    expect(headers.get('content-security-policy')).to.equal("sandbox; default-src 'none'")
-    expect(headers.get('x-content-type-options')).to.equal('nosniff')
-    expect(headers.get('cross-origin-resource-policy')).to.equal('same-origin')
-    expect(headers.get('x-frame-options')).to.equal('DENY')
-    const page = await fetch(door.url)
-    expect(page.headers.get('content-security-policy')).to.include("default-src 'none'").and.not.include('unsafe')
-  })
-
-  it('asks no origin that leads back to it', async () => {
-    const origin = await HttpOrigin.start((_request, response) => response.end())
-    const door = await openServer({ groups: { default: { origin: `${origin.url}/{key}` } } })
-    origin.handler = ({ headers }, response) => {
-      fetch(`${door.url}/v1/default/other`, { headers: { 'cdn-loop': String(headers['cdn-loop']) } }).then(({ status }) => response.writeHead(status).end(), () => response.destroy())
+  it('lets pages of other sites only link to the live page and the manual', async () => {
+    for (const headers of [{ origin: 'http://evil.example' }, { origin: 'null' }, { 'sec-fetch-site': 'cross-site' }]) {
+      await expectStatuses(a, { 'POST /v1/default:clear': 403, 'GET /v1/status': 403, 'GET /manual': 200 }, headers)
     }
-    expect((await fetch(`${door.url}/v1/default/k`)).status).to.equal(508)
-    expect(origin.asked).to.deep.equal(['/k'])
+    await expectStatuses(a, { 'POST /v1/default:clear': 204 }, { origin: a.url, 'sec-fetch-site': 'same-origin' })
+  })
+
+  it("refuses a body over maxBodyBytes, and passes on an origin's larger one without keeping it", async () => {
+    let requests = 0
+    const server = await inFrontOf((_request, response) => response.end(`large ${++requests}`), { maxBodyBytes: 5 })
+    for (const [body, headers] of [['whole', {}], ['parts', { 'transfer-encoding': 'chunked' }]] as const) {
+      await status(server, 'PUT /v1/default/k', body, headers)
+      expect(await status(server, 'PUT /v1/default/k', `${body}!`, headers)).to.equal(413)
+      expect(await text(server, 'GET /v1/default/k')).to.equal(body)
+    }
+    for (const body of ['large 1', 'large 2']) expect(await text(server, 'GET /v1/default/large')).to.equal(body)
+  })
+
+  it('asks the origin itself if the owner of a key is killed during the request', async () => {
+    const cluster = await testCluster(2)
+    const origin = await HttpOrigin.start(({ headers }, response) => {
+      if (origin.asked.length === 1) void cluster.kill(1)
+      else response.end(headers.cookie)
+    })
+    const [server] = await times(2, i => openAt(cluster.nodes[i]!, { groups: { g: { origin: `${origin.url}/{key}` } } }))
+    expect(await text(server!, `GET /v1/g/${cluster.keyOwnedBy(1)}`, '', { cookie: 'mine' })).to.equal('mine')
+  })
+
+  it('responds with 508 if the origin leads back to it', async () => {
+    const server: OpenServer = await inFrontOf(({ headers }, response) => {
+      void status(server, 'GET /v1/default/other', '', headers).then(code => response.writeHead(code!).end())
+    })
+    expect(await status(server, 'GET /v1/default/k')).to.equal(508)
+  })
+
+  it('leaves no group behind if its port is taken, and no open port if a group exists', async () => {
+    expect(await rejection(openAt(a.cache, { groups: { one: {} }, port: a.port }))).to.include({ code: 'EADDRINUSE' })
+    const closed = await openAt(a.cache, { groups: { one: {} } })
+    await closed.close()
+    expect(await rejection(openAt(a.cache, { groups: { two: {}, one: {} }, port: closed.port })))
+      .to.include({ name: 'DuplicateGroupError' })
+    await openAt(a.cache, { groups: { two: {} }, port: closed.port })
+  })
+
+  it('keeps connections open longer than load balancers do, and leaves the global Response alone', async () => {
+    for (const [{ url }, seconds] of [[a, 75], [await openServer({ keepAliveTimeout: '10m' }), 600]] as const) {
+      const { constructor, headers } = await fetch(`${url}/healthz`)
+      expect([constructor, headers.get('keep-alive')]).to.deep.equal([Response, `timeout=${seconds}`])
+    }
+  })
+
+  it('opens no event stream for a HEAD request', async () => {
+    expect(await times(65, () => status(a, 'HEAD /v1/events'))).to.deep.equal(Array(65).fill(200))
+  })
+
+  it('finishes slow and large responses when it is closed, ends event streams, and accepts nothing new', async () => {
+    const [asked, size] = [Promise.withResolvers<{ end (body: string): void }>(), 12 * 2 ** 20]
+    const server = await inFrontOf((_request, response) => { asked.resolve(response) })
+    await status(server, 'PUT /v1/default/large', 'x'.repeat(size))
+    const [large, events] = [await send(server, 'GET /v1/default/large'), await send(server, 'GET /v1/events')]
+    const slow = text(server, 'GET /v1/default/slow')
+    const origin = await asked.promise
+    const closed = server.close()
+    await rejection(fetch(`${server.url}/healthz`))
+    await buffer(events)
+    origin.end('late')
+    expect([await slow, (await buffer(large)).length]).to.deep.equal(['late', size])
+    await closed
   })
 })
