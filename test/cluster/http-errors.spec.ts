@@ -1,6 +1,5 @@
 // What web frameworks read of an error, through a cache: in the process where it was thrown, and in another one.
 
-import { notFound } from '@hapi/boom'
 import { expect } from 'chai'
 import Fastify from 'fastify'
 import { createTestCluster } from '../../src/integrations/testing/index.js'
@@ -60,12 +59,6 @@ describe('an error that a loader throws for a web framework', () => {
       expect(err).to.include({ name: 'LoadError', ...fields })
       expect((err.cause as Error).name).to.equal(name)
       expect(err.peerId).to.not.equal(undefined)
-    }
-    for (const owner of [0, 1]) {
-      const [here] = cluster.group(`of boom ${owner}`, { loadLocallyOnLoadError: false, load: async () => { throw notFound('no such product') } })
-      // what hapi answers with
-      const { isBoom, output, statusCode } = await rejection(here?.get(cluster.keyOwnedBy(owner)) as Promise<never>) as unknown as LoadError
-      expect([isBoom, output, statusCode]).to.deep.equal([true, notFound('no such product').output, 404])
     }
     expect((await rejection(group?.get('not found') as Promise<never>) as unknown as LoadError).headers).to.deep.equal({ 'cache-control': 'no-store' })
   })

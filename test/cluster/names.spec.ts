@@ -2,7 +2,6 @@
 
 import { expect } from 'chai'
 import { hostname } from 'node:os'
-import { pino } from 'pino'
 import { command } from '../support/cli.js'
 import { stopClusters, testCluster } from '../support/clusters.js'
 import { startCluster, stopNodes } from '../support/nodes.js'
@@ -93,20 +92,6 @@ describe('a member without a name', () => {
 
 describe('the log', () => {
   afterEach(stopClusters)
-
-  it('gives a structured logger fields as well as a sentence', async () => {
-    const lines: unknown[] = []
-    const log = pino({ base: null, timestamp: false }, { write: line => lines.push(JSON.parse(line)) })
-    // as long as the name of a pod can be
-    const name = 'pod-'.padEnd(63, 'x')
-    const cluster = await testCluster(2, { member: index => index === 0 ? { log } : { name } })
-    const peerId = cluster.nodes[1]?.peerId.toString()
-    await cluster.nodes[1]?.stop()
-    await until(() => lines.length > 0)
-    const msg = `groupcache: cluster "test": member "${name}" has left: 1 member remains`
-    const fields = { code: 'GROUPCACHE_MEMBER_LEFT', cluster: 'test', member: name, peerId, members: 1 }
-    expect(lines).to.deep.equal([{ level: 30, ...fields, msg }])
-  })
 
   it('does not turn a graceful departure into a warning', async () => {
     const { nodes: [a, b] } = await testCluster(2)

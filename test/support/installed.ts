@@ -2,10 +2,12 @@
 
 import { execFile } from 'node:child_process'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { ROOT } from './documents.js'
+import { leaveOut } from './leave-out.js'
 
 export const execute = promisify(execFile)
 /** Milliseconds. With a full cache it takes some seconds, without one a minute. */
@@ -56,4 +58,17 @@ export class Folder {
   async remove (): Promise<void> {
     await rm(this.path, { recursive: true, maxRetries: 5 })
   }
+}
+
+/** Call it in a `describe`. It installs packages that only these tests need, and returns a `require` for them. */
+export function usePackages (...packages: string[]): { require: <T>(name: string) => T, path: () => string } {
+  let folder: Folder | undefined
+  const path = (): string => folder?.path as string
+  before(async function () {
+    this.timeout(2 * PATIENCE)
+    if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
+    folder = await Folder.with(...packages)
+  })
+  after(() => folder?.remove())
+  return { path, require: <T>(name: string) => createRequire(`${path()}/`)(name) as T }
 }

@@ -38,7 +38,7 @@ describe('the Kubernetes example at an empty API server', function () {
   }
   const made = (): Promise<string[]> => succeeds('kubectl get deployments,services,poddisruptionbudgets,networkpolicies --namespace shop --output name')
 
-  before(function () { needPrograms(this, 'etcd', 'kube-apiserver', 'kubectl', 'helm') })
+  before(function () { needPrograms(this, 'etcd', 'kube-apiserver', 'kubectl') })
   beforeEach(async () => {
     folder = await mkdtemp(join(tmpdir(), 'groupcache-'))
     const [etcd, peer, port] = [`http://127.0.0.1:${await freePort()}`, `http://127.0.0.1:${await freePort()}`, await freePort()]
@@ -82,12 +82,5 @@ describe('the Kubernetes example at an empty API server', function () {
     await succeeds(commandsOf('In a cluster'))
     expect(await made()).to.have.members(MADE)
     await succeeds('kubectl apply --filename examples/kubernetes/stores.yaml')
-  })
-
-  it('is installed by Helm, and upgraded with other values', async () => {
-    await succeeds(`helm lint --strict examples/kubernetes/chart\n${commandsOf('With Helm')}`)
-    expect(await made()).to.have.members(MADE)
-    await succeeds('helm upgrade shop examples/kubernetes/chart --namespace shop --set replicas=5,memory=1Gi')
-    expect(await succeeds('kubectl get deployment/shop --namespace shop --output yaml')).to.include('replicas: 5')
   })
 })

@@ -1,0 +1,87 @@
+// The rows, errors and loggers of real libraries, through a cluster of two members.
+
+import { Binary, Decimal128, Long, ObjectId, UUID } from 'bson'
+import { expect } from 'chai'
+import { Decimal } from 'decimal.js'
+import { promisify } from 'node:util'
+import pg from 'pg'
+import { startPrivatePostgres } from '../../../examples/fastify-postgres/private-postgres.js'
+import { stopClusters, testCluster } from '../../support/clusters.js'
+import { usePackages } from '../../support/installed.js'
+import { leaveOut } from '../../support/leave-out.js'
+import { startPrivateMariadb } from '../../support/private-mariadb.js'
+import { rejection } from '../../support/thrown.js'
+import { until } from '../../support/until.js'
+
+interface Mysql {
+  createConnection (options: object): {
+    query (sql: string, done: (err: Error | null, rows: unknown, fields: Array<{ name: string }>) => void): void
+    destroy (): void
+  }
+}
+
+const ADA = { id: 1, name: 'Ada 🦉', born: new Date('1815-12-10T12:00Z'), photo: Buffer.from('PNG') }
+
+/** Loads a value at one member, and reads it at both, often enough that it is kept decoded. */
+async function cached<T> (load: () => T | Promise<T>): Promise<T> {
+  const cluster = await testCluster(2)
+  const groups = cluster.group<T>('g', { load, loadLocallyOnLoadError: false })
+  const values: T[] = []
+  for (let i = 0; i < 6; i++) for (const group of groups) values.push(await group.get(cluster.keyOwnedBy(1)))
+  for (const value of values) expect(value).to.deep.equal(values[0])
+  return values[0] as T
+}
+
+describe('the cache', () => {
+  const { require } = usePackages('mysql@2', 'mysql2@3', '@hapi/boom@10', 'pino@10')
+  afterEach(stopClusters)
+
+  it('keeps the whole result of a query by pg', async function () {
+    const server = await startPrivatePostgres().catch((err: Error) => leaveOut(this, err.message))
+    const pool = new pg.Pool({ connectionString: server.url })
+    const sql = `SELECT $1::int id, $2::text AS name, $3::timestamptz born, $4::bytea photo,
+      interval '1 day 2 hours' span, '{1,2}'::int[] list, '{"a": [1]}'::jsonb doc`
+    const result = cached(() => pool.query(sql, Object.values(ADA))).finally(() => pool.end().then(() => server.stop()))
+    const row = { ...ADA, span: { days: 1, hours: 2 }, list: [1, 2], doc: { a: [1] } }
+    expect(await result).to.deep.include({ rowCount: 1, rows: [row] })
+  })
+
+  for (const driver of ['mysql', 'mysql2']) {
+    it(`keeps the rows and the column names of a query by ${driver}`, async function () {
+      const server = await startPrivateMariadb() ?? leaveOut(this, 'not installed: mariadb-server-core')
+      const options = { socketPath: server.socketPath, timezone: 'Z', charset: 'utf8mb4' }
+      const connection = require<Mysql>(driver).createConnection(options)
+      const sql = "SELECT 1 id, 'Ada 🦉' name, TIMESTAMP '1815-12-10 12:00:00' born, BINARY 'PNG' photo"
+      const query = promisify<[unknown, Array<{ name: string }>]>(done => {
+        connection.query(sql, (err, ...result) => { done(err, result) })
+      })
+      const [rows, fields] = await cached(() => query()).finally(() => { connection.destroy(); return server.stop() })
+      expect([rows, fields.map(({ name }) => name)]).to.deep.equal([[ADA], Object.keys(ADA)])
+    })
+  }
+
+  it('keeps the values of bson and decimal.js as their toJSON() returns them', async () => {
+    const values = [new ObjectId(), new UUID(), new Decimal('12.30'), new Decimal128('1.5'), new Binary(), Long.ONE]
+    expect(await cached(() => values)).to.deep.equal(JSON.parse(JSON.stringify(values)))
+  })
+
+  it('keeps the response of a Boom error that a loader throws at another member', async () => {
+    const boom = require<{ notFound (): Error & { output: object } }>('@hapi/boom').notFound()
+    const err = await rejection(cached(() => { throw boom }))
+    expect(err).to.deep.include({ isBoom: true, output: boom.output, statusCode: 404 })
+  })
+
+  it('gives pino the fields of an event as well as a sentence', async () => {
+    const lines: unknown[] = []
+    const pino = require<(options: object, stream: { write (line: string): void }) => Console>('pino')
+    const log = pino({ base: null, timestamp: false }, { write: line => lines.push(JSON.parse(line)) })
+    // the longest name of a pod
+    const member = 'pod-'.padEnd(63, 'x')
+    const cluster = await testCluster(2, { member: index => index === 0 ? { log } : { name: member } })
+    await cluster.stop(1)
+    await until(() => lines.length > 0)
+    const msg = `groupcache: cluster "test": member "${member}" has left: 1 member remains`
+    const fields = { code: 'GROUPCACHE_MEMBER_LEFT', cluster: 'test', member, members: 1 }
+    expect(lines).to.deep.equal([{ level: 30, ...fields, peerId: String(cluster.nodes[1]?.peerId), msg }])
+  })
+})
