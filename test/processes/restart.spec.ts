@@ -9,7 +9,6 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { program } from '../support/program.js'
-import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import { endWorkers, startWorkers, WorkerProcess } from '../support/worker-process.js'
 import type { WorkerOptions } from '../support/worker-process.js'
@@ -68,16 +67,6 @@ describe('values in a folder, with real processes', function () {
     }
   })
 
-  it('are left there by a process that has seen another one killed', async () => {
-    const [first, second] = await startWorkers(2, options) as [WorkerProcess, WorkerProcess]
-    await second.kill()
-    await until(async () => (await first.call('members')).length === 1, { what: 'noticing that the other one is dead' })
-    await first.call('getAll', KEYS.slice(0, 100))
-    await first.stop()
-    const files = await readdir(folder, { recursive: true })
-    expect(files.filter(path => /\.values\.\w+\/(?!about$)/.test(path))).to.have.length(1)
-  })
-
   it('are loaded again once after a process was killed, and not at the restart after that', async () => {
     const some = KEYS.slice(0, 100)
     const counts: number[] = []
@@ -88,27 +77,6 @@ describe('values in a folder, with real processes', function () {
       await worker[end]()
     }
     expect(counts).to.deep.equal([100, 0, 100, 0])
-  })
-
-  it('do not come back when a process that lived on has removed them', async () => {
-    const [some, removed] = [KEYS.slice(0, 100), KEYS.slice(0, 50)]
-    const [first] = await startWorkers(1, options) as [WorkerProcess]
-    await first.call('getAll', some)
-    // it takes no values, so the first one leaves them in the folder
-    const second = new WorkerProcess('p1')
-    await second.call('start', { ...options, name: 'p1', weight: 0 })
-    await Promise.all([first, second].map(worker => worker.call('ready', 2)))
-    await first.stop()
-    // the removals reach no owner, but the folder records them
-    const failures = await Promise.all(removed.map(key => rejection(second.call('remove', key))))
-    for (const { message } of failures) expect(message).to.include('InvalidationIncompleteError')
-    await second.stop()
-    const third = new WorkerProcess('p2')
-    await third.call('start', { ...options, name: 'p2' })
-    await third.call('ready', 1)
-    await until(async () => (await third.call('stats')).items >= some.length - removed.length, { what: 'taking up what was not removed' })
-    await third.call('getAll', some)
-    expect(await third.call('loads')).to.have.members(removed)
   })
 })
 

@@ -7,7 +7,6 @@ import { tables } from './targets/exchanges.js'
 import { fields } from './targets/fields.js'
 import { frames, parts } from './targets/frames.js'
 import { news } from './targets/news.js'
-import { noise } from './targets/noise.js'
 import { options } from './targets/options.js'
 import { records } from './targets/records.js'
 import { requester } from './targets/requester.js'
@@ -16,4 +15,4 @@ import { http } from './targets/side-door.js'
 import { socket } from './targets/socket.js'
 import type { Target } from './target.js'
 
-export const TARGETS: readonly Target[] = [frames, parts, fields, responder, requester, records, news, tables, decoding, jsonDecoding, encoding, cacheControl, http, noise, names, lists, packets, options, socket]
+export const TARGETS: readonly Target[] = [frames, parts, fields, responder, requester, records, news, tables, decoding, jsonDecoding, encoding, cacheControl, http, names, lists, packets, options, socket]

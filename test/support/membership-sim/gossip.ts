@@ -34,7 +34,6 @@ export interface GossipInit {
   weathers: Weathers
   connections: Connections
   random: () => number
-  onSent: () => void
 }
 
 export class Gossip {
@@ -107,10 +106,9 @@ export class Gossip {
   }
 
   #send (from: SimProcess, to: SimProcess, message: Message): void {
-    const { connections, weathers, onSent } = this.#init
+    const { connections, weathers } = this.#init
     const end = from.ends.get(to.id)
     if (end?.there !== to || weathers.isDeaf(from.host, to.host)) return
-    onSent()
     connections.send(end, weathers.weather.kind === 'stream', () => { this.#receive(to, from, message) })
   }
 

@@ -25,9 +25,6 @@ export interface NetworkInit {
   onPing?: (process: SimProcess, id: string) => void
 }
 
-/** Messages that were sent, each way of each hop; for dials, attempts. */
-export interface Traffic { pings: number, indirect: number, gossip: number, exchanges: number, dials: number }
-
 /** A connection to a host that is silent is given up after this long, and up to as long again. */
 const SILENT_FOR = 15_000
 
@@ -43,7 +40,6 @@ export class Network {
   readonly forRules: () => number
   /** Processes that run, by address. */
   readonly listening = new Map<string, SimProcess>()
-  readonly traffic: Traffic = { pings: 0, indirect: 0, gossip: 0, exchanges: 0, dials: 0 }
   /** Pieces of news that were published. */
   published = 0
   readonly #init: NetworkInit
@@ -58,7 +54,7 @@ export class Network {
     this.weathers = new Weathers(this.scheduler, forWeather, init.weather)
     this.connections = new Connections(this.scheduler, this.weathers)
     const { scheduler, weathers, connections } = this
-    this.gossip = new Gossip({ scheduler, weathers, connections, random: forNetwork, onSent: () => { this.traffic.gossip++ } })
+    this.gossip = new Gossip({ scheduler, weathers, connections, random: forNetwork })
   }
 
   get timing (): Timing {

@@ -49,28 +49,22 @@ export class ProcessTransport implements MembershipTransport {
 
   ping (id: string, timeout: number): Promise<boolean> {
     this.#network.onPing(this.#process, id)
-    return this.#ping(id, timeout, 'pings')
+    return this.#ping(id, timeout)
   }
 
-  #ping (id: string, timeout: number, kind: 'pings' | 'indirect'): Promise<boolean> {
-    const { traffic } = this.#network
+  #ping (id: string, timeout: number): Promise<boolean> {
     return this.#ask<boolean>(id, timeout, false, false, (end, answer) => {
-      traffic[kind]++
       this.#network.send(end, () => {
-        traffic[kind]++
         this.#network.reply(end, () => { answer(true) })
       })
     })
   }
 
   pingBy (via: string, id: string, timeout: number): Promise<Heard> {
-    const { traffic } = this.#network
     return this.#ask<Heard>(via, timeout, 'unheard', 'unheard', (end, answer) => {
-      traffic.indirect++
       this.#network.send(end, () => {
         void end.there.transport.#probe(id, timeout * SHARE_OF_ASKED).then(heard => {
           if (end.there.isGone) return
-          traffic.indirect++
           this.#network.reply(end, () => { answer(heard) })
         })
       })
@@ -78,7 +72,7 @@ export class ProcessTransport implements MembershipTransport {
   }
 
   async #probe (id: string, timeout: number): Promise<Heard> {
-    if (await this.#ping(id, timeout, 'indirect')) return 'answers'
+    if (await this.#ping(id, timeout)) return 'answers'
     return !this.isConnected(id) && await this.connect(id) === 'refused' ? 'gone' : 'silent'
   }
 
@@ -116,18 +110,16 @@ export class ProcessTransport implements MembershipTransport {
 
   async exchange (id: string): Promise<void> {
     const { membership } = this.#process
-    const { traffic, connections } = this.#network
+    const { connections } = this.#network
     if (!this.isConnected(id) && await this.connect(id) !== 'connected') throw new Error(`${this.#process.name} does not reach ${id}`)
     const theirs = await this.#ask<readonly MemberRecord[] | undefined>(id, EXCHANGE_TIMEOUT, undefined, undefined, (end, answer) => {
       const mine = membership.records()
-      traffic.exchanges++
       connections.send(end, true, () => {
         const { there } = end
         there.membership.learn(this.#process.id, mine)
         // a process that ends answers no more
         if (there.isGone) return
         const table = there.membership.records()
-        traffic.exchanges++
         const back = there.ends.get(this.#process.id)
         if (back?.there === this.#process) connections.send(back, true, () => { answer(table) })
       })
@@ -157,10 +149,9 @@ export class ProcessTransport implements MembershipTransport {
   }
 
   #dial (address: string, id: string | undefined): Promise<Outcome> {
-    const { scheduler, weathers, connections, listening, traffic } = this.#network
+    const { scheduler, weathers, connections, listening } = this.#network
     const process = this.#process
     const host = hostOf(address)
-    traffic.dials++
     return new Promise<Outcome>(resolve => {
       let isOver = false
       const settle = (outcome: Outcome): void => {
