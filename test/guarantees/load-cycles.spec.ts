@@ -1,0 +1,49 @@
+import { expect } from 'chai'
+import { rejection } from '../support/thrown.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import type { Group } from '../../src/index.js'
+
+describe('loaders that wait for each other', () => {
+  useVirtualTime()
+  type Name = 'a' | 'b' | 'c'
+
+  /** The key of each member needs the key of the member that `next` names. */
+  async function chain (next: Partial<Record<Name, Name>>) {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const get = (at: Name, of: Name = at): Promise<string> => groups[at].get(cluster.key(of))
+    const groups: Record<Name, Group<string>> = await cluster.group(name => ({
+      loadTimeout: 5_000,
+      load: async key => {
+        await new Promise(resolve => { setImmediate(resolve) })
+        const needed = next[cluster.names.find(owner => cluster.key(owner) === key) as Name]
+        return needed === undefined ? 'end' : get(name, needed)
+      }
+    }))
+    return { cluster, groups, get }
+  }
+
+  it('fail with an error that names the cycle, whatever its length and whoever asks', async () => {
+    for (const next of [{ a: 'a' }, { a: 'b', b: 'a' }, { a: 'b', b: 'c', c: 'a' }] as const) {
+      const { cluster, get } = await chain(next)
+      for (const name of cluster.names) expect((await rejection(get(name, 'a'))).message).to.match(/in a cycle: .* → /)
+    }
+  })
+
+  it('are detected when callers enter the cycle at different keys at once', async () => {
+    const { cluster, get } = await chain({ a: 'b', b: 'c', c: 'a' })
+    const errors = await Promise.all(cluster.names.map(name => rejection(get(name))))
+    for (const { message } of errors) expect(message).to.include('in a cycle')
+  })
+
+  it('are not confused with two loaders that wait for the same key', async () => {
+    const { get } = await chain({ a: 'c', b: 'c' })
+    expect(await Promise.all([get('a'), get('b')])).to.deep.equal(['end', 'end'])
+  })
+
+  it('go undetected after 100 loads without a nested get, but only until a load times out', async () => {
+    const { cluster, groups, get } = await chain({ a: 'a' })
+    for (const key of cluster.keys(101, 'a').slice(1)) await groups.a.get(key)
+    expect((await rejection(get('a'))).message).to.include('did not settle')
+    expect((await rejection(get('a'))).message).to.include('in a cycle')
+  })
+})
