@@ -2,7 +2,7 @@ import neostandard from 'neostandard'
 import tseslint from 'typescript-eslint'
 
 export default tseslint.config(
-  { ignores: ['dist/', 'api/', '.tmp-*/', 'coverage/', 'node_modules/', 'examples/nextjs/.next/', 'examples/nestjs/app.ts', 'examples/database/', 'test/package/prelude.d.ts'] },
+  { ignores: ['dist/', 'api/', '.tmp-*/', 'coverage/', 'node_modules/', 'examples/nextjs/.next/', 'examples/nestjs/', 'examples/database/', 'test/package/prelude.d.ts'] },
   ...neostandard({ ts: true }),
   ...tseslint.configs.recommendedTypeChecked.map(config => ({ ...config, files: ['**/*.ts'] })),
   {

@@ -19,7 +19,7 @@ const OUTSIDE = [
   // its classes of errors, which an application may compare with
   '@libp2p/interface',
   // there must be only one in a process
-  'prom-client', '@opentelemetry/api'
+  'prom-client', '@opentelemetry/api', '@nestjs/common', '@nestjs/core'
 ]
 const WITHOUT_WEBASSEMBLY = './scripts/without-webassembly.mjs'
 const SOURCES = ['src', 'docs/troubleshooting.md', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']

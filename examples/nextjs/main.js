@@ -64,5 +64,9 @@ if (process.argv.includes('--serve')) {
   // Next.js responds before it revalidates
   while ([await page(), await page()].includes(built)) await setTimeout(10)
   await show('revalidated')
+  const paths = ['/rate', '/rate', '/api/rate', '/api/rate']
+  const rates = new Set()
+  for (const path of paths) rates.add(/EUR \d\.\d+/.exec(await (await fetch(url + path)).text())[0])
+  console.log(`memoized: a page and a route in two instances show ${rates.size} exchange rate`)
   await end()
 }

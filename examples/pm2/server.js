@@ -2,13 +2,13 @@
 // JavaScript, because PM2 runs TypeScript only with Node.js 22.18 and later.
 
 import { createServer } from 'node:http'
-import { createGroupcache, host } from 'groupcache'
+import { createGroupcache, host, stopOnSignals } from 'groupcache'
 
 const { PORT = '8080', CACHE_CLUSTER = 'shop' } = process.env
 
 const cache = await createGroupcache({
   cluster: CACHE_CLUSTER,
-  listen: ['/ip4/127.0.0.1/tcp/0'],
+  listen: ['127.0.0.1:0'],
   discovery: [host()] // finds the processes on this machine; for more machines, add a source from docs/discovery.md
 })
 const squares = cache.group('squares', { load: key => Number(key) ** 2 })
@@ -25,14 +25,6 @@ const server = createServer((request, response) => {
 await cache.ready({ members: 2, ifThere: true })
 
 // PM2 stops a worker with SIGINT: finish the requests in progress, close the connections, and hand over the values
-process.on('SIGINT', () => {}) // otherwise a second SIGINT would end the process at once
-process.once('SIGINT', () => {
-  server.prependListener('request', (_request, response) => { response.setHeader('connection', 'close') })
-  const sweep = setInterval(() => { server.closeIdleConnections() }, 200)
-  server.close(() => {
-    clearInterval(sweep)
-    cache.stop().then(() => process.exit(0), () => process.exit(1))
-  })
-})
+stopOnSignals(cache, { server })
 
 server.listen(Number(PORT), '127.0.0.1', () => process.send?.('ready'))

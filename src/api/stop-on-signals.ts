@@ -41,11 +41,15 @@ export interface Stoppable {
  * @returns a function that removes the signal listeners
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
-  const { signals = SIGNALS, server, timeout } = stopOptions(options)
+  const { signals = SIGNALS, server, timeout, unlessHandled } = stopOptions(options)
   const removeListeners = (): void => { for (const signal of signals) process.off(signal, onSignal) }
   const onSignal = stopListener(signal => {
     // counted now, because other listeners may have been added with `once`
     const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
+    if (hasOthers && unlessHandled === true) {
+      removeListeners()
+      return
+    }
     all.stopping++
     const stopping = server === undefined
       ? node.stop()

@@ -1,7 +1,7 @@
 // Shuts down an application's web server. It has to end before the cache, which its requests need.
 
 import { nextRound } from '../util/clock.js'
-import { durationOption, optionsObject, refuse } from '../base/validation.js'
+import { booleanOption, durationOption, optionsObject, refuse } from '../base/validation.js'
 import type { Duration } from '../base/types/group.js'
 import type { Server } from 'node:http'
 
@@ -35,20 +35,29 @@ export interface StopOptions {
    * @default 5_000
    */
   timeout?: Duration | undefined
+  /** Do nothing if the application has a listener of its own for the signal, and so stops the cache. @default false */
+  unlessHandled?: boolean | undefined
 }
 
 /** @param options - the options, or just the list of signals @throws InvalidParametersError for a wrong option */
 export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): StopOptions & { timeout: number } {
   const given = Array.isArray(options) ? { signals: options } : options as StopOptions
-  const known = optionsObject<StopOptions>('options', given, ['signals', 'server', 'timeout'])
+  const known = optionsObject<StopOptions>('options', given, ['signals', 'server', 'timeout', 'unlessHandled'])
+  booleanOption('unlessHandled', known.unlessHandled, false)
   const isServer =
     known.server === undefined || typeof (known.server as Partial<Server> | null)?.closeIdleConnections === 'function'
   if (!isServer) refuse('server', 'a web server, as app.listen() returns it', known.server)
   return { ...known, timeout: durationOption('timeout', known.timeout, DEFAULT_TIMEOUT, 0) }
 }
 
-/** Has the server answer the requests that it has, and take no more. */
-export async function endServer (server: NonNullable<StopOptions['server']>, timeout: number): Promise<void> {
+/**
+ * Has a web server answer the requests that it has, and take no more. Unlike `server.close()`, it does not wait for
+ * clients that keep using their connections.
+ *
+ * @param timeout - see {@link StopOptions.timeout}
+ */
+export async function endServer (server: NonNullable<StopOptions['server']>, timeout?: Duration): Promise<void> {
+  const ms = stopOptions({ server, timeout }).timeout
   // a client that keeps its connection open would otherwise keep sending requests
   server.prependListener('request', ({ httpVersionMajor }, response) => {
     if (httpVersionMajor < 2) response.setHeader('connection', 'close')
@@ -61,7 +70,7 @@ export async function endServer (server: NonNullable<StopOptions['server']>, tim
   let late: NodeJS.Timeout | undefined
   await new Promise(resolve => {
     // a server waits for its WebSockets and its sessions of HTTP/2, and has no way to close them
-    late = setTimeout(() => { resolve(server.closeAllConnections?.()) }, timeout)
+    late = setTimeout(() => { resolve(server.closeAllConnections?.()) }, ms)
     server.close(resolve)
   })
   clearInterval(sweep)

@@ -41,6 +41,25 @@ describe('beside a member of the released version', function () {
     expect(keys).to.have.members(both)
   })
 
+  it('both releases share and remove memoized values, and a new caller runs its own function', async () => {
+    const cluster = randomUUID()
+    const node = await startNode({ cluster, name: 'new' })
+    const discovery = [bootstrap(node.multiaddrs.map(String))]
+    released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
+    let runs = 0
+    const old = released.memoize('fn', (_query: object) => `old ${++runs}`)
+    const fn = node.memoize('fn', (_query: object) => `new ${++runs}`)
+    await Promise.all([node, released].map(each => each.ready({ members: 2 })))
+    for (let id = 0; id < 10; id++) {
+      const query = { id, at: new Date(0) }
+      expect([await fn(query), await old(query)]).to.deep.equal([`new ${runs}`, `new ${runs}`])
+      await old.remove(query)
+      expect(await old(query)).to.equal(await fn(query))
+      await fn.remove(query)
+      expect(await old(query)).to.match(new RegExp(` ${3 * id + 3}$`))
+    }
+  })
+
   it('a store keeps what it loads, and gives it what others have loaded', async () => {
     const cluster = randomUUID()
     const store = await startNode({ cluster, name: 'store', store: true })

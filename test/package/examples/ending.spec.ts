@@ -18,8 +18,8 @@ async function isOpen (port: number): Promise<boolean> {
 describe('a server of the examples', function () {
   this.timeout(180_000)
 
-  // stopOnSignals ends the process by the signal; the other two end it themselves
-  for (const [file, signal, end] of [['kubernetes/server.ts', 'SIGTERM', [null, 'SIGTERM']], ['node-cluster/worker.js', 'SIGTERM', [0, null]], ['pm2/server.js', 'SIGINT', [0, null]]] as const) {
+  // stopOnSignals ends the process by the signal; the worker of node:cluster ends it itself
+  for (const [file, signal, end] of [['kubernetes/server.ts', 'SIGTERM', [null, 'SIGTERM']], ['node-cluster/worker.js', 'SIGTERM', [0, null]], ['pm2/server.js', 'SIGINT', [null, 'SIGINT']]] as const) {
     it(`${file} finishes its requests when it gets ${signal} twice`, async () => {
       const [port, cachePort] = [await freePort(), await freePort()]
       const server = spawn(process.execPath, ['--import', 'tsx', `${ROOT}examples/${file}`], {

@@ -52,7 +52,7 @@ function differences (output: string, expected: string): string[] {
 
 /** Why an example cannot run on this machine. In CI all can. */
 function obstacle (name: string): string | undefined {
-  const needsPostgres = name === 'database' || (name === 'fastify-postgres' && (process.env.DATABASE_URL ?? '') === '')
+  const needsPostgres = ['database', 'nestjs'].includes(name) || (name === 'fastify-postgres' && (process.env.DATABASE_URL ?? '') === '')
   if (!needsPostgres || process.env.CI !== undefined) return undefined
   const folders = [...(process.env.PATH ?? '').split(':'), ...(existsSync('/usr/lib/postgresql') ? readdirSync('/usr/lib/postgresql').map(version => `/usr/lib/postgresql/${version}/bin`) : [])]
   return folders.some(folder => existsSync(`${folder}/initdb`)) ? undefined : 'PostgreSQL is not installed'
