@@ -106,7 +106,7 @@ export class GroupRegistry {
       log,
       observer: monitor.metrics,
       memory,
-      isMemoized: group => cluster.view.ringOf(group).memoized !== undefined,
+      isMemoized: monitor.isMemoized,
       onStale: monitor.staleReporter(name),
       usage: HTTP_SERVER_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
     })

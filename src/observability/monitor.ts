@@ -96,6 +96,9 @@ export class Monitor {
     }
   }
 
+  /** Whether a group of the cluster belongs to a memoized function, whose keys are private. */
+  readonly isMemoized = (group: string): boolean => this.#node.cluster().view.ringOf(group).memoized !== undefined
+
   /** Asks a member for its figures. */
   async figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {
     const { view, core } = this.#node.cluster()

@@ -62,6 +62,20 @@ describe('the live page', () => {
     expect((await (await request('/v1/day')).json() as DaySummary).history.gets[0]).to.be.closeTo(200, 10)
   })
 
+  for (const showValues of [false, true]) {
+    it(`shows the keys of a memoized function only if it may show values (${showValues})`, async () => {
+      const cluster = await startCluster(['a', 'b'])
+      const { group } = cluster.member('b').memoize('fn', (_token: string) => sleep(50))
+      ask({ group }, () => '"hunter2"')
+      const cache = cluster.member('a')
+      app = createApp(serverSettings({ cache, groups: { fn: cache.group('fn') }, showValues }))
+      await open()
+      for (const text of [JSON.stringify(page), await (await request('/v1/fn:keys')).text()]) {
+        expect(text.includes('hunter')).to.equal(showValues)
+      }
+    })
+  }
+
   it('shows the size of each hot key while the hot keys change, and the same size among the largest', async () => {
     const cluster = await startCluster(['a', 'b'])
     const groups = await cluster.group({ load: key => ({ text: 'x'.repeat(1_000 + Number(key.slice(4))) }) })

@@ -1,5 +1,6 @@
 // Answers `POST /v1/{group}:getMany`: the values of many keys as JSON, each with its own outcome.
 
+import { mayShowKeys } from './dashboard/private-keys.js'
 import { LoadError } from '../../base/errors.js'
 import { EnvelopeError, bodyAsJson, type Envelope } from './envelope.js'
 import { valueOf } from './headers.js'
@@ -16,7 +17,7 @@ const MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 
 export async function getMany (request: GroupRequest, keys: string[]): Promise<Response> {
   const { server, c, served: { group } } = request
-  for (const key of keys) server.local.hotKeys.asked(group.name, String(key))
+  if (mayShowKeys(server, group.name)) for (const key of keys) server.local.hotKeys.asked(group.name, String(key))
   const outcomes = await group.getManySettled(keys, { timeout: server.timeout, signal: c.req.raw.signal })
   const results = await Promise.all(outcomes.map(async (outcome, i) =>
     outcome.status === 'rejected' ? outcome.reason as Error : resultOf(request, keys[i] ?? '', outcome.value)))

@@ -4,6 +4,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { isUtf8 } from 'node:buffer'
 import { numberOption } from '../../base/validation.js'
 import { HTTP_SERVER_GROUPS, MAX_LISTED_KEYS } from '../../util/constants.js'
+import { mayShowKeys } from './dashboard/private-keys.js'
 import { bufferOf } from './envelope.js'
 import { getMany } from './get-many.js'
 import { valueOf } from './headers.js'
@@ -154,7 +155,10 @@ function memberJson ({ name, displayName, peerId, self, state }: Member): object
 }
 
 /** Responds with the keys in memory that begin with a prefix. */
-async function findKeys ({ c, served }: GroupRequest): Promise<Response> {
+async function findKeys ({ server, c, served }: GroupRequest): Promise<Response> {
+  if (!mayShowKeys(server, served.group.name)) {
+    throw new HttpError(403, 'PrivateKeys', 'the keys of a memoized function are listed only with showValues')
+  }
   const limit = numberOption('limit', Number(c.req.query('limit') ?? DEFAULT_LIMIT), {
     fallback: DEFAULT_LIMIT, min: 1, max: MAX_LISTED_KEYS, integer: true
   })

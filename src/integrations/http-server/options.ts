@@ -89,7 +89,7 @@ export interface SideDoorOptions {
    * 75_000
    */
   keepAliveTimeout?: Duration | undefined
-  /** Whether the page shows the beginning of the value when somebody looks up a key. @default false */
+  /** Whether the page shows the beginning of values, and the keys of memoized functions. @default false */
   showValues?: boolean | undefined
   /** Returns the response to `/metrics`, in Prometheus' text format. @default none: 404 */
   metrics?: (() => Promise<string>) | undefined

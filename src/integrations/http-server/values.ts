@@ -2,6 +2,7 @@
 
 import { hash } from 'node:crypto'
 import { mayChange } from './conditions.js'
+import { mayShowKeys } from './dashboard/private-keys.js'
 import { encodeEnvelope } from './envelope.js'
 import { endToEnd, tagsOf, throughProxy, valueOf } from './headers.js'
 import { HttpError } from './http-error.js'
@@ -19,7 +20,7 @@ const AGE_DIRECTIVES = ['max-age', 's-maxage', 'stale-while-revalidate', 'stale-
 
 export async function getValue (request: KeyRequest): Promise<Response> {
   const { server, served, key } = request
-  server.local.hotKeys.asked(served.group.name, key)
+  if (mayShowKeys(server, served.group.name)) server.local.hotKeys.asked(served.group.name, key)
   const proxied = withoutLoop(request)
   return respond(request, proxied, await getResponse(served, key, proxied))
 }

@@ -111,7 +111,7 @@ export class ClusterMonitor {
     const answers = ids.map(id => {
       const poller = this.#pollers.get(id) ?? new MemberPoller()
       this.#pollers.set(id, poller)
-      return poller.poll(id, cache, this.#askedKeys, this.#history)
+      return poller.poll(id, this.#server, this.#askedKeys, this.#history)
     })
     await within(systemClock, ROUND_TIMEOUT, Promise.all(answers), () => {})
   }

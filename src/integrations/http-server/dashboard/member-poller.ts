@@ -5,8 +5,9 @@ import { systemClock } from '../../../util/clock.js'
 import { median, sumBy } from './aggregate.js'
 import { HIGH_DELAY, type MemberMeasurements } from './health.js'
 import { STEP, STEPS, ratesOf, rounded, type Curve, type History } from './history.js'
+import { withoutPrivateKeys } from './private-keys.js'
 import type { Figures } from '../../../rpc/wire/figures.js'
-import type { InternalCache } from '../../internals.js'
+import type { ServerState } from '../context.js'
 import type { MemberSummary } from './snapshot.js'
 import type { ReceivedNews } from './timeline.js'
 
@@ -37,7 +38,8 @@ export class MemberPoller {
   readonly #answers: Array<{ took: number, cpu: number, delay: number, members: number }> = []
 
   /** Never rejects. @param history - gets the member's past with its first answer */
-  async poll (id: string, { monitor }: InternalCache, keys: Figures['hottest'], history: History): Promise<void> {
+  async poll (id: string, server: ServerState, keys: Figures['hottest'], history: History): Promise<void> {
+    const { monitor } = server.cache
     if (this.#isAsking || monitor === undefined) return
     this.#isAsking = true
     const askedAt = systemClock.now()
@@ -45,7 +47,7 @@ export class MemberPoller {
     const news = before !== undefined &&
       (before.process.news !== this.#newsRead.counter || askedAt - this.#newsRead.at > NEWS_INTERVAL)
     try {
-      const figures = await monitor.figuresOf(id, { past: before === undefined, keys, news })
+      const figures = withoutPrivateKeys(server, await monitor.figuresOf(id, { past: before === undefined, keys, news }))
       const { process } = figures
       if (before === undefined) {
         history.addPast(id, figures, Date.now())

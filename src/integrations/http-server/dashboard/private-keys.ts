@@ -1,0 +1,20 @@
+// The keys of a memoized function are its arguments, so the server shows them only if it may show values.
+
+import type { Figures } from '../../../rpc/wire/figures.js'
+import type { ServerSettings } from '../options.js'
+
+type Rules = Pick<ServerSettings, 'cache' | 'showValues'>
+
+export function mayShowKeys ({ cache, showValues }: Rules, group: string): boolean {
+  return showValues || cache.monitor?.isMemoized(group) !== true
+}
+
+export function withoutPrivateKeys (rules: Rules, figures: Figures): Figures {
+  const { groups, hottest, news } = figures
+  return {
+    ...figures,
+    groups: groups.map(group => mayShowKeys(rules, group.name) ? group : { ...group, slowest: [] }),
+    hottest: hottest.filter(({ group }) => mayShowKeys(rules, group)),
+    news: news && { ...news, holdings: news.holdings.filter(({ name }) => mayShowKeys(rules, name)) }
+  }
+}
