@@ -63,6 +63,7 @@ export function memoize<V> (
         // instances are not copied, so the caller may have changed one while it waited for its turn
         if (customKey === undefined && keyOf(args) !== key) unshare()
         try {
+          signal?.throwIfAborted()
           return await (replace ? memoized : own).run(self, args, context)
         } catch (err) {
           if (signal?.aborted === true) unshare()

@@ -251,6 +251,7 @@ export class Claimant<V> {
       })
     }
     const madeAt = clock.now()
+    group.host.usage.waits.add(madeAt - (flight.strayedAt as number), 1)
     const isKept = await end(made.isUncacheable === true || this.#unshared.has(flight) ? undefined : made)
     // the lease is older than the claim, so while it runs, every removal since then has reached the flight
     const mayCopy = isKept && isOfOwner && flight.mayKeep(made.tags) && group.remoteOwner(key) === owner

@@ -9,10 +9,18 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError, LoadError } from '../base/errors.js'
 import { WAITS, type KeyOfGroup } from '../rpc/messages/read.js'
 import { addTo } from '../util/limits.js'
+import type { Logger } from '@libp2p/interface'
+import type { Clock } from '../util/clock.js'
 import type { Flight } from './flights.js'
-import type { GroupHost } from './group-state.js'
 import type { LoadSlot } from './load-slot.js'
 import type { Peers } from './peers.js'
+
+interface DetectorHost {
+  readonly cluster: string
+  readonly clock: Clock
+  readonly log: Logger
+  readonly isMemoized?: (group: string) => boolean
+}
 
 /** A key of a group of a cluster. There may be several clusters in a process. */
 interface ClusterKey extends KeyOfGroup { readonly cluster: string }
@@ -51,10 +59,10 @@ export function releasingSlot<T> (get: Promise<T>): Promise<T> {
 export class CycleDetector {
   readonly #group: string
   readonly #peers: Peers
-  readonly #host: GroupHost
+  readonly #host: DetectorHost
   #loadsToWatch = QUIET_LOADS
 
-  constructor (group: string, peers: Peers, host: GroupHost) {
+  constructor (group: string, peers: Peers, host: DetectorHost) {
     this.#group = group
     this.#peers = peers
     this.#host = host

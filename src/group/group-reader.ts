@@ -17,7 +17,7 @@ import { rightAfter } from '../util/clock.js'
 import { MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
 import { NOTHING, separately, type Flight } from './flights.js'
 import type { GetReceiver, SentGet } from '../rpc/pending-get.js'
-import { askFor, type Route, type Value } from '../rpc/wire/ask.js'
+import { askFor, type GetRoute, type Value } from '../rpc/wire/ask.js'
 import type { GroupCounts, GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
@@ -32,7 +32,7 @@ const MIN_HALF = 8
 /** A request to one member. */
 interface RemoteRead {
   readonly member: string
-  readonly ask: Route
+  readonly ask: GetRoute
   /** 1 for the first member that is asked, 2 for the next, and so on. */
   readonly turn: number
   /** The flight of each key, until the key has an outcome. */
@@ -367,7 +367,7 @@ export class GroupReader<V> {
 function addRead (
   reads: Map<string, RemoteRead>,
   member: string,
-  ask: Route,
+  ask: GetRoute,
   turn: number,
   flight: Flight
 ): RemoteRead {

@@ -25,7 +25,7 @@ export interface StaleAnswers {
 }
 
 /** What a node gives each of its groups. */
-export interface GroupHost {
+interface GroupHost {
   /** The cluster's name. */
   readonly cluster: string
   readonly clock: Clock
@@ -34,7 +34,7 @@ export interface GroupHost {
   readonly log: Logger
   readonly usage: Usage
   readonly observer?: Observer | undefined
-  /** Whether any group of the cluster belongs to a memoized function. */
+  /** Whether the group of this name belongs to a memoized function. */
   readonly isMemoized?: (group: string) => boolean
   /** The limit for all groups of the node. */
   readonly memory?: NodeMemory | undefined

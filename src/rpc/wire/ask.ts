@@ -16,11 +16,11 @@ import type { Lease } from '../../store/lease.js'
  *   'reload': the same, if the owner has a stale value.
  * - 'second': the value if it is in memory and may be served, even from a replica. Never loads.
  */
-export type Ask = Route | `cached ${Route}` | 'moved' | 'look' | 'outdated' | 'load' | 'reload' | 'second'
+export type Ask = GetRoute | `cached ${GetRoute}` | 'moved' | 'look' | 'outdated' | 'load' | 'reload' | 'second'
 
-export type Route = 'get' | 'forwarded' | 'hedged'
+export type GetRoute = 'get' | 'forwarded' | 'hedged'
 
-export function askFor (route: Route, isCachedOnly: boolean): Ask {
+export function askFor (route: GetRoute, isCachedOnly: boolean): Ask {
   return isCachedOnly ? `cached ${route}` : route
 }
 
