@@ -8,7 +8,7 @@ import { CACHED_METHODS, GROUPCACHE, METHOD_CACHE, MethodCache, cachedMethodsOf 
 import type { MemoizeOptions } from '../../index.js'
 import type { Method, Provider } from './method-cache.js'
 
-export interface CachedOptions<Args extends unknown[] = any[], V = any> extends MemoizeOptions<Args, V> {
+export interface CachedOptions extends MemoizeOptions<any[], any> {
   /** The name of the group. @default the names of the provider and the method, such as `ProductsService.findOne` */
   name?: string | undefined
 }
@@ -24,11 +24,9 @@ export function InjectGroupcache (): PropertyDecorator & ParameterDecorator {
 }
 
 /** Caches the results of a method for the whole cluster, as `memoize` does, with `errors: 'original'` by default. */
-export function Cached<Args extends unknown[] = any[], V = any> (
-  options: CachedOptions<NoInfer<Args>, NoInfer<V>> = {}
-): AsyncMethodDecorator {
+export function Cached (options: CachedOptions = {}): AsyncMethodDecorator {
   return (prototype, property, descriptor) => {
-    const cached = { property, method: descriptor?.value as Method, options: options as CachedOptions }
+    const cached = { property, method: descriptor?.value as Method, options }
     wrap(prototype, descriptor, (methods, self, args) => methods.memoized(self, cached).apply(self, args))
     Reflect.defineMetadata(CACHED_METHODS, [...cachedMethodsOf(prototype) ?? [], cached], prototype)
   }
