@@ -101,6 +101,7 @@ export interface ServedGroupSettings extends Lifetimes {
   maxBytes: number | undefined
 }
 
+/** @internal */
 export interface ServerSettings {
   cache: InternalCache
   groups: ReadonlyMap<string, ServedGroupSettings | { group: Group<unknown> }>
@@ -145,7 +146,10 @@ const KNOWN_OF_GROUP = [
   'maxBytes'
 ] as const
 
-/** @throws InvalidParametersError naming the option, what was expected and what it got */
+/**
+ * @throws InvalidParametersError naming the option, what was expected and what it got
+ * @internal
+ */
 export function serverSettings (options: SideDoorOptions): ServerSettings {
   const known = optionsObject('options', objectOption('options', options), KNOWN)
   objectOption('cache', known.cache)
@@ -173,7 +177,10 @@ export function serverSettings (options: SideDoorOptions): ServerSettings {
   }
 }
 
-/** Whether a `Host` header has a name that this server is known by. A client may have made up any other name. */
+/**
+ * Whether a `Host` header has a name that this server is known by. A client may have made up any other name.
+ * @internal
+ */
 export function isOwnHost ({ allowedHosts }: ServerSettings, header: string): boolean {
   const host = header.toLowerCase().replace(/:\d+$/, '')
   return allowedHosts.has(host) || isLoopbackHost(host) || host.endsWith('.localhost')

@@ -26,6 +26,7 @@ const shared = globals[KEY] ??= {}
 /** `next build` has no member, and no need of one. */
 const isBuild = (): boolean => process.env.NEXT_PHASE === 'phase-production-build'
 
+/** @internal */
 export function currentSite (): Site | BuildSite | undefined {
   if (isBuild()) shared.site ??= new BuildSite()
   if (shared.site === undefined && shared.starting === undefined) {
