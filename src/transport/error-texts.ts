@@ -1,5 +1,6 @@
 // Classifies errors of libp2p and Noise that differ only in their names and texts.
 
+import { isNativeError } from 'node:util/types'
 import { ListenError } from '../base/errors.js'
 
 /**
@@ -14,7 +15,8 @@ const SOMEBODY_ELSE = /^Payload identity key (\S+) does not match expected remot
  */
 export function isRefusal (err: unknown): boolean {
   if (err instanceof AggregateError) return err.errors.length > 0 && err.errors.every(isRefusal)
-  if (!(err instanceof Error)) return false
+  // not instanceof: under Jest, the errors of Node.js belong to another realm
+  if (!isNativeError(err)) return false
   return (
     (err as NodeJS.ErrnoException).code === 'ECONNREFUSED' || SOMEBODY_ELSE.test(err.message) || isRefusal(err.cause)
   )
