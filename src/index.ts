@@ -16,7 +16,6 @@
 
 import './util/polyfills.js'
 import { outside } from './util/outside.js'
-import * as security from './transport/cluster-security.js'
 import type { GroupcacheOptions, StandaloneGroupcache } from './base/types/groupcache.js'
 import type { ClusterSecurity, ClusterSecurityInit } from './transport/cluster-security.js'
 
@@ -102,7 +101,7 @@ export type {
 } from './base/types/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }
 
-// This function imports libp2p lazily, so a process that starts no node does not load it.
+// These functions import libp2p lazily, so a process that starts no node does not load it.
 
 /**
  * Starts a member with a libp2p node of its own: TCP, Noise, Yamux, gossipsub.
@@ -129,5 +128,5 @@ export async function createGroupcache (options?: GroupcacheOptions): Promise<St
  * @throws InvalidParametersError when an option is wrong; it never shows a secret
  */
 export async function clusterSecurity (init?: ClusterSecurityInit): Promise<ClusterSecurity> {
-  return security.clusterSecurity(init)
+  return (await import('./transport/cluster-security.js')).clusterSecurity(init)
 }

@@ -7,7 +7,7 @@ import { LeanEncrypter, noiseCrypto } from './lean-encrypter.js'
 import { isPeerId, parsePeerId } from './addresses.js'
 import { nameOption, optionsObject, refuse } from '../base/validation.js'
 import { Gate } from './gate.js'
-import { secretsOption, stretch, type SecretKey } from './secret.js'
+import { folderKeys, secretsOption, stretch, type SecretKey } from './secret.js'
 import type { Secret } from '../base/types/groupcache.js'
 import type {
   ComponentLogger, ConnectionEncrypter, ConnectionGater, Metrics, PeerId, PrivateKey, Upgrader
@@ -34,19 +34,6 @@ export interface ClusterSecurity {
   }) => ConnectionEncrypter>
   /** Admits the peers that `allow` lists. */
   connectionGater: ConnectionGater
-}
-
-/** A key that seals a node's folder. */
-type SecretFolderKey = Readonly<{ id: string, material: Uint8Array }>
-
-const folderKeys = new WeakMap<ConnectionEncrypter, SecretFolderKey>()
-
-/**
- * The keys that open a node's folder: one for each secret that its connections have. The first key encrypts what is
- * written.
- */
-export function folderKeysOf (upgrader: Pick<Upgrader, 'getConnectionEncrypters'>): SecretFolderKey[] {
-  return [...upgrader.getConnectionEncrypters().values()].flatMap(encrypter => folderKeys.get(encrypter) ?? [])
 }
 
 /** See index.ts. */

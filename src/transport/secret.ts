@@ -1,6 +1,6 @@
 // Checks the `secret` option and stretches it into keys. A secret is never shown.
 
-import { InvalidParametersError } from '@libp2p/interface'
+import { InvalidParametersError, type ConnectionEncrypter, type Upgrader } from '@libp2p/interface'
 import { hkdfSync, scrypt } from 'node:crypto'
 import { isUint8Array } from 'node:util/types'
 
@@ -88,4 +88,18 @@ export async function stretch (secret: Uint8Array, cluster: string): Promise<Sec
   const derive = (purpose: string, bytes: number): Uint8Array =>
     new Uint8Array(hkdfSync('sha256', key, '', `groupcache ${purpose} 1`, bytes))
   return { id: Buffer.from(derive('key id', ID_BYTES)).toString('hex'), prologue: derive('noise prologue', KEY_BYTES) }
+}
+
+/** A key that seals a node's folder. */
+type SecretFolderKey = Readonly<{ id: string, material: Uint8Array }>
+
+/** By the encrypter that has the same secret. */
+export const folderKeys = new WeakMap<ConnectionEncrypter, SecretFolderKey>()
+
+/**
+ * The keys that open a node's folder: one for each secret that its connections have. The first key encrypts what is
+ * written.
+ */
+export function folderKeysOf (upgrader: Pick<Upgrader, 'getConnectionEncrypters'>): SecretFolderKey[] {
+  return [...upgrader.getConnectionEncrypters().values()].flatMap(encrypter => folderKeys.get(encrypter) ?? [])
 }
