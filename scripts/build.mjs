@@ -3,7 +3,7 @@
 //     npm run build
 
 import { execFileSync } from 'node:child_process'
-import { chmodSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, chmodSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { builtinModules, isBuiltin } from 'node:module'
 import { dirname, join, posix, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -22,6 +22,11 @@ const OUTSIDE = [
   'prom-client', '@opentelemetry/api', '@nestjs/common', '@nestjs/core'
 ]
 const WITHOUT_WEBASSEMBLY = './scripts/without-webassembly.mjs'
+const COMMONJS_FOOTER = `// Plain properties instead of getters, so that a test can spy on them.
+module.exports = Object.defineProperty({ ...module.exports }, "__esModule", { value: true });
+// Never called. A file tracer that does not know "module-sync" must also copy the file that Node.js loads.
+function traced() { require("./index.js"); }
+`
 const SOURCES = ['src', 'docs/troubleshooting.md', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
 
 if (existsSync(STAMP) && newest(...SOURCES, 'dist') <= statSync(STAMP).mtimeMs) process.exit()
@@ -99,7 +104,8 @@ async function pack () {
  * `module`, so that a process has one copy.
  */
 async function convertToCommonJs (outputs) {
-  const modules = new Set(Object.values(exports).flatMap(entry => entry.require ? posix.join(entry.default) : []))
+  const entries = Object.values(exports).filter(entry => entry.require !== undefined)
+  const modules = new Set(entries.map(entry => posix.join(entry.default)))
   for (const file of modules) {
     for (const { path, external } of outputs[file].imports) if (!external) modules.add(path)
   }
@@ -121,6 +127,7 @@ async function convertToCommonJs (outputs) {
     supported: { 'dynamic-import': false },
     plugins: [{ name: 'commonjs-paths', setup: ({ onResolve }) => { onResolve({ filter: /./ }, redirect) } }]
   })
+  for (const entry of entries) appendFileSync(entry.require, COMMONJS_FOOTER)
 }
 
 /** Lets bundled CommonJS packages require the modules of Node.js, although an ES module has no `require`. */

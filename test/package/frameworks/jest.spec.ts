@@ -13,7 +13,10 @@ const FILES = {
   'mocked.spec.ts': `
     import { createGroupcache } from 'groupcache'
     jest.mock('groupcache')
-    it('is mocked', () => { expect(createGroupcache()).toBeUndefined() })`,
+    it('is mocked, or spied on', () => {
+      expect(createGroupcache()).toBeUndefined()
+      expect(jest.spyOn(jest.requireActual('groupcache'), 'host')).not.toHaveBeenCalled()
+    })`,
   'real.spec.ts': `
     import { createGroupcache, host, ValueTooLargeError } from 'groupcache'
     import { createSideDoor } from 'groupcache/side-door'
