@@ -1,8 +1,9 @@
 // The command `check`: says once whether the cluster is healthy, for scripts and probes.
 
+import { escaped } from '../../util/text.js'
 import { HIGH_DELAY, WARM_UP } from '../http-server/dashboard/health.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
-import { escaped, reasonsOf } from './terminal.js'
+import { reasonsOf } from './terminal.js'
 import type { MemberSummary } from '../http-server/dashboard/snapshot.js'
 import type { Command } from './command.js'
 

@@ -1,9 +1,9 @@
 // The command `forget`: empties the folder that keeps values across a restart of the whole cluster.
 
+import { escaped } from '../../util/text.js'
 import { plural } from '../http-server/page/format.js'
 import { deleteSavedValues } from '../internals.js'
 import { CliError } from './cli-error.js'
-import { escaped } from './terminal.js'
 import type { Command } from './command.js'
 
 export const forget: Command = {

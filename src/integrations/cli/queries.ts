@@ -1,12 +1,13 @@
 // The commands that query or change the cache through a running member.
 
+import { escaped } from '../../util/text.js'
 import { bodyAsJson } from '../http-server/envelope.js'
 import { MAX_LISTED_KEYS } from '../../util/constants.js'
 import { pathOf } from '../http-server/page/events.js'
 import { NONE, duration, percent, plural, size } from '../http-server/page/format.js'
 import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
-import { escaped, table } from './terminal.js'
+import { table } from './terminal.js'
 import type { MemberView } from '../http-server/dashboard/snapshot.js'
 import type { Command, Parsed } from './command.js'
 

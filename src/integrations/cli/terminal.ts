@@ -3,8 +3,6 @@
 import { escaped, truncated } from '../../util/text.js'
 import type { Verdict } from '../http-server/dashboard/verdict.js'
 
-export { escaped }
-
 /** The width of the output, in columns. */
 export const WIDTH = 100
 

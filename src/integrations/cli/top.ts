@@ -1,11 +1,12 @@
 // The command `top`: shows what the whole cluster does, once a second.
 
+import { escaped } from '../../util/text.js'
 import { firstOf } from '../../util/abort-signal.js'
 import { OUTDATED_AFTER, describe, mainMarks } from '../http-server/page/events.js'
 import { NONE, clock, count, duration, hitRate, latency, percent, size } from '../http-server/page/format.js'
 import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
-import { WIDTH, escaped, reasonsOf, table, wrapped } from './terminal.js'
+import { WIDTH, reasonsOf, table, wrapped } from './terminal.js'
 import type { HistoryColumns } from '../http-server/dashboard/history.js'
 import type { ClusterSnapshot, MemberSummary } from '../http-server/dashboard/snapshot.js'
 import type { Command } from './command.js'
