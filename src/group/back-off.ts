@@ -5,6 +5,8 @@
 //   probe through. Kinds do not affect each other, so requests for missing rows never delay the renewal of others.
 //   A key without a stale value always gets its first try.
 // - Any success closes all breakers. Refused keys are retried in the background.
+//
+// The breakers are also what the log and the live page report as an outage.
 
 import { LoadError, isAnswer } from '../base/errors.js'
 import { putLast } from '../util/limits.js'
@@ -32,6 +34,8 @@ const MEMORY = 60_000
 /** The background retries run at this interval in milliseconds, for at most MAX_RETRIES keys at a time. */
 const RETRY_INTERVAL = 100
 const MAX_RETRIES = 1_000
+/** If the loads of a smaller share of the gets fail or are refused, the cause is bad records, and not an outage. */
+const FEW = 0.005
 
 /** Why a key is loaded here. */
 export interface LoadReason {
@@ -69,6 +73,8 @@ export class BackOff<V> {
   readonly #breakers = new Map<Kind, Breaker>()
   /** The keys to retry in the background: once for each refused get, and once more after a success. */
   readonly #refused = new Map<string, { isKnown: boolean, at: number, gets: number }>()
+  /** The loads that have failed or were refused since the last success, and the count of gets at the first of them. */
+  #streak = { loads: 0, gets: 0 }
   #isStale = false
   #timer: Timer | undefined
 
@@ -76,6 +82,22 @@ export class BackOff<V> {
   constructor (group: GroupState<V>, renew: (key: string) => boolean) {
     this.#group = group
     this.#renew = renew
+  }
+
+  /**
+   * How many keys suggest that the source is down, up to KEYS_TO_OPEN, and since when. A key that has never loaded may
+   * not exist, so it counts only if its failure interrupts a steady flow of new keys.
+   */
+  get outage (): { keys: number, since: number } | undefined {
+    const [widest] = [...this.#breakers]
+      .filter(([kind, { opensAt }]) => kind === 'new' ? this.#group.times.flow.hadNewKeys(opensAt) : kind === 'known')
+      .map(([, { keys, opensAt }]) => ({ keys: keys.size, since: opensAt - OPEN_AFTER }))
+      .sort((a, b) => b.keys - a.keys)
+    return this.#streak.loads >= FEW * (this.#gets - this.#streak.gets) ? widest : undefined
+  }
+
+  get #gets (): number {
+    return this.#group.counts.gets + this.#group.counts.serverGets
   }
 
   /** Returns the error with which to refuse a load now; undefined = the caller may load the key. */
@@ -102,6 +124,7 @@ export class BackOff<V> {
       putLast(this.#refused, key, { isKnown, at: now, gets }, MAX_REMEMBERED_FAILURES)
       this.#timer ??= this.#group.clock.setTimeout(this.#retry, RETRY_INTERVAL)
     }
+    this.#streak.loads++
     return failure?.error ?? earlier ?? breaker?.error
   }
 
@@ -115,6 +138,7 @@ export class BackOff<V> {
     const count = error instanceof LoadError && !isAnswer(error) ? (before?.count ?? 0) + 1 : 0
     if (count === 0) this.succeeded(key)
     else for (const each of [kind, 'failover'] as const) this.#count(each, key, error, now + OPEN_AFTER)
+    this.#streak.loads++
     const since = before?.since ?? now
     const backoff = count <= FREE_TRIES ? 0 : Math.min(MAX_BACKOFF, MIN_BACKOFF * 2 ** (count - FREE_TRIES - 1))
     const retryAt = now + Math.max(backoff, errorTtl)
@@ -183,6 +207,7 @@ export class BackOff<V> {
   }
 
   #count (kind: Kind, key: string, error: Error, opensAt: number): void {
+    if (this.#breakers.size === 0) this.#streak = { loads: 0, gets: this.#gets }
     const breaker = this.#breakers.get(kind) ?? { keys: new Set(), error, opensAt, probeAt: -Infinity }
     if (breaker.keys.size < KEYS_TO_OPEN) breaker.keys.add(key)
     this.#breakers.set(kind, { ...breaker, error, opensAt: Math.min(opensAt, breaker.opensAt) })

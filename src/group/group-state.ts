@@ -89,7 +89,7 @@ export class GroupState<V> {
     loadErrors: 0
   }
 
-  readonly times = new LoadTimes(() => this.counts.gets + this.counts.serverGets)
+  readonly times = new LoadTimes()
   /** The group was closed for good. */
   isEnded = false
 

@@ -136,19 +136,17 @@ export class LoadRun<V> {
   /** @param hasValues - the run has brought some values in spite of its failure */
   end (failure: { cause: unknown } | undefined, hasValues = false): void {
     const group = this.#group
-    const { times, memory } = group
+    const { times } = group
     const key = this.keys[0] as string
     const now = group.clock.now()
     const { abortedWith } = this
     const failed = abortedWith === undefined ? 'error' : abortedWith instanceof TimeoutError ? 'timeout' : 'left'
     const outcome = failure === undefined ? 'ok' : failed
-    let isNew = this.#isNew
     if (failure !== undefined) {
       group.counts.loadErrors++
       if (outcome !== 'left') times.failed(rootCauseOf(failure.cause), now)
-      if (!hasValues) isNew = this.keys.every(key => memory.roleOf(key) === undefined)
     }
-    times.add(key, now - this.#begunAt, now, hasValues ? 'ok' : outcome, isNew)
+    times.add(key, now - this.#begunAt, now, hasValues ? 'ok' : outcome, this.#isNew)
     group.host.observer?.loadEnded(group.isOwner(key), outcome, now - this.#begunAt)
   }
 }

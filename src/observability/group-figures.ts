@@ -15,8 +15,9 @@ const MAX_PREFIXES = 5
 const SURVEYED = 1_000
 
 export function figuresOf (group: CacheGroup<unknown>): GroupStats & Omit<GroupFigures, keyof RecentCounts> {
-  const { times, times: { outage } } = group
+  const { times, times: { flow }, backOff: { outage } } = group
   const now = group.clock.now()
+  const since = Math.min(outage?.since ?? now, flow.unansweredSince ?? now)
   return {
     name: group.name,
     ...group.stats(),
@@ -27,10 +28,10 @@ export function figuresOf (group: CacheGroup<unknown>): GroupStats & Omit<GroupF
     failedAgo: times.failedAgo(now),
     failedGets: times.failedGets,
     unreached: times.unreached,
-    failedKeys: outage.keys,
-    running: outage.running,
-    unanswered: outage.waitingFor(now),
-    missed: outage.missed(now),
+    failedKeys: outage?.keys ?? 0,
+    running: flow.unanswered,
+    unanswered: now - since,
+    missed: flow.rateBefore(since) * Math.max(0, now - since - times.patience),
     slowest: times.slowest(now),
     failure: times.lastFailure(now)
   }

@@ -180,7 +180,7 @@ export class NodeFigures {
   #checkStall (due: number): void {
     const { clock, groups } = this.#init
     if (clock.now() - due < STALL) return
-    for (const group of groups.values()) group.times.outage.resumed(clock.now())
+    for (const group of groups.values()) group.times.flow.restartWait(clock.now())
   }
 
   /** Runs every SAMPLE_INTERVAL. @param count - of the samples since the start */

@@ -45,8 +45,7 @@ export function loaderTrouble (
   const isMissed = missed >= MISSED.least + byChance
   const fails = failedAgo > 0 && failedAgo <= FAILING_FOR
   if (isMissed && failedKeys >= OUTAGE_KEYS && fails) return 'outage'
-  // callers may have given up on some: those count as failed, without a reason
-  if (isMissed && running + failedKeys >= OUTAGE_KEYS && unanswered >= HANGS_AFTER) return 'hanging'
+  if (isMissed && running >= OUTAGE_KEYS && unanswered >= HANGS_AFTER) return 'hanging'
   if (!fails || (!was && missed >= UNCLEAR.least + byChance && unanswered < UNCLEAR.ms)) return undefined
   return recentFailed >= FAILING.least && recentFailed >= FAILING.part * (was ? OVER : 1) * recentGets
     ? 'failing'

@@ -3,7 +3,7 @@
 import { messageOf } from '../base/errors.js'
 import { truncated } from '../util/text.js'
 import { EvictedKeys } from './evicted-keys.js'
-import { Outage } from './outage.js'
+import { LoadFlow } from './load-flow.js'
 import { SLOW_GET } from './waits.js'
 import type { LoadOutcome } from '../base/tracing.js'
 
@@ -14,11 +14,16 @@ const MAX_SLOW = 3
 const MAX_REASON = 200
 /** The weight of the latest load in the typical load time. */
 const LATEST_WEIGHT = 0.1
+/** A load is overdue after this many typical loads, and never within MIN_PATIENCE milliseconds. */
+const PATIENCE = 3
+const MIN_PATIENCE = 100
+/** Milliseconds for which the loader's own error is a better reason than a caller's timeout. */
+const ERROR_PREFERRED_FOR = 5_000
 
 interface SlowLoad { readonly key: string, readonly ms: number, readonly at: number }
 
 export class LoadTimes {
-  readonly outage: Outage
+  readonly flow = new LoadFlow()
   readonly evicted = new EvictedKeys()
   /** The total milliseconds of all loads that have ended, and their number. */
   total = 0
@@ -29,28 +34,30 @@ export class LoadTimes {
   failedGets = 0
   /** Counts the keys for which another member sent neither a value nor the failure of a load. */
   unreached = 0
+  /** When the loader last failed with an error of its own. */
+  #errorAt = -Infinity
   #failure: { readonly reason: string, readonly at: number } | undefined
   /** The slowest loads, the slowest first. */
   #slow: SlowLoad[] = []
 
-  /** @param gets - how often this member was asked for values */
-  constructor (gets: () => number) {
-    this.outage = new Outage(gets)
+  /** Milliseconds after which a load is overdue. */
+  get patience (): number {
+    return Math.max(MIN_PATIENCE, PATIENCE * this.typical)
   }
 
   begun (keys: readonly string[], now: number): void {
     for (const key of keys) this.evicted.loaded(key, now)
-    this.outage.begun(now)
+    this.flow.begun(now)
   }
 
   /** @param isNew - this member has no earlier value for the key */
   add (key: string, ms: number, now: number, outcome: LoadOutcome = 'ok', isNew = false): void {
     this.total += ms
     this.ended++
-    if (outcome === 'ok') this.outage.succeeded(ms, now, isNew)
-    else if (outcome === 'error' && isNew) this.outage.failedNew(key, now)
-    else if (outcome !== 'left' || ms >= SLOW_GET) this.outage.failed(key, outcome !== 'left')
-    else this.outage.left(now)
+    if (outcome === 'ok') this.flow.loaded(now, isNew)
+    if (outcome === 'error') this.#errorAt = now
+    if (outcome === 'ok' || outcome === 'error') this.flow.answered(now)
+    else this.flow.abandoned(outcome === 'timeout' || ms >= SLOW_GET ? key : undefined)
     const least = this.#slow[MAX_SLOW - 1]
     if (least !== undefined && ms <= least.ms && now - least.at < REMEMBERED_FOR) return
     const others = this.slowest(now).filter(slow => slow.key !== key)
@@ -74,8 +81,9 @@ export class LoadTimes {
   givenUp (reason: Error, keys: number, now: number): void {
     if (reason.name !== 'TimeoutError') return
     this.failedGets += keys
-    // if no load is stuck, the caller has waited for a member, or the loader has reported its own error
-    if (this.outage.isStuck(now)) this.failed(messageOf(reason), now)
+    // if no load is overdue, the caller has waited for a member
+    const isOverdue = now - (this.flow.unansweredSince ?? now) > this.patience
+    if (isOverdue && now - this.#errorAt > ERROR_PREFERRED_FOR) this.failed(messageOf(reason), now)
   }
 
   slowest (now: number): SlowLoad[] {

@@ -217,6 +217,18 @@ describe('the log', () => {
     expect(lines).to.deep.equal([])
   })
 
+  it('does not take a few deleted rows among many hits for an outage', async () => {
+    const { database, group, lines } = await start({ staleIfError: 600_000 })
+    const deleted = keysOf(200).slice(-5)
+    for (const key of deleted) database.deleted.add(key)
+    await Promise.all(deleted.map(key => group.expire(key)))
+    for (const key of [...deleted, ...deleted]) {
+      for (let i = 0; i < 5; i++) await group.getMany(keysOf(100))
+      await Promise.all([group.get(key), sleep(1_000)])
+    }
+    expect(lines.join()).to.not.include('fails for')
+  })
+
   it('does not report a burst of slow loads after a quiet time', async () => {
     const { database, group, lines } = await start()
     await sleep(300_000)

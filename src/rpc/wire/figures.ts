@@ -47,8 +47,9 @@ const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', '
  * Figures of a group. `loadMs` is the total time of all finished loads, and `loadsEnded` their number; `maxBytes` is
  * the group's limit, and `loadedAgain` counts loads of values that it had evicted. `failedAgo` is the age of `failure`,
  * and `failedGets` counts callers who got an error. `unreached` counts requests to other members that were not
- * answered, while `peerErrors` has those as well that were answered with an error. `failedKeys` to `missed`: see
- * usage/outage.ts. The others are those of GroupStats.
+ * answered, while `peerErrors` has those as well that were answered with an error. `failedKeys` have failed in an
+ * outage, and `running` loads have no answer; for `unanswered` milliseconds no load has returned a value, where
+ * `missed` values would have come at the earlier rate. The others are those of GroupStats.
  */
 const OF_GROUP = [
   'gets',

@@ -36,7 +36,7 @@ describe('the usage figures', () => {
   })
 
   it('list the slowest loads of the last ten minutes, each key once, and the last failure', () => {
-    const times = new LoadTimes(() => 0)
+    const times = new LoadTimes()
     const minute = 60_000
     times.add('old', 9_000, 0)
     for (let i = 0; i < 100; i++) times.add(`k${i % 10}`, i % 10 === 7 ? 700 + i : i, 5 * minute)
