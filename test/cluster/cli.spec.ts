@@ -143,9 +143,10 @@ describe('the command line', () => {
   })
 
   it('top draws ten steady minutes as a flat line', async () => {
+    const snapshot = await snapshotOf(url)
     const gets = Array<number>(60).fill(100)
-    const history = { at: gets.map((_, i) => i * 10_000), gets, loads: gets }
-    expect(await output(`top -n 1 -u ${await streaming(['history', history], ['look', await snapshotOf(url)])}`))
+    const history = { at: gets.map((_, i) => snapshot.whole.at - i * 10_000), gets, loads: gets }
+    expect(await output(`top -n 1 -u ${await streaming(['history', history], ['look', snapshot])}`))
       .to.include('█'.repeat(30))
   })
 })

@@ -2,20 +2,19 @@
 
 import { escaped } from '../../util/text.js'
 import { firstOf } from '../../util/abort-signal.js'
-import { OUTDATED_AFTER, describe, mainMarks } from '../http-server/page/events.js'
+import { OUTDATED_AFTER, describe, mainMarks, samplesOf, withSample } from '../http-server/page/events.js'
 import { NONE, clock, count, duration, hitRate, latency, percent, size } from '../http-server/page/format.js'
 import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
 import { WIDTH, reasonsOf, table, wrapped } from './terminal.js'
-import type { HistoryColumns } from '../http-server/dashboard/history.js'
 import type { ClusterSnapshot, MemberSummary } from '../http-server/dashboard/snapshot.js'
 import type { Command } from './command.js'
 
 const CLEAR = '\x1b[H\x1b[2J\x1b[3J'
 const SPARKS = '▁▂▃▄▅▆▇█'
 /** A sparkline spans ten minutes. Each of its characters shows the peak of twenty seconds. */
-const SECONDS = 600
-const SECONDS_PER_SPARK = 20
+const SPARKS_SHOWN = 30
+const MS_PER_SPARK = 20_000
 /** The most columns that a key or a name may take. */
 const MAX_CELL = 30
 /** The lines that the screen needs besides its lists, and the limits on the rows of each list. */
@@ -23,8 +22,7 @@ const OTHER_LINES = 14
 const MIN_ROWS = 3
 const MAX_ROWS = 12
 
-/** The rates of one second. */
-type SecondRates = Record<'gets' | 'loads', number>
+type Sample = ReturnType<typeof samplesOf>[number]
 
 export const top: Command = {
   name: 'top',
@@ -38,7 +36,7 @@ export const top: Command = {
     const client = await clientOf(parsed, { ...shell, signal: firstOf(shell.signal, quitting.signal) })
     const show = (text: string): void => { shell.print(shell.isTerminal && json !== true ? CLEAR + text : text) }
     let last: { snapshot: ClusterSnapshot, text: string, at: number } | undefined
-    let seconds: SecondRates[] = []
+    let samples: Sample[] = []
     const timer = setInterval(() => {
       if (last === undefined || json === true || performance.now() - last.at < OUTDATED_AFTER) return
       const { displayName, cluster, whole } = last.snapshot
@@ -48,9 +46,9 @@ export const top: Command = {
     }, 1_000)
     const stopKeys = shell.onKey?.(key => { if (key === 'q') quitting.abort() })
     try {
-      for await (const snapshot of client.snapshots(Infinity, history => { seconds = eachSecond(history) })) {
-        seconds = [...seconds, snapshot.whole.rates].slice(-SECONDS)
-        const text = json === true ? JSON.stringify(snapshot) : screenOf(snapshot, seconds, shell.rows?.())
+      for await (const snapshot of client.snapshots(Infinity, history => { samples = samplesOf(history) })) {
+        samples = withSample(samples, snapshot.whole)
+        const text = json === true ? JSON.stringify(snapshot) : screenOf(snapshot, samples, shell.rows?.())
         last = { snapshot, text, at: performance.now() }
         show(text)
         if (--left < 1) return
@@ -65,20 +63,10 @@ export const top: Command = {
   }
 }
 
-/** Expands a history to one sample per second. For the time before monitoring began, it has one per ten seconds. */
-function eachSecond ({ at, gets, loads }: HistoryColumns): SecondRates[] {
-  return at.flatMap((time, i) => {
-    const length = Math.min(SECONDS, Math.max(1, Math.round((Number(time) - Number(at[i - 1] ?? time)) / 1_000)))
-    return Array<SecondRates>(length).fill({ gets: Number(gets[i]), loads: Number(loads[i]) })
-  })
-}
-
-function sparkline (seconds: SecondRates[], name: keyof SecondRates): string {
-  const peaks = Array<number>(SECONDS / SECONDS_PER_SPARK).fill(0)
-  for (const [i, rates] of seconds.entries()) {
-    const spark = Math.floor((SECONDS - seconds.length + i) / SECONDS_PER_SPARK)
-    peaks[spark] = Math.max(peaks[spark] ?? 0, rates[name])
-  }
+function sparkline (samples: Sample[], name: 'gets' | 'loads', now: number): string {
+  const peaks = Array.from({ length: SPARKS_SHOWN }, (_, ago) => Math.max(0, ...samples
+    .filter(({ at }) => Math.floor((now - at) / MS_PER_SPARK) === ago)
+    .map(sample => Number(sample[name])))).reverse()
   const max = Math.max(...peaks) || 1
   return peaks.map(peak => SPARKS[Math.round(peak / max * (SPARKS.length - 1))]).join('')
 }
@@ -92,7 +80,7 @@ function alternativesOf ({ members }: ClusterSnapshot): string {
 /** @param height - of the terminal, in rows */
 function screenOf (
   { displayName, cluster, members, whole }: ClusterSnapshot,
-  seconds: SecondRates[],
+  samples: Sample[],
   height = Infinity
 ): string {
   const { at, verdict, rates } = whole
@@ -112,8 +100,8 @@ function screenOf (
   ])
   const sign = { well: '✓', warn: '!', bad: '✕' }[verdict.level]
   const heading = `cluster ${escaped(cluster)}, seen by ${escaped(displayName)} at ${clock(at)}`
-  const rateOf = (field: keyof SecondRates): string =>
-    `${count(rates[field]).padStart(8)}/s  ${sparkline(seconds, field)}`
+  const rateOf = (field: 'gets' | 'loads'): string =>
+    `${count(rates[field]).padStart(8)}/s  ${sparkline(samples, field, at)}`
   return [
     [`${sign} ${verdict.title.toUpperCase()}   ${heading}`, ...reasonsOf(verdict), `  ${verdict.story}`].join('\n'),
     `gets      ${rateOf('gets')}  ${percent(hitRate(rates))} hit rate\n` +

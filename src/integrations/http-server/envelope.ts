@@ -4,7 +4,7 @@
 //   u8 form · u16 status · f64 storedAt · f64 fresh · f64 staleWhileRevalidate · f64 staleIfError ·
 //   u32 length · JSON · body
 //
-// The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: version 0.1 writes both.
+// The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: a folder may hold both.
 
 import { isUtf8 } from 'node:buffer'
 import { isEndToEnd, isFieldValue, type Fields } from './headers.js'

@@ -104,7 +104,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
     /** The handler keeps nothing per request. */
     resetRequestCache (): void {}
 
-    /** The id of a page includes its build. The response of a fetch is valid forevery build. */
+    /** The id of a page includes its build. The response of a fetch is valid for every build. */
     async #id (key: string, isFetch: boolean): Promise<string> {
       return isFetch || this.#folder === undefined ? `fetch ${key}` : `page ${(await buildOf(this.#folder)).id} ${key}`
     }

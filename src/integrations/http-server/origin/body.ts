@@ -1,4 +1,4 @@
-// Bodies that are still arriving: streams them to a client, reads them whole, or ends them.
+// Bodies that are still arriving: streams them to a client, reads them whole or twice, or ends them.
 
 /** A body that is still arriving. */
 export interface BodyStream {
@@ -33,12 +33,12 @@ export function streamOf (source: BodyStream, onBreak: () => void): ReadableStre
 /** Reads a whole body. @returns undefined if a stream exceeds `limit`; the stream is ended then */
 export async function readWhole (
   source: BodyStream | Uint8Array,
-  limit: { bytes: number, ms: number }
+  limit: { bytes: number, ms?: number }
 ): Promise<Uint8Array | undefined> {
   if (source instanceof Uint8Array) return source
   const parts: Uint8Array[] = []
   let length = 0
-  const timeout = setTimeout(() => { length = Infinity; void source.return?.() }, limit.ms)
+  const timeout = limit.ms && setTimeout(() => { length = Infinity; void source.return?.() }, limit.ms)
   try {
     for (let next = await source.next(); next.done !== true; next = await source.next()) {
       parts.push(next.value)
@@ -54,6 +54,25 @@ export async function readWhole (
   if (length <= limit.bytes) return Buffer.concat(parts, length)
   void source.return?.()
   return undefined
+}
+
+/**
+ * Splits a body for two readers. The faster one sets the pace, and the parts are kept for the other until it ends.
+ * The source ends when both have.
+ */
+export function tee (source: BodyStream): [BodyStream, BodyStream] {
+  type Part = ReturnType<BodyStream['next']>
+  const queues = new Set<Part[]>([[], []])
+  return Array.from(queues, (own): BodyStream => ({
+    next () {
+      if (own.length === 0) {
+        const part = source.next()
+        for (const queue of queues) queue.push(part)
+      }
+      return own.shift() as Part
+    },
+    return: () => queues.delete(own) && queues.size === 0 && source.return?.()
+  })) as [BodyStream, BodyStream]
 }
 
 /** Ends a body that nobody reads. */

@@ -68,14 +68,13 @@ const MAX_CLOCK_SKEW = 10_000
 const PARTIAL = [206, 304, 416]
 /** These directives let other clients have a response, including a cookie that it sets. */
 const SHARED = ['public', 's-maxage', 'max-age']
-const MONTHS = ['jan', 'feb', 'mar', 'apr', 'may', 'jun', 'jul', 'aug', 'sep', 'oct', 'nov', 'dec']
 /**
  * RFC 9110 §5.6.7: `Sun, 06 Nov 1994 08:49:37 GMT`, `Sunday, 06-Nov-94 08:49:37 GMT`, `Sun Nov  6 08:49:37 1994`. Case
  * does not matter (RFC 9111 §4.2).
  */
 const DATES = [
   /^(?:mon|tue|wed|thu|fri|sat|sun), (?<day>\d\d) (?<month>[a-z]{3}) (?<year>\d{4}) (?<time>\d\d:\d\d:\d\d) gmt$/i,
-  /^(?:mon|tues|wednes|thurs|fri|satur|sun)day, (?<day>\d\d)-(?<month>\w{3})-(?<year>\d\d) (?<time>[\d:]{8}) gmt$/i,
+  /^(?:mon|tues|wednes|thurs|fri|satur|sun)day, (?<day>\d\d)-(?<month>\D{3})-(?<year>\d\d) (?<time>..:..:..) gmt$/i,
   /^(?:mon|tue|wed|thu|fri|sat|sun) (?<month>[a-z]{3}) (?<day>[ \d]\d) (?<time>\d\d:\d\d:\d\d) (?<year>\d{4})$/i
 ]
 
@@ -121,14 +120,14 @@ export function freshnessOf (response: ResponseHead, defaults: Lifetimes, exchan
   // explicitly
   const isStrict = ['no-cache', 'must-revalidate', 'proxy-revalidate'].some(name => directives.has(name))
   const hasNoDefaults = isStrict || directives.has('s-maxage') || status >= 400
+  const staleFor = (directive: string, byDefault: number): number =>
+    isStrict ? 0 : duration(directives, directive) ?? (hasNoDefaults ? 0 : byDefault)
   return {
     age,
     isGuess,
     fresh: directives.has('no-cache') ? 0 : Math.max(0, lifetime - age),
-    staleWhileRevalidate: isStrict
-      ? 0
-      : (duration(directives, 'stale-while-revalidate') ?? (hasNoDefaults ? 0 : defaults.staleWhileRevalidate)),
-    staleIfError: isStrict ? 0 : duration(directives, 'stale-if-error') ?? (hasNoDefaults ? 0 : defaults.staleIfError)
+    staleWhileRevalidate: staleFor('stale-while-revalidate', defaults.staleWhileRevalidate),
+    staleIfError: staleFor('stale-if-error', defaults.staleIfError)
   }
 }
 
@@ -163,17 +162,9 @@ export function duration (directives: Directives, name: string): number | undefi
 
 /** Milliseconds since 1970; undefined if the text is not an HTTP date, or its time zone is not GMT. */
 export function parseDate (text: string | null | undefined): number | undefined {
-  const {
-    day = '',
-    month = '',
-    year = '',
-    time = ''
-  } = DATES.map(form => form.exec(text?.trim() ?? '')).find(match => match !== null)?.groups ?? {}
-  const at = MONTHS.indexOf(month.toLowerCase())
-  if (at === -1) return undefined
-  const two = (part: number): string => String(part).padStart(2, '0')
-  const within = (century: number): number =>
-    Date.parse(`${century + Number(year)}-${two(at + 1)}-${two(Number(day))}T${time}Z`)
+  const { day, month, year, time } = DATES.map(form => form.exec(text?.trim() ?? '')).find(Boolean)?.groups ?? {}
+  if (year === undefined) return undefined
+  const within = (century: number): number => Date.parse(`${day} ${month} ${century + Number(year)} ${time} GMT`)
   // a two-digit year is never taken to be more than fifty years ahead
   const ms = year.length === 4 ? within(0) : within(2000) > Date.now() + 50 * 365.25 * DAY ? within(1900) : within(2000)
   return Number.isNaN(ms) ? undefined : ms

@@ -18,11 +18,10 @@ import {
   EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope, type Notes
 } from '../envelope.js'
 import { appended, isEndToEnd, selectionOf, textOf, valueOf, type Fields } from '../headers.js'
-import { endBody, readWhole, type BodyStream } from './body.js'
+import { endBody, readWhole, tee, type BodyStream } from './body.js'
 import { examine, fits, isPersonal, isPersonalVariant, mayServeOnError, validators, type Head } from './freshness.js'
 import { OriginUrls } from './origin-urls.js'
 import { openRelay, type Relay } from './owner-relay.js'
-import { Spool } from './spool.js'
 import type { GetOptions, Group, GroupOptions, LoadContext } from '../../../base/types/group.js'
 import type { ServedGroupSettings, ServerSettings } from '../options.js'
 import type { AskOrigin, OriginResponse, OriginRequest } from './request.js'
@@ -237,10 +236,14 @@ export class OriginGroup {
       else waiting.live.resolve({ ...live, isStored: false, body: validated ?? bodyOf(response) })
       return undefined
     }
-    const spool = validated === undefined ? new Spool(bodyOf(response), maxBodyBytes) : undefined
-    if (waiting === undefined) spool?.return()
-    else if (spool !== undefined) waiting.live.resolve({ ...live, isStored: true, body: spool })
-    const body = validated ?? await spool?.whole
+    let body = validated
+    if (body === undefined) {
+      // a body that is too large for the cache goes on to the client alone, as fast as the client reads
+      const [forClient, forCache] = tee(bodyOf(response))
+      if (waiting === undefined) endBody(forClient)
+      else waiting.live.resolve({ ...live, isStored: true, body: forClient })
+      body = await readWhole(forCache, { bytes: maxBodyBytes })
+    }
     if (body === undefined) return undefined
     context.setTtl(Math.max(STALE_ON_ARRIVAL, head.storedAt + head.fresh - Date.now()))
     context.setTags(tags)

@@ -6,8 +6,7 @@ import { clock, size } from './format.js'
 import { byId, element, render, span } from './parts.js'
 
 /** @typedef {import('./events.js').Mark} Mark */
-/** @typedef {import('../../../observability/rates.js').Rates} Rates */
-/** @typedef {{ at: number } & Record<keyof Rates, number | null>} Sample */
+/** @typedef {import('./events.js').Sample} Sample */
 /**
  * @typedef {object} ChartKind
  * @property {string} title

@@ -1,13 +1,13 @@
 // The charts of the page: which figures they show, and their samples of ten minutes or a day.
 
 import { Chart, POINTS } from './chart.js'
+import { TEN_MINUTES, samplesOf, withSample } from './events.js'
 import { compact, hitRate, latency, percent, size } from './format.js'
 import { byId, element } from './parts.js'
 
-/** @typedef {import('./chart.js').Sample} Sample */
+/** @typedef {import('./events.js').Sample} Sample */
 /** @typedef {import('../dashboard/history.js').HistoryColumns} Columns */
 
-const TEN_MINUTES = 600_000
 const DAY = 86_400_000
 
 /**
@@ -93,18 +93,12 @@ export function setHistory (columns) {
  */
 export function showCharts ({ at, rates, marks }, day) {
   const sample = { ...rates, at }
-  if ((samples.at(-1)?.at ?? 0) < at) samples = [...samples.filter(each => each.at >= at - TEN_MINUTES), sample]
+  samples = withSample(samples, { at, rates })
   const points = day
     ? [...means(samplesOf(day.history), DAY / POINTS / 2), sample]
     : means(samples, TEN_MINUTES / POINTS)
   for (const chart of charts) chart.show(points, sample, day?.marks ?? marks, day ? DAY : TEN_MINUTES)
   pick(picked)
-}
-
-/** @param {Columns} columns */
-function samplesOf (columns) {
-  return columns.at.map((_, i) =>
-    /** @type {Sample} */ (Object.fromEntries(Object.entries(columns).map(([name, values]) => [name, values[i]]))))
 }
 
 /** Averages the samples of each interval. @param {Sample[]} all @param {number} ms the length of an interval */

@@ -4,9 +4,12 @@
 import { count, duration } from './format.js'
 
 /** @typedef {import('../dashboard/timeline.js').Mark} Mark */
+/** @typedef {import('../../../observability/rates.js').Rates} Rates */
+/** @typedef {{ at: number } & Record<keyof Rates, number | null>} Sample */
 
 /** Milliseconds without a snapshot after which what is shown counts as outdated. */
 export const OUTDATED_AFTER = 3_000
+export const TEN_MINUTES = 600_000
 
 /**
  * The text of each kind of event, and its sign and colour in the charts. The most important kind is first.
@@ -52,6 +55,14 @@ export const mainMarks = (marks, limit) => marks
   .toSorted((a, b) => Number(isRemoval(a)) - Number(isRemoval(b)) || b.at - a.at)
   .slice(0, limit)
   .sort((a, b) => b.at - a.at)
+
+/** @param {import('../dashboard/history.js').HistoryColumns} columns */
+export const samplesOf = columns => columns.at.map((_, i) =>
+  /** @type {Sample} */ (Object.fromEntries(Object.entries(columns).map(([name, values]) => [name, values[i]]))))
+
+/** Adds the latest sample, and keeps ten minutes. @param {Sample[]} samples @param {{ at: number, rates: Rates }} _ */
+export const withSample = (samples, { at, rates }) =>
+  [...samples.filter(sample => sample.at >= at - TEN_MINUTES && sample.at < at), { ...rates, at }]
 
 /** @param {string} group @param {string} operation @param {Record<string, string>} [query] */
 export const pathOf = (group, operation, query) =>
