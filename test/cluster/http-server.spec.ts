@@ -261,7 +261,8 @@ describe('the HTTP server', () => {
       if (origin.asked.length === 1) void cluster.kill(1)
       else response.end(headers.cookie)
     })
-    const [server] = await times(2, i => openAt(cluster.nodes[i]!, { groups: { g: { origin: `${origin.url}/{key}` } } }))
+    const groups = { g: { origin: `${origin.url}/{key}` } }
+    const [server] = await times(2, i => openAt(cluster.nodes[i]!, { groups }))
     expect(await text(server!, `GET /v1/g/${cluster.keyOwnedBy(1)}`, '', { cookie: 'mine' })).to.equal('mine')
   })
 

@@ -102,8 +102,8 @@ describe('groupcache/keyv', () => {
       })
 
       it("wrap() runs the next caller's function when one fails, or has hung for ten minutes", async () => {
-        const [failure, value] = await Promise.all([rejection(wrap(a, 'k', fail)), sleep().then(() => wrap(b, 'k', make))])
-        expect([failure.message, value]).to.deep.equal(['failure 1', 2])
+        const next = sleep().then(() => wrap(b, 'k', make))
+        expect([(await rejection(wrap(a, 'k', fail))).message, await next]).to.deep.equal(['failure 1', 2])
         void wrap(a, 'hung', () => new Promise(() => {}))
         await sleep()
         // ends the claim, as its timeout would
@@ -127,7 +127,8 @@ describe('groupcache/keyv', () => {
           const [one, other] = ['one', 'other'].map(namespace => new Version({ store: shared, namespace }))
           await one!.set('k', 1)
           // Keyv 6 does not put its namespace into the key
-          expect([await b.get('k'), await other!.get('k')]).to.deep.equal(version === 5 ? [1, undefined] : [undefined, 1])
+          expect([await b.get('k'), await other!.get('k')])
+            .to.deep.equal(version === 5 ? [1, undefined] : [undefined, 1])
           await other!.clear()
           expect(await one!.get('k')).to.equal(undefined)
         })

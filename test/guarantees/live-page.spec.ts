@@ -20,12 +20,14 @@ describe('the live page', () => {
   afterEach(() => {
     clearInterval(traffic)
     app.close()
-    mock.restoreAll()
+    mock.reset()
   })
   useVirtualTime()
 
   const request = async (url: string, method = 'GET'): Promise<Response> => app.fetch(
-    new Request(`http://localhost${url}`, { method }), { incoming: { url, headers: { host: 'localhost' }, socket: {} } })
+    new Request(`http://localhost${url}`, { method }),
+    { incoming: { url, headers: { host: 'localhost' }, socket: {} } }
+  )
   const reasons = (): string => page.look.whole.verdict.reasons.join('; ')
 
   /** Subscribes to the events, and waits for the first snapshots. @param cache - gets an HTTP server first */

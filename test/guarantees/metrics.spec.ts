@@ -20,7 +20,8 @@ describe('the metrics', () => {
   /** The samples of a member, by their name without the prefix, and the value of their label. */
   async function scrape (member: 'a' | 'b'): Promise<Record<string, number>> {
     const samples = (await registries[member].metrics()).matchAll(/^groupcache_(\w+)(?:\{\w+="(\w+)"\})? (.+)/gm)
-    return Object.fromEntries(Array.from(samples, ([, name, label = '', value]) => [`${name} ${label}`.trim(), +value!]))
+    return Object.fromEntries(Array.from(samples, ([, name, label = '', value]) =>
+      [`${name} ${label}`.trim(), Number(value)]))
   }
 
   it('count where gets were answered, and do not jump between scrapes or when a group is closed', async () => {
@@ -71,7 +72,8 @@ describe('the metrics', () => {
     await (await cluster.group()).a.get('k')
     const ours = (await registries.a.getMetricsAsJSON()).filter(({ name }) => name.startsWith('groupcache_'))
     for (const { name, type } of ours) {
-      expect(type, name).to.equal(name.endsWith('_total') ? 'counter' : name.endsWith('_seconds') ? 'histogram' : 'gauge')
+      expect(type, name)
+        .to.equal(name.endsWith('_total') ? 'counter' : name.endsWith('_seconds') ? 'histogram' : 'gauge')
     }
     expect(new Set(ours.flatMap(({ values }) => values.flatMap(({ labels }) => Object.keys(labels)))))
       .to.have.keys('cluster', 'event', 'group', 'le', 'outcome', 'request', 'result', 'state', 'step', 'version')

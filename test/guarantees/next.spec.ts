@@ -235,7 +235,8 @@ describe('the Next.js handlers', () => {
   })
 
   it('notify client-only instances of a revalidation, and do not wait for members without Next.js', async () => {
-    await start(startCluster<string>(['store', 'job', 'a', 'b'], name => name === 'store' ? { store: true } : { weight: 0 }))
+    await start(startCluster<string>(['store', 'job', 'a', 'b'], name =>
+      name === 'store' ? { store: true } : { weight: 0 }))
     expect(await duration(a.pages.revalidateTag('tag'))).to.equal(0)
     expect(b.site.revalidations.isExpired(['tag'], 1)).to.equal(true)
   })
@@ -248,7 +249,8 @@ describe('the Next.js handlers', () => {
       await (b.site as Site).revalidations.pull()
       // a has declared b dead, so it notifies nobody
       mock.getter(cluster.member('a'), 'members', () => [])
-      mock.method(Date, 'now', Number.bind(undefined, Date.now() - 10))
+      const earlier = Date.now() - 10
+      mock.method(Date, 'now', () => earlier)
       await a.pages.revalidateTag('tag')
       mock.reset()
       expect(await b[read]()).to.equal('old')

@@ -6,7 +6,7 @@ import { NOTHING } from '../../../src/observability/rates.js'
 
 const busy = { gets: 1_234, hits: 1_000, loads: 12.5, loadErrors: 0, peerErrors: 0.02, cached: 5_000_000_000, median: 0, p99: 31 }
 
-describe('the last day', () => {
+describe("the history of a cluster's last day", () => {
   it('takes 16 bytes a minute, and stores each number to a thousandth', () => {
     const day = new Day()
     for (let minute = 0; minute < 2_000; minute++) day.add(minute < 1_999 ? NOTHING : busy)
@@ -16,7 +16,7 @@ describe('the last day', () => {
     for (const [name, value] of Object.entries(busy)) expect(told.at(-1)?.[name as 'gets'], name).to.be.closeTo(value, value / 1_000)
   })
 
-  it('is the sum of all members up to now, however long each is there, with those that have left', () => {
+  it('adds up members of any age, including those that have left', () => {
     const [old, young, gone] = [new Day(), new Day(), new Day()]
     for (let minute = 0; minute < 10; minute++) old.add({ ...busy, gets: 100, p99: 5 })
     for (let minute = 0; minute < 3; minute++) young.add({ ...busy, gets: 10, p99: null, median: null })

@@ -1,142 +1,62 @@
 import { expect } from 'chai'
 import { MemberEvents } from '../../../src/observability/member-events.js'
-import { FakeClock } from '../../support/fake-clock.js'
 
-describe('the member events', () => {
-  const one = (name: string): { name: string, id: string } => ({ name, id: `id of ${name}` })
-
-  it('list the missing members, until the same one comes back, or a new one replaces it', async () => {
-    const clock = new FakeClock()
-    const events = new MemberEvents(clock)
-    await clock.advance(60_000)
-    for (const name of ['m1', 'm2', 'm3']) events.record('fail', one(name))
-    await clock.advance(40_000)
-    expect(events.record('join', one('m2'))).to.deep.equal({ name: 'm2', ago: 40_000 })
-    expect(events.record('join', one('new'))).to.deep.equal({ name: 'm1', ago: 40_000 })
-    expect(events.report().missing.map(({ name }) => name)).to.deep.equal(['m3'])
-    events.record('dismiss', one('m3'))
-    expect(events.record('join', one('another'))).to.equal(undefined)
-    expect(events.report().missing).to.deep.equal([])
-    expect(events.report().events.map(({ kind }) => kind)).to.deep.equal(['join', 'dismiss', 'join', 'join', 'fail', 'fail', 'fail'])
+/**
+ * Plays steps such as `fail a`. A member whose name begins with 0 has weight 0. `ring a b` gives member a the ring
+ * position b, or none; `wait 5` lets five seconds pass. The member that records the events is `self`.
+ */
+function play (script: string): { events: MemberEvents, replaced: unknown[] } {
+  let now = 0
+  const events = new MemberEvents({ now: () => now } as never)
+  const replaced = script.split(', ').flatMap(step => {
+    const [kind, id = '', position] = step.split(' ')
+    if (kind === 'ring') return events.onRing(id, position, id === 'self') ?? []
+    if (kind !== 'wait') return events.record(kind as never, { name: id, id, weight: id.startsWith('0') ? 0 : 1 }) ?? []
+    now += Number(id) * 1_000
+    return []
   })
+  return { events, replaced }
+}
 
-  it('list the missing members, though another one is restarted gracefully', () => {
-    const events = new MemberEvents(new FakeClock())
-    events.record('fail', one('dead'))
-    events.record('leave', one('m1'))
-    expect([events.record('join', one('m1')), events.missing]).to.deep.equal([undefined, 1])
-    expect(events.record('join', one('new'))?.name).to.equal('dead')
-  })
+const MISSING = {
+  'another member restarts gracefully': 'fail a, leave b, join b',
+  'another member restarts gracefully, and waits for its position': 'fail a, leave 0b, join 0b, ring 0b 0b',
+  'a script has come and gone': 'fail a, join 0b, leave 0b',
+  'a newcomer stays without a position': 'fail a, join 0b, wait 90',
+  'a client-only member joined just before its death': 'join 0b, wait 1, fail a',
+  'a newcomer takes the position of a member that stops': 'fail a, join 0b, ring 0b c',
+  'it dies right after a step of a deploy': 'ring b b, join 0c, ring 0c b, leave b, fail a',
+  'it is a replacement whose predecessor has not left yet': 'ring b b, ring b, ring a b, fail a'
+}
 
-  describe('with newcomers of weight 0', () => {
-    const asker = (id: string): { name: string, id: string, weight: number } => ({ name: id, id, weight: 0 })
-    let clock: FakeClock
-    let events: MemberEvents
-    beforeEach(() => {
-      clock = new FakeClock()
-      events = new MemberEvents(clock)
-    })
+const NOT_MISSING = {
+  'it was dismissed': 'fail a, dismiss a',
+  'a newcomer may still be waiting for a position': 'fail a, join 0b, wait 89',
+  'a newcomer takes its position': 'ring a a, join 0b, wait 1, fail a, ring 0b a',
+  'a newcomer takes a new position after the death': 'join 0b, wait 3, fail a, ring 0b 0b',
+  'a newcomer takes a new position before the death is known': 'join 0b, wait 3, ring 0b 0b, fail a',
+  'this member takes a new position after the death': 'ring self, wait 3, fail a, ring self self',
+  'this member takes a new position before the death is known': 'ring self, wait 3, ring self self, fail a',
+  'a newcomer takes a position at its second start': 'fail a, join 0b, fail 0b, join 0c, ring 0c 0c, wait 100',
+  'it is client-only, and another one joins': 'fail 0a, join 0b, wait 100',
+  'another process has its name already': 'ring b a, fail a'
+}
 
-    it('list the missing members again once a script has left, or has stayed without taking a ring position', async () => {
-      events.record('fail', one('dead'))
-      events.record('join', asker('script'))
-      expect(events.missing).to.equal(0)
-      events.record('leave', asker('script'))
-      expect(events.missing).to.equal(1)
-      events.record('join', asker('app'))
-      await clock.advance(90_000)
-      expect(events.report().missing.map(({ name }) => name)).to.deep.equal(['dead'])
-    })
-
-    it('list the missing members at once, though client-only members have come a moment before', async () => {
-      events.record('join', asker('app'))
-      await clock.advance(1)
-      events.record('fail', one('store'))
-      expect(events.missing).to.equal(1)
-    })
-
-    it('list nobody once the newcomer has a ring position of its own, but not that of a member that stops', async () => {
-      events.record('fail', one('dead'))
-      for (const name of ['heir', 'new']) events.record('join', asker(name))
-      expect(events.onRing('heir', 'stopping')).to.equal(undefined)
-      await clock.advance(60_000)
-      expect(events.onRing('new', 'new')).to.deep.equal({ name: 'dead', ago: 60_000 })
-      await clock.advance(60_000)
-      expect(events.missing).to.equal(0)
-    })
-
-    for (const self of [false, true]) {
-      for (const order of ['before', 'after']) {
-        it(`list nobody where ${self ? 'this member' : 'a newcomer'} has waited, and takes a ring position ${order} the death is known`, async () => {
-          if (self) events.onRing('new', undefined, self)
-          else events.record('join', asker('new'))
-          await clock.advance(3_000)
-          if (order === 'before') events.onRing('new', 'new', self)
-          events.record('fail', one('dead'))
-          events.onRing('new', 'new', self)
-          await clock.advance(100_000)
-          expect(events.missing).to.equal(0)
-        })
-      }
+describe('a dead member', () => {
+  for (const [verdict, cases, names] of [['counts', MISSING, 'a'], ['does not count', NOT_MISSING, '']] as const) {
+    for (const [when, script] of Object.entries(cases)) {
+      it(`${verdict} as missing if ${when}`, () => {
+        expect(play(script).events.report().missing.map(({ name }) => name).join()).to.equal(names)
+      })
     }
+  }
 
-    it('list a member that dies right after a step of a deploy, but not one that is killed when its replacement has its position', () => {
-      for (const id of ['old', 'older']) events.onRing(id, id)
-      for (const id of ['heir', 'next heir']) events.record('join', asker(id))
-      events.onRing('heir', 'old')
-      events.record('leave', asker('old'))
-      events.record('fail', one('dead'))
-      events.record('fail', { name: 'older', id: 'older' })
-      events.onRing('next heir', 'older')
-      expect(events.report().missing.map(({ name }) => name)).to.deep.equal(['dead'])
-    })
-
-    it('list a replacement that dies before its predecessor has left', () => {
-      events.onRing('old', 'old')
-      events.record('join', asker('heir'))
-      events.onRing('old', undefined)
-      events.onRing('heir', 'old')
-      events.record('fail', { name: 'heir', id: 'heir' })
-      expect(events.missing).to.equal(1)
-    })
-
-    it('list nobody once a process has a ring position that crashed while it waited, and was started again', async () => {
-      events.record('fail', one('dead'))
-      for (const kind of ['join', 'fail'] as const) events.record(kind, asker('first try'))
-      events.record('join', asker('second try'))
-      events.onRing('second try', 'second try')
-      await clock.advance(100_000)
-      expect(events.missing).to.equal(0)
-    })
-
-    it('list the missing members, though another one is restarted gracefully and waits for a ring position', () => {
-      events.record('fail', one('dead'))
-      for (const kind of ['leave', 'join'] as const) events.record(kind, asker('again'))
-      events.onRing('again', 'again')
-      expect(events.missing).to.equal(1)
-    })
-
-    it('list nobody where a client-only member replaces another', async () => {
-      events.record('fail', asker('app'))
-      expect(events.record('join', asker('next'))?.name).to.equal('app')
-      await clock.advance(100_000)
-      expect(events.missing).to.equal(0)
-    })
+  it('is replaced by a member of its name, or else by the next new member in the order of the deaths', () => {
+    expect(play('fail a, fail b, fail c, wait 40, join b, join d, join 0e, ring 0e 0e, join f').replaced)
+      .to.deep.equal(['b', 'a', 'c'].map(name => ({ name, ago: 40_000 })))
   })
+})
 
-  it('list nobody where another process has the name of the dead one already', () => {
-    const events = new MemberEvents(new FakeClock())
-    events.onRing('the older one', 'm1')
-    events.record('fail', one('m1'))
-    expect(events.missing).to.equal(0)
-  })
-
-  it('do not count the members found at the start as joining', async () => {
-    const clock = new FakeClock()
-    const events = new MemberEvents(clock)
-    events.record('join', one('m1'))
-    await clock.advance(60_000)
-    events.record('join', one('m2'))
-    expect(events.report().events.map(({ name }) => name)).to.deep.equal(['m2'])
-  })
+it('the members that a new member finds at its start are not recorded as joining', () => {
+  expect(play('join a, wait 60, join b').events.report().events.map(({ name }) => name)).to.deep.equal(['b'])
 })

@@ -22,7 +22,7 @@ describe('the operator\'s log', () => {
     return { clock, log, said }
   }
 
-  it('has members that died or are back, and by default not those that left', () => {
+  it('reports members that died or are back, and by default not those that left', () => {
     const { log, said } = start()
     log.member('join', { name: 'm2' }, undefined, 3)
     log.member('fail', { name: 'm2', multiaddrs: ['/ip4/127.0.0.1/tcp/4001', '/ip4/10.0.1.3/tcp/4001'].map(text => multiaddr(text)) }, undefined, 2)
@@ -42,7 +42,7 @@ describe('the operator\'s log', () => {
     ])
   })
 
-  it('has a loader that begins to fail, once, and its recovery', async () => {
+  it('reports a loader that begins to fail, once, and its recovery', async () => {
     const { clock, log, said } = start()
     const down: GroupFigures = { ...NO_FIGURES, name: 'users', recentGets: 3_000, recentFailed: 90, failedAgo: 10, failedKeys: 5, missed: 50, failure: 'connect ECONNREFUSED', loadErrors: 90 }
     for (let i = 0; i < 100; i++) {
@@ -55,7 +55,7 @@ describe('the operator\'s log', () => {
     ])
   })
 
-  it('has a group with too little memory, and not one that is simply full', () => {
+  it('reports a group with too little memory, and not one that is simply full', () => {
     const { log, said } = start()
     const full: GroupFigures = { ...NO_FIGURES, maxBytes: 24 * 1024 ** 2, recentGets: 30_000, recentEvictions: 9_000, recentAgain: 300 }
     for (let i = 0; i < 10; i++) log.groups([{ ...full, name: 'full' }, { ...full, name: 'at a store', recentGets: 0, recentServed: 30_000 }, { ...full, name: 'small', recentAgain: 9_000 }])

@@ -1,10 +1,16 @@
 import { expect } from 'chai'
+import { prefixesOf } from '../../../src/usage/key-prefixes.js'
 import { Waits } from '../../../src/usage/waits.js'
 import { LoadTimes } from '../../../src/usage/load-times.js'
 import { Usage } from '../../../src/usage/usage.js'
+import { seeded } from '../../support/seeds.js'
 
 describe('the usage figures', () => {
+  const { random } = Math
+  afterEach(() => { Math.random = random })
+
   it('find the hottest keys and their rates from a small sample of the gets', () => {
+    Math.random = seeded(1)
     const usage = new Usage()
     const [seconds, gets] = [20, 50_000]
     let looks = 0
@@ -23,6 +29,12 @@ describe('the usage figures', () => {
     expect(looks).to.be.lessThan(seconds * 5_000)
     usage.rest()
     for (let i = 0; i < gets; i++) if (--usage.left < 0) throw new Error('it looks although nobody wants to know')
+  })
+
+  it('break the memory of a group down by key prefix', () => {
+    const sample = ['user:1', 'user:2', 'https://shop.example/items/2?a', 'order42', '17'].map(key => ({ key, cost: 1 }))
+    expect(prefixesOf(sample, { items: 50, bytes: 500 }, 5).map(prefix => Object.values(prefix).join()))
+      .to.deep.equal(['user:,200,20', 'https://shop.example/items/,100,10', 'order,100,10', ',100,10'])
   })
 
   it('count a wait once for each key in the histogram, and once for the call in the metrics', () => {

@@ -8,13 +8,13 @@ const GOOD: Envelope = { status: 200, storedAt: 1, fresh: Infinity, staleWhileRe
 const withOther = (other: Partial<Envelope>): Uint8Array => encodeEnvelope({ ...GOOD, ...other })
 
 describe('a stored response', () => {
-  it('comes out as it went in', () => {
+  it('is decoded as it was encoded', () => {
     expect(decodeEnvelope(encodeEnvelope(GOOD))).to.deep.equal(GOOD)
     expect(envelopeTimes(encodeEnvelope(GOOD))).to.deep.equal({ fresh: Infinity, staleWhileRevalidate: 2, staleIfError: 0 })
     expect(decodeEnvelope(withOther({ status: 204, body: Buffer.alloc(0) })).status).to.equal(204)
   })
 
-  it('is refused as what it is, and in no other way, where no response could be made of it', () => {
+  it('is refused with an EnvelopeError if no valid response can be made of it', () => {
     const good = Buffer.from(encodeEnvelope(GOOD))
     const badJson = Buffer.from(good)
     badJson[39] = 0x7d
@@ -27,7 +27,7 @@ describe('a stored response', () => {
     for (const [message, bytes] of rows) expect(() => decodeEnvelope(bytes), message).to.throw(EnvelopeError, message)
   })
 
-  it('passes on no header of a connection, nor one that could not be sent', () => {
+  it('loses its hop-by-hop and malformed headers when it is decoded', () => {
     const headers = { etag: 'a\nb', 'content-type': 'text/plain', 'x-other': 'y', 'transfer-encoding': 'chunked', 'a b': 'c', 'set-cookie': ['a=b', 'c=d'] }
     expect(decodeEnvelope(withOther({ headers })).headers).to.deep.equal({ 'content-type': 'text/plain', 'x-other': 'y', 'set-cookie': ['a=b', 'c=d'] })
   })

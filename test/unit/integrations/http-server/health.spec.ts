@@ -17,40 +17,40 @@ const textOf = (one: MemberFacts): string => findingsOf(one).map(({ level, text 
 const group = (facts: Partial<GroupTotal>): GroupTotal => ({ ...NO_FIGURES, members: 3, name: 'users', recentGets: 30_000, ...facts })
 const verdict = (facts: Partial<ClusterFacts>): Verdict => verdictOf({ members: others.map(({ name }) => ({ name, state: 'alive', findings: [] })), groups: [], missing: [], gets: 30_000, slow: 0, rates: { gets: 1_786, loads: 2_794 }, ...facts })
 
-describe('what stands out in a cluster', () => {
+describe('the health report', () => {
   const CASES: Array<[string, MemberFacts, string]> = [
-    ['nothing', member('d'), ''],
-    ['one that died', member('d', { state: 'dead', isMissing: true, since: 12_000 }), 'warn: died 12 s ago and is not back'],
-    ['one that died yesterday', member('d', { state: 'dead', isMissing: true, since: 8e7 }), 'warn: died 22 h ago and is not back'],
-    ['one that died and was replaced', member('d', { state: 'dead', since: 180_000 }), 'note: died 3 min ago'],
-    ['one that left', member('d', { state: 'left', since: 12_000 }), 'note: left 12 s ago'],
-    ['one that is frozen', member('d', { state: 'suspect', silentFor: 4_100 }), 'warn: has not answered for 4.1 s'],
-    ['one that a probe has missed', member('d', { state: 'suspect' }), 'note: did not answer another member in time'],
-    ['one that is slow', member('d', {}, { took: 120 }), 'warn: answers 40 times slower than the others, in 120 ms'],
-    ['one that has just started', member('d', {}, { took: 120, uptime: 20_000, delay: 900, delayedSeconds: 9 }), ''],
-    ['one that blocks its event loop', member('d', {}, { delay: 640, delayedSeconds: 6 }), 'warn: stalls for up to 640 ms: something blocks its event loop'],
-    ['one that gets no CPU time', member('d', {}, { delay: 640, delayedSeconds: 6, isComputing: false }), 'warn: gets no CPU time for up to 640 ms'],
-    ['one that stood still once', member('d', {}, { delay: 640, delayedSeconds: 1 }), ''],
-    ['one that fails alone', member('d', {}, { gets: 1_000, errors: 400 }), 'warn: fails for 40 % of its gets, and the others do not'],
-    ['one that does not see all', member('d', {}, { sees: 2 }), 'warn: sees 2 of 4 members'],
-    ['one whose name somebody has', member('d', { share: 0 }), 'warn: owns no keys, because another member has its name'],
-    ['one that is asked more, and runs another version', member('d', {}, { gets: 60_000, version: '0.2.0' }), 'note: runs version 0.2.0, most run 0.1.0; note: handles 4 times as many gets as the others']
+    ['a healthy member', member('d'), ''],
+    ['a member that died', member('d', { state: 'dead', isMissing: true, since: 12_000 }), 'warn: died 12 s ago and is not back'],
+    ['a member that died yesterday', member('d', { state: 'dead', isMissing: true, since: 8e7 }), 'warn: died 22 h ago and is not back'],
+    ['a member that died and was replaced', member('d', { state: 'dead', since: 180_000 }), 'note: died 3 min ago'],
+    ['a member that left', member('d', { state: 'left', since: 12_000 }), 'note: left 12 s ago'],
+    ['a member that is frozen', member('d', { state: 'suspect', silentFor: 4_100 }), 'warn: has not answered for 4.1 s'],
+    ['a member that a probe has missed', member('d', { state: 'suspect' }), 'note: did not answer another member in time'],
+    ['a member that is slow', member('d', {}, { took: 120 }), 'warn: answers 40 times slower than the others, in 120 ms'],
+    ['a member that has just started', member('d', {}, { took: 120, uptime: 20_000, delay: 900, delayedSeconds: 9 }), ''],
+    ['a member that blocks its event loop', member('d', {}, { delay: 640, delayedSeconds: 6 }), 'warn: stalls for up to 640 ms: something blocks its event loop'],
+    ['a member that gets no CPU time', member('d', {}, { delay: 640, delayedSeconds: 6, isComputing: false }), 'warn: gets no CPU time for up to 640 ms'],
+    ['a member that stalled once', member('d', {}, { delay: 640, delayedSeconds: 1 }), ''],
+    ['a member that fails alone', member('d', {}, { gets: 1_000, errors: 400 }), 'warn: fails for 40 % of its gets, and the others do not'],
+    ['a member that does not see all', member('d', {}, { sees: 2 }), 'warn: sees 2 of 4 members'],
+    ['a member whose name another one has', member('d', { share: 0 }), 'warn: owns no keys, because another member has its name'],
+    ['a member that is asked more, and runs another version', member('d', {}, { gets: 60_000, version: '0.2.0' }), 'note: runs version 0.2.0, most run 0.1.0; note: handles 4 times as many gets as the others']
   ]
-  for (const [what, one, expected] of CASES) it(`is described: ${what}`, () => { expect(textOf(one)).to.equal(expected) })
+  for (const [what, one, expected] of CASES) it(`${expected === '' ? 'does not mention' : 'describes'} ${what}`, () => { expect(textOf(one)).to.equal(expected) })
 
   const GROUPS: Array<[string, Partial<GroupTotal>, string]> = [
-    ['one bad record in a thousand gets', { recentFailed: 30, failedAgo: 200, failure: 'no such user', failedKeys: 1 }, ''],
-    ['many of them, while others load', { recentFailed: 900, failedAgo: 200, failure: 'no such user' }, 'warn: 3 % of the gets of users fail: no such user'],
-    ['its database is down', { recentFailed: 30, failedAgo: 20, failure: 'connect ECONNREFUSED', failedKeys: 15, missed: 40 }, 'bad: no value of users can be loaded: connect ECONNREFUSED'],
-    ['its database does not answer', { running: 300, unanswered: 4_000, missed: 40 }, 'bad: no load of users has finished for 4 s'],
-    ['one slow load', { running: 1, unanswered: 20_000, missed: 400 }, ''],
-    ['it failed a minute ago', { recentFailed: 900, failedAgo: 60_000, failure: 'connect ECONNREFUSED' }, ''],
-    ['it is full, as caches are', { recentAgain: 900 }, ''],
-    ['it loads again what it has dropped', { recentAgain: 9_000 }, 'warn: users has too little memory: 300 values per second are evicted and loaded again']
+    ['with one bad record in a thousand gets', { recentFailed: 30, failedAgo: 200, failure: 'no such user', failedKeys: 1 }, ''],
+    ['with many bad records', { recentFailed: 900, failedAgo: 200, failure: 'no such user' }, 'warn: 3 % of the gets of users fail: no such user'],
+    ['whose database is down', { recentFailed: 30, failedAgo: 20, failure: 'connect ECONNREFUSED', failedKeys: 15, missed: 40 }, 'bad: no value of users can be loaded: connect ECONNREFUSED'],
+    ['whose database does not answer', { running: 300, unanswered: 4_000, missed: 40 }, 'bad: no load of users has finished for 4 s'],
+    ['with one slow load', { running: 1, unanswered: 20_000, missed: 400 }, ''],
+    ['that failed a minute ago', { recentFailed: 900, failedAgo: 60_000, failure: 'connect ECONNREFUSED' }, ''],
+    ['that is merely full', { recentAgain: 900 }, ''],
+    ['that reloads what it has evicted', { recentAgain: 9_000 }, 'warn: users has too little memory: 300 values per second are evicted and loaded again']
   ]
-  for (const [what, facts, expected] of GROUPS) it(`is described for a group: ${what}`, () => { expect(groupFindings(group(facts)).map(({ level, text }) => `${level}: ${text}`).join('; ')).to.equal(expected) })
+  for (const [what, facts, expected] of GROUPS) it(`${expected === '' ? 'does not mention' : 'describes'} a group ${what}`, () => { expect(groupFindings(group(facts)).map(({ level, text }) => `${level}: ${text}`).join('; ')).to.equal(expected) })
 
-  it('has a sentence of advice, and a paragraph of the manual that is there', () => {
+  it('gives advice for each problem, and links to a section that the manual has', () => {
     const headings = readFileSync('docs/troubleshooting.md', 'utf8').match(/^#+ .*$/gm)?.map(heading => heading.replace(/^#+ /, '').toLowerCase().replaceAll(/[^\w -]/g, '').replaceAll(' ', '-'))
     const all = [...CASES.flatMap(([, one]) => findingsOf(one)), ...GROUPS.flatMap(([, facts]) => groupFindings(group(facts)))].filter(({ level }) => level !== 'note')
     expect(all.length).to.be.greaterThan(8)
@@ -60,7 +60,7 @@ describe('what stands out in a cluster', () => {
     }
   })
 
-  it('makes the verdict, the worst first, and no more of it than somebody reads', () => {
+  it('names at most three problems in its verdict, the worst first', () => {
     const members = others.map(({ name, state }) => ({ displayName: name, state, findings: [{ level: 'warn' as const, text: 'sees 2 of 3 members' }] }))
     const { level, title, reasons, story } = verdict({ members, missing: ['m2', 'm5'], groups: [{ findings: [{ level: 'bad', text: 'no value of users can be loaded' }] }] })
     expect([level, title]).to.deep.equal(['bad', 'The cache needs attention'])
@@ -71,7 +71,7 @@ describe('what stands out in a cluster', () => {
     expect(verdict({ slow: 900 }).reasons).to.deep.equal(['3 % of the gets take longer than a second'])
   })
 
-  it('changes at once to what is worse, and back when that has been over for a while', () => {
+  it('worsens its verdict at once, and improves it only after ten seconds', () => {
     const steady = new SteadyVerdict()
     const bad = verdict({ groups: [{ findings: [{ level: 'bad', text: 'it fails' }] }] })
     const levels = [[verdict({}), 0], [bad, 1], [verdict({}), 2], [bad, 6], [verdict({}), 7], [verdict({}), 16], [verdict({}), 18]] as const

@@ -11,8 +11,8 @@ import { until } from '../../../support/until.js'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-describe('a connection to an origin', () => {
-  it('that it closed just as it was used again costs no answer, though it has closed all others, too', async () => {
+describe('a request to an origin', () => {
+  it('is repeated on a new connection if the origin has closed the reused one, unless it is a POST', async () => {
     const sockets = new Set<Socket>()
     const server = createServer(socket => {
       sockets.add(socket)
@@ -61,7 +61,7 @@ describe('a request to an origin fails', () => {
     return `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
   }
 
-  it('when the connection does not come about in time', async () => {
+  it('when the connection is not established in time', async () => {
     const url = await originSaying()
     // as where the first packet is lost
     const restore = patch(Socket, 'connect', () => function (this: Socket) { return Object.assign(this, { connecting: true }) })
