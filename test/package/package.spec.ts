@@ -68,6 +68,16 @@ describe('the package', function () {
     })
   }
 
+  it('serves the live page from a bundle, which has no files next to it', async () => {
+    const { file } = await bundle(`import { createGroupcache } from 'groupcache'
+      import { createSideDoor } from 'groupcache/side-door'
+      const cache = await createGroupcache({ listen: [], discovery: [], weight: 0 })
+      const { url } = await createSideDoor({ cache, port: 0 })
+      for (const path of ['/', '/page.js', '/uplot.js', '/manual']) console.log((await fetch(url + path)).status)
+      process.exit()`, 'esm')
+    expect(await run(file)).to.equal('200\n'.repeat(4))
+  })
+
   const runCode = (code: string): Promise<string> => run('--input-type=module', '--eval', `import { bootstrap, createGroupcache, groupcache } from 'groupcache'
     const HERE = { listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [], log: false }
     ${code}`)

@@ -24,10 +24,10 @@ export function clockOfNext (): number {
 
 const TABLE = 'next/dist/server/lib/incremental-cache/shared-cache-controls.external.js'
 
-type Table = Pick<Map<string, CacheControl>, 'set'>
+type LifetimeTable = Pick<Map<string, CacheControl>, 'set'>
 
 /** The table of Next.js for each build folder. */
-const tables = new Map<string, Table | undefined>()
+const tables = new Map<string, LifetimeTable | undefined>()
 
 /** Tells Next.js in this process the lifetime of a page that another process may have rendered. */
 export function shareLifetime (serverDistDir: string, key: string, control: CacheControl): void {
@@ -39,10 +39,10 @@ export function shareLifetime (serverDistDir: string, key: string, control: Cach
 }
 
 /** @returns undefined in a version that has no such table */
-function tableOf (serverDistDir: string): Table | undefined {
+function tableOf (serverDistDir: string): LifetimeTable | undefined {
   try {
     const { SharedCacheControls } = createRequire(join(serverDistDir, 'page.js'))(TABLE) as {
-      SharedCacheControls?: { cacheControls?: Table }
+      SharedCacheControls?: { cacheControls?: LifetimeTable }
     }
     return SharedCacheControls?.cacheControls
   } catch (err) {

@@ -21,7 +21,7 @@ import { appended, isEndToEnd, selectionOf, textOf, valueOf, type Fields } from 
 import { endBody, readWhole, tee, type BodyStream } from './body.js'
 import { examine, fits, isPersonal, isPersonalVariant, mayServeOnError, validators, type Head } from './freshness.js'
 import { OriginUrls } from './origin-urls.js'
-import { openRelay, type Relay } from './owner-relay.js'
+import { openRelay, type AskOwner } from './owner-relay.js'
 import type { GetOptions, Group, GroupOptions, LoadContext } from '../../../base/types/group.js'
 import type { ServedGroupSettings, ServerSettings } from '../options.js'
 import type { AskOrigin, OriginResponse, OriginRequest } from './request.js'
@@ -95,7 +95,7 @@ export class OriginGroup {
   readonly #settings: ServedGroupSettings
   readonly #server: ServerSettings
   readonly #ask: AskOrigin
-  readonly #relay: Relay
+  readonly #relay: AskOwner
   readonly #waiting = new Map<string, Set<WaitingClient>>()
   readonly #uncacheable = new LRUCache<string, true>(UNCACHEABLE)
   readonly #storedElsewhere = new LRUCache<string, true>(STORED_ELSEWHERE)

@@ -15,7 +15,7 @@ import type { OriginRequest } from './request.js'
 type RelayHandler = (key: string, request: OriginRequest) => Promise<Uint8Array>
 
 /** Asks the owner of a key. @returns undefined if the owner has no HTTP server, as a store, or could not be asked */
-export type Relay = (key: string, request: OriginRequest) => Promise<Uint8Array | undefined>
+export type AskOwner = (key: string, request: OriginRequest) => Promise<Uint8Array | undefined>
 
 /** The first two items are unused, and keep the others where version 0.2 expects them. */
 type RelayedRequest = [unknown, unknown, group: string, key: string, method: string, headers: Fields, timeout: number]
@@ -24,7 +24,7 @@ type RelayedRequest = [unknown, unknown, group: string, key: string, method: str
 const handlersByMember = ofProcess('relay handlers', () => new WeakMap<object, Map<string, RelayHandler>>())
 
 /** @param handler - answers the requests that other members relay for this group */
-export function openRelay (cache: InternalCache, group: Group<Uint8Array>, handler: RelayHandler): Relay {
+export function openRelay (cache: InternalCache, group: Group<Uint8Array>, handler: RelayHandler): AskOwner {
   const handlers = handlersByMember.get(cache) ?? new Map<string, RelayHandler>()
   handlersByMember.set(cache, handlers.set(group.name, handler))
   const codec = bytes()
