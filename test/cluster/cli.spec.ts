@@ -67,6 +67,16 @@ describe('the command line', () => {
     expect(await left()).to.deep.equal([undefined, undefined, 1])
   })
 
+  it("get takes a memoized function's key, and keys lists these only with showValues", async () => {
+    const { cache } = await openServer()
+    const greet = cache.memoize('greet', (name: string) => `hello ${name}`)
+    for (const showValues of [false, true]) {
+      const { url } = await openAt(cache, { groups: { greet: greet.group }, showValues })
+      expect(await output(`get greet "ada" -u ${url}`)).to.equal('"hello ada"')
+      expect(await run(`keys greet -u ${url}`)).to.include(showValues ? { out: '"ada"\n' } : { code: 1, out: '' })
+    }
+  })
+
   it('owner shows where a key is cached, until remove has removed it', async () => {
     await users.get('42')
     expect(await output('owner users 42')).to.include(`${users.owner('42').name} (main)`)

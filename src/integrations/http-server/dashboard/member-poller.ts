@@ -47,7 +47,8 @@ export class MemberPoller {
     const news = before !== undefined &&
       (before.process.news !== this.#newsRead.counter || askedAt - this.#newsRead.at > NEWS_INTERVAL)
     try {
-      const figures = withoutPrivateKeys(server, await monitor.figuresOf(id, { past: before === undefined, keys, news }))
+      const question = { past: before === undefined, keys, news }
+      const figures = withoutPrivateKeys(server, await monitor.figuresOf(id, question))
       const { process } = figures
       if (before === undefined) {
         history.addPast(id, figures, Date.now())
