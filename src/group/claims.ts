@@ -18,6 +18,8 @@ import type { GroupState } from './group-state.js'
 class HolderStalledError extends NotMadeError {}
 
 export class Claims<V> {
+  /** Whether this member has ever granted a claim. */
+  hasGranted = false
   readonly #group: GroupState<V>
   readonly #loads: Loads<V>
   /** The open claims. For `number`, see {@link CLAIM}. */
@@ -73,6 +75,7 @@ export class Claims<V> {
     const grant = newGrant(group.host.random(), memory.describe(key, now, 'expired') !== undefined)
     const { flight, contact } = this.#loads.startClaim(key, purpose === 'hedge')
     flight.claim = grant
+    this.hasGranted = true
     const timer = clock.setTimeout(() => { end(flight) }, group.settings.loadTimeout)
     this.#granted.set(grant.id, { holder, number, flight, contact })
     if (mayPassOn) group.watchMaker(flight, holder, () => { flight.settle(undefined, new HolderStalledError()) })

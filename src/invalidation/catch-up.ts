@@ -1,30 +1,45 @@
 // A member that was out of contact with a peer asks that peer which removals it missed, before it answers any of the
 // peer's gets: after a partition, after a freeze, and when the two first meet.
 
+import { UnsupportedProtocolError } from '@libp2p/interface'
 import { ConnectionLostError, PeerUnreachableError } from '../base/errors.js'
-import { CATCH_UP } from '../rpc/messages/invalidation.js'
-import { within } from '../util/clock.js'
-import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, TAKE_OVER_TIMEOUT } from '../util/constants.js'
+import { CATCH_UP, HEARD, LEGACY_CATCH_UP, type Report } from '../rpc/messages/invalidation.js'
+import { pause, within } from '../util/clock.js'
+import {
+  CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, MISSED_MARGIN, REMOVALS_KEPT_FOR, TAKE_OVER_TIMEOUT
+} from '../util/constants.js'
 import { shared } from '../util/limits.js'
-import { ALL_REMEMBERED, type MissedRemovals } from './missed-removals.js'
+import type { Ticket } from '../rpc/wire/removal.js'
+import type { MissedRemovals } from './missed-removals.js'
 import type { Ports } from './ports.js'
 import type { RemovalLog } from './removal-log.js'
 
 /** Milliseconds that a node needs, after meeting its first member, to meet the rest of that cluster. */
 const JOIN_TIME = 2 * LEASE
+/** A member asks for the removals of so many milliseconds to get all that a peer remembers. */
+const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN
+/** How many of its first members a node asks whether removals are older than it is. */
+const MAX_WITNESSES = 3
+
+/** The outcome of a catch-up with one peer. */
+export interface CaughtUp extends Pick<Report, 'isResyncing'> {
+  /** This node has now heard of all removals that the peer had logged in that time. */
+  readonly isComplete: boolean
+  /** See {@link Report.witnessedFor}; by this node's clock, and never too early. */
+  readonly witnessSince: number
+}
 
 export class CatchUp {
-  /** When this node last dropped everything because a peer's log was too short. It may have missed removals before. */
-  droppedAt = -Infinity
-  /** How often this node has dropped everything. After a change, it does not know what was removed meanwhile. */
-  drops = 0
+  /** When this node last dropped everything. It may have missed removals before. */
+  emptiedAt = -Infinity
+  /** When it last did so because a peer's log was too short. No later catch-up reaches further back. */
+  #droppedAt = -Infinity
   readonly #ports: Ports
   readonly #removals: RemovalLog
   readonly #missed: Pick<MissedRemovals, 'apply'>
-  readonly #inProgress = new Map<string, Promise<void>>()
+  readonly #inProgress = new Map<string, Promise<CaughtUp>>()
   /** The members that have reported which removals this node missed. */
   readonly #caughtUp = new Set<string>()
-  #joining: Promise<void> | undefined
   #startedAt = 0
   /** When this node met its first member. Before that, it had nobody to take values over from. */
   #firstMetAt: number | undefined
@@ -42,7 +57,7 @@ export class CatchUp {
   /** From now on this node may hold values. */
   start (): void {
     this.#startedAt = this.#ports.clock.now()
-    this.droppedAt = -Infinity
+    this.emptiedAt = this.#droppedAt = -Infinity
     this.#firstMetAt = undefined
     this.#initialMembers.clear()
     this.#knownAtTakeOver = undefined
@@ -73,7 +88,7 @@ export class CatchUp {
   }
 
   /** Catches up with a peer on the whole time without contact. Rejects when the peer does not answer. */
-  with (id: string): Promise<void> {
+  with (id: string): Promise<CaughtUp> {
     return shared(this.#inProgress, id, () => this.#with(id))
   }
 
@@ -93,18 +108,30 @@ export class CatchUp {
   }
 
   /**
-   * Like {@link complete}, for the members that own keys, if this node has just joined them. All callers share one
-   * promise, so that they go on in their order.
+   * Resolves when this node may store a value from a peer: it has caught up with that peer and, if it has just joined,
+   * with the members that own keys. Otherwise:
+   * 1. A key is removed.
+   * 2. This node joins, and stores a new value.
+   * 3. It hears of the removal, and drops that value.
    *
    * @returns undefined = there is nothing to wait for
    */
-  joining (): Promise<void> | undefined {
+  beforeValuesOf (peer: string): Promise<unknown> | undefined {
     const { view, clock, isClientOnly } = this.#ports
-    if (this.#joining === undefined && clock.now() < (this.#firstMetAt ?? -Infinity) + JOIN_TIME) {
-      const behind = view.others().filter(id => !isClientOnly(id) && !this.#caughtUp.has(id))
-      if (behind.length > 0) this.#joining = this.complete(behind).then(() => { this.#joining = undefined })
+    const isJoining = clock.now() < (this.#firstMetAt ?? -Infinity) + JOIN_TIME
+    const behind = isJoining ? view.others().filter(id => !isClientOnly(id) && !this.#caughtUp.has(id)) : []
+    const asking = this.#inProgress.get(peer)
+    return behind.length === 0 ? asking : Promise.all([asking, this.complete(behind)])
+  }
+
+  /**
+   * Resolves when this node has heard of these removals, whose notifications may be on their way, or after about
+   * TAKE_OVER_TIMEOUT.
+   */
+  async untilHeard (tickets: readonly Ticket[]): Promise<void> {
+    for (let ms = 1; ms < TAKE_OVER_TIMEOUT && this.#unheard(tickets).length > 0; ms *= 2) {
+      await pause(this.#ports.clock, ms)
     }
-    return this.#joining
   }
 
   /**
@@ -119,15 +146,20 @@ export class CatchUp {
    * Catches up with a peer on the last `elapsed` milliseconds, and drops everything if the peer does not remember them
    * all. Rejects when the peer does not answer.
    */
-  async after (id: string, elapsed: number, timeout = CATCH_UP_TIMEOUT): Promise<void> {
+  async after (id: string, elapsed: number, timeout = CATCH_UP_TIMEOUT): Promise<CaughtUp> {
     const { clock } = this.#ports
-    if (await this.#ask(id, elapsed, timeout)) return
-    // a peer keeps answering 'all' for some seconds after this node dropped everything, although this node was notified
-    // of every removal since
-    if (Math.max(elapsed, clock.now() - this.droppedAt) < MAX_STANDSTILL) return
-    this.dropAll()
-    // later catch-ups start here; otherwise each would get 'all' again
-    this.droppedAt = clock.now()
+    const { unheard, ...outcome } = await this.#ask(id, elapsed, timeout)
+    if (outcome.isComplete) return outcome
+    if (unheard !== 'unknown') {
+      this.dropAll()
+      for (const ticket of unheard) this.#removals.addForgotten(ticket)
+    } else if (Math.max(elapsed, clock.now() - this.#droppedAt) >= MAX_STANDSTILL) {
+      // a peer keeps answering so for some seconds after this node has dropped everything, hence the condition
+      this.dropAll()
+      this.#removals.markIncomplete()
+      this.#droppedAt = clock.now()
+    }
+    return outcome
   }
 
   /**
@@ -136,48 +168,104 @@ export class CatchUp {
    */
   pull (id: string, elapsed: number, timeout = TAKE_OVER_TIMEOUT): Promise<boolean | undefined> {
     const { network, log } = this.#ports
-    return this.#ask(id, elapsed, timeout).catch((err: unknown) => {
+    return this.#ask(id, elapsed, timeout).then(({ isComplete }) => isComplete, (err: unknown) => {
       log('%s did not say what was removed - %e', id, err)
       // if the member is gone, the removals that only it knew of are lost with it
       return network.peer(id).isGone || undefined
     })
   }
 
-  /** Drops all values, and takes over none for a while, because nobody can say what this node missed. */
-  dropAll (): void {
-    this.#removals.markIncomplete()
-    this.#dropValues()
+  /**
+   * Like {@link pull}, before this node restores values that are older than itself: no removal is skipped as too old.
+   * @returns whether the member has reported all removals
+   */
+  async pullForSaved (id: string, elapsed: number): Promise<boolean> {
+    const report = await this.#report(id, elapsed, TAKE_OVER_TIMEOUT).catch(() => undefined)
+    if (report === undefined || report.missed === 'all') return false
+    this.#missed.apply(report.missed, id)
+    return report.forgotten.every(ticket => this.#removals.isApplied(ticket))
   }
 
-  async #with (id: string): Promise<void> {
+  /** Drops all values, because nobody can say what this node missed. */
+  dropAll (): void {
+    const { groups, network, clock, log } = this.#ports
+    log('dropping everything: too much was missed')
+    this.emptiedAt = clock.now()
+    for (const [name, group] of groups) group.invalidate({ kind: 'all', group: name })
+    // this node does not know either which of its peers' copies were removed
+    network.endLeases(new ConnectionLostError('this node does not know what was removed'))
+  }
+
+  async #with (id: string): Promise<CaughtUp> {
     this.#caughtUp.delete(id)
-    if (!this.#isUnannounced(id)) {
-      await this.after(id, this.#ports.clock.now() - this.#knownUntil(id))
-    } else if (!await this.#ask(id, ALL_REMEMBERED, CATCH_UP_TIMEOUT)) {
+    const since = this.#knownUntil(id)
+    if (this.#isUnannounced(id) && !(await this.#ask(id, ALL_REMEMBERED, CATCH_UP_TIMEOUT)).isComplete) {
       // The peer remembers too little, so this node drops its values and goes on as if it had just met the cluster:
-      // 1. two new processes find each other first, and pass a value; 2. they meet members whose logs are full;
-      // 3. after dropAll() they would refuse the values that those members hand over.
-      this.#dropValues()
+      // 1. Two new processes find each other first, and pass a value.
+      // 2. They meet members whose logs are full.
+      // 3. With a gap in their own logs, they would refuse the values that those members hand over.
+      this.dropAll()
       this.#knownAtTakeOver = undefined
-      await this.after(id, this.#ports.clock.now() - this.#startedAt)
     }
+    const outcome = await this.after(id, this.#ports.clock.now() - since)
     this.#caughtUp.add(id)
+    return outcome
   }
 
   /**
    * Asks a peer for the removals of the last `elapsed` milliseconds, and applies them. Rejects when the peer does not
    * answer in time.
    *
-   * @returns false = it does not remember them all
+   * @returns in `unheard`, the removals that this node has missed and whose text the peer has forgotten
    */
-  async #ask (id: string, elapsed: number, timeout: number): Promise<boolean> {
-    const { clock, network } = this.#ports
-    const missed = await within(clock, timeout, network.peer(id).call(CATCH_UP, elapsed), () => {
+  async #ask (id: string, elapsed: number, timeout: number): Promise<CaughtUp & { unheard: Ticket[] | 'unknown' }> {
+    const { clock } = this.#ports
+    const { missed, forgotten, witnessedFor, isResyncing } = await this.#report(id, elapsed, timeout)
+    const peer = { witnessSince: clock.now() - witnessedFor, isResyncing }
+    if (missed === 'all') return { ...peer, isComplete: false, unheard: 'unknown' }
+    if (clock.now() - elapsed - MISSED_MARGIN < this.#startedAt) {
+      await this.#skipOld(this.#unheard([...forgotten, ...missed.map(({ ticket }) => ticket)]))
+    }
+    this.#missed.apply(missed.filter(({ ticket }) => !this.#removals.has(ticket)), id)
+    if (this.#caughtUp.size > 0) await this.untilHeard(forgotten)
+    const unheard = this.#unheard(forgotten)
+    return { ...peer, isComplete: unheard.length === 0, unheard }
+  }
+
+  #report (id: string, elapsed: number, timeout: number): Promise<Report> {
+    const { network, clock } = this.#ports
+    const peer = network.peer(id)
+    const asking = peer.call(CATCH_UP, elapsed).catch(async (err: unknown) => {
+      if (!(err instanceof UnsupportedProtocolError)) throw err
+      const missed = await peer.call(LEGACY_CATCH_UP, elapsed)
+      // only an open stream shows that a member of version 0.2 has not restarted
+      return { missed, forgotten: [], witnessedFor: clock.now() - peer.openSince, isResyncing: false }
+    })
+    return within(clock, timeout, asking, () => {
       throw new PeerUnreachableError(id, 'it did not say in time what was missed')
     })
-    if (missed === 'all') return false
-    this.#missed.apply(missed, id)
-    return true
+  }
+
+  /**
+   * Skips the removals that this node's first members had applied well before it started. All its values are newer:
+   * 1. A key is set, and then a member freezes.
+   * 2. This node joins, and takes the value over.
+   * 3. The frozen member wakes. Its log has the set, which would drop its own value here.
+   */
+  async #skipOld (tickets: readonly Ticket[]): Promise<void> {
+    const { network, clock, log } = this.#ports
+    if (tickets.length === 0) return
+    const question = { tickets, ago: Math.ceil(clock.now() - this.#startedAt + LEASE) }
+    const witnesses = [...this.#initialMembers].filter(id =>
+      this.#caughtUp.has(id) && this.#knownAtTakeOver?.has(id) !== false && !network.peer(id).isSilent)
+    await Promise.all(witnesses.slice(0, MAX_WITNESSES).map(id =>
+      network.peer(id).call(HEARD, question, { timeout: TAKE_OVER_TIMEOUT }).then(
+        old => { for (const ticket of this.#unheard(old)) this.#removals.addTicket(ticket, 'skipped') },
+        (err: unknown) => { log('%s did not say which removals are old - %e', id, err) })))
+  }
+
+  #unheard (tickets: readonly Ticket[]): Ticket[] {
+    return tickets.filter(ticket => !this.#removals.has(ticket))
   }
 
   #contactAt (id: string): number {
@@ -188,7 +276,7 @@ export class CatchUp {
   #knownUntil (id: string): number {
     const contactAt = this.#contactAt(id)
     const firstMeeting = this.#isInitial(id) ? this.#startedAt : this.#ports.clock.now() - ALL_REMEMBERED
-    return Math.max(contactAt >= this.#startedAt ? contactAt : firstMeeting, this.droppedAt)
+    return Math.max(contactAt >= this.#startedAt ? contactAt : firstMeeting, this.#droppedAt)
   }
 
   /**
@@ -205,16 +293,7 @@ export class CatchUp {
    * That peer may be B, a second after a partition, so it is asked for all that it remembers.
    */
   #isUnannounced (id: string): boolean {
-    return this.#knownAtTakeOver?.has(id) === false && this.droppedAt <= this.#startedAt &&
+    return this.#knownAtTakeOver?.has(id) === false && this.#droppedAt <= this.#startedAt &&
       this.#contactAt(id) < this.#startedAt && this.#isInitial(id)
-  }
-
-  #dropValues (): void {
-    const { groups, network, log } = this.#ports
-    log('dropping everything: too much was missed')
-    this.drops++
-    for (const [name, group] of groups) group.invalidate({ kind: 'all', group: name })
-    // this node does not know either which of its peers' copies were removed
-    network.endLeases(new ConnectionLostError('this node does not know what was removed'))
   }
 }

@@ -1,7 +1,9 @@
 // Keeps the members' copies of each other's values coherent. This file connects the parts of the removal protocol to
 // each other, to the requests of peers, and to the changes of the ring. See docs/internals/removals.md.
 
-import { CATCH_UP, EXPIRE, INVALIDATE, INVALIDATE_EXPIRED, REMOVE, SET, STORE } from '../rpc/messages/invalidation.js'
+import {
+  CATCH_UP, EXPIRE, HEARD, INVALIDATE, INVALIDATE_EXPIRED, IS_AWAITED, LEGACY_CATCH_UP, REMOVE, REPLACE, SET, STORE
+} from '../rpc/messages/invalidation.js'
 import { pause } from '../util/clock.js'
 import { LEASE, REMOVALS_KEPT_FOR } from '../util/constants.js'
 import { CatchUp } from './catch-up.js'
@@ -45,13 +47,13 @@ export class Coherence {
     this.catchUp = new CatchUp(ports, this.log, this.missed)
     this.resync = new Resync(ports, this.catchUp)
     this.fence = this.resync.fence
-    this.sets = new SetGate(clock, this)
+    this.sets = new SetGate(ports, this)
     this.remover = new Remover(ports, this)
   }
 
   start (): void {
     this.catchUp.start()
-    this.fence.start()
+    this.resync.start()
   }
 
   stop (): void {
@@ -61,23 +63,30 @@ export class Coherence {
 
   /** Registers the handlers of removals, sets and catch-ups. */
   handleRequests (answerers: Answerers): void {
-    const { coordinator } = this
+    const { coordinator, sets, log } = this
     for (const kind of [REMOVE, EXPIRE]) {
-      answerers.on(kind, (_peer, { ticket, removal, hop }) => coordinator.remove(ticket, removal, hop))
+      answerers.on(kind, (peer, request) => sets.remove(peer, request, request.hop))
     }
     for (const kind of [INVALIDATE, INVALIDATE_EXPIRED]) {
       answerers.on(kind, (peer, announced) => coordinator.onNotified(peer, announced))
     }
     answerers
-      .on(SET, (_peer, setting) => this.sets.set(setting))
-      .on(STORE, (_peer, setting) => this.sets.store(setting))
-      .on(CATCH_UP, (_peer, elapsed) => this.log.missedIn(elapsed))
+      .on(SET, (peer, setting) => sets.set(peer, setting, 'all'))
+      .on(STORE, async (peer, setting) => { await sets.set(peer, setting, 'owner') })
+      .on(REPLACE, (peer, setting) => coordinator.onReplaced(peer, setting))
+      .on(IS_AWAITED, (_peer, ticket) => sets.isAwaited(ticket))
+      .on(HEARD, (_peer, { tickets, ago }) => tickets.filter(ticket => log.hadHeard(ticket, ago)))
+      .on(CATCH_UP, (_peer, elapsed) => ({ ...log.missedIn(elapsed), ...this.resync.knowledge() }))
+      .on(LEGACY_CATCH_UP, (_peer, elapsed) => {
+        const { missed, forgotten } = log.missedIn(elapsed)
+        return forgotten.length > 0 ? 'all' : missed
+      })
   }
 
   /** Returns this node's log of removals, for processes that start after it has stopped. */
   heardOf (): ReturnType<RemovalLog['all']> {
     const heard = this.log.all()
-    return { ...heard, completeFor: Math.min(heard.completeFor, this.#ports.clock.now() - this.catchUp.droppedAt) }
+    return { ...heard, completeFor: Math.min(heard.completeFor, this.#ports.clock.now() - this.catchUp.emptiedAt) }
   }
 
   /**

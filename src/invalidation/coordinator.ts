@@ -6,28 +6,34 @@
 // invalidates later cannot get the old value back. Members need not agree on the owner: before a member acknowledges,
 // it makes sure that the member which it would ask for the key is notified as well.
 //
+// A removal drops a member's own values once, when the member first hears its ticket. What the member stores afterwards
+// is newer, and stays however often the removal comes again.
+//
 // A tag of every group is removed from all groups of a member in one step. In that same step the member sends
 // INVALIDATE to all others, ahead of any GET that a later load sends. So no later load can build on a value that has
 // the tag.
 
 import { ConnectionLostError, GroupNotFoundError } from '../base/errors.js'
-import { SET, removing, type Setting } from '../rpc/messages/invalidation.js'
-import { EVERY_GROUP, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../rpc/wire/removal.js'
+import { REPLACE, SET, removing, type Setting } from '../rpc/messages/invalidation.js'
+import {
+  EVERY_GROUP, concerns, type Announced, type Hop, type Removal, type NewValue, type Ticket
+} from '../rpc/wire/removal.js'
 import { INVALIDATION_TIMEOUT, LEASE } from '../util/constants.js'
-import { digestOf, type Notifier } from './notifier.js'
-import { Part, type RemovalLog } from './removal-log.js'
+import { NO_DIGEST, digestOf, type Notifier, type Substitute } from './notifier.js'
+import type { Part, RemovalLog } from './removal-log.js'
 import type { InvalidatedGroup, Ports } from './ports.js'
 
 /** The options of a request that asks a member to carry out a removal. */
 export const PATIENTLY = { timeout: INVALIDATION_TIMEOUT }
 
+/** A larger value does not travel with a notification, which later requests would overtake if it were sent in parts. */
+const MAX_REPLACED_BYTES = 48 * 1024
+
 /** A removal that this member is working on. */
 interface RemovalWork {
   readonly announced: Announced
-  /** Resolves with the digest of the members that have acknowledged; 0 = unknown. */
+  /** Resolves with the digest of the members that have acknowledged, or NO_DIGEST. */
   readonly done: Promise<number>
-  /** For a set: resolves when the value has its replica. */
-  readonly replicated: Promise<void> | undefined
 }
 
 export class Coordinator {
@@ -35,6 +41,8 @@ export class Coordinator {
   readonly #removals: RemovalLog
   readonly #notifier: Notifier
   readonly #inProgress = new Map<Ticket, RemovalWork>()
+  /** Those of them that name a tag or a whole group. */
+  readonly #wide = new Set<Removal>()
   /** Members that have joined in the last {@link LEASE}, and when. */
   readonly #newcomers = new Map<string, number>()
 
@@ -63,68 +71,100 @@ export class Coordinator {
     this.#newcomers.set(id, this.#ports.clock.now())
   }
 
-  /** Runs a removal as the owner. @returns the digest of the members that have acknowledged; 0 = unknown */
+  /** Runs a removal as the owner. @returns the digest of the members that have acknowledged, or NO_DIGEST */
   remove (ticket: Ticket, removal: Removal, hop: Hop): Promise<number> {
     // the remover asks again when the stream broke before it had its answer
     const result = this.#resultOf(ticket)
     if (result !== undefined) return result
     const { view, network } = this.#ports
     const announced = { ticket, removal }
-    if (this.#removals.has(ticket)) this.#applyAgain(announced)
-    else this.apply(announced, true)
+    if (this.#removals.isApplied(ticket)) this.#applyAgain(announced)
+    else this.apply(announced)
     const notified = this.#notifyAll(announced)
-    // the remover's ring may differ from ours: forward the removal, once, to the owners on our ring, and return 0 so
-    // that the remover notifies its members itself
+    // the remover's ring may differ from ours: forward the removal, once, to the owners on our ring, and return no
+    // digest, so that the remover notifies its members itself
     const owners = hop === 'owner' ? this.#ownersOf(removal) : new Set<string>()
     owners.delete(view.self)
     if (owners.size === 0) return this.#track(announced, notified)
     const forwarded = Array.from(owners, id =>
       network.peer(id).call(removing(removal), { ...announced, hop: 'forwarded' }, PATIENTLY))
-    return this.#track(announced, Promise.all([notified, ...forwarded]).then(() => 0))
+    return this.#track(announced, Promise.all([notified, ...forwarded]).then(() => NO_DIGEST))
   }
 
-  /** Like {@link remove}, and stores the new value. @throws GroupNotFoundError */
-  set ({ ticket, newValue, hop }: Setting): Promise<number> {
-    const { view, network, groups } = this.#ports
-    const { group: name, key, tags } = newValue
+  /**
+   * Like {@link remove}, and stores the new value. The caller of the set must still be waiting; see set-gate.ts.
+   *
+   * @param wait - 'owner' = resolve once the value and its replica are stored. The caller follows up with a removal
+   * under the same ticket, and learns the outcome from that
+   * @throws GroupNotFoundError
+   */
+  async set ({ ticket, newValue, hop }: Setting, wait: 'all' | 'owner'): Promise<number> {
+    const { view, network, groups, ownedLately } = this.#ports
+    const { group: name, key } = newValue
     const announced = { ticket, removal: removalOf(newValue) }
-    const part = this.#removals.partOf(ticket)
-    // A set comes too late to be stored: 1. the value is on its way here, or this member is frozen; 2. another owner
-    // stores it, and everybody invalidates the old value; 3. the key is removed; 4. the value arrives here. Without a
-    // removal since this member heard of the set, the value is still stored: the other owner may have died. But if it
-    // heard of the set late, it may have logged later removals before it.
-    if (part !== undefined && (part !== Part.invalidated || !this.#removals.isLatest(ticket, name, key, tags))) {
+    // a set that is repeated, because its owner or its stream was lost, keeps its position among the writes of its key
+    if (this.#removals.partOf(ticket) === 'stored' || this.#removals.isSuperseded(ticket, newValue)) {
       return this.remove(ticket, announced.removal, hop)
     }
     const owner = view.ringOf(name).owner(key) ?? view.self
     if (hop === 'owner' && owner !== view.self) {
-      return network.peer(owner).call(SET, { ticket, newValue, hop: 'forwarded' }, PATIENTLY).then(() => 0)
+      return network.peer(owner).call(SET, { ticket, newValue, hop: 'forwarded' }, PATIENTLY).then(() => NO_DIGEST)
     }
     const group = groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
-    if (part === undefined) this.apply(announced, true)
-    else {
-      // 1. the owner notifies this member; 2. the owner dies, and this member begins to load; 3. this member is to
-      // store the value instead of the owner
+    // the value would never reach the new owner from here. The sender is about to hear of that owner, and tries again
+    if (owner !== view.self && ownedLately([key], name) && network.peer(owner).lease !== undefined) {
+      group.doubtOwner(key)
+      throw new Error('the key has just got another owner')
+    }
+    if (this.#removals.isApplied(ticket)) {
+      // 1. The owner notifies this member, and dies.
+      // 2. This member begins to load the key.
+      // 3. It stores the value in place of the owner, and the load would overwrite it.
       this.#removals.touch(announced)
       group.invalidate(announced.removal)
-    }
+    } else this.apply(announced)
     group.store(newValue)
-    this.#removals.setPart(ticket, Part.stored)
-    const replicated = group.replicated(key)
-    const notified = this.#notifyAll(announced)
-    return this.#track(announced, replicated?.then(() => notified) ?? notified, undefined, replicated)
+    this.#removals.setPart(ticket, 'stored')
+    if (wait === 'all') return this.#track(announced, this.#spread(group, announced, newValue))
+    void this.#track(announced, this.#notifyAll(announced))
+    await group.transfer.replicated(key, [])
+    return NO_DIGEST
   }
 
   /**
-   * Like {@link set}, but resolves once the value and its replica are stored. The caller follows up with a removal
-   * under the same ticket, and learns the outcome from that.
+   * Notifies all members of a set. Those that may have to answer for the key get the value in the same step. Otherwise:
+   * 1. A member drops its replica of the old value.
+   * 2. The owner freezes before it has sent the new one.
+   * 3. A get finds neither value.
    */
-  async store (setting: Setting): Promise<void> {
-    const done = this.set(setting)
-    const isStored = this.#removals.partOf(setting.ticket) === Part.stored
-    if (isStored) done.catch(() => {})
-    await (isStored ? this.#inProgress.get(setting.ticket)?.replicated : done)
+  async #spread (group: InvalidatedGroup, announced: Announced, newValue: NewValue): Promise<number> {
+    const { network } = this.#ports
+    const setting: Setting = { ticket: announced.ticket, newValue, hop: 'forwarded' }
+    const receivers = newValue.bytes.length > MAX_REPLACED_BYTES ? [] : group.transfer.backupsOf(newValue.key)
+    const keptBy: string[] = []
+    const digest = await this.#notifyAll(announced, undefined, id => receivers.includes(id)
+      ? network.peer(id).call(REPLACE, setting).then(isKept => { if (isKept) keptBy.push(id) })
+      : undefined)
+    await group.transfer.replicated(newValue.key, keptBy)
+    return digest
+  }
+
+  /**
+   * Like {@link onNotified}, for a notification that brings the new value of a set.
+   * @returns whether the value is kept
+   */
+  async onReplaced (from: string, { ticket, newValue }: Setting): Promise<boolean> {
+    const { group, key, tags } = newValue
+    const notified = this.onNotified(from, { ticket, removal: removalOf(newValue) })
+    // the owner may hear of such a removal after the set, and then the value must not survive here
+    const isContested = [...this.#wide].some(removal =>
+      [group, EVERY_GROUP].includes(removal.group) && concerns(removal, key, tags))
+    const isKept = !isContested && this.#removals.partOf(ticket) === 'invalidated' &&
+      !this.#removals.isSuperseded(ticket, newValue) &&
+      this.#ports.groups.get(group)?.transfer.keep(from, newValue) === true
+    await notified
+    return isKept
   }
 
   /**
@@ -132,42 +172,50 @@ export class Coordinator {
    * @returns a promise if this member may acknowledge only when that resolves
    */
   onNotified (from: string, announced: Announced): Promise<void> | undefined {
-    const { ticket, removal } = announced
-    const part = this.#removals.partOf(ticket)
-    if (part === Part.stored) return undefined
     // the coordinator waits for this member, which may be waiting for the coordinator: so a member that is notified a
     // second time waits for nobody
-    if (part !== undefined) {
+    if (this.#removals.isApplied(announced.ticket)) {
       this.#applyAgain(announced)
       return undefined
     }
-    const others = this.#nextToNotify(removal, from)
-    const isDone = others !== 'all' && others.size === 0
-    this.apply(announced, others === 'all', Part.invalidated, isDone ? 0 : NaN)
-    if (isDone) return undefined
-    const notified =
-      others === 'all' ? this.#notifyAll(announced, from) : this.#notifier.notify(others, announced).then(() => 0)
+    const others = this.#nextToNotify(announced.removal, from)
+    this.apply(announced)
+    if (others !== 'all' && others.size === 0) return undefined
+    const notified = others === 'all'
+      ? this.#notifyAll(announced, from)
+      : this.#notifier.notify(others, announced).then(() => NO_DIGEST)
     return this.#track(announced, notified, from).then(() => {})
   }
 
   /**
-   * Logs a removal that is new to this member, as {@link RemovalLog.add} does, and invalidates this member's values.
+   * Logs a removal that is new to this member, and invalidates this member's values.
    * @param notifiesHolders - whether lease holders that are no members are notified of it
    */
-  apply (announced: Announced, notifiesHolders: boolean, part?: number, digest?: number): void {
-    this.#removals.add(announced, part, digest)
+  apply (announced: Announced, part?: Part, notifiesHolders = true): void {
+    this.#removals.add(announced, part)
     endUnnotifiedStreams(this.#ports, notifiesHolders)
     this.invalidate(announced.removal)
   }
 
+  /**
+   * Drops the copies that came since this member first heard of a removal:
+   * 1. This member invalidates a key.
+   * 2. The owner on its ring has not done so yet, and gives it a copy of the old value.
+   * 3. That owner invalidates the key, and notifies this member.
+   *
+   * A loader may have built a value of another group from such a copy, so a tag of every group is removed again as long
+   * as members that this one asks may not have heard of it.
+   */
   #applyAgain (announced: Announced): void {
-    const { removal } = announced
-    this.#removals.touch(announced)
-    // 1. this member invalidates; 2. the owner on its ring has not yet, and gives it a copy; 3. that owner invalidates,
-    // and notifies it. Values loaded or set here since step 1 stay
-    if (removal.group !== EVERY_GROUP) this.#ports.groups.get(removal.group)?.invalidateCopies(removal)
-    // a loader here may have built a value of another group from such a copy
-    else this.invalidate(removal)
+    const { ticket, removal } = announced
+    const log = this.#removals
+    log.touch(announced)
+    const mayBeBuiltOn = removal.group === EVERY_GROUP &&
+      (this.#inProgress.has(ticket) || (log.partOf(ticket) === 'missed' && !log.hadHeard(ticket, LEASE)))
+    for (const group of this.groupsOf(removal)) {
+      if (mayBeBuiltOn && group.isBuilt) group.invalidate(removal)
+      else group.invalidateCopies(removal)
+    }
   }
 
   /** Drops what this member holds of the removed values. It neither logs the removal nor notifies anybody. */
@@ -183,21 +231,21 @@ export class Coordinator {
     return group === undefined ? [] : [group]
   }
 
-  /** The result of this member's earlier work on a removal; undefined = there was none, or it failed. */
+  /** The result of this member's earlier work on a removal; undefined = it has not notified all members. */
   #resultOf (ticket: Ticket): Promise<number> | undefined {
     const digest = this.#removals.digestOf(ticket)
-    return this.#inProgress.get(ticket)?.done ?? (digest === undefined ? undefined : Promise.resolve(digest))
+    return this.#inProgress.get(ticket)?.done ?? (digest === NO_DIGEST ? undefined : Promise.resolve(digest))
   }
 
   /**
    * Counts a removal as in progress until `work` ends.
    * @param from - the member that notified this member; it had already invalidated the value
    */
-  #track (announced: Announced, work: Promise<number>, from?: string, replicated?: Promise<void>): Promise<number> {
+  #track (announced: Announced, work: Promise<number>, from?: string): Promise<number> {
     const { view, groups } = this.#ports
     const { ticket, removal } = announced
-    /** @param digest - NaN = the work has failed */
     const end = (digest: number): number => {
+      this.#wide.delete(removal)
       // a set under the same ticket may have begun meanwhile
       if (this.#inProgress.get(ticket)?.done === done) {
         this.#inProgress.delete(ticket)
@@ -212,18 +260,19 @@ export class Coordinator {
       return digest
     }
     const done: Promise<number> = work.then(end, (err: unknown) => {
-      end(NaN)
+      end(NO_DIGEST)
       throw err
     })
-    this.#inProgress.set(ticket, { announced, done, replicated })
+    this.#inProgress.set(ticket, { announced, done })
+    if (removal.kind !== 'keys') this.#wide.add(removal)
     return done
   }
 
   /** Notifies the other members, and any other peer that may hold a copy of this member's values. */
-  async #notifyAll (announced: Announced, from?: string): Promise<number> {
+  async #notifyAll (announced: Announced, from?: string, substitute?: Substitute): Promise<number> {
     const { view, network } = this.#ports
     const peers = [...view.others(), ...network.holders().keys()].filter(id => id !== view.self && id !== from)
-    const acknowledged = await this.#notifier.notify(peers, announced)
+    const acknowledged = await this.#notifier.notify(peers, announced, substitute)
     return digestOf([view.self, ...view.others().filter(id => id === from || acknowledged.has(id))])
   }
 
@@ -236,11 +285,13 @@ export class Coordinator {
    * owns some of the keys, or did until a moment ago
    */
   #nextToNotify (removal: Removal, from: string): Set<string> | 'all' {
-    const { view, ownedLately } = this.#ports
+    const { view, network, clock, ownedLately } = this.#ports
     const ids = this.#ownersOf(removal)
     if (removal.kind !== 'keys' || ids.has(view.self) || ownedLately(removal.keys, removal.group)) return 'all'
     this.#pruneNewcomers()
     for (const id of this.#newcomers.keys()) ids.add(id)
+    // a peer that is about to join would otherwise lose its streams at each removal, and never catch up
+    for (const peer of network.asked(id => view.has(id))) if (peer.notifiedUntil > clock.now()) ids.add(peer.id)
     ids.delete(from)
     return ids
   }

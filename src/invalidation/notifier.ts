@@ -10,6 +10,12 @@ import type { Ports } from './ports.js'
 /** Milliseconds to wait before notifying a peer again after a failed attempt. */
 const RETRY_PAUSE = 200
 
+/** The answer of a member that cannot say who has acknowledged a removal. The remover then notifies all members. */
+export const NO_DIGEST = 0
+
+/** Notifies a peer with another request than the usual one; returns undefined for a peer that gets the usual one. */
+export type Substitute = (id: string) => Promise<unknown> | undefined
+
 export class Notifier {
   readonly #ports: Ports
   #ringChangedAt = -Infinity
@@ -33,16 +39,17 @@ export class Notifier {
    * Resolves when each peer has acknowledged the removal, or cannot have a running lease any more. A peer that keeps no
    * values is notified like the others, but nobody waits for it. Never rejects.
    *
+   * @param substitute - used for the first attempt only
    * @returns the peers that have acknowledged, keep no values, or are gone for certain
    */
-  notify (ids: Iterable<string>, announced: Announced): Promise<ReadonlySet<string>> {
+  notify (ids: Iterable<string>, announced: Announced, substitute?: Substitute): Promise<ReadonlySet<string>> {
     const acknowledged = new Set(ids)
     let pending = 0
     return new Promise(resolve => {
       for (const id of acknowledged) {
         const isAwaited = !this.#ports.lacksLease(id)
         if (isAwaited) pending++
-        this.#notifyOne(id, announced, hasAcknowledged => {
+        this.#notifyOne(id, announced, substitute?.(id), hasAcknowledged => {
           if (!isAwaited) return
           if (!hasAcknowledged) acknowledged.delete(id)
           if (--pending === 0) resolve(acknowledged)
@@ -57,54 +64,55 @@ export class Notifier {
    * is tried first: it may have restarted since it was found dead.
    *
    * The peer gets MAX_STANDSTILL, as connecting may take time; one that is frozen for longer resyncs before it answers
-   * anything. After that this node waits as long as the peer is in contact, INVALIDATION_TIMEOUT at most.
+   * anything. After that this node waits as long as the peer is in contact, INVALIDATION_TIMEOUT at most. Then it cuts
+   * the peer off, and waits for its lease to end, unless the peer is back and acknowledges before that.
    *
+   * @param first - the first attempt, if the caller has made it
    * @param done - called once, in a later tick
    */
-  #notifyOne (id: string, announced: Announced, done: (hasAcknowledged: boolean) => void): void {
+  #notifyOne (
+    id: string, announced: Announced, first: Promise<unknown> | undefined, done: (hasAcknowledged: boolean) => void
+  ): void {
     const { network, clock, log } = this.#ports
     const start = clock.now()
-    let isOver = false
+    let state: 'in contact' | 'cut off' | 'over' = 'in contact'
 
     const end = (hasAcknowledged: boolean): void => {
-      if (isOver) return
-      isOver = true
+      if (state === 'over') return
+      state = 'over'
       clock.clearTimeout(timer)
-      if (hasAcknowledged) done(true)
-      else this.#cutOff(id, start, () => { done(false) })
+      done(hasAcknowledged)
     }
+    const acknowledge = (): void => { end(true) }
     const send = (): void => {
-      if (isOver) return
-      network.peer(id).call(notificationOf(announced.removal), announced).then(() => { end(true) }, (err: unknown) => {
+      if (state === 'over') return
+      network.peer(id).call(notificationOf(announced.removal), announced).then(acknowledge, (err: unknown) => {
         log('%s could not be notified of a removal - %e', id, err)
-        if (network.peer(id).isGone) end(true)
-        else if (clock.now() + RETRY_PAUSE >= start + MAX_STANDSTILL) end(false)
-        else clock.setTimeout(send, RETRY_PAUSE)
+        // once the others have declared the peer dead, a firewall looks like its death, while its lease may still run
+        if (state === 'in contact' && network.peer(id).isGone) return acknowledge()
+        if (state === 'in contact' && clock.now() + RETRY_PAUSE >= start + MAX_STANDSTILL) cutOff()
+        clock.setTimeout(send, RETRY_PAUSE)
       })
+    }
+    // An answer on an old stream would renew the peer's lease. A stream that is newer than `start` has begun with a
+    // catch-up.
+    const cutOff = (): void => {
+      log('%s did not acknowledge a removal; waiting for its lease to end', id)
+      state = 'cut off'
+      clock.clearTimeout(timer)
+      timer = clock.setTimeout(() => { end(false) }, Math.max(0, this.#leaseEnd(id) - clock.now()))
+      network.peer(id).avoid(new ConnectionLostError('a removal was not acknowledged'), start)
     }
     const checkContact = (): void => {
       const patience = Math.max(start + MAX_STANDSTILL, this.#leaseEnd(id), network.peer(id).lease?.until ?? -Infinity)
       const left = Math.min(start + INVALIDATION_TIMEOUT, patience) - clock.now()
       if (left > 0) timer = clock.setTimeout(checkContact, left)
-      else end(false)
+      else cutOff()
     }
 
     let timer = clock.setTimeout(checkContact, MAX_STANDSTILL)
-    send()
-  }
-
-  /**
-   * Ends the streams of a peer that did not acknowledge, and waits for its lease to end. With open streams: 1. the
-   * peer's lease is running; 2. the peer asks for something and gets an answer; 3. that contact renews the lease. A
-   * stream that was opened after `notifiedAt` has begun with a catch-up.
-   */
-  #cutOff (id: string, notifiedAt: number, done: () => void): void {
-    const { network, clock, log } = this.#ports
-    const left = this.#leaseEnd(id) - clock.now()
-    log('%s did not acknowledge a removal; waiting for its lease to end', id)
-    network.peer(id).avoid(new ConnectionLostError('a removal was not acknowledged'), notifiedAt)
-    if (left > 0) clock.setTimeout(done, left)
-    else done()
+    if (first === undefined) send()
+    else first.then(acknowledge, send)
   }
 
   /**

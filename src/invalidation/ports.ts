@@ -40,6 +40,19 @@ export interface ClusterView {
   ringOf (group: string): { owner (key: string): string | undefined, successor (key: string): string | undefined }
 }
 
+/** Keeps the value of a set at the members that answer for its key if the owner does not. */
+export interface Backups {
+  /** The holder of a key's replica, and its previous owners, which may not have heard that they have lost it. */
+  backupsOf (key: string): readonly string[]
+  /** Keeps a value that member `from` has just stored, if this member owns the key or may hold its replica. */
+  keep (from: string, newValue: NewValue): boolean
+  /**
+   * Resolves when a second member has the key's present value, if the group has replicas, or that member is silent.
+   * @param keptBy - the members that are known to have it
+   */
+  replicated (key: string, keptBy: readonly string[]): Promise<void>
+}
+
 /** A group's part in removals. */
 export interface InvalidatedGroup {
   /** Drops the removed values, and detaches their loads in progress. */
@@ -50,11 +63,11 @@ export interface InvalidatedGroup {
   readonly hasAnswered: boolean
   /** Stores the new value of a set. `bytes` may be a view of a larger buffer. */
   store (newValue: NewValue): void
-  /**
-   * Resolves when a value stored in this tick has its replica, or the member for that replica is found silent;
-   * undefined = there is nothing to wait for.
-   */
-  replicated (key: string): Promise<void> | undefined
+  /** Whether loaders or claims make the group's values, which may therefore be built from those of other groups. */
+  readonly isBuilt: boolean
+  /** Finds out whether the owner of a key on this member's ring has the group at all. */
+  doubtOwner (key: string): void
+  readonly transfer: Backups
   /** Detaches all gets and loads in progress, so that no later caller joins them. */
   detachAll (): void
 }

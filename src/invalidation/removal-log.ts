@@ -7,22 +7,30 @@
 // The indexes hold only numbers, so they reach much further back than the text.
 
 import { hash32 } from '../ring/hash-ring.js'
-import { EVERY_GROUP, bytesOf, namesOf, type Announced, type Removal, type Ticket } from '../rpc/wire/removal.js'
+import {
+  EVERY_GROUP, bytesOf, namesOf, type Announced, type NewValue, type Removal, type Ticket
+} from '../rpc/wire/removal.js'
 import {
   MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR
 } from '../util/constants.js'
-import { RowIndex, TIME, VALUE } from './row-index.js'
+import { NO_DIGEST } from './notifier.js'
+import { KEY, RowIndex, TIME, VALUE } from './row-index.js'
+import type { Report } from '../rpc/messages/invalidation.js'
 import type { Clock } from '../util/clock.js'
 
-/** What this member did about a removal. */
-export const Part = {
-  /** It invalidated the old value. */
-  invalidated: 0,
-  /** It stored the new value of a set, and must keep that when it is notified of the old value's removal. */
-  stored: 1,
-  /** It heard of the removal late, from members that had completed it without this one. */
-  missed: 2
-} as const
+/**
+ * What this member did about a removal.
+ *
+ * - `invalidated`: it dropped the old values while the removal was in progress.
+ * - `stored`: it did so as the owner in a set, and stored the new value.
+ * - `missed`: it dropped the old values late, when it found the removal in another member's log.
+ * - `skipped`: it only noted the ticket, because it held no value that was older than the removal.
+ */
+const PARTS = ['invalidated', 'stored', 'missed', 'skipped'] as const
+export type Part = typeof PARTS[number]
+
+/** Stands in the index for a removal of which only the ticket is known, and which may have named any value. */
+const ANY_VALUE: Removal = { kind: 'all', group: EVERY_GROUP }
 
 // the columns of the index by ticket
 const PART = VALUE
@@ -31,24 +39,14 @@ const DIGEST = VALUE + 1
 /** A key, a tag and a group of the same name hash differently. */
 const SEEDS = { all: 0, keys: 1, tag: 2 }
 
-/**
- * The part of a full log that is kept if the process was frozen lately; otherwise half is kept. With half:
- * 1. a serverless function wakes, and learns of more removals than half a log holds;
- * 2. its log is full, and some of these removals go with the older half;
- * 3. a store asks what it has missed, gets the answer "all", and drops everything.
- */
-const KEPT_AFTER_STANDSTILL = 63 / 64
-
-/** Ranks begin as whole numbers, so this leaves room between two of them for the removals of many reports. */
-const RANK_STEP = 1 / 1_024
+/** The part of the text that is kept when the log is full. */
+const KEPT_WHEN_FULL = 63 / 64
 
 export interface WideRemoval { readonly ago: number, readonly removal: Exclude<Removal, { kind: 'keys' }> }
 
 interface Logged {
   readonly at: number
   readonly announced: Announced
-  /** Orders the entries as the removals happened, as far as this member knows; see {@link RemovalLog.sortIn}. */
-  rank: number
 }
 
 export class RemovalLog {
@@ -58,8 +56,8 @@ export class RemovalLog {
   /** How many keys and tags the entries hold, and the bytes of their text. */
   #names = 0
   #bytes = 0
-  /** When the newest of the dropped entries was logged; undefined = none was dropped. */
-  #droppedUntil: number | undefined
+  /** When the newest of the dropped entries was logged. */
+  #droppedUntil = -Infinity
   /**
    * A row for each removal, kept as long as a peer may report it from its own log. Otherwise members would take it for
    * new, and log it again and again. One that comes back after MAX_TICKETS others is worked on once more, harmlessly.
@@ -83,43 +81,31 @@ export class RemovalLog {
 
   // ---- writing ----
 
-  /**
-   * Logs a removal that this member has not heard of before.
-   * @param digest - see {@link setDigest}, if there is no work to wait for
-   */
-  add (announced: Announced, part: number = Part.invalidated, digest = NaN): void {
+  /** Logs a removal that this member has not heard of before. */
+  add (announced: Announced, part: Part = 'invalidated'): void {
     const now = this.#clock.now()
-    this.#byTicket.set(this.#byTicket.append(announced.ticket, now, part), DIGEST, digest)
+    this.addTicket(announced.ticket, part, now)
     this.touch(announced, now)
-    this.#entries.push({ at: now, announced, rank: this.position })
+    this.#entries.push({ at: now, announced })
     this.#count(announced.removal, 1)
     // drops many entries at once, because taking the first off an array moves all the others
     const oldest = now - REMOVALS_KEPT_FOR
     if (!this.#fits(1)) {
-      const kept = this.#mayAge() ? 0.5 : KEPT_AFTER_STANDSTILL
-      this.#dropWhile(() => !this.#fits(kept))
+      this.#dropWhile(() => !this.#fits(KEPT_WHEN_FULL))
     } else if ((this.#entries[0] as Logged).at < oldest - REMOVALS_KEPT_FOR / 10 && this.#mayAge()) {
       this.#dropWhile(({ at }) => at < oldest)
     }
   }
 
-  /**
-   * Ranks the removals that were new in another member's report before those that follow them there. Otherwise:
-   * 1. a key is removed, and then set; 2. this member joins, and is notified of the set; 3. it hears of the removal;
-   * 4. it reports both in that order to the owner, which concludes that it stored the value too late, and drops it.
-   *
-   * @param position - the log's {@link position} before the report was applied
-   */
-  sortIn (reported: readonly Announced[], position: number): void {
-    if (position === this.position) return
-    const entries = new Map(this.#entries.map(entry => [entry.announced.ticket, entry]))
-    let next = Infinity
-    for (const { ticket } of reported.toReversed()) {
-      const entry = entries.get(ticket)
-      if (entry === undefined) continue
-      if (entry.rank > position) entry.rank = Math.min(entry.rank, next - RANK_STEP)
-      else next = Math.min(next, entry.rank)
-    }
+  /** Notes that this member has heard of a removal, without its text. */
+  addTicket (ticket: Ticket, part: Part, now = this.#clock.now()): void {
+    this.#byTicket.set(this.#byTicket.append(ticket, now, PARTS.indexOf(part)), DIGEST, NO_DIGEST)
+  }
+
+  /** Logs a removal whose text nobody could report, after this member has dropped everything. */
+  addForgotten (ticket: Ticket): void {
+    this.addTicket(ticket, 'skipped')
+    this.touch({ ticket, removal: ANY_VALUE })
   }
 
   /** Notes that a removal is active here now: another member may not have applied it until a moment ago. */
@@ -132,8 +118,8 @@ export class RemovalLog {
     this.#incompleteUntil = this.#clock.now()
   }
 
-  setPart (ticket: Ticket, part: number): void {
-    this.#write(ticket, PART, part)
+  setPart (ticket: Ticket, part: Part): void {
+    this.#write(ticket, PART, PARTS.indexOf(part))
   }
 
   /** Notes the result of this member's work on a removal, for a remover that asks again. */
@@ -147,32 +133,34 @@ export class RemovalLog {
     return this.#byTicket.find(ticket) > 0
   }
 
-  /** One of {@link Part}; undefined = this member has not heard of the removal. */
-  partOf (ticket: Ticket): number | undefined {
-    return this.#read(ticket, PART)
+  partOf (ticket: Ticket): Part | 'unheard' {
+    return PARTS[this.#read(ticket, PART) ?? -1] ?? 'unheard'
   }
 
-  /** See {@link setDigest}; undefined = there is no result yet. */
-  digestOf (ticket: Ticket): number | undefined {
-    const digest = this.#read(ticket, DIGEST)
-    return Number.isNaN(digest) ? undefined : digest
+  /** Whether this member has dropped the values that a removal names. It does so only once. */
+  isApplied (ticket: Ticket): boolean {
+    const part = this.partOf(ticket)
+    return part !== 'unheard' && part !== 'skipped'
   }
 
-  /** Returns a test for the removals that this member first hears of from now on. */
-  fromNow (): (ticket: Ticket) => boolean {
-    const { last } = this.#byTicket
-    return ticket => this.#byTicket.find(ticket) > last
+  /** Whether this member had heard of a removal `ago` milliseconds ago. */
+  hadHeard (ticket: Ticket, ago: number): boolean {
+    return (this.#read(ticket, TIME) ?? Infinity) <= this.#clock.now() - ago
   }
 
-  /** Whether a removal was logged before another one. One that is not in the log counts as the oldest. */
-  isBefore (ticket: Ticket, other: Ticket): boolean {
-    return this.#byTicket.find(ticket) < this.#byTicket.find(other)
+  /** See {@link setDigest}. */
+  digestOf (ticket: Ticket): number {
+    return this.#read(ticket, DIGEST) ?? NO_DIGEST
   }
 
-  /** Whether it is certain that no removal of a value was logged after the one with this ticket. */
-  isLatest (ticket: Ticket, group: string, key: string, tags: readonly string[]): boolean {
-    const since = this.#read(ticket, TIME) ?? -Infinity
-    return this.isCurrent(group, key, tags, since, { has: other => !this.isBefore(ticket, other) })
+  /**
+   * Whether this member has heard of a set, and has since taken part in another write of its value. Missed removals do
+   * not count, because their position in the log does not say when they happened.
+   */
+  isSuperseded (ticket: Ticket, { group, key, tags }: NewValue): boolean {
+    const row = this.#byTicket.find(ticket)
+    return row > 0 && !this.isCurrent(group, key, tags, this.#byTicket.get(row, TIME), other =>
+      this.#byTicket.find(other) <= row || this.partOf(other) === 'missed')
   }
 
   // ---- by value ----
@@ -183,28 +171,31 @@ export class RemovalLog {
   }
 
   /**
-   * Whether a value from another member is newer than all its removals, by key, tag or group, that were active here at
-   * `since` or later.
-   *
-   * @param heard - the removals that the other member had heard of before it read the value
+   * Whether a value is newer than all its removals, by key, tag or group, that were active here at `since` or later.
+   * @param isOlder - whether a removal is known to be older than the value
    */
   isCurrent (
     group: string,
     key: string,
     tags: readonly string[],
     since: number,
-    heard: Pick<Set<Ticket>, 'has'>
+    isOlder: (ticket: Ticket) => boolean
   ): boolean {
-    const areHeard = (kind: Removal['kind'], group: string, name: string): boolean => {
+    const areOlder = (kind: Removal['kind'], group: string, name: string): boolean => {
       const rows = this.#byName
       const hash = hashOf(kind, group, name)
       for (let row = rows.find(hash); row > 0 && rows.get(row, TIME) >= since; row = rows.find(hash, row)) {
-        if (!heard.has(rows.get(row, VALUE))) return false
+        if (!isOlder(rows.get(row, VALUE))) return false
       }
       return true
     }
-    return this.isCompleteSince(since) && areHeard('keys', group, key) && areHeard('all', group, group) &&
-      tags.every(tag => areHeard('tag', group, tag) && areHeard('tag', EVERY_GROUP, tag))
+    return this.isCompleteSince(since) && areOlder('keys', group, key) && areOlder('all', group, group) &&
+      tags.every(tag => areOlder('tag', group, tag) && areOlder('tag', EVERY_GROUP, tag))
+  }
+
+  /** As {@link isCurrent}, for the removals of {@link addForgotten}, and so for all values at once. */
+  areForgottenOlder (since: number, isOlder: (ticket: Ticket) => boolean): boolean {
+    return this.isCurrent(ANY_VALUE.group, '', [], since, isOlder)
   }
 
   /** Grows with each removal that is active here; see {@link ticketsSince}. */
@@ -226,18 +217,22 @@ export class RemovalLog {
 
   /**
    * Returns what a member may have missed if it was last in contact `elapsed` milliseconds ago: a duration, because
-   * clocks need not agree. Looks back two leases further: 1. a removal is logged, and the member is notified; 2. the
-   * member does not hear that, but stays in contact otherwise; 3. after a lease at most it is cut off, and measures
-   * from there. The second lease covers the time that messages travel.
+   * clocks need not agree. Looks back two leases further, of which the second covers the time that messages travel:
+   * 1. A removal is logged, and the member is notified.
+   * 2. The member does not hear that, but stays in contact otherwise.
+   * 3. After a lease at most it is cut off. It measures from there, and would miss the removal.
    */
-  missedIn (elapsed: number): Announced[] | 'all' {
+  missedIn (elapsed: number): Pick<Report, 'missed' | 'forgotten'> {
     const since = this.#clock.now() - elapsed - MISSED_MARGIN
-    // removals of one moment may have been dropped in part
-    if (this.#droppedUntil !== undefined && since <= this.#droppedUntil) return 'all'
-    return this.#entries
-      .filter(({ at }) => at >= since)
-      .sort((a, b) => a.rank - b.rank)
-      .map(({ announced }) => announced)
+    const rows = this.#byTicket
+    const forgotten: Ticket[] = []
+    if (since <= this.#droppedUntil) {
+      if (since <= rows.overwrittenAt) return { missed: 'all', forgotten }
+      for (let row = rows.first; row <= rows.last && rows.get(row, TIME) <= this.#droppedUntil; row++) {
+        if (rows.get(row, TIME) >= since && PARTS[rows.get(row, PART)] !== 'skipped') forgotten.push(rows.get(row, KEY))
+      }
+    }
+    return { missed: this.#entries.filter(({ at }) => at >= since).map(({ announced }) => announced), forgotten }
   }
 
   /**
@@ -261,7 +256,7 @@ export class RemovalLog {
     return {
       removals: this.#entries.map(({ announced }) => announced),
       removedAgo: this.#entries.map(({ at }) => Math.floor(now - at)),
-      completeFor: now - (this.#droppedUntil ?? -Infinity)
+      completeFor: now - this.#droppedUntil
     }
   }
 

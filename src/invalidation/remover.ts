@@ -7,10 +7,10 @@ import { LargePacketsLostError } from '../rpc/peer.js'
 import { PIECE_BYTES } from '../rpc/wire/frames.js'
 import { namesOf, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../rpc/wire/removal.js'
 import { abortReason, onAbortOf } from '../util/abort-signal.js'
-import { pause, rightAfter } from '../util/clock.js'
+import { afterPromises, pause, rightAfter } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
 import { PATIENTLY, removalOf } from './coordinator.js'
-import { digestOf, type Notifier } from './notifier.js'
+import { NO_DIGEST, digestOf, type Notifier } from './notifier.js'
 import { WriteOrder, type Write } from './write-order.js'
 import type { Message } from '../rpc/messages/message.js'
 import type { Ports } from './ports.js'
@@ -52,6 +52,7 @@ export class Remover {
   readonly #parts: RemoverParts
   /** For each caller that waits, the function that rejects its call. */
   readonly #callers = new Set<(err: Error) => void>()
+  readonly #failed: Array<{ deadline: number, resolve: () => void }> = []
   /** The batches that start at the end of this tick. Undefined until the first removal of a tick. */
   #batches: Map<string, RemovalBatch> | undefined
 
@@ -71,6 +72,8 @@ export class Remover {
    * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
    */
   remove (removal: Removal, signal?: AbortSignal): Promise<void> {
+    // the owner of an earlier set may hear of this removal from any member, and so before the set
+    if (removal.kind !== 'keys') this.order.interrupt()
     return this.#call(removal, signal, isAbandoned => this.order.run(removal, () => this.#batch(removal, isAbandoned)))
   }
 
@@ -164,10 +167,18 @@ export class Remover {
 
   #remove (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
     if (removal.kind !== 'keys') return this.#removeEverywhere(removal, isAbandoned)
-    // members remember tickets, not keys, so each request has a ticket of its own
-    const task = this.#task(removal.group, isAbandoned, (id, hop, keys) =>
-      this.#removeAt(id, hop, { ticket: this.#newTicket(), removal: { ...removal, keys } }))
-    return this.#atOwners(task, removal.keys).then(() => { this.#checkReached(task) })
+    // Each batch keeps its ticket when it is retried, and so goes whole to each of its new owners. Otherwise:
+    // 1. An owner is frozen, and the removal completes at another one under a new ticket.
+    // 2. The key is set.
+    // 3. The first owner wakes, carries out the removal, and the new value is lost.
+    const task = this.#task(removal.group, isAbandoned, async () => {})
+    return Promise.all(batchesOf(removal.keys, key => this.#ownerOf(key, task.group)).map(batch => {
+      const announced = { ticket: this.#newTicket(), removal: { ...removal, keys: batch.keys } }
+      // two owners that forwarded the batch to each other would wait for each other
+      const ask: Task['ask'] = (id, hop, keys) =>
+        this.#removeAt(id, keys.length < batch.keys.length ? 'forwarded' : hop, announced)
+      return this.#atOwner({ ...task, ask }, batch)
+    })).then(() => { this.#checkReached(task) })
   }
 
   /** Removes a tag or a whole group: every member does the owner's part. */
@@ -185,11 +196,11 @@ export class Remover {
     const announced = { ticket, removal: removalOf(newValue) }
     const task = this.#task(group, isAbandoned, async (id, hop) => {
       const setting = { ticket, newValue, hop }
-      if (wait === 'owner') return id === view.self ? this.#parts.sets.store(setting) : this.#send(STORE, id, setting)
-      const digest = id === view.self ? this.#parts.sets.set(setting) : this.#send(SET, id, setting)
-      await this.#notifyRest(id, digest, announced)
+      const here = id === view.self ? this.#parts.sets.set(id, setting, wait) : undefined
+      if (wait === 'owner') await (here ?? this.#send(STORE, id, setting))
+      else await this.#notifyRest(id, here ?? this.#send(SET, id, setting), announced)
     })
-    await this.#atOwners(task, [key])
+    await this.#parts.sets.sending(ticket, () => !isAbandoned(), () => this.#atOwners(task, [key]))
     const [unreached] = task.unreached
     if (unreached !== undefined) {
       const [id, cause] = unreached
@@ -227,7 +238,7 @@ export class Remover {
     const { view, network } = this.#ports
     this.#noteSize(namesOf(removal))
     return id === view.self
-      ? this.#parts.coordinator.remove(ticket, removal, hop)
+      ? this.#parts.sets.remove(id, { ticket, removal }, hop)
       : network.peer(id).call(removing(removal), { ticket, removal, hop }, PATIENTLY)
   }
 
@@ -268,9 +279,9 @@ export class Remover {
   async #notifyRest (owner: string, answer: Promise<number>, announced: Announced): Promise<void> {
     const { view } = this.#ports
     const digest = await answer
-    // as the owner, this node has notified everybody, unless the digest is 0: 1. the owner notifies this node; 2. it
+    // as the owner, this node has notified everybody, unless it has no digest: 1. the owner notifies this node; 2. it
     // dies before it has notified another member; 3. this node owns the key, and has notified nobody
-    if (owner === view.self && digest !== 0) return
+    if (owner === view.self && digest !== NO_DIGEST) return
     const members = view.others()
     const applying = this.#applyHere(announced)
     if (applying !== undefined) await applying
@@ -292,13 +303,27 @@ export class Remover {
   /** Asks the present owner of each key. Never rejects. */
   #atOwners (task: Task, keys: readonly string[]): Promise<unknown> {
     const batches = batchesOf(keys, key => this.#ownerOf(key, task.group))
-    return Promise.all(batches.map(batch =>
-      task.ask(batch.id, 'owner', batch.keys).catch((err: unknown) => this.#failOver(task, batch, err))))
+    return Promise.all(batches.map(batch => this.#atOwner(task, batch)))
+  }
+
+  #atOwner (task: Task, batch: KeyBatch): Promise<unknown> {
+    return task.ask(batch.id, 'owner', batch.keys).catch((err: unknown) => this.#failOver(task, batch, err))
+  }
+
+  /** Resumes the tasks that have failed together in the order in which they began, which is that of their deadlines. */
+  #inCallOrder ({ deadline }: Task): Promise<void> {
+    return new Promise(resolve => {
+      if (this.#failed.push({ deadline, resolve }) > 1) return
+      afterPromises(() => {
+        for (const task of this.#failed.splice(0).sort((a, b) => a.deadline - b.deadline)) task.resolve()
+      })
+    })
   }
 
   /** An owner that is gone, or lacks the group, holds nothing, so the next in line is asked at once. */
   async #failOver (task: Task, failed: KeyBatch, err: unknown): Promise<void> {
     const { view } = this.#ports
+    await this.#inCallOrder(task)
     const retry = async ({ id, keys }: KeyBatch, err: unknown): Promise<void> => {
       if (await this.#mayRetry(task, id, err)) await this.#atOwners(task, keys)
     }

@@ -6,7 +6,8 @@ import { pause, within } from '../util/clock.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, REJOIN_TIME } from '../util/constants.js'
 import { putLast } from '../util/limits.js'
 import { ReadFence } from './read-fence.js'
-import type { CatchUp } from './catch-up.js'
+import type { Report } from '../rpc/messages/invalidation.js'
+import type { CatchUp, CaughtUp } from './catch-up.js'
 import type { Ports } from './ports.js'
 
 /** Milliseconds to wait before asking a member again while gets wait. */
@@ -19,6 +20,18 @@ const BACKGROUND_PAUSE = 500
  */
 const CLIENT_PATIENCE = 300
 
+/**
+ * What a member contributes to a resync.
+ *
+ * - `witness`: it knows all removals of the time in question.
+ * - `frozen`: it knows those that it took part in, but was away itself.
+ * - `gone`: the process has ended, has restarted, or has lost track, so its removals may be lost.
+ * - `unreachable`: it may be alive, and does not answer.
+ */
+type Testimony = 'witness' | 'frozen' | 'gone' | 'unreachable'
+
+type Ask = (id: string, timeout: number) => Promise<CaughtUp>
+
 export class Resync {
   readonly fence: ReadFence
   /** When this process last woke from a freeze. */
@@ -29,8 +42,12 @@ export class Resync {
   readonly #lost = new Map<string, true>()
   /** The members that this process keeps pinging after a freeze, and until when. */
   readonly #pingUntil = new Map<string, number>()
-  /** When the last of the other members was lost. */
-  #aloneSince = -Infinity
+  #startedAt = 0
+  /** When a member last joined, and when one was last lost. */
+  #joinedAt = -Infinity
+  #lostAt = -Infinity
+  /** How many resyncs after a freeze are in progress. */
+  #running = 0
 
   constructor (ports: Ports, catchUp: CatchUp) {
     this.#ports = ports
@@ -42,6 +59,23 @@ export class Resync {
     })
   }
 
+  start (): void {
+    this.#startedAt = this.#ports.clock.now()
+    this.fence.start()
+  }
+
+  /** What this member tells others about its own knowledge of removals. */
+  knowledge (): Pick<Report, 'witnessedFor' | 'isResyncing'> {
+    const { view, clock } = this.#ports
+    const now = clock.now()
+    // this process may have been frozen, which nothing has noticed yet
+    if (view.isOpen && !this.fence.isOpen(now)) void this.fence.resync()
+    const isResyncing = this.#running > 0
+    // the asker does not know, and so does not ask, a member that has joined while it was away
+    const since = Math.max(this.#startedAt, this.#catchUp.emptiedAt, isResyncing ? this.#joinedAt : -Infinity)
+    return { witnessedFor: view.isOpen ? Math.floor(now - since) : 0, isResyncing }
+  }
+
   stop (): void {
     this.fence.stop()
     this.#lost.clear()
@@ -49,26 +83,22 @@ export class Resync {
 
   /** A member has left the ring. */
   onLost (id: string): void {
-    const { view, clock } = this.#ports
-    if (view.others().length === 0) this.#aloneSince = clock.now()
+    this.#lostAt = this.#ports.clock.now()
     putLast(this.#lost, id, true, MAX_MEMBERS)
   }
 
   /** A member that comes back may have been on the other side of a partition, where removals were made. */
   onJoin (id: string): void {
     const { view, network, clock, lacksLease, isClientOnly } = this.#ports
+    this.#joinedAt = clock.now()
     if (!this.#lost.delete(id) || !view.isOpen) return
     network.peer(id).reached()
     // a member without a lease has completed no removal without an owner, and may be frozen again already
     if (lacksLease(id)) return
-    if (!isClientOnly(id)) {
-      this.fence.suspendFor(async () => {
-        if (!await this.#askReturned(id)) this.#catchUp.dropAll()
-      })
-    } else if (!this.#catchUp.isUpToDateWith(id)) {
-      // it owns no keys: if it cannot be asked, this node drops nothing, as if it were still away
-      this.fence.suspendFor(() => within(clock, CLIENT_PATIENCE, this.#askReturned(id), () => {}))
-    }
+    if (isClientOnly(id) && this.#catchUp.isUpToDateWith(id)) return
+    const patience = isClientOnly(id) ? CLIENT_PATIENCE : CATCH_UP_TIMEOUT
+    // if the member cannot be asked, this node drops nothing, as if that member were still away
+    this.fence.suspendFor(() => within(clock, patience, this.#insist(id, () => this.#catchUp.with(id)), () => {}))
   }
 
   /**
@@ -82,60 +112,62 @@ export class Resync {
 
   /** Catches up after this process was frozen for `elapsed` milliseconds. */
   #afterFreeze (elapsed: number): Promise<void> {
-    const { view, clock, onStandstill } = this.#ports
+    const { clock, onStandstill } = this.#ports
     this.wokenAt = clock.now()
+    const since = this.wokenAt - elapsed
     onStandstill(elapsed)
-    // the last member's goodbye arrived during the freeze, so nobody is left to ask
-    if (view.others().length === 0 && clock.now() - this.#aloneSince <= elapsed) this.#catchUp.dropAll()
-    return this.#askAll(async id => {
-      await this.#insist(id, elapsed)
+    this.#running++
+    return this.#askAll(async (id, timeout) => {
+      const outcome = await this.#catchUp.after(id, clock.now() - since, timeout)
       void this.#keepPinging(id)
-    })
+      return outcome
+    }, since).then(() => { this.#running-- })
   }
 
   /**
-   * Retries while a member cannot be asked: 1. this process is frozen; 2. the member declares it dead, and cuts their
-   * connections; 3. this process wakes, and asks on the dead connections. Rejects after CATCH_UP_TIMEOUT, or when the
-   * member is gone.
+   * Catches up with all members. Drops everything if one of them cannot be asked, or if one is gone and no witness is
+   * left:
+   * 1. This process is frozen.
+   * 2. A member removes a value that this process holds, and then stops or restarts.
+   * 3. This process wakes. Those that answer have just started, or were frozen too, and report nothing.
+   *
+   * @param since - when this process froze. If it did not, every member that answers is a witness
    */
-  async #insist (id: string, elapsed: number): Promise<void> {
-    const { clock, network, log } = this.#ports
-    const begin = clock.now()
-    for (;;) {
-      const passed = clock.now() - begin
-      try {
-        return await this.#catchUp.after(id, elapsed + passed, CATCH_UP_TIMEOUT - passed)
-      } catch (err) {
-        if (network.peer(id).isGone || clock.now() + RETRY_PAUSE >= begin + CATCH_UP_TIMEOUT) throw err
-        log('%s could not be asked yet what was missed - %e', id, err)
-      }
-      await pause(clock, RETRY_PAUSE)
-    }
-  }
-
-  /**
-   * Drops everything if a member cannot be asked, or if all members are gone: 1. this process is frozen; 2. new members
-   * join, and remove values that it holds; 3. all members that it knew stop; 4. it wakes, and has not met the new
-   * members yet. If only some are gone, the removals that only they knew of are lost with them.
-   */
-  async #askAll (ask: (id: string) => Promise<void>): Promise<void> {
-    const { view, network } = this.#ports
-    const outcomes = await Promise.all(view.others().map(async id => {
-      if (await this.#succeeds(id, ask(id))) return 'answered'
-      if (network.peer(id).isGone) return 'gone'
-      void this.#keepAsking(id).then(() => this.#keepPinging(id))
-      return 'unreachable'
+  async #askAll (ask: Ask, since = Infinity): Promise<void> {
+    const testimonies = await Promise.all(this.#ports.view.others().map(async (id): Promise<Testimony> => {
+      const outcome = await this.#insist(id, ask)
+      if (typeof outcome === 'string') return outcome
+      if (outcome.witnessSince > since) return 'gone'
+      return outcome.isResyncing ? 'frozen' : 'witness'
     }))
-    if (outcomes.includes('unreachable') || (outcomes.length > 0 && !outcomes.includes('answered'))) {
+    if (!this.#ports.view.isOpen) return
+    const needsWitness = testimonies.includes('gone') || this.#lostAt >= since
+    if (testimonies.includes('unreachable') || (needsWitness && !testimonies.includes('witness'))) {
       this.#catchUp.dropAll()
     }
   }
 
-  /** Catches up with a member that is back. @returns false = it may be alive, and is asked on in the background */
-  async #askReturned (id: string): Promise<boolean> {
-    if (await this.#succeeds(id, this.#catchUp.with(id)) || this.#ports.network.peer(id).isGone) return true
-    void this.#keepAsking(id)
-    return false
+  /**
+   * Asks a member again and again for CATCH_UP_TIMEOUT, and after that in the background:
+   * 1. One of the two is frozen.
+   * 2. The other declares it dead, and cuts their connections.
+   * 3. It wakes, and the first questions are lost with those connections.
+   */
+  async #insist (id: string, ask: Ask): Promise<CaughtUp | 'gone' | 'unreachable'> {
+    const { clock, network, log } = this.#ports
+    const end = clock.now() + CATCH_UP_TIMEOUT
+    for (;;) {
+      try {
+        return await ask(id, end - clock.now())
+      } catch (err) {
+        log('%s could not be asked yet what was missed - %e', id, err)
+      }
+      if (network.peer(id).isGone) return 'gone'
+      if (clock.now() + RETRY_PAUSE >= end) break
+      await pause(clock, RETRY_PAUSE)
+    }
+    void this.#keepAsking(id).then(() => this.#keepPinging(id))
+    return 'unreachable'
   }
 
   /**
@@ -166,7 +198,7 @@ export class Resync {
     this.#pingUntil.delete(id)
   }
 
-  #succeeds (id: string, request: Promise<void>): Promise<boolean> {
+  #succeeds (id: string, request: Promise<unknown>): Promise<boolean> {
     return request.then(() => true, (err: unknown) => {
       this.#ports.log('%s did not answer during a resync - %e', id, err)
       return false

@@ -4,7 +4,7 @@
 const FIRST_SIZE = 64
 
 // the columns that all rows have
-const KEY = 0
+export const KEY = 0
 /** The previous row in the same hash bucket. */
 const PREVIOUS = 1
 export const TIME = 2

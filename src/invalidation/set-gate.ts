@@ -1,13 +1,17 @@
-// Holds a set back at its owner while that member is catching up on removals, and then decides whether the value may
-// still be stored.
+// Decides when the owner stores the value of a set, and whether it still may. Two rules order the value among the
+// removals of its key:
+//
+// - The owner first catches up, so that it does not hear of an earlier removal after it has stored the value.
+// - It stores the value only while the caller still waits. Until the set has resolved, no removal is later than it.
 
+import { IS_AWAITED, type Setting } from '../rpc/messages/invalidation.js'
+import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
 import { removalOf, type Coordinator } from './coordinator.js'
-import { Part, type RemovalLog } from './removal-log.js'
-import type { Setting } from '../rpc/messages/invalidation.js'
-import type { Ticket } from '../rpc/wire/removal.js'
-import type { Clock } from '../util/clock.js'
+import type { Announced, Hop, Ticket } from '../rpc/wire/removal.js'
 import type { CatchUp } from './catch-up.js'
+import type { Ports } from './ports.js'
 import type { ReadFence } from './read-fence.js'
+import type { RemovalLog } from './removal-log.js'
 
 /** The parts of the removal protocol that a set passes through. */
 export interface SetParts {
@@ -17,50 +21,91 @@ export interface SetParts {
   readonly fence: ReadFence
 }
 
-export class SetGate {
-  readonly #clock: Clock
-  readonly #parts: SetParts
+type IsAwaited = () => boolean | Promise<boolean>
 
-  constructor (clock: Clock, parts: SetParts) {
-    this.#clock = clock
+export class SetGate {
+  readonly #ports: Ports
+  readonly #parts: SetParts
+  /** The sets that this member has called, or may have forwarded. */
+  readonly #open = new Map<Ticket, IsAwaited>()
+  /** For each sender with a write that is held back: resolves when its last write begins. */
+  readonly #turns = new Map<string, Promise<unknown>>()
+
+  constructor (ports: Ports, parts: SetParts) {
+    this.#ports = ports
     this.#parts = parts
   }
 
-  /** See {@link Coordinator.set}. */
-  set (setting: Setting): Promise<number> {
-    return this.#admit(setting, () => this.#parts.coordinator.set(setting))
+  /** Whether the caller of a set that this member has sent still waits for it. */
+  isAwaited (ticket: Ticket): boolean | Promise<boolean> {
+    return this.#open.get(ticket)?.() ?? false
   }
 
-  /** See {@link Coordinator.store}. */
-  async store (setting: Setting): Promise<void> {
-    await this.#admit(setting, () => this.#parts.coordinator.store(setting))
+  /** Runs `work`, which may send a set. Meanwhile `isAwaited` answers the questions about it. */
+  sending<T> (ticket: Ticket, isAwaited: IsAwaited, work: () => Promise<T>): Promise<T> {
+    if (this.#open.has(ticket)) return work()
+    this.#open.set(ticket, isAwaited)
+    return work().finally(() => this.#open.delete(ticket))
+  }
+
+  /** Runs {@link Coordinator.set} for member `from`, or only removes the key if the value may be old by now. */
+  set (from: string, setting: Setting, wait: 'all' | 'owner'): Promise<number> {
+    const { view, network, clock } = this.#ports
+    const { log, coordinator, catchUp, fence } = this.#parts
+    const { ticket, newValue, newValue: { group, key, tags }, hop } = setting
+    const arrivedAt = clock.now()
+    const catchingUp = fence.isOpen(arrivedAt) ? catchUp.beforeValuesOf(from) : fence.resync()
+    const isAwaited: IsAwaited = () => this.#ask(from, ticket)
+    const store = (): Promise<number> => this.sending(ticket, isAwaited, () => coordinator.set(setting, wait))
+    const wasWritten = (): boolean => {
+      const since = arrivedAt - 2 * INVALIDATION_TIMEOUT
+      return catchUp.emptiedAt >= since || !log.isCurrent(group, key, tags, since, () => false)
+    }
+    // nobody gives up on a member within MAX_STANDSTILL of having answered it
+    const isPrompt = !log.has(ticket) &&
+      (from === view.self || arrivedAt < (network.peer(from).lease?.knownUntil ?? -Infinity) + MAX_STANDSTILL)
+    if (catchingUp === undefined && (isPrompt || !wasWritten())) return this.#inTurn(from, store)
+    let mayStore = false
+    const deciding = Promise.resolve(catchingUp).then(async () => { mayStore = !wasWritten() || await isAwaited() })
+    return this.#inTurn(from, () => mayStore ? store() : coordinator.remove(ticket, removalOf(newValue), hop), deciding)
+  }
+
+  /** Runs {@link Coordinator.remove} for member `from`, after its sets that are held back. */
+  remove (from: string, { ticket, removal }: Announced, hop: Hop): Promise<number> {
+    return this.#inTurn(from, () => this.#parts.coordinator.remove(ticket, removal, hop))
+  }
+
+  /** Begins a write once `ready` has resolved, and its sender's earlier writes have begun. It fails if they cannot. */
+  #inTurn (from: string, write: () => Promise<number>, ready?: Promise<void>): Promise<number> {
+    const earlier = this.#turns.get(from)
+    if (earlier === undefined && ready === undefined) return write()
+    const turn = Promise.all([earlier, ready])
+    const end = (): void => { if (this.#turns.get(from) === turn) this.#turns.delete(from) }
+    this.#turns.set(from, turn)
+    const done = turn.then(write)
+    turn.then(end, end)
+    return done
   }
 
   /**
-   * Runs `store`, or only removes the key if the value may be old by now.
+   * Asks the sender of a set whether its caller still waits. Otherwise:
+   * 1. The set is held up in the network, or this member is frozen.
+   * 2. Another owner stores the value, and the set resolves.
+   * 3. The key is removed.
+   * 4. The set arrives here, and brings the removed value back.
    *
-   * A member that was frozen resyncs first. The set may have been waiting for long, so any removal of the value that it
-   * hears of meanwhile may be later than the set.
-   *
-   * A member that has just joined catches up first. Otherwise: 1. a key is removed; 2. this member joins, and stores a
-   * new value; 3. it hears of step 1, and drops that value. Here only a removal that first reaches this member, and
-   * directly, while the set waits counts as later.
+   * Rejects unless the answer comes promptly. A sender that still waits then sends the set again.
    */
-  #admit<T> ({ ticket, newValue, hop }: Setting, store: () => Promise<T>): Promise<T | number> {
-    const { log, coordinator, catchUp, fence } = this.#parts
-    const since = this.#clock.now()
-    const isOpen = fence.isOpen(since)
-    const waiting = isOpen ? catchUp.joining() : fence.resync()
-    if (waiting === undefined) return store()
-    const isNew = log.fromNow()
-    const { drops } = catchUp
-    return waiting.then<T | number>(() => {
-      const isEarlier = (other: Ticket): boolean =>
-        isOpen && !(isNew(other) && log.partOf(other) === Part.invalidated)
-      const { group, key, tags } = newValue
-      return drops === catchUp.drops && log.isCurrent(group, key, tags, since, { has: isEarlier })
-        ? store()
-        : coordinator.remove(ticket, removalOf(newValue), hop)
-    })
+  async #ask (from: string, ticket: Ticket): Promise<boolean> {
+    const { view, network, clock } = this.#ports
+    if (from === view.self) return this.isAwaited(ticket)
+    const peer = network.peer(from)
+    // version 0.2 cannot be asked. After step 2, this member finds the set among the removals that it has missed
+    if (peer.isLegacy) return ['unheard', 'invalidated'].includes(this.#parts.log.partOf(ticket))
+    const deadline = clock.now() + MAX_STANDSTILL
+    const isAwaited = await peer.call(IS_AWAITED, ticket, { timeout: MAX_STANDSTILL })
+    // this process may have been frozen with the answer in its buffer
+    if (clock.now() > deadline) throw new Error('the sender of a set did not say in time whether it still waits')
+    return isAwaited
   }
 }

@@ -39,7 +39,7 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     isDead: async id => await network.peer(id).touch() === 'dead',
     hasLooked: () => hasSearched() || view.others().length > 0,
     // a member that has ended meanwhile has reported nothing: the next check reads what it left in the folder
-    hear: async (id, elapsed) => await coherence.catchUp.pull(id, elapsed) === true && !network.peer(id).isGone,
+    hear: (id, elapsed) => coherence.catchUp.pullForSaved(id, elapsed),
     holdSince: elapsed => { coherence.catchUp.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
     isOwn: (key, group) => view.ringOf(group).owner(key) === init.self,
@@ -47,7 +47,8 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     take: (name, format, values, { heard, since }) => {
       const group = core.transfers.group(name)
       const now = init.clock.now()
-      const current = values.filter(({ key, tags }) => coherence.log.isCurrent(name, key, tags, since, heard))
+      const current = values.filter(({ key, tags }) => coherence.catchUp.emptiedAt < since &&
+        coherence.log.isCurrent(name, key, tags, since, ticket => heard.has(ticket)))
       // a codec without a format counts as the right one if it can decode a value
       const readable = current.filter(({ bytes }) => group?.encoder.isReadable(format, bytes))
       for (const value of readable) {

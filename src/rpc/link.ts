@@ -39,8 +39,7 @@ interface LinkEvents {
 
 /**
  * How many streams this node opens to one peer: in a burst, and per second after that. A peer that does not count this
- * node as a member ends each stream at the next removal, and a member of version 0.1 refuses a peer that opens more
- * than four times as many.
+ * node as a member may end each stream at the next removal.
  */
 const OPENINGS = { burst: 32, perSecond: 2.5 }
 

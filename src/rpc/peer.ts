@@ -50,7 +50,7 @@ export interface PeerSettings extends LinkSettings, ResponderSettings {
    * A peer has opened a stream; until the promise resolves it gets no values, and when it rejects the stream is
    * aborted.
    */
-  onPeer: (id: string) => Promise<void>
+  onPeer: (id: string) => Promise<unknown>
   reach: Pick<Reachability, 'delete'>
   /** A peer adds itself when a stream from or to it opens. */
   active: Set<Peer>

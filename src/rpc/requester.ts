@@ -63,8 +63,8 @@ export class Requester implements Watched {
   readonly #slots: Array<PendingRequest | undefined> = []
   readonly #freeSlots: number[] = []
   /**
-   * GETs that wait until the peer has answered enough keys. It refuses keys beyond its quota, and a member of version
-   * 0.1 cuts off a peer that keeps sending them. Refusing them here would fail a burst of lists that are all in memory.
+   * GETs that wait until the peer has answered enough keys. It refuses keys beyond its quota, and refusing them
+   * here would fail a burst of lists that are all in memory.
    */
   readonly #queue: PendingGet[] = []
   /** The requests that the present chunk has answers for. */
@@ -170,8 +170,10 @@ export class Requester implements Watched {
     // before the rejections below: their callers ask again, and must not find this stream
     this.#init.onClose(err)
     this.pending = this.#freeSlots.length = 0
-    for (const request of [...this.#slots.splice(0), ...this.#queue.splice(0)]) {
-      if (request !== undefined && request.left > 0) this.#reject(request, err)
+    // writes that are sent again must keep their order
+    const open = this.#slots.splice(0).filter(request => request !== undefined).sort((a, b) => a.sentAt - b.sentAt)
+    for (const request of [...open, ...this.#queue.splice(0)]) {
+      if (request.left > 0) this.#reject(request, err)
     }
   }
 

@@ -40,7 +40,7 @@ interface ResponderInit {
    * GETs wait until this resolves; other requests do not, but see {@link Message.awaitsCatchUp}. When it rejects the
    * stream is aborted. Absent = ready at once.
    */
-  ready?: Promise<void>
+  ready?: Promise<unknown>
   /** {@link Clock.now} when this node was last in touch with the peer, before the stream; absent = it never was. */
   contactBefore?: number | undefined
   /** @param reason - why the stream has ended; a ProtocolViolationError when the peer is at fault */
@@ -262,7 +262,7 @@ export class Responder implements ReplyStream, OutboxOwner {
     if (handler === undefined) throw new ProtocolViolationError(`a frame of type ${frame[0]} where a request belongs`)
     const { message, handle } = handler
     let question = readFrame(message, frame)
-    if (message.type === CATCH_UP.type) question = this.#catchUp(question as number)
+    if (message.name === CATCH_UP.name) question = this.#catchUp(question as number)
     const quota = message.quota === undefined ? undefined : this.quotas[message.quota]
     const { length } = frame
     const refusal = quota?.admit(1, length)

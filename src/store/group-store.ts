@@ -9,7 +9,7 @@ import { hash32 } from '../ring/hash-ring.js'
 import { MAX_PACKED_BYTES, MAX_FALLBACKS, FALLBACK_TTL, UNSET_TTL } from '../util/constants.js'
 import { ValueDecoder } from './value-decoder.js'
 import {
-  COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, NO_TAGS, PROVEN, REPLICA, entryCost, keyFormOf,
+  COPY, DELIVERED, EntryTable, FALLBACK, FIRST_SLOT, NEW, NONE, NO_TAGS, REPLICA, entryCost, keyFormOf,
   type Role
 } from './entry-table.js'
 import { Eviction, type Victims } from './eviction.js'
@@ -189,6 +189,12 @@ export class GroupStore<V> {
     return slot === NONE ? undefined : this.#table.roleOf(slot)
   }
 
+  /** Whether this member has a value of a key that the key's owner has not received. */
+  isInTransit (key: string): boolean {
+    const role = this.roleOf(key)
+    return role === 'fallback' || (role === 'moving' && this.#table.list[this.#slotOf(key)] !== DELIVERED)
+  }
+
   hasReplica (key: string): boolean {
     return this.#slotOf(key, true) !== NONE
   }
@@ -218,14 +224,14 @@ export class GroupStore<V> {
       const { staleWhileRevalidate, staleIfError } = this.#settings
       return staleFor < this.#staleTime(want === 'servable' ? staleWhileRevalidate : staleIfError, table.view(slot))
     }
-    const list = table.list[slot] as number
-    if (want === 'forOwner' && list <= DELIVERED) return true
+    const role = table.roleOf(slot)
+    if (want === 'forOwner' && role === 'moving') return true
     if (now < this.#fence.leasedFrom) return false
-    if (want === 'forOwner') return list === REPLICA && now < lease.notifiedUntil
-    if (want === 'replica') return list === REPLICA || list <= PROVEN
+    if (want === 'forOwner') return role === 'replica' && now < lease.notifiedUntil
+    if (want === 'replica') return role === 'replica' || (role === 'moving' && table.list[slot] !== DELIVERED)
     if (want !== 'servable' && want !== 'fresh') return false
     if (lease.allowsServing(now)) return true
-    if (list > DELIVERED) this.#eviction.delete(slot)
+    if (role !== 'moving') this.#eviction.delete(slot)
     return false
   }
 
@@ -312,6 +318,20 @@ export class GroupStore<V> {
     }
     if (list === NEW) this.#onOwned?.(key)
     return id
+  }
+
+  /** Stores one replica, as {@link append} does. */
+  putReplica (key: string, { bytes, ttl, tags }: Content, now: number, lease: ReplicaLease): void {
+    const table = this.#table
+    const [hash, keyForm] = [hash32(key), keyFormOf(key)]
+    const cost = entryCost(keyForm, bytes.length, tags)
+    const victims = this.#settings.copies === 2 ? 'replicas' : 'unneeded'
+    this.#eviction.delete(this.#slotOf(key, true, hash))
+    if (cost > this.capacity || !this.#makeRoom(hash, cost, now, victims)) return
+    const slot = table.add(REPLICA, lease, hash, keyForm, bytes.length, tags, cost)
+    table.write(slot, key, bytes)
+    table.freshUntil[slot] = now + this.#ttlOf(ttl, 0)
+    table.loadedAt[slot] = now
   }
 
   /**
@@ -489,7 +509,7 @@ export class GroupStore<V> {
     const slots = Array.from(keys, key => this.#slotOf(key))
     return new Snapshot(
       table,
-      slots.filter(slot => slot !== NONE && (table.list[slot] as number) <= DELIVERED).reverse()
+      slots.filter(slot => slot !== NONE && ['owned', 'moving'].includes(table.roleOf(slot))).reverse()
     )
   }
 

@@ -15,6 +15,12 @@ import { LEASE, FALLBACK_TTL } from '../util/constants.js'
  */
 export type Fate = Lease | 'own' | 'gone'
 
+/**
+ * Whether the other members have reported all that a member which has gone may have removed without notifying this one.
+ * 'pending' = they have not answered yet.
+ */
+export type InquiryState = 'pending' | 'complete' | 'incomplete'
+
 /** The ring after a change, and this member's contacts with the others. */
 export interface NewRing {
   readonly self: string
@@ -28,8 +34,8 @@ export interface NewRing {
   isSought (id: string): boolean
   /** Whether a process has left the cluster or died. False for one that the user removed, which may still run. */
   hasLeft (id: string): boolean
-  /** Whether the other members have reported all removals since a time; undefined = they are yet to be asked. */
-  isNotified (since: number): boolean | undefined
+  /** The state of the inquiry into the removals since a time. If it is pending, it will reach back that far. */
+  inquire (since: number): InquiryState
 }
 
 /** A change of the ring, and the {@link Clock.now} at which this member learned of it. */
@@ -141,11 +147,8 @@ export class FallbackLease extends Lease {
  */
 export class ReplicaLease extends Lease {
   under: Lease
-  /**
-   * Set once the owner is gone: true = the other members have reported all its removals; false = the replicas cannot be
-   * trusted; undefined = not known yet.
-   */
-  isSafe: boolean | undefined
+  /** Changes once the owner is gone. */
+  inquiry: InquiryState = 'pending'
 
   constructor (under: Lease) {
     super(under.peer)
@@ -153,7 +156,7 @@ export class ReplicaLease extends Lease {
   }
 
   override get notifiedUntil (): number {
-    return this.isSafe === true ? Infinity : this.under.notifiedUntil
+    return this.inquiry === 'complete' ? Infinity : this.under.notifiedUntil
   }
 
   /**
@@ -164,7 +167,7 @@ export class ReplicaLease extends Lease {
   override fate (_owner: string, { ring, at }: Change): Fate {
     if (at < this.notifiedUntil) return 'own'
     // keep the replicas while the other members are asked for the owner's removals
-    return this.isSafe === undefined && !ring.members.includes(this.peer) ? this : 'gone'
+    return this.inquiry === 'pending' && !ring.members.includes(this.peer) ? this : 'gone'
   }
 }
 
@@ -238,9 +241,10 @@ export class MovingLease extends NewOwnerLease {
   override fate (owner: string, change: Change, now: number): Fate {
     const { ring } = change
     const isCurrent = this.hasContact(now) || (owner !== ring.self && (this.peer === NOBODY || this.isInWindow(now)))
-    const isNotified = isCurrent || (this.peer !== NOBODY && ring.hasLeft(this.peer) && ring.isNotified(this.change.at))
-    if (isNotified === undefined) return this
-    return isNotified ? 'own' : 'gone'
+    if (isCurrent) return 'own'
+    if (this.peer === NOBODY || !ring.hasLeft(this.peer)) return 'gone'
+    const fates: Record<InquiryState, Fate> = { pending: this, complete: 'own', incomplete: 'gone' }
+    return fates[ring.inquire(this.change.at)]
   }
 }
 

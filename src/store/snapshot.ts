@@ -1,7 +1,7 @@
 // A cursor over some entries of a group, which packs them into batches for another member or the folder. It holds only
 // their ids: a value is read when its batch is packed, and skipped if it was removed or replaced before.
 
-import { DELIVERED, NEW, NONE, PROVEN, REPLICA, type EntryTable, type Role } from './entry-table.js'
+import { DELIVERED, NEW, NONE, REPLICA, type EntryTable, type Role } from './entry-table.js'
 import { recordBytes, writeRecords } from './records.js'
 
 /** Limit on the records of a batch, so that a receiver's list of refusals stays short. */
@@ -129,7 +129,7 @@ export class Snapshot {
       const slot = table.slotOf(ids[i] as number)
       if (slot === NONE || skipped.has(i)) continue
       const lease = table.lease[slot]
-      const isDelivery = lease !== undefined && (table.list[slot] as number) <= PROVEN
+      const isDelivery = table.roleOf(slot) === 'moving' && table.list[slot] !== DELIVERED
       if (isDelivery) table.move(slot, DELIVERED, lease)
       else if (table.isSent[slot] === 1) continue
       table.isSent[slot] = 1

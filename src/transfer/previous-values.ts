@@ -39,8 +39,6 @@ const PROBE_PATIENCE = 200
 type Mode = 'moved' | 'second'
 
 export class PreviousValues {
-  /** Whether another member has asked here, and so may have local copies from here. */
-  hasAnswered = false
   readonly #context: TransferContext
   readonly #receiver: Receiver
   readonly #leases: ReplicaLeases
@@ -87,9 +85,9 @@ export class PreviousValues {
 
   /** See {@link TransferHooks.fetch}. */
   fetch (keys: readonly string[], now: number, stalled: ReadonlySet<string>): Promise<FetchedValues> | undefined {
-    const { memory, sources, mayHaveMoving, settings } = this.#group
+    const { memory, sources, mayHaveMoving, copies } = this.#group
     if (sources.size > 0) this.probeAll(now)
-    else if (!mayHaveMoving && settings.copies === 1) return undefined
+    else if (!mayHaveMoving && copies === 1) return undefined
     const mayBeFound = (key: string): boolean =>
       memory.roleOf(key) === 'moving' || memory.hasReplica(key) || this.#sourcesOf(key, now).length > 0
     return sources.firstProbes !== undefined || keys.some(mayBeFound) ? this.#fetch(keys, stalled) : undefined
@@ -97,7 +95,7 @@ export class PreviousValues {
 
   async #fetch (keys: readonly string[], stalled: ReadonlySet<string>): Promise<FetchedValues> {
     const { clock } = this.#context
-    const { memory, settings } = this.#group
+    const { memory, settings, copies } = this.#group
     // a stalled member would not answer its probe
     if (stalled.size === 0) await this.#group.sources.firstProbes
     // this member may be asking the others right now whether the replicas of a member that has gone are safe
@@ -118,10 +116,10 @@ export class PreviousValues {
     // was removed, which are all busy after the loss of a machine
     const cannotLoad = settings.load === undefined && settings.loadMany === undefined
     const mode = [...open.keys()].every(key => this.#ownerOf(key) === this.#context.view.self) ? 'moved' : 'second'
-    const timeout = cannotLoad || settings.copies === 2 ? TAKE_OVER_PATIENCE : TAKE_OVER_TIMEOUT
+    const timeout = cannotLoad || copies === 2 ? TAKE_OVER_PATIENCE : TAKE_OVER_TIMEOUT
     const { promise, resolve } = Promise.withResolvers<void>()
     for (const [id, wanted] of bySource) {
-      const waits = cannotLoad ? undefined : settings.copies === 2 && this.#wasHeardLately(id) ? 'long' : 'briefly'
+      const waits = cannotLoad ? undefined : copies === 2 && this.#wasHeardLately(id) ? 'long' : 'briefly'
       void this.#take(id, [...wanted], mode, waits, values).then(() => {
         for (const key of wanted) {
           const left = (open.get(key) ?? 0) - 1
@@ -146,7 +144,7 @@ export class PreviousValues {
   /** The members to ask for a key, the most likely first. */
   #sourcesOf (key: string, now: number): string[] {
     const { view, network } = this.#context
-    const { settings: { copies }, history, sources } = this.#group
+    const { copies, history, sources } = this.#group
     const hash = hash32(key)
     const owner = history.current.owner(hash)
     const isOwner = owner === view.self
@@ -199,7 +197,7 @@ export class PreviousValues {
     values: Map<string, Value>
   ): Promise<void> {
     const { clock, coherence: { catchUp } } = this.#context
-    const { name, encoder, history, settings } = this.#group
+    const { name, encoder, history, copies } = this.#group
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const check = this.#receiver.checks.get(id)
       if (check === undefined) return
@@ -214,7 +212,7 @@ export class PreviousValues {
       keys = keys.filter((key, i) => {
         const value = answers[i]
         if (value === undefined || !encoder.isReadable(value.format, value.bytes)) return false
-        const movedAt = history.movedAt(id, hash32(key), settings.copies, askedAt)
+        const movedAt = history.movedAt(id, hash32(key), copies, askedAt)
         if (isCurrent?.({ key, tags: value.tags }, movedAt) === false) return true
         values.set(key, value)
         return false
@@ -279,7 +277,7 @@ export class PreviousValues {
   async serve (request: ServedGet, now: number): Promise<void> {
     const { memory, encoder: { format } } = this.#group
     const { keys, peer, ask } = request
-    this.hasAnswered = true
+    this.#group.hasSent = true
     const missing = [...keys.keys()].filter(index => {
       const key = keys[index] as string
       const want = ask !== 'second' && this.#mayHandTo(peer, key, now) ? 'forOwner' : 'fresh'

@@ -2,18 +2,16 @@
 // because an answer to its own request proves three things: the sender has caught up with it; the values were read
 // after the request, so removal-check.ts knows which removals are in doubt; and there is contact, which gives a lease.
 
-import { pause } from '../util/clock.js'
-import { TAKE_OVER_TIMEOUT } from '../util/constants.js'
 import { GroupNotFoundError } from '../base/errors.js'
 import { PULL, type Offer, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
 import { untilFenceOpen, type TransferContext } from './context.js'
 import { RemovalCheck, type Request } from './removal-check.js'
-import type { Ticket } from '../rpc/wire/removal.js'
+import type { NewValue, Ticket } from '../rpc/wire/removal.js'
 import type { Lease } from '../store/lease.js'
 import type { ReplicaLeases } from './replica-leases.js'
+import type { TransferGroup } from './transfer-group.js'
 
 export const DEFERRED: Receipt = { outcome: 'deferred', refused: [], epoch: 0 }
-export const DECLINED: Receipt = { ...DEFERRED, outcome: 'declined' }
 
 export class Receiver {
   readonly #context: TransferContext
@@ -43,6 +41,22 @@ export class Receiver {
     return { ...pulled, request, heard: [...check.confirm(tickets, pulled.unheard), ...pulled.inProgress] }
   }
 
+  /**
+   * See {@link Backups.keep}. It needs a lease from the sender, which then still waits for this member: the set has not
+   * resolved, so no removal is later than it. Sets that ended before the lease began are known from the catch-up.
+   */
+  keep (group: TransferGroup, from: string, { key, bytes, ttl, tags, format }: NewValue): boolean {
+    const { view, network, clock, coherence: { catchUp } } = this.#context
+    const owner = view.ringOf(group.name).owner(key)
+    const lease = owner === from ? this.#leases.running(from) : undefined
+    const mayOwn = owner === view.self && network.peer(from).lease !== undefined && catchUp.isUpToDateWith(from)
+    if ((!mayOwn && lease === undefined) || !group.encoder.isReadable(format, bytes)) return false
+    const content = { bytes: new Uint8Array(bytes), ttl, tags }
+    if (lease === undefined) group.memory.put(key, content, clock.now(), 'owned')
+    else group.memory.putReplica(key, content, clock.now(), lease)
+    return true
+  }
+
   /** Answers an OFFER. @throws GroupNotFoundError */
   async receive (from: string, { id, group: name, role }: Offer): Promise<Receipt> {
     const { view, groupNamed, clock, isPredecessor, coherence: { fence, catchUp } } = this.#context
@@ -55,14 +69,15 @@ export class Receiver {
     const isReplica = role === 'replica'
     if (!isReplica) group?.sources.add(from, clock.now(), true)
     await untilFenceOpen(this.#context)
-    // 1. a key is set; 2. this member joins, and takes the new value; 3. another member reports that set as a missed
-    // removal, and the value is lost
-    if (!isReplica || isPredecessor(from)) await catchUp.complete()
+    await catchUp.beforeValuesOf(from)
     const { lapses } = fence
     const owners = view.ringOf(name)
     const ring = owners.current
     const { request, heard, inProgress, format, records, lease: contact } = await this.pull(from, name, id)
-    await this.#notified(inProgress)
+    // 1. A key is set.
+    // 2. Its new value arrives here.
+    // 3. The notification of the set arrives, and would drop that value.
+    await catchUp.untilHeard(inProgress)
     const held = isReplica ? await this.#leases.renew(from, contact as Lease) : undefined
     const now = clock.now()
     const epoch = held?.epoch ?? 0
@@ -72,26 +87,16 @@ export class Receiver {
     if (group === undefined || !isUnchanged || check !== this.checks.get(from) || (isReplica && held === undefined)) {
       return { ...DEFERRED, epoch }
     }
-    if (!group.encoder.acceptFormat(format)) return { ...DECLINED, epoch }
+    if (!group.encoder.acceptFormat(format)) return { ...DEFERRED, outcome: 'declined', epoch }
     catchUp.onTakeOver()
     const isCurrent = check.of(request, name, heard)
     const owner = isReplica ? from : view.self
     const { refused, stored } = group.memory.append(records, now, held?.lease, (hash, record) =>
       ring.owner(hash) === owner &&
-      isCurrent?.(record, isReplica ? now : group.history.movedAt(from, hash, group.settings.copies, now)) !== false &&
+      isCurrent?.(record, isReplica ? now : group.history.movedAt(from, hash, group.copies, now)) !== false &&
       (format !== '' || group.encoder.isReadable(format, record.value)))
     if (!isReplica) group.takenOver += stored
+    else if (!isPredecessor(from)) group.isReplicatedElsewhere = true
     return { outcome: 'stored', refused, epoch }
-  }
-
-  /**
-   * Waits for the notifications that a batch has overtaken. Otherwise: 1. a key is set; 2. its new value arrives here;
-   * 3. the removal of the old value arrives, and takes the new one with it.
-   */
-  async #notified (tickets: readonly Ticket[]): Promise<void> {
-    const { clock, coherence: { log } } = this.#context
-    for (let ms = 1; ms < TAKE_OVER_TIMEOUT / 2 && !tickets.every(ticket => log.has(ticket)); ms *= 2) {
-      await pause(clock, ms)
-    }
   }
 }

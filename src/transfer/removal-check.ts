@@ -74,7 +74,13 @@ export class RemovalCheck {
     if (unconfirmed.size <= named.size && [...later, ...unconfirmed.keys()].every(has) && this.isPossible()) {
       return undefined
     }
-    return ({ key, tags }, movedAt) => this.#log.isCurrent(group, key, tags, this.#since(movedAt), { has })
+    // there may be thousands of forgotten removals, and few different times
+    const isPossibleAt = new Map<number, boolean>()
+    return ({ key, tags }, movedAt) => {
+      const since = this.#since(movedAt)
+      if (!isPossibleAt.has(movedAt)) isPossibleAt.set(movedAt, this.#log.areForgottenOlder(since, has))
+      return isPossibleAt.get(movedAt) === true && this.#log.isCurrent(group, key, tags, since, has)
+    }
   }
 
   /** False if this member has missed removals that nobody could report, or its log has overflowed: no value passes. */

@@ -44,8 +44,8 @@ const CONFIRMED_FOR = MAX_STANDSTILL / 2
 interface Held {
   readonly lease: ReplicaLease
   readonly epoch: number
-  /** How often this member had dropped everything when the lease began. */
-  readonly drops: number
+  /** When this member had last dropped everything as the lease began. */
+  readonly emptiedAt: number
 }
 
 /** What the other members have said about recent removals. */
@@ -85,14 +85,20 @@ export class ReplicaLeases {
         (await catchUp.pull(owner, clock.now() - before.lease.under.knownUntil)) === true)
     // another offer may have begun a new lease meanwhile
     if (!contact.isRunning(clock.now()) || !view.has(owner) || this.#held.get(owner) !== before) return undefined
-    if (isContinued && before.drops === catchUp.drops) {
+    if (isContinued && before.emptiedAt === catchUp.emptiedAt) {
       before.lease.under = contact
       return before
     }
     this.end(owner)
-    const held = { lease: new ReplicaLease(contact), epoch: randomId(this.#context), drops: catchUp.drops }
+    const held = { lease: new ReplicaLease(contact), epoch: randomId(this.#context), emptiedAt: catchUp.emptiedAt }
     this.#held.set(owner, held)
     return held
+  }
+
+  /** The lease for an owner's replicas, if the owner still waits for this member in each removal. */
+  running (owner: string): ReplicaLease | undefined {
+    const lease = this.#held.get(owner)?.lease
+    return this.#context.clock.now() < (lease?.notifiedUntil ?? -Infinity) ? lease : undefined
   }
 
   /**
@@ -102,7 +108,7 @@ export class ReplicaLeases {
    */
   end (owner: string): void {
     const held = this.#held.get(owner)
-    if (held !== undefined) held.lease.isSafe = false
+    if (held !== undefined) held.lease.inquiry = 'incomplete'
     this.#held.delete(owner)
     this.#silentSince.delete(owner)
   }
@@ -129,10 +135,11 @@ export class ReplicaLeases {
     const number = ++this.#inquiries
     fence.suspendFor(async () => {
       const { isComplete } = await this.#askAll(clock.now() - since)
-      for (const lease of lapsed) lease.isSafe = isComplete
+      const inquiry = isComplete ? 'complete' : 'incomplete'
+      for (const lease of lapsed) lease.inquiry = inquiry
       // if the ring has changed meanwhile, the others are being asked once more
       if (number !== this.#inquiries) return
-      for (const group of groups()) group.resolveDoubt(isComplete)
+      for (const group of groups()) group.resolveDoubt(inquiry)
       onResolved()
     })
   }

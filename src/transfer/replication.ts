@@ -16,6 +16,8 @@ import type { TransferGroup } from './transfer-group.js'
 const SLICE = 4_096
 /** If more keys than this wait for a holder, it is sent all its replicas again instead. */
 const MAX_BACKLOG = 8_192
+/** Milliseconds between two checks whether the value of a set has reached its owner. */
+const TRANSIT_POLL = 10
 
 type KeysByGroup = Map<TransferGroup, Set<string>>
 
@@ -63,15 +65,43 @@ export class Replication {
     }, REPLICA_DELAY)
   }
 
-  /**
-   * Sends the replica of a value that was set in this tick.
-   * @returns resolves when the holder has answered, or is found silent; undefined = there is nobody to wait for
-   */
-  replicated (group: TransferGroup, key: string): Promise<void> | undefined {
-    const id = this.#isReplicated(group) ? this.#holderOn(group.history.current, hash32(key)) : undefined
-    const holder = id === undefined ? undefined : this.#holder(id)
-    if (holder === undefined || holder.isSilent) return undefined
+  /** See {@link Backups.backupsOf}. */
+  backupsOf (group: TransferGroup, key: string): string[] {
+    const { view, clock } = this.#context
+    const { history, settings } = group
+    const hash = hash32(key)
+    const previous = history.previousOwners(hash, 1, clock.now(), id => view.has(id))
+    group.hasSent = true
+    // the set takes care of the replica
     this.#new.get(group)?.delete(key)
+    return [...placement(history.current, hash, settings.copies), ...previous]
+  }
+
+  /** See {@link Backups.replicated}. It follows the value through changes of the ring, for REPLICA_PATIENCE. */
+  async replicated (group: TransferGroup, key: string, keptBy: readonly string[]): Promise<void> {
+    const { clock, network } = this.#context
+    const end = clock.now() + REPLICA_PATIENCE
+    while (group.settings.copies === 2 && clock.now() < end) {
+      const ring = group.history.current
+      const id = this.#holderOn(ring, hash32(key))
+      if (id === undefined) {
+        // the value is about to be handed over, or to become this member's own
+        if (!group.memory.isInTransit(key)) return
+        await pause(clock, TRANSIT_POLL)
+        continue
+      }
+      const holder = this.#holder(id)
+      if (keptBy.includes(id)) return
+      // a holder that has just acknowledged the set is not silent any more
+      holder.isSilent &&= (network.peer(id).lease?.knownUntil ?? -Infinity) < clock.now() - REPLICA_PATIENCE
+      await this.#sendNow(group, key, holder)
+      if (group.history.current === ring) return
+    }
+    this.stored(group, key)
+  }
+
+  /** Sends a replica with the others of this tick. Resolves when the holder has it, or is found silent. */
+  #sendNow (group: TransferGroup, key: string, holder: Holder): Promise<void> {
     let awaited = this.#awaited.get(holder)
     if (awaited === undefined) {
       const keys: KeysByGroup = new Map()
@@ -86,10 +116,17 @@ export class Replication {
     return awaited.sent
   }
 
+  /** A member that comes back is not silent, and gets its replicas with the change of the ring. */
+  onJoin (id: string): void {
+    this.#holders.delete(id)
+  }
+
   /** A member no longer has the replicas that it was sent. */
   onReplicasLost (id: string): void {
     const holder = this.#holders.get(id)
-    if (holder !== undefined) holder.needsAll = true
+    if (holder === undefined) return
+    holder.needsAll = true
+    void this.#check(id, holder)
   }
 
   /**
@@ -118,8 +155,7 @@ export class Replication {
     await pause(clock, HAND_OVER_DELAY)
     const snapshot = group.memory.snapshot(clock.now(), role => role === 'owned')
     while (!snapshot.isDone && view.isOpen && group.history.current === ring) {
-      // after these retries, the values that a holder has not taken wait for the next heartbeat
-      await this.#send(group, SHORT_BACKOFF, snapshot.split(hash => {
+      await this.#send(group, snapshot.split(hash => {
         const holder = this.#holderOn(ring, hash)
         return holder !== undefined && this.#holders.get(holder)?.needsAll !== true && isDue(hash, holder)
           ? holder
@@ -133,15 +169,13 @@ export class Replication {
   async #sendKeys (keys: KeysByGroup): Promise<void> {
     await Promise.all(Array.from(keys, ([group, keys]) => {
       const ring = group.history.current
-      return this.#send(group, [], group.memory.snapshotOf(keys).split(hash => this.#holderOn(ring, hash)))
+      return this.#send(group, group.memory.snapshotOf(keys).split(hash => this.#holderOn(ring, hash)))
     }))
   }
 
-  async #send (
-    group: TransferGroup,
-    backoff: readonly number[],
-    byHolder: ReadonlyMap<string, Snapshot>
-  ): Promise<void> {
+  /** The values that a holder has not taken after a few retries wait for the next heartbeat. */
+  async #send (group: TransferGroup, byHolder: ReadonlyMap<string, Snapshot>): Promise<void> {
+    const backoff = SHORT_BACKOFF
     const isCancelled = (): boolean => !this.#context.view.isOpen
     if (isCancelled()) return
     await Promise.all(Array.from(byHolder, async ([to, snapshot]) => {

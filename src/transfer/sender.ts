@@ -1,12 +1,11 @@
 // Sends a snapshot to another member, batch by batch. Every transfer goes through here: hand-over.ts and replication.ts
 // only select the values. receiver.ts is the other end.
 
-import { UnsupportedProtocolError } from '@libp2p/interface'
 import { pause } from '../util/clock.js'
 import { GroupNotFoundError } from '../base/errors.js'
 import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
 import { randomId, untilFenceOpen, type TransferContext } from './context.js'
-import { DECLINED, DEFERRED } from './receiver.js'
+import { DEFERRED } from './receiver.js'
 import type { PackedBatch, Snapshot } from '../store/snapshot.js'
 import type { TransferGroup } from './transfer-group.js'
 
@@ -66,7 +65,7 @@ export class Sender {
       const receipt = await this.offer(to, { id, group: group.name, role })
       this.#offers.delete(id)
       if (receipt?.outcome === 'declined') return 'done'
-      outcome = receipt === undefined ? 'failed' : 'incomplete'
+      outcome = receipt === undefined && !isOver() ? 'failed' : 'incomplete'
       const { batch } = offer
       const refused = receipt?.outcome === 'stored' ? receipt.refused : undefined
       if (batch !== undefined) {
@@ -92,7 +91,6 @@ export class Sender {
       return receipt
     } catch (err) {
       log('%s did not take values of group %s - %e', to, offer.group, err)
-      if (err instanceof UnsupportedProtocolError) return DECLINED
       return err instanceof GroupNotFoundError ? DEFERRED : undefined
     }
   }
@@ -111,6 +109,7 @@ export class Sender {
         throw new Error('the offer has ended')
       }
       const maxBytes = Math.max(MIN_BATCH_BYTES, WINDOW_BYTES / (1 + this.#offers.size))
+      offer.transfer.group.hasSent = true
       batch = offer.batch = offer.transfer.snapshot.next(clock.now(), maxBytes)
     }
     return {

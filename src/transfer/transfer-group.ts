@@ -10,6 +10,7 @@ import type { View } from '../cluster/view.js'
 import type { GroupParts } from '../group/peers.js'
 import type { Pulled } from '../rpc/messages/transfer.js'
 import type { Network } from '../rpc/network.js'
+import type { InquiryState } from '../store/lease.js'
 import type { Clock } from '../util/clock.js'
 
 export interface GroupContext {
@@ -38,6 +39,10 @@ export class TransferGroup {
   doubtSince = Infinity
   /** Counts the values that came from other members, replicas or the folder instead of the loader. */
   takenOver = 0
+  /** Another member has announced `copies: 2`, or has sent replicas. */
+  isReplicatedElsewhere = false
+  /** This member has given values to others, which may have copies or replicas from it. */
+  hasSent = false
   readonly #context: GroupContext
   readonly #group: GroupParts
   #wasAlone: boolean
@@ -51,6 +56,11 @@ export class TransferGroup {
     this.settings = group.settings
     this.history = new RingHistory(context.view.self)
     this.#wasAlone = context.view.size <= 1
+  }
+
+  /** At how many members a value may be found. The setting of its owner decides, not this member's. */
+  get copies (): 1 | 2 {
+    return this.isReplicatedElsewhere ? 2 : this.settings.copies
   }
 
   /** This member may have gained keys, whose values any member of the recent rings may hold. */
@@ -77,6 +87,7 @@ export class TransferGroup {
     const { view, clock } = this.#context
     const before = this.history.current
     const ring = view.ringOf(this.name).current
+    this.isReplicatedElsewhere ||= view.ringOf(this.name).termsElsewhere()?.copies === 2
     if (ring === before && !hasJoined) return false
     const wasOnlyOwner = before.peers.every(({ id }) => id === view.self)
     this.history.record(ring, clock.now(), hasJoined || wasOnlyOwner)
@@ -86,22 +97,19 @@ export class TransferGroup {
     const keepsKeys = !hasJoined && ring.keepsKeys(view.self, before)
     if (!keepsKeys) this.#expectValues()
     this.#reassign(ring, this.mayHaveMoving && before.peers.some(({ id }) => !view.has(id)))
-    this.mayHaveMoving ||= view.size > 1 && (!keepsKeys || this.settings.copies === 2)
+    this.mayHaveMoving ||= view.size > 1 && (!keepsKeys || this.copies === 2)
     return true
   }
 
-  /** The others were asked what members that have gone had removed. @param isComplete - they have reported all of it */
-  resolveDoubt (isComplete: boolean): void {
+  /** The others were asked what members that have gone had removed. */
+  resolveDoubt (inquiry: InquiryState): void {
     if (this.doubtSince === Infinity && this.memory.count('replica') === 0) return
     this.receivers = undefined
-    this.#reassign(this.history.current, true, isComplete)
+    this.#reassign(this.history.current, true, inquiry)
   }
 
-  /**
-   * @param mayDoubt - the store must report its values in doubt at once
-   * @param isNotified - see {@link resolveDoubt}; undefined = the others have not been asked
-   */
-  #reassign (ring: HashRing, mayDoubt: boolean, isNotified?: boolean): void {
+  /** @param mayDoubt - the store must report its values in doubt at once */
+  #reassign (ring: HashRing, mayDoubt: boolean, inquiry: InquiryState = 'pending'): void {
     const { view, network, hasLeft } = this.#context
     const { memory } = this
     // nobody notifies a member that is alone of removals, so it must hear from a new owner before it serves its values
@@ -116,9 +124,9 @@ export class TransferGroup {
       lease: id => network.peer(id).lease,
       isSought: id => !wasAlone && network.peer(id).isSought === true,
       hasLeft,
-      isNotified: since => {
-        if (isNotified === undefined) this.doubtSince = Math.min(this.doubtSince, since)
-        return isNotified
+      inquire: since => {
+        if (inquiry === 'pending') this.doubtSince = Math.min(this.doubtSince, since)
+        return inquiry
       }
     })
     if (mayDoubt) memory.sweep()

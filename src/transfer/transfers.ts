@@ -71,10 +71,12 @@ export class Transfers {
       fetch: (keys, now, stalled) => previous.fetch(keys, now, stalled),
       serve: (request, now) => previous.serve(request, now),
       stored: key => { this.#replication.stored(group, key) },
-      replicated: key => this.#replication.replicated(group, key),
+      backupsOf: key => this.#replication.backupsOf(group, key),
+      keep: (from, newValue) => this.#receiver.keep(group, from, newValue),
+      replicated: (key, keptBy) => this.#replication.replicated(group, key, keptBy),
       configured: () => { this.#replication.ringChanged(group) },
       get takenOver () { return group.takenOver },
-      get hasAnswered () { return previous.hasAnswered || group.settings.copies === 2 }
+      get hasAnswered () { return group.hasSent }
     }
   }
 
@@ -107,6 +109,7 @@ export class Transfers {
   onJoin (id: string): void {
     const { network, groups } = this.#context
     this.#receiver.onJoin(id)
+    this.#replication.onJoin(id)
     // this node may serve values whose keys go to the new member only while it is in contact with that member
     void network.peer(id).touch().then(() => { for (const { memory } of groups()) memory.inTouch() })
   }

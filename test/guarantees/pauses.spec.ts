@@ -36,7 +36,6 @@ describe('a process that was paused', () => {
     const { a } = await cluster.group({ load: new CountingOrigin().load })
     const key = cluster.key('a')
     await a.get(key)
-    await cluster.kill('c')
     cluster.stall(MAX_STANDSTILL)
     expect([a.peek(key), await a.get(key)]).to.deep.equal([undefined, 'v1'])
     cluster.isolate('b')

@@ -57,7 +57,7 @@ describe('a store keeps its values when a function wakes', () => {
       first.core.network.peer(store.id).endStreams(new ConnectionLostError('the cable was cut'))
       await cluster.done(first.core.network.peer(store.id).connect())
       await cluster.run(2 * SETTLED)
-      expect([store.sees(), first.core.coherence.catchUp.drops, store.group.stats().items]).to.deep.equal([first.sees(), 0, KEYS.length])
+      expect([store.sees(), first.core.coherence.catchUp.emptiedAt, store.group.stats().items]).to.deep.equal([first.sees(), -Infinity, KEYS.length])
     })
   }
 

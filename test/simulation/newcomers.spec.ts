@@ -48,7 +48,7 @@ describe('where logs of removals are full', () => {
     const [a, b, c, first, second] = cluster.nodes
     cluster.start(a, b, c)
     await cluster.run(SETTLED)
-    await overflowLog(cluster, a)
+    for (const remover of [a, b]) await overflowLog(cluster, remover)
     await cluster.done(a.group.getMany(KEYS))
     await cluster.run(90_000)
     const heal = cluster.cut([a, b, c], [first, second])
@@ -57,7 +57,7 @@ describe('where logs of removals are full', () => {
     await cluster.run(1_000)
     heal()
     await cluster.run(15_000)
-    expect(first.core.coherence.catchUp.drops + second.core.coherence.catchUp.drops, 'they cannot know that their own values are good').to.be.above(0)
+    expect(Math.max(...[first, second].map(({ core }) => core.coherence.catchUp.emptiedAt)), 'they cannot know that their own values are good').to.be.above(0)
     for (const old of [a, b, c]) await cluster.done(old.leave())
     const loads = (): number => first.group.stats().loads + second.group.stats().loads
     const before = loads()

@@ -1,6 +1,6 @@
 // Many runs from the command line: npm run simulate -- coherence --from 0 --count 100000
 // One of them, with its trace: npm run simulate -- coherence --seed 17
-// With --makers load, loadMany or callers, all groups get their values in that way. With --kind faults, deploys, crashes, restarts, firewalls or islands, that befalls them.
+// With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, faults, deploys, crashes, restarts, firewalls or islands, that befalls them.
 
 import { parseArgs } from 'node:util'
 import { simulate } from '../support/sim/simulate.js'

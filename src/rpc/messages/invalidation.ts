@@ -8,7 +8,8 @@ import type { FieldReader } from '../wire/field-reader.js'
 import type { FieldWriter } from '../wire/field-writer.js'
 import { HEAD_BYTES, readBytes, readKeys, readTags, ttlCode, ttlOf, writeKeys, writeTags } from '../wire/frames.js'
 import { namesOf, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../wire/removal.js'
-import { DIGEST, DONE, readTicket, type FrameBody, type Message } from './message.js'
+import { numbers, oneOf, struct, whole } from './layout.js'
+import { DIGEST, DONE, WHETHER, answer, readTicket, type FrameBody, type Message } from './message.js'
 
 /** Asks a member to carry out a removal. It answers when all others have acknowledged. */
 export const REMOVE: Message<Announced & { readonly hop: Hop }, number> = {
@@ -68,6 +69,27 @@ export const INVALIDATE: Message<Announced, void> = {
   quota: 'removals',
   reachesGivenUp: true,
   subject: ({ removal: { group } }) => ({ group })
+}
+
+/** An {@link INVALIDATE} that brings the new value of a set. The answer says whether the member has kept the value. */
+export const REPLACE: Message<Setting, boolean> = {
+  ...SET,
+  name: 'replace',
+  type: 55,
+  answer: WHETHER,
+  quota: 'removals',
+  isSince14: true
+}
+
+/** Asks the sender of a set whether its caller still waits for it. */
+export const IS_AWAITED: Message<Ticket, boolean> = {
+  name: 'is_awaited',
+  type: 56,
+  ...whole,
+  answer: WHETHER,
+  quota: 'removals',
+  reachesGivenUp: true,
+  isSince14: true
 }
 
 const asExpiry = <T extends Announced>(announced: T): T => ({
@@ -136,8 +158,8 @@ export const MISSED: FrameBody<Announced[] | 'all'> = {
 /** A longer absence is sent as this value: the answer is "everything" anyway. */
 const MAX_ELAPSED = 0xffffffff
 
-/** Asks for the removals that this node may have missed while it was out of touch for the given milliseconds. */
-export const CATCH_UP: Message<number, Announced[] | 'all'> = {
+/** The {@link CATCH_UP} of version 0.2. */
+export const LEGACY_CATCH_UP: Message<number, Announced[] | 'all'> = {
   name: 'catch_up',
   type: 6,
   // round up: hearing of a removal twice does no harm
@@ -147,6 +169,39 @@ export const CATCH_UP: Message<number, Announced[] | 'all'> = {
   quota: 'removals',
   isUrgent: true,
   reachesGivenUp: true
+}
+
+/** What a member knows of the time in which another one was out of contact. */
+export interface Report {
+  /** 'all' = the member does not even remember the tickets of all removals of that time. */
+  readonly missed: Announced[] | 'all'
+  /** The removals of that time of which it remembers only the ticket. */
+  readonly forgotten: readonly Ticket[]
+  /** For how many milliseconds it has been a witness: it has run, and has not lost track of the removals. */
+  readonly witnessedFor: number
+  /** It was frozen itself, and has not caught up yet. */
+  readonly isResyncing: boolean
+}
+
+/** Asks for the removals that this node may have missed while it was out of contact for the given milliseconds. */
+export const CATCH_UP: Message<number, Report> = {
+  ...LEGACY_CATCH_UP,
+  type: 57,
+  answer: answer({
+    ...struct<Report>({ missed: MISSED, forgotten: numbers, witnessedFor: whole, isResyncing: oneOf([false, true]) }),
+    maxBytes: 2 * MAX_MISSED_BYTES
+  }),
+  isSince14: true
+}
+
+/** Asks which of some removals a member had heard of `ago` milliseconds ago. */
+export const HEARD: Message<{ readonly ago: number, readonly tickets: readonly Ticket[] }, Ticket[]> = {
+  name: 'heard',
+  type: 58,
+  ...struct({ ago: whole, tickets: numbers }),
+  maxBytes: MAX_REMOVAL_BYTES,
+  answer: answer(numbers),
+  isSince14: true
 }
 
 // ---- removals ----

@@ -40,6 +40,9 @@ export function list<T> (count: Layout<number>, item: Layout<T>): Layout<T[]> {
   }
 }
 
+/** A list of tickets, or of other whole numbers. */
+export const numbers: Layout<number[]> = list(u32, whole)
+
 /** An object, whose fields travel in the order of `layouts`. Only the last one may return bytes to send after them. */
 export function struct<T> (layouts: { [Name in keyof T]: Layout<T[Name]> }): Layout<T> {
   const names = Object.keys(layouts) as Array<keyof T>

@@ -2,7 +2,7 @@
 
 import { MAX_NAME_BYTES } from '../../util/constants.js'
 import { readKeys, writeKeys } from '../wire/frames.js'
-import { f64, list, oneOf, shortText, struct, u32, whole } from './layout.js'
+import { f64, numbers, oneOf, shortText, struct, whole } from './layout.js'
 import { DONE, WHETHER, answer, done, type Message } from './message.js'
 import type { Lease } from '../../store/lease.js'
 import type { Ticket } from '../wire/removal.js'
@@ -13,8 +13,6 @@ import type { Ticket } from '../wire/removal.js'
 //             sender ◄── PULL ── receiver
 //             sender ── the batch ──► receiver
 //   sender ◄── what was refused ── receiver
-
-const numbers = list(u32, whole)
 
 const ROLES = ['owned', 'replica'] as const
 

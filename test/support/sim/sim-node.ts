@@ -40,6 +40,8 @@ export interface SimNodeInit {
   options: Partial<GroupOptions<Versioned>>
   /** @default 'load' */
   makers?: Makers
+  /** It has weight 0. @default false */
+  isClient?: boolean
   /** It may take the place of one that stops. @default false */
   isUnnamed?: boolean
   rpcTimeout: number
@@ -87,7 +89,7 @@ export class SimNode implements Host {
   mostQueued = 0
   /** What the last hand-over reported at its end. */
   lastHandOver: { offered: number, taken: number } | undefined
-  readonly #addGroup: Member['addGroup']
+  readonly addCacheGroup: Member['addGroup']
   /** By key, or '' for all of them. */
   readonly #invalidatedAt = new Map<string, number>()
   readonly #trace: Trace
@@ -96,7 +98,7 @@ export class SimNode implements Host {
   #hasLooked = false
   #held: Array<{ task: () => void, cause: Cause }> = []
 
-  constructor ({ network, id, name, origin, options, makers = 'load', isUnnamed = false, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
+  constructor ({ network, id, name, origin, options, makers = 'load', isClient = false, isUnnamed = false, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
     this.network = network
     this.id = id
     this.name = name
@@ -104,7 +106,7 @@ export class SimNode implements Host {
     this.#trace = trace
     this.clock = new SimClock(network.scheduler, this, Math.floor(random() * 1e6), skew)
     this.transport = new SimTransport(this)
-    const onlyAsks = makers === 'others' && Number(name.slice(1)) % 2 === 1
+    const onlyAsks = isClient || (makers === 'others' && Number(name.slice(1)) % 2 === 1)
     const loaders: Record<Makers, GroupOptions<Versioned>> = {
       load: { load: (key, context) => origin.load(this, key, context) },
       loadMany: { loadMany: (keys, context) => origin.loadMany(this, keys, context) },
@@ -136,7 +138,7 @@ export class SimNode implements Host {
     this.core = member.core
     this.membership = member.membership
     this.#kept = member.folder
-    this.#addGroup = member.addGroup
+    this.addCacheGroup = member.addGroup
     const { cacheGroup, group } = member.addGroup('g', groupOptions)
     this.cacheGroup = cacheGroup
     this.group = group
@@ -149,7 +151,7 @@ export class SimNode implements Host {
 
   /** Adds a group beside the one that the simulation checks. Call it before the node starts. */
   addGroup<V> (name: string, options: GroupOptions<V>): Group<V> {
-    return this.#addGroup(name, options).group
+    return this.addCacheGroup(name, options).group
   }
 
   /** It runs, and takes part. */

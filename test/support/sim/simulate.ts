@@ -6,6 +6,7 @@ import { Faults } from './faults.js'
 import { IDS } from './ids.js'
 import { withoutStacks } from './no-stacks.js'
 import { Origin } from './origin.js'
+import { OverlapsRun } from './overlaps.js'
 import { placesOf, planOf, withFirewalls, withMakers } from './plan.js'
 import { Scheduler } from './sim-clock.js'
 import { SimMachine } from './sim-machine.js'
@@ -47,27 +48,32 @@ export interface Outcome {
   trace: readonly string[]
   hash: number
   events: number
-  plan: Plan
-  counts: Checker['counts']
-  sum: { gets: number, mainHits: number, hotHits: number, joined: number, loads: number, takenOver: number, peerGets: number, serverGets: number, had: number, again: number }
+  plan: object
+  counts: Record<string, number>
+  sum: Record<string, number>
 }
 
 export interface SimulateOptions {
   isTraced?: boolean
   /** How patient members are with each other. */
   timing?: TimingPreset
-  /** What befalls the cluster. @default by the seed: one in three are 'deploys' */
-  kind?: PlanKind
+  /** What befalls the cluster. @default by the seed: two in five are 'overlaps', and one in five 'deploys' */
+  kind?: PlanKind | 'overlaps'
   /** @default by the seed: in half of them a loader for each key */
   makers?: Makers
+}
+
+function kindOf (seed: number): PlanKind | 'overlaps' {
+  if (seed % 5 >= 3) return 'overlaps'
+  return seed % 3 === 0 ? 'deploys' : 'faults'
 }
 
 function makersOf (seed: number): Makers {
   return seed % 2 === 0 ? 'load' : seed % 4 === 1 ? 'loadMany' : 'callers'
 }
 
-export async function simulate (seed: number, { isTraced = false, timing = 'lan', kind = seed % 3 === 0 ? 'deploys' : 'faults', makers = makersOf(seed) }: SimulateOptions = {}): Promise<Outcome> {
-  const run = new Run(seed, isTraced, timing, kind, makers)
+export async function simulate (seed: number, { isTraced = false, timing = 'lan', kind = kindOf(seed), makers = makersOf(seed) }: SimulateOptions = {}): Promise<Outcome> {
+  const run = kind === 'overlaps' ? new OverlapsRun(seed, isTraced) : new Run(seed, isTraced, timing, kind, makers)
   await withoutStacks(isTraced, () => run.go())
   return run.outcome()
 }

@@ -19,13 +19,6 @@ function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & { groups: { 
 }
 
 describe('catching up with a member', () => {
-  it('applies the reported removals in their order', async () => {
-    const { network, learnt, catchUp } = start()
-    network.onCatchUp = async () => [announced(keys('k', 'l')), announced({ kind: 'tag', group: 'other', tag: 't' }), announced(keys('m'))]
-    await catchUp.after('b', 5)
-    expect(learnt).to.deep.equal(['k,l', 'tag t', 'm'])
-  })
-
   it('drops everything when it cannot say', async () => {
     const { network, groups, catchUp } = start()
     network.onCatchUp = async () => 'all'
@@ -76,20 +69,6 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal([`catch-up b ${2 * LEASE}`, `catch-up c ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
   })
 
-  it('asks a peer that nobody had named when it took over values for all that is remembered, however soon they meet', async () => {
-    const { clock, network, catchUp } = start()
-    catchUp.start()
-    catchUp.onJoin('b')
-    clock.jump(100)
-    await catchUp.with('before')
-    catchUp.onTakeOver()
-    for (const id of ['c', 'after']) {
-      catchUp.onJoin(id)
-      await catchUp.with(id)
-    }
-    expect(network.done).to.deep.equal(['catch-up before 100', 'catch-up c 100', `catch-up after ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
-  })
-
   it('drops its values where that peer remembers too little, and then asks it for the time since its own start', async () => {
     const { clock, network, catchUp } = start()
     const answers = ['all' as const]
@@ -100,7 +79,7 @@ describe('catching up with a member', () => {
     catchUp.onTakeOver()
     for (const id of ['late', 'later']) await catchUp.with(id)
     expect(network.done.filter(line => line.startsWith('catch-up'))).to.deep.equal([`catch-up late ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`, 'catch-up late 100', 'catch-up later 100'])
-    expect(catchUp.drops).to.equal(1)
+    expect(catchUp.emptiedAt).to.equal(100)
   })
 
   it('asks for all the time without contact although it has dropped everything meanwhile: what it took over since may be older', async () => {

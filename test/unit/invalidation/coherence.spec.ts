@@ -4,12 +4,11 @@ import { expect } from 'chai'
 import type { Coherence } from '../../../src/invalidation/coherence.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/constants.js'
 import { heldMemory } from '../../stress/fuzz/memory.js'
-import { FakeClock } from '../../support/fake-clock.js'
+import type { FakeClock } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'
 import { announced, keys } from './fake-network.js'
 import { fixture } from './fixture.js'
 import type { FakeNetwork } from './fake-network.js'
-import type { Announced, NewValue } from '../../../src/rpc/wire/removal.js'
 
 const FROZEN = 10_000
 
@@ -167,43 +166,6 @@ describe('a process that wakes', () => {
     expect(network.done.filter(what => what.startsWith('ping')).length).to.equal(2)
     expect(clock.timers).to.equal(0)
   })
-})
-
-const NEW_VALUE: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
-
-/** Whose process stands still: no timer runs meanwhile. */
-class Freezing extends FakeClock {
-  slept = 0
-
-  override now (): number {
-    return super.now() + this.slept
-  }
-}
-
-describe('a set that waits at a frozen owner', () => {
-  const cases: Array<[string, () => Promise<Announced[] | 'all'>, boolean]> = [
-    ['is stored when nobody else has completed it', async () => [], true],
-    ['is not stored when another owner has completed it meanwhile', async () => [{ ticket: 7, removal: keys('k') }], false],
-    ['is not stored when too much was missed to say', async () => 'all', false],
-    ['is not stored when nobody can be asked', () => Promise.reject(new Error('no answer')), false]
-  ]
-  for (const [what, onCatchUp, isStored] of cases) {
-    it(what, async () => {
-      const clock = new Freezing()
-      const { network, group, coherence } = fixture(['me', 'b'], clock)
-      network.onCatchUp = onCatchUp
-      coherence.start()
-      clock.slept = MAX_STANDSTILL + 1
-      const setting = { ticket: 7, newValue: NEW_VALUE, hop: 'owner' } as const
-      const served = coherence.sets.set(setting)
-      // for so long it goes on asking
-      await clock.advance(CATCH_UP_TIMEOUT)
-      await served
-      expect(network.done[0]).to.equal(`catch-up b ${MAX_STANDSTILL + 1}`)
-      expect(group.done.includes('store k')).to.equal(isStored)
-      coherence.stop()
-    })
-  }
 })
 
 describe('a removal in progress when the node stops', () => {

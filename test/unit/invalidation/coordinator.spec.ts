@@ -3,7 +3,7 @@ import { digestOf } from '../../../src/invalidation/notifier.js'
 import { LEASE, MAX_STANDSTILL } from '../../../src/util/constants.js'
 import { GroupNotFoundError } from '../../../src/base/errors.js'
 import { settled } from '../../support/fake-clock.js'
-import { rejection, thrownBy } from '../../support/thrown.js'
+import { rejection } from '../../support/thrown.js'
 import { keys, watch } from './fake-network.js'
 import { fixture } from './fixture.js'
 import type { Fixture } from './fixture.js'
@@ -12,7 +12,7 @@ import type { NewValue } from '../../../src/rpc/wire/removal.js'
 
 const start = (...ring: string[]): Fixture => fixture(ring)
 
-const mayBeRemoved = (log: RemovalLog, key: string, since: number): boolean => !log.isCurrent('g', key, [], since, new Set())
+const mayBeRemoved = (log: RemovalLog, key: string, since: number): boolean => !log.isCurrent('g', key, [], since, () => false)
 
 const newValue: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
 
@@ -27,7 +27,7 @@ describe('an owner that is asked to remove', () => {
     await clock.advance(MAX_STANDSTILL)
     expect(await digest).to.equal(digestOf(['me', 'b']))
     expect([...new Set(network.done)]).to.deep.equal(['notify b 7', 'notify c 7', 'cut c'])
-    expect(log.missedIn(0)).to.deep.equal([{ ticket: 7, removal: keys('k') }])
+    expect(log.missedIn(0).missed).to.deep.equal([{ ticket: 7, removal: keys('k') }])
     expect(log.has(7)).to.equal(true)
   })
 
@@ -92,21 +92,21 @@ describe('an owner that is asked to set', () => {
       await settled()
       await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     }
-    expect(await coordinator.set({ ticket: 7, newValue, hop: 'owner' })).to.equal(digestOf(['me', 'b']))
-    expect(group.done).to.deep.equal(['invalidate k', 'store k'])
+    expect(await coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all')).to.equal(digestOf(['me', 'b']))
+    expect(group.done).to.deep.equal(['invalidate k', 'store k', 'invalidate copies k'])
   })
 
   it('stores once when it is asked twice', async () => {
     const { group, coordinator } = start('me', 'b')
-    await Promise.all([coordinator.set({ ticket: 7, newValue, hop: 'owner' }), coordinator.set({ ticket: 7, newValue, hop: 'owner' })])
+    await Promise.all([coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all'), coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all')])
     expect(group.done).to.deep.equal(['invalidate k', 'store k'])
   })
 
   it('but is not, in its own view, passes it on, once', async () => {
     const { network, group, coordinator } = start('b', 'me')
-    expect(await coordinator.set({ ticket: 7, newValue, hop: 'owner' })).to.equal(0)
+    expect(await coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all')).to.equal(0)
     expect([network.done, group.done]).to.deep.equal([['set b forwarded k'], []])
-    await coordinator.set({ ticket: 8, newValue, hop: 'forwarded' })
+    await coordinator.set({ ticket: 8, newValue, hop: 'forwarded' }, 'all')
     expect(group.done).to.deep.equal(['invalidate k', 'store k', 'invalidate copies k'])
   })
 
@@ -114,7 +114,7 @@ describe('an owner that is asked to set', () => {
     const { group, coordinator } = start('me', 'b')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     await coordinator.onNotified('b', { ticket: 8, removal: keys('another') })
-    await coordinator.set({ ticket: 7, newValue, hop: 'owner' })
+    await coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all')
     expect(group.done.at(-1)).to.equal('store k')
   })
 
@@ -123,25 +123,14 @@ describe('an owner that is asked to set', () => {
       const { network, group, coordinator } = start('me', 'b')
       await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
       await coordinator.onNotified('b', { ticket: 8, removal })
-      expect(await coordinator.set({ ticket: 7, newValue: { ...newValue, tags: ['t'] }, hop: 'owner' })).to.equal(digestOf(network.ring))
+      expect(await coordinator.set({ ticket: 7, newValue: { ...newValue, tags: ['t'] }, hop: 'owner' }, 'all')).to.equal(digestOf(network.ring))
       expect(group.done).to.not.include('store k')
     })
   }
 
-  it('stores nothing when others have completed the set without it: what it would store may have been removed since', async () => {
-    const { network, group, coordinator, missed } = start('me', 'b')
-    missed.apply([{ ticket: 7, removal: keys('k') }], 'b')
-    group.done.length = 0
-    await coordinator.set({ ticket: 7, newValue, hop: 'owner' })
-    expect(group.done).to.not.include('store k')
-    await coordinator.set({ ticket: 8, newValue, hop: 'owner' })
-    expect(group.done).to.include('store k')
-    expect(network.done).to.include('notify b 8')
-  })
-
-  it('says so when it does not have the group', () => {
+  it('says so when it does not have the group', async () => {
     const { coordinator } = start('me')
-    expect(thrownBy(() => coordinator.set({ ticket: 7, newValue: { ...newValue, group: 'unknown' }, hop: 'owner' }))).to.be.instanceOf(GroupNotFoundError)
+    expect(await rejection(coordinator.set({ ticket: 7, newValue: { ...newValue, group: 'unknown' }, hop: 'owner' }, 'all'))).to.be.instanceOf(GroupNotFoundError)
   })
 })
 
@@ -150,17 +139,6 @@ describe('a member that is notified of a removal', () => {
     const { network, group, coordinator } = start('b', 'me', 'c')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect([group.done, network.done]).to.deep.equal([['invalidate k'], []])
-  })
-
-  it('ends its streams to holders that are no members, unless they are notified', async () => {
-    const { network, coordinator } = start('b', 'me', 'c')
-    network.held.set('x', Infinity)
-    network.strangers.add('x')
-    await coordinator.remove(7, keys('k'), 'forwarded')
-    expect(network.done).to.have.members(['notify b 7', 'notify c 7', 'notify x 7'])
-    network.done.length = 0
-    await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
-    expect(network.done).to.deep.equal(['part with x'])
   })
 
   it('ends its streams to those who are not notified, before it acknowledges, once for each removal', async () => {
@@ -175,25 +153,6 @@ describe('a member that is notified of a removal', () => {
     expect(network.done).to.deep.equal(['part with x', 'part with x'])
   })
 
-  it('late, with many others, notifies the owner only of those that the owner has not heard of', async () => {
-    const { network, missed } = start('b', 'me', 'c')
-    const reported = Array.from({ length: 200 }, (_, i) => ({ ticket: i, removal: keys(`k${i}`) }))
-    network.onCatchUp = async () => reported.slice(1)
-    missed.apply(reported, 'c')
-    await settled()
-    expect(network.done.map(what => what.replace(/ \d{2,}$/, ''))).to.deep.equal(['catch-up b', 'notify b 0'])
-  })
-
-  it('late notifies all that have not heard of it, where it may concern keys of theirs', async () => {
-    for (const removal of [{ kind: 'tag', group: 'g', tag: 't' }, { kind: 'all', group: 'g' }] as const) {
-      const { network, missed } = start('b', 'me', 'c', 'd')
-      network.onCatchUp = async id => id === 'b' ? [{ ticket: 7, removal }] : []
-      missed.apply([{ ticket: 7, removal }], 'c')
-      await settled()
-      expect(network.done.map(what => what.replace(/ \d{2,}$/, ''))).to.have.members(['catch-up b', 'catch-up d', 'notify d 7'])
-    }
-  })
-
   it('late passes it on to the owner, unless the owner reported it, and, as the owner, to those who have copies from it', () => {
     const { network, missed } = start('b', 'me', 'c')
     missed.apply([{ ticket: 7, removal: keys('k') }], 'c')
@@ -206,26 +165,6 @@ describe('a member that is notified of a removal', () => {
     for (const id of ['b', 'c']) mine.network.held.set(id, Infinity)
     mine.missed.apply([{ ticket: 7, removal: keys('k') }], 'c')
     expect(mine.network.done).to.deep.equal(['notify b 7'])
-  })
-
-  it('invalidates again what was removed after a value that came to be set late', async () => {
-    const { group, coordinator, missed } = start('me', 'b')
-    await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
-    await coordinator.set({ ticket: 7, newValue, hop: 'owner' })
-    expect(group.done.at(-1)).to.equal('store k')
-    missed.apply([{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }], 'b')
-    expect(group.done.at(-1)).to.equal('invalidate k')
-  })
-
-  it('does not invalidate a newer value when these two are reported once more', async () => {
-    const { group, coordinator, missed } = start('me', 'b')
-    await coordinator.onNotified('b', { ticket: 8, removal: keys('k') })
-    await coordinator.set({ ticket: 7, newValue, hop: 'owner' })
-    const reported = [{ ticket: 7, removal: keys('k') }, { ticket: 8, removal: keys('k') }]
-    missed.apply(reported, 'b')
-    const done = [...group.done]
-    missed.apply(reported, 'b')
-    expect(group.done).to.deep.equal(done)
   })
 
   it('notifies the owner on its ring before it acknowledges, if that is not the sender', async () => {

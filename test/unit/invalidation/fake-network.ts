@@ -11,7 +11,7 @@ import type { Announced, Hop, Removal, NewValue, Ticket } from '../../../src/rpc
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
-type RemovalPeer = Pick<Peer, 'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'call' | 'reached' | 'avoid' | 'endStreams'>
+type RemovalPeer = Pick<Peer, 'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams'>
 
 export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
   readonly version = 0
@@ -61,6 +61,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       peerId: PEER_ID,
       lease: this.leases.get(id),
       lastContact: this.contacts.get(id),
+      notifiedUntil: this.held.get(id) ?? -Infinity,
       isGone: this.gone.has(id),
       call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,
       reached: () => { this.done.push(`retry ${id}`) },
@@ -85,7 +86,8 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
         return this.onNotify(id)
       case 'catch_up':
         this.done.push(`catch-up ${id} ${question as number}`)
-        return this.onCatchUp(id)
+        return { missed: await this.onCatchUp(id), forgotten: [], witnessedFor: Infinity, isResyncing: false }
+      case 'is_awaited': return true
       case 'remove':
       case 'set': {
         const notified = removal ?? keys(newValue?.key ?? '')
@@ -114,11 +116,12 @@ export const keys = (...keys: string[]): Removal => ({ kind: 'keys', group: 'g',
 export class FakeGroup implements InvalidatedGroup {
   readonly done: string[] = []
   hasAnswered = true
+  isBuilt = true
+  transfer = { backupsOf: () => [], keep: () => false, replicated: async () => {} }
 
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
-  replicated (): undefined {}
-
+  doubtOwner (): void {}
   store ({ key }: NewValue): void { this.done.push(`store ${key}`) }
   detachAll (): void { this.done.push('detach all') }
 }

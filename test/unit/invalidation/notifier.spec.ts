@@ -37,7 +37,7 @@ describe('notifying members of a removal', () => {
     const notified = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
     const watched = watch(notified)
     await clock.advance(MAX_STANDSTILL)
-    expect(network.done.at(-1)).to.equal('cut b')
+    expect(network.done).to.include('cut b')
     await clock.advance(2_999 - MAX_STANDSTILL)
     expect(watched.isOver).to.equal(false)
     await clock.advance(1)

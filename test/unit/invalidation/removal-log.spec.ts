@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { Part, RemovalLog } from '../../../src/invalidation/removal-log.js'
+import { RemovalLog } from '../../../src/invalidation/removal-log.js'
 import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/constants.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { announced, keys, textOf } from './fake-network.js'
@@ -12,8 +12,8 @@ function start (): { clock: FakeClock, log: RemovalLog, missed: (elapsed: number
     clock,
     log,
     missed: elapsed => {
-      const removals = log.missedIn(elapsed)
-      return removals === 'all' ? 'all' : removals.map(({ removal }) => textOf(removal))
+      const { missed: removals, forgotten } = log.missedIn(elapsed)
+      return removals === 'all' || forgotten.length > 0 ? 'all' : removals.map(({ removal }) => textOf(removal))
     }
   }
 }
@@ -23,7 +23,7 @@ const many = (count: number): Removal => keys(...Array.from({ length: count }, (
 describe('the log of removals', () => {
   it('has nothing to report when nothing was removed, however long ago', () => {
     const { missed } = start()
-    expect([missed(0), missed(1e9), missed(Infinity)]).to.deep.equal([[], [], []])
+    expect([missed(0), missed(1e9), missed(2 ** 32)]).to.deep.equal([[], [], []])
   })
 
   it('reports what came in the time asked for and two leases before it, oldest first, to the millisecond', () => {
@@ -34,7 +34,7 @@ describe('the log of removals', () => {
     clock.jump(100)
     log.add(announced({ kind: 'all', group: 'g' }))
     clock.jump(MISSED_MARGIN)
-    expect(missed(Infinity)).to.deep.equal(['a', 'tag t', 'all'])
+    expect(missed(2 ** 32)).to.deep.equal(['a', 'tag t', 'all'])
     expect(missed(200)).to.deep.equal(['a', 'tag t', 'all'])
     expect(missed(199)).to.deep.equal(['tag t', 'all'])
     expect(missed(100)).to.deep.equal(['tag t', 'all'])
@@ -53,20 +53,20 @@ describe('the log of removals', () => {
     expect(missed(2)).to.have.length(2)
     log.add(announced({ kind: 'tag', group: 'g', tag: 'one too many' }))
     clock.jump(MISSED_MARGIN)
-    expect(missed(Infinity)).to.equal('all')
+    expect(missed(2 ** 32)).to.equal('all')
     expect(missed(0)).to.deep.equal(['tag one too many'])
   })
 
-  it('holds so many bytes of them, and drops the older half when it has more', () => {
+  it('holds so many bytes of them, and drops the oldest when it has more', () => {
     const { clock, log, missed } = start()
     const long = (i: number): Removal => keys(`${i}`.padEnd(65_535, '.'))
     const fitting = Math.floor(MAX_LOGGED_BYTES / (2 * 65_535))
     for (let i = 0; i < fitting; i++) log.add(announced(long(i)))
     clock.jump(1)
-    expect(missed(Infinity)).to.have.length(fitting)
+    expect(missed(2 ** 32)).to.have.length(fitting)
     log.add(announced(long(fitting)))
     clock.jump(MISSED_MARGIN)
-    expect(missed(Infinity)).to.equal('all')
+    expect(missed(2 ** 32)).to.equal('all')
     expect(missed(0)).to.have.length.within(1, fitting / 2)
   })
 
@@ -91,17 +91,6 @@ describe('the log of removals', () => {
     expect(missed(11)).to.equal('all')
   })
 
-  it('drops half when it is full, so that not every removal moves all the others', () => {
-    const { clock, log, missed } = start()
-    for (let i = 0; i <= MAX_LOGGED_REMOVALS; i++) {
-      log.add(announced(keys(`${i}`)))
-      clock.jump(1)
-    }
-    clock.jump(MISSED_MARGIN)
-    expect(missed(MAX_LOGGED_REMOVALS / 2)).to.have.length(MAX_LOGGED_REMOVALS / 2)
-    expect(missed(MAX_LOGGED_REMOVALS / 2 + 1)).to.equal('all')
-  })
-
   it('holds nothing that is much older than anybody asks for: who was away for longer gets "all"', () => {
     const { clock, log, missed } = start()
     const [old, kept] = [announced(keys('old')), announced(keys('kept'))]
@@ -110,10 +99,10 @@ describe('the log of removals', () => {
     log.add(kept)
     clock.jump(REMOVALS_KEPT_FOR / 2)
     log.add(announced(keys('next')))
-    expect(missed(Infinity)).to.deep.equal(['old', 'kept', 'next'])
+    expect(missed(2 ** 32)).to.deep.equal(['old', 'kept', 'next'])
     clock.jump(REMOVALS_KEPT_FOR / 5)
     log.add(announced(keys('last')))
-    expect(missed(Infinity)).to.equal('all')
+    expect(missed(2 ** 32)).to.equal('all')
     expect(missed(REMOVALS_KEPT_FOR)).to.deep.equal(['kept', 'next', 'last'])
   })
 })
@@ -126,7 +115,7 @@ function addAt ({ clock, log }: ReturnType<typeof start>, time: number, removal:
   return logged.ticket
 }
 
-const NOTHING = new Set<number>()
+const NOTHING = (): boolean => false
 
 describe('a value from another member', () => {
   it('is not current if its key was removed in its group, at the given time or later', () => {
@@ -149,7 +138,7 @@ describe('a value from another member', () => {
   it('is current if that member had heard of each of its removals: the newest is not enough', () => {
     const node = start()
     const tickets = Array.from({ length: 200 }, (_, i) => addAt(node, i, keys('k')))
-    const isCurrent = (heard: number[]): boolean => node.log.isCurrent('g', 'k', [], 0, new Set(heard))
+    const isCurrent = (heard: number[]): boolean => node.log.isCurrent('g', 'k', [], 0, ticket => heard.includes(ticket))
     expect([isCurrent(tickets), isCurrent(tickets.slice(1)), isCurrent(tickets.slice(0, -1))]).to.deep.equal([true, false, false])
   })
 
@@ -191,26 +180,6 @@ describe('the tickets in the log', () => {
     const { position } = node.log
     node.log.touch({ ticket: first, removal: keys('k', 'l') })
     expect([node.log.ticketsSince(0), node.log.ticketsSince(21), node.log.ticketsSince(0, position)]).to.deep.equal([[first, second], [], [first]])
-  })
-
-  it('say what this member did, and with what result', () => {
-    const node = start()
-    const { log } = node
-    const ticket = addAt(node, 0, keys('k'))
-    expect([log.has(ticket), log.partOf(ticket), log.digestOf(ticket)]).to.deep.equal([true, Part.invalidated, undefined])
-    log.setPart(ticket, Part.stored)
-    log.setDigest(ticket, 0)
-    for (let i = 0; i < 200; i++) addAt(node, 0, keys('other'))
-    expect([log.partOf(ticket), log.digestOf(ticket)]).to.deep.equal([Part.stored, 0])
-    expect([log.has(2 ** 52), log.partOf(2 ** 52), log.digestOf(2 ** 52)]).to.deep.equal([false, undefined, undefined])
-  })
-
-  it('say whether a removal of a value came later; for an unknown ticket, that one may have', () => {
-    const node = start()
-    const [earlier, set] = [addAt(node, 1, keys('a')), addAt(node, 1, keys('a', 'b'))]
-    addAt(node, 1, keys('b'))
-    node.log.touch({ ticket: earlier, removal: keys('a') })
-    expect([node.log.isLatest(set, 'g', 'a', []), node.log.isLatest(set, 'g', 'b', []), node.log.isLatest(2 ** 52, 'g', 'c', [])]).to.deep.equal([true, false, false])
   })
 
   it('are kept as long as others may report them, but no more than a limit', () => {

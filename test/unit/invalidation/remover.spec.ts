@@ -120,14 +120,6 @@ describe('removing for a caller of this node', () => {
     expect(verbs()).to.deep.equal(['remove b owner k', 'remove c owner k'])
   })
 
-  it('asks each of those that own the keys of a dead one for its own, once', async () => {
-    const { remove, network, verbs } = start('b', 'c', 'd', 'me')
-    loseOwner(network, 'c', 'd', 'me')
-    network.owner = key => network.ring[0] === 'b' || key < 'l' ? network.ring[0] : 'd'
-    await remove(keys('j', 'm', 'k', 'n', 'o'))
-    expect(verbs()).to.deep.equal(['remove b owner j,m,k,n,o', 'remove c owner j,k', 'remove d owner m,n,o'])
-  })
-
   it('gives up in the end, and names who was not reached', async () => {
     const { remove, network, clock } = start('b', 'me')
     network.onRemove = fail

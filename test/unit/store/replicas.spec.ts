@@ -24,13 +24,13 @@ describe('a replica', () => {
   })
 
   it('becomes an owned value when its owner has gone, once it is known that nothing was removed unnoticed', () => {
-    for (const [silence, isSafe, role] of [[0, undefined, 'owned'], [LEASE, undefined, 'replica'], [LEASE, true, 'owned'], [LEASE, false, undefined]] as const) {
+    for (const [silence, inquiry, role] of [[0, 'pending', 'owned'], [LEASE, 'pending', 'replica'], [LEASE, 'complete', 'owned'], [LEASE, 'incomplete', undefined]] as const) {
       const { store, clock, lease, reported } = withReplica()
       clock.jump(silence)
-      lease.isSafe = isSafe
+      lease.inquiry = inquiry
       store.reassign(ALONE)
       // the next holder gets a replica of it
-      expect([store.roleOf('k'), reported], `${silence} ms, ${isSafe}`).to.deep.equal([role, role === 'owned' ? ['k'] : []])
+      expect([store.roleOf('k'), reported], `${silence} ms, ${inquiry}`).to.deep.equal([role, role === 'owned' ? ['k'] : []])
     }
   })
 
@@ -54,7 +54,7 @@ describe('a replica', () => {
       store.reassign({ ...ring(() => 'third'), members: ['self', 'third'] })
       store.reassign({ ...ALONE, hasLeft: () => true })
       expect(store.roleOf('k')).to.equal('moving')
-      store.reassign({ ...ALONE, hasLeft: () => true, isNotified: () => isNotified })
+      store.reassign({ ...ALONE, hasLeft: () => true, inquire: () => isNotified ? 'complete' : 'incomplete' })
       expect(store.roleOf('k')).to.equal(isNotified ? 'owned' : undefined)
     }
   })

@@ -103,7 +103,7 @@ export function ring (owner: (key: string) => string | undefined, lease: (id: st
     lease,
     isSought: () => false,
     hasLeft: () => false,
-    isNotified: () => undefined
+    inquire: () => 'pending'
   }
 }
 

@@ -113,7 +113,7 @@ function handler (ways: readonly number[], held: Array<() => void>): Answerers {
     return answer(key === '' ? undefined : plain(Buffer.from(key)))
   }))
   for (const { message, answer: sample } of KINDS) {
-    if (message.type !== PING.type) answers.on(message, () => answer(sample(new Random(1)), message.type !== CATCH_UP.type))
+    if (message.type !== PING.type) answers.on(message, () => answer(sample(new Random(1)), message.name !== CATCH_UP.name))
   }
   return answers
 }

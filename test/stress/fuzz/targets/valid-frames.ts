@@ -110,7 +110,19 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
       ...(random.chance(0.5) ? { news: { door: random.text(8), events: [{ kind: random.pick(['join', 'leave', 'fail', 'dismiss'] as const), name: random.text(8), id: random.text(8), ago: random.u32() }], missing: [], holdings: [{ name: random.text(8), largest: [{ key: random.text(8), bytes: random.u32() }], beginnings: [], slow: [] }] } } : {})
     })
   },
-  CATCH_UP: { question: random => random.u32(), answer: random => random.chance(0.3) ? 'all' : random.list(5, () => announced(random)) },
+  REPLACE: { question: aSet, answer: random => random.chance(0.5) },
+  IS_AWAITED: { question: aTicket, answer: random => random.chance(0.5) },
+  HEARD: { question: random => ({ ago: random.u32(), tickets: [aTicket(random)] }), answer: random => [aTicket(random)] },
+  CATCH_UP: {
+    question: random => random.u32(),
+    answer: random => ({
+      missed: random.chance(0.3) ? 'all' : random.list(5, () => announced(random)),
+      forgotten: random.list(3, () => aTicket(random)),
+      witnessedFor: random.u32(),
+      isResyncing: random.chance(0.5)
+    })
+  },
+  LEGACY_CATCH_UP: { question: random => random.u32(), answer: random => random.chance(0.3) ? 'all' : random.list(5, () => announced(random)) },
   PING: { question: () => {}, answer: () => {} },
   ESTABLISHED: { question: random => random.text(), answer: random => random.pick(['new', 'old', 'other']) },
   NOMINATE: { question: random => random.u32(), answer: random => random.chance(0.5) },

@@ -29,6 +29,8 @@ function duringCoordinator (name: 'remove' | 'set' | 'onNotified', inside: () =>
   })
 }
 
+const missesNothing: CatchUp['with'] = async () => ({ isComplete: true, witnessSince: -Infinity, isResyncing: false })
+
 /** The owner invalidates when all others have. */
 function invalidatesLast (): () => void {
   const late: Array<() => void> = []
@@ -77,12 +79,12 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'no member catches up on missed removals',
     scenario: removals.partitionHeals,
-    apply: () => all(patch(CatchUp, 'with', () => async () => {}), patch(CatchUp, 'after', () => async () => {}))
+    apply: () => all(patch(CatchUp, 'with', () => missesNothing), patch(CatchUp, 'after', () => missesNothing))
   },
   {
     name: 'a member answers a peer before it has caught up with it',
     scenario: removals.firstMeeting,
-    apply: () => patch(CatchUp, 'with', () => async () => {})
+    apply: () => patch(CatchUp, 'with', () => missesNothing)
   },
   {
     name: 'a process that was frozen answers from memory at once',
@@ -115,6 +117,6 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a member that hears late of a clear does not notify the others',
     scenario: removals.clearIsHeardLate,
-    apply: () => patch(MissedRemovals, 'heardBy', () => async () => Object.assign(new Set<number>(), { has: () => true }))
+    apply: () => patch(MissedRemovals, 'passOn', () => async () => {})
   }
 ]

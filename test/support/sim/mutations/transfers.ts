@@ -81,7 +81,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'the lease of replicas is renewed without asking what was removed since it ended',
     scenario: transfers.holderIsBackAfterRemoval,
-    apply: renewsWithoutAsking
+    apply: () => all(renewsWithoutAsking(), patch(CatchUp, 'beforeValuesOf', () => () => undefined))
   },
   {
     name: 'a replacement catches up only on the time since its own start',
