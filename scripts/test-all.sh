@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
-# npm run test:all: every spec, the other versions of Node.js, 2,000 seeds of the simulation, and the demo.
+# npm run test:all: every spec, the other versions of Node.js, new seeds of the simulations, and the demo.
 # A step that fails does not keep the next from running. As root on Debian it first installs the programs that tests need.
 set -uo pipefail
 cd "$(dirname "$0")/.."
+
+export TEST_SEED=${TEST_SEED:-$((RANDOM * 32768 + RANDOM))}
+echo "TEST_SEED=$TEST_SEED repeats this run"
 
 failed=()
 step () {
@@ -32,9 +35,10 @@ npx --yes pnpm@12 --version && on 22 node --version && on 24 node --version && o
 npm run build || exit 1
 step node scripts/test.mjs all
 # Each in one process, which has to end by itself: what is left running shows.
-specs='node scripts/test.mjs --jobs 1 --short unit guarantees'
-step both "on 22 $specs && on 24 $specs" "on 26 $specs cluster"
-step both 'on 24 node scripts/simulate.mjs coherence --from 300 --count 1000' 'on 24 node scripts/simulate.mjs coherence --kind crashes --from 60 --count 1000'
+specs='node scripts/test.mjs --jobs 1 --short'
+step both "on 22 $specs unit guarantees && on 24 $specs unit guarantees" "on 26 $specs unit guarantees cluster"
+simulate () { on 24 node scripts/simulate.mjs "$@" --from "$TEST_SEED"; }
+step both 'simulate coherence --count 400' 'simulate coherence --kind crashes --count 250 && simulate membership --count 250'
 step npm run demo -- --seconds 12
 
 printf '\nin %d s\n' "$SECONDS"

@@ -2,6 +2,7 @@
 
 import { spawnSync } from 'node:child_process'
 import { readdirSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { FLAGS, compile } from './compile.mjs'
@@ -11,8 +12,11 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const WITHOUT_LONG = ['--fgrep', '[long]', '--invert']
 /** Of the tests with real processes, only those with this in their title run in `gate`: one for each guarantee in the README. */
 const ONLY_GATE = ['--fgrep', '[gate]']
-/** The longest first, so that all cores are busy to the end. */
-const QUICK = ['simulation', 'cluster', 'guarantees', 'unit']
+/**
+ * The specs in virtual time, the unit tests, and one with real processes. The longest come first, so that all cores
+ * are busy to the end.
+ */
+const QUICK = ['cluster/smoke', 'simulation', 'guarantees', 'unit']
 /** Clusters of processes that measure time: one file at a time. */
 const PROCESSES = 'processes'
 /** .mocharc.json is for single specs, with tsx. Next to other work, what takes seconds may take a minute. */
@@ -23,29 +27,33 @@ const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encodi
 
 const SETS = {
   quick: () => {
-    // the number of seeds for each simulation
-    process.env.SEEDS ??= '60'
-    mocha(QUICK, WITHOUT_LONG)
+    // the number of runs of each random simulation, and of each scripted scenario
+    process.env.SEEDS ??= '10'
+    process.env.SCENARIO_SEEDS ??= '1'
+    // These specs hardly wait, and each further process has to load and compile the code again.
+    mocha(QUICK, WITHOUT_LONG, Number(values.jobs ?? Math.min(availableParallelism(), 4)))
   },
   gate: () => {
-    mocha(['package'], [...WITHOUT_LONG, '--ignore', `${compiled}/test/package/*/*`])
+    process.env.SEEDS ??= '60'
+    mocha(['simulation/coherence', 'cluster', 'package'], [...WITHOUT_LONG, '--ignore', `${compiled}/test/package/*/*`])
     processes(ONLY_GATE)
   },
   all: () => {
+    process.env.SEEDS ??= '60'
     // The package's frameworks come last: their servers wait for each other only as long as a page usually takes.
-    mocha([...new Set([...QUICK, ...folders])].filter(name => name !== PROCESSES && name !== 'package').concat('package'))
+    mocha(['simulation', ...folders].filter(name => name !== PROCESSES && name !== 'package').concat('package'))
     processes()
   }
 }
 const USAGE = `node scripts/test.mjs [--jobs N] [--short] [what]
   quick       ${QUICK.join(', ')}, without the tests marked [long]; npm test runs this
-  gate        what .ci/run adds to that: the package, the documents, and the real processes marked [gate]
+  gate        what .ci/run adds to that: more seeds, cluster, the package, the documents, and the real processes marked [gate]
   all         every spec; npm run test:all begins with this
   FOLDER...   some of ${folders.join(' ')}
   --jobs N    files at a time; with 1 the tests run in one process, which has to end by itself: what is left running shows
   --short     of folders: without the tests marked [long]`
 
-const { values, positionals } = parseArgs({ allowPositionals: true, options: { jobs: { type: 'string', default: '3' }, short: { type: 'boolean', default: false }, help: { type: 'boolean', default: false } } })
+const { values, positionals } = parseArgs({ allowPositionals: true, options: { jobs: { type: 'string' }, short: { type: 'boolean', default: false }, help: { type: 'boolean', default: false } } })
 const [what = 'quick'] = positionals
 const isSet = Object.hasOwn(SETS, what) && positionals.length < 2
 if (values.help) {
@@ -68,11 +76,13 @@ function processes (options = []) {
   mocha([PROCESSES], options, 1)
 }
 
-/** Runs the specs of folders. What fails does not keep the next call from running. */
-function mocha (names, options = [], jobs = Number(values.jobs)) {
-  const specsIn = name => readdirSync(`${ROOT}${compiled}/test/${name}`, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.spec.js')).sort().map(file => `${compiled}/test/${name}/${file}`)
+/** Runs the specs whose paths begin with one of `names`. What fails does not keep the next call from running. */
+function mocha (names, options = [], jobs = Number(values.jobs ?? 3)) {
+  const all = readdirSync(`${ROOT}${compiled}/test`, { recursive: true, encoding: 'utf8' })
+    .filter(file => file.endsWith('.spec.js')).sort()
+  const specs = new Set(names.flatMap(name => all.filter(file => file.startsWith(name))))
   const parallel = jobs === 1 ? [] : ['--parallel', '--jobs', String(jobs)]
-  const { status, signal } = spawnSync(process.execPath, ['--enable-source-maps', ...FLAGS, 'node_modules/mocha/bin/mocha.js', '--no-config', ...MOCHA, ...parallel, ...options, ...names.flatMap(specsIn)], { cwd: ROOT, stdio: 'inherit' })
+  const { status, signal } = spawnSync(process.execPath, ['--enable-source-maps', ...FLAGS, 'node_modules/mocha/bin/mocha.js', '--no-config', ...MOCHA, ...parallel, ...options, ...[...specs].map(file => `${compiled}/test/${file}`)], { cwd: ROOT, stdio: 'inherit' })
   if (signal === 'SIGINT') process.exit(INTERRUPTED)
   if (signal !== null) console.error(`failed: mocha was ended by ${signal}`)
   if (status !== 0) process.exitCode = 1
