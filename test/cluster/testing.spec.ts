@@ -31,13 +31,13 @@ describe('a test cluster', () => {
     expect(new Set([0, 1, 2].map(nth => cluster.keyOwnedBy(0, nth))).size).to.equal(3)
   })
 
-  it('has nothing outside this process: no port, no socket', async () => {
+  it('opens no port and no socket', async () => {
     await start(2)
     expect(process.getActiveResourcesInfo().filter(resource => /TCP|UDP|Pipe(?!Wrap)/.test(resource))).to.deep.equal([])
     expect(cluster.nodes.flatMap(node => node.multiaddrs.map(address => address.toString().replace(/\/p2p\/.*/, '')))).to.deep.equal(['/memory/member-0', '/memory/member-1'])
   })
 
-  it('gives members what they are to differ in, and creates groups at later ones before they join', async () => {
+  it('applies per-member options, and creates its groups at later members before they join', async () => {
     const seen: number[] = []
     await start(2, {
       cluster: 'mine',
@@ -73,7 +73,7 @@ describe('a test cluster', () => {
     expect(Math.max(0, ...progress), 'its members hand nothing over').to.equal(0)
   })
 
-  it('kills a node abruptly: others see a failure, what is pending there rejects, and its keys go on', async () => {
+  it('kills a node abruptly: its calls reject, and the others take over its keys', async () => {
     await start(3)
     const origin = createFakeOrigin()
     const groups = cluster.group('g', { load: origin.load })
@@ -98,7 +98,7 @@ describe('a test cluster', () => {
     expect(origin.calls(own)).to.equal(2)
   })
 
-  it('counts queries for many keys, of which one that is told to fail fails alone', async () => {
+  it('counts the calls of loadMany, and can fail a single key of one', async () => {
     await start(1)
     const origin = createFakeOrigin()
     const [group] = cluster.group('g', { loadMany: origin.loadMany })
@@ -142,7 +142,7 @@ describe('a test cluster', () => {
   })
 
   for (const kind of ['refused', 'silent'] as const) {
-    it(`is cut in two by a ${kind} partition, each side one of its own, and is whole again when that is healed`, async () => {
+    it(`splits in a ${kind} partition, and merges when that is healed`, async () => {
       await start(5)
       const origin = createFakeOrigin()
       const groups = cluster.group('g', { load: origin.load })
@@ -165,7 +165,7 @@ describe('a test cluster', () => {
     })
   }
 
-  it('has one that joined alone on its side find the others when the partition is healed', async () => {
+  it('connects a node that joined during a partition to the others after the heal', async () => {
     await start(2)
     cluster.partition([[0], [1]])
     await cluster.kill(1)
@@ -177,7 +177,7 @@ describe('a test cluster', () => {
     expect([names(alone), names(cluster.nodes[0])]).to.deep.equal([['n0', 'n2'], ['n0', 'n2']])
   })
 
-  it('loses nothing to a silent partition that is over before anybody gave up', async () => {
+  it('loses nothing in a silent partition that ends before any member is declared dead', async () => {
     await start(2)
     const origin = createFakeOrigin()
     const groups = cluster.group('g', { load: origin.load })
@@ -215,7 +215,7 @@ describe('a test cluster', () => {
     expect([groups.length, await groups[1]?.get(key)]).to.deep.equal([2, `value of ${key}`])
   })
 
-  it('lets a name be taken by one after the other, and not by two', async () => {
+  it('lets a name be reused, but not by two running nodes', async () => {
     await start(2)
     expect((await rejection(cluster.add({ name: 'n1' }))).message).to.equal('name: expected a name that no live node has, got "n1"')
     const key = cluster.keyOwnedBy(1)
@@ -227,14 +227,14 @@ describe('a test cluster', () => {
     expect(names(cluster.nodes[0])).to.deep.equal(['n0', 'n1'])
   })
 
-  it('takes a node that was stopped by its own stop for stopped', async () => {
+  it('notices when a node was stopped by its own stop()', async () => {
     await start(2)
     await cluster.nodes[1]?.stop()
     await cluster.settled()
     expect(cluster.live).to.deep.equal([0])
   })
 
-  it('adds several at once, each with its index', async () => {
+  it('adds several nodes at once, each with its own index', async () => {
     await start(1)
     const added = await Promise.all([cluster.add(), cluster.add(), cluster.add()])
     await cluster.settled()
@@ -257,7 +257,7 @@ describe('a test cluster', () => {
     expect(warnings).to.deep.equal([])
   })
 
-  it('does not meet others of the same name in the same process', async () => {
+  it('is isolated from other test clusters of the same name', async () => {
     const others = await Promise.all([createTestCluster(2), createTestCluster(3)])
     await start(2)
     expect([...others, cluster].map(each => each.nodes.map(({ members }) => members.length))).to.deep.equal([[2, 2], [3, 3, 3], [2, 2]])
@@ -338,7 +338,7 @@ describe('a test cluster', () => {
     expect([await got, await groups[1]?.get(key), origin.calls(key)]).to.deep.equal([`value of ${key}`, `value of ${key}`, 1])
   })
 
-  it('leaves nothing behind, whatever was under way', async () => {
+  it('leaves no timer or handle after stop(), whatever was in progress', async () => {
     const timers = new TimerWatch()
     await start(3)
     const groups = cluster.group('g', { load: createFakeOrigin().load })
@@ -384,7 +384,7 @@ describe('the clock of members that are all in one process', () => {
 })
 
 describe('a fake origin', () => {
-  it('answers with what it was given, as it is when a load begins', async () => {
+  it('returns the value that a key has when its load begins', async () => {
     const origin = createFakeOrigin<number>({ value: key => key.length, values: { answer: 42 } })
     expect([await origin.load('answer'), await origin.load('four')]).to.deep.equal([42, 4])
     const held = origin.hold('four')
@@ -399,7 +399,7 @@ describe('a fake origin', () => {
     expect([origin.calls('four'), origin.totalCalls]).to.deep.equal([0, 0])
   })
 
-  it('has undefined for a value where it was given that', async () => {
+  it('can return undefined as a value', async () => {
     const origin = createFakeOrigin<string | undefined>({ value: () => 'some' })
     origin.set('k', undefined)
     expect(await origin.load('k')).to.equal(undefined)

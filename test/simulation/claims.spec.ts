@@ -21,7 +21,7 @@ describe('a claim that waits for another one, in virtual time', () => {
     return claim
   }
 
-  it('is given to who asked, though its stream broke meanwhile', async () => {
+  it('is granted to its caller even if the stream broke meanwhile', async () => {
     const cluster = new CalmCluster(SEED, {}, 'callers')
     const [owner, first, second] = cluster.nodes
     cluster.start(owner, first, second)
@@ -39,7 +39,7 @@ describe('a claim that waits for another one, in virtual time', () => {
   })
 
   for (const losses of [2, 4]) {
-    it(`is given soon, though the answer to that other one was lost ${losses} times`, async () => {
+    it(`is granted soon even if the answer to the earlier claim was lost ${losses} times`, async () => {
       const cluster = new CalmCluster(SEED, {}, 'callers')
       const [owner, first, second] = cluster.nodes
       cluster.start(owner, first, second)
@@ -55,7 +55,7 @@ describe('a claim that waits for another one, in virtual time', () => {
     })
   }
 
-  it('is given soon, though the requests for that other one were lost, and so is the message that gives it back', async () => {
+  it('is granted soon even if the earlier claim\'s requests and its release were lost', async () => {
     const cluster = new CalmCluster(SEED, {}, 'callers')
     const [owner, first, second] = cluster.nodes
     cluster.start(owner, first, second)
@@ -71,7 +71,7 @@ describe('a claim that waits for another one, in virtual time', () => {
     expect(cluster.now - lostAt).to.be.at.most(4 * MOMENT)
   })
 
-  it('is given by the new owner of the key, to one at a time', async () => {
+  it('is granted by the new owner of the key, to one caller at a time', async () => {
     const cluster = new CalmCluster(SEED, {}, 'callers')
     const [owner, first, second, newcomer] = cluster.nodes
     cluster.start(owner, first, second)

@@ -42,14 +42,14 @@ async function removalAfterPartition (seed: number): Promise<number> {
   return cluster.now - begin
 }
 
-describe('a member that was cut off, and is well,', function () {
+describe('a healthy member that was cut off', function () {
   // time is virtual, and what the processor takes for it depends on who else needs it
   this.timeout(600_000)
-  it('confirms removals again when it is back, although it is busy and there is no end of them', async () => {
+  it('acknowledges removals again when it is back, even under a constant stream of them', async () => {
     for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) expect(await removalAfterPartition(seed), `seed ${seed}`).to.be.lessThan(MAX_STANDSTILL)
   })
 
-  it('does not answer with what was removed when the owner dies before it could tell it, and whoever removes it owns the key then', async () => {
+  it('serves no removed value if the owner dies before notifying it, and the remover takes over', async () => {
     const cluster = new CalmCluster(1)
     const [owner, remover, other] = cluster.nodes
     cluster.start(owner, remover, other)
@@ -66,7 +66,7 @@ describe('a member that was cut off, and is well,', function () {
     expect((await cluster.done(other.group.get(key))).version).to.equal(version)
   })
 
-  it('holds up a set until the owner dies: the value is not replaced then by one that the next owner has begun to load', async () => {
+  it('may delay a set until the owner dies, yet no load at the next owner overwrites the value', async () => {
     const cluster = new CalmCluster(1)
     const [owner, next, setter, other] = cluster.nodes
     cluster.start(owner, next, setter, other)
@@ -85,7 +85,7 @@ describe('a member that was cut off, and is well,', function () {
     expect(await cluster.done(next.group.get(key))).to.deep.equal(value)
   })
 
-  it('is given up by nobody when one of those who cut it off says that it is dead', async () => {
+  it('is not dropped when a member that cut it off reports it as dead', async () => {
     const cluster = new CalmCluster(1)
     const [well, mistaken, ...others] = cluster.nodes
     cluster.start(...cluster.nodes)

@@ -42,14 +42,14 @@ describe('a removal', () => {
     expect(await timeOf(story, story.third.group.clear())).to.be.below(MOMENT)
   })
 
-  it('nor for one that was killed, once it is found dead', async () => {
+  it('does not wait for a killed member once that is declared dead', async () => {
     const story = await start()
     story.going.crash()
     await vanish(story)
     expect(await timeOf(story, story.third.group.remove(story.key))).to.be.below(MOMENT)
   })
 
-  it('nor for one that stops while it is being told', async () => {
+  it('does not wait for a member that stops while it is being notified', async () => {
     const story = await start()
     await story.cluster.done(story.going.sayGoodbye())
     const removing = story.owner.group.remove(story.key)
@@ -112,7 +112,7 @@ describe('a removal', () => {
 })
 
 describe('a member that is asked about a former one', () => {
-  it('calls it gone where its address has vanished, and sooner than a probe of a member ends', async () => {
+  it('reports it as gone, within a probe\'s timeout, if its address has vanished', async () => {
     const story = await start()
     const { cluster, owner, third, going } = story
     await cluster.done(going.leave())
@@ -120,7 +120,7 @@ describe('a member that is asked about a former one', () => {
     expect(await cluster.done(owner.core.network.pingBy(third.id, going.id, 230))).to.equal('gone')
   })
 
-  it('calls it gone if the user has removed it', async () => {
+  it('reports it as gone if the user has removed it', async () => {
     const { cluster, owner, third, going } = await start()
     third.core.roster.exclude(going.id)
     third.core.roster.drop(going.id, 'leave')

@@ -62,8 +62,8 @@ const CASES: Array<[what: string, begin: (node: SimNode, key: string) => Promise
   ['batches', (node, key) => node.group.getMany([key])]
 ]
 
-describe('beside an owner that is frozen, in virtual time,', () => {
-  it('an entry that is there is answered in time, as an old one: nobody says how old it is', async () => {
+describe('while the owner is frozen,', () => {
+  it('getEntry returns a local copy in time, and reports it as stale', async () => {
     const cluster = new CalmCluster(FIRST_SEED)
     const [frozen, asking] = cluster.nodes
     cluster.start(...cluster.nodes)
@@ -76,7 +76,7 @@ describe('beside an owner that is frozen, in virtual time,', () => {
     expect(cluster.now - begin).to.be.at.most(60)
   })
 
-  it('what is set is not lost when that one is back, also where nobody can load it', async () => {
+  it('a value that is set survives the owner\'s return, even without a loader', async () => {
     const cluster = new CalmCluster(FIRST_SEED, {}, 'callers')
     const [frozen, setter, other] = cluster.nodes
     cluster.start(...cluster.nodes)
@@ -99,7 +99,7 @@ for (const seeds of [FEW_SEEDS, MANY_SEEDS]) {
     // time is virtual, and what the processor takes for it depends on who else needs it
     this.timeout(600_000)
     for (const [what, begin] of CASES) {
-      it(`${what} go on when a frozen owner is given up, and are mostly one load`, async () => {
+      it(`${what} complete once a frozen owner is declared dead, mostly with one load`, async () => {
         const counts: number[] = []
         for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
           for (const after of [0, 100, 2_000]) {
@@ -114,7 +114,7 @@ for (const seeds of [FEW_SEEDS, MANY_SEEDS]) {
       })
     }
 
-    it('sets next to a frozen member take little longer than a lease lasts, and those that wait for the owner alone next to nothing', async () => {
+    it('a frozen member delays a set by about one lease, and hardly at all with wait: \'owner\'', async () => {
       for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
         const ofOthers = await setsBesideFrozen(seed, false, 'all')
         // 1. the owner of a key has waited for the lease, and given the frozen one up; 2. the member that sets it has not yet, which may take longer
@@ -126,7 +126,7 @@ for (const seeds of [FEW_SEEDS, MANY_SEEDS]) {
       }
     })
 
-    it('gets do not wait for the others to give a killed owner up, and are one load', async () => {
+    it('gets of a killed owner\'s key share one load, and do not wait for the failure detector', async () => {
       for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
         for (const after of [0, 2, 4, 6, 8, 10]) {
           const cluster = new CalmCluster(seed, { hot: false })

@@ -25,8 +25,8 @@ function absent (prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, i) => `${prefix}${i}`)
 }
 
-describe('a store keeps its values when a function wakes', () => {
-  it('that has heard of a removal before it was frozen for long, and knows of another one before the store asks it', async () => {
+describe('a store keeps its values when a frozen serverless function resumes', () => {
+  it('and knows of removals from both before and after its freeze', async () => {
     const { cluster, store, first } = await filled(1)
     await cluster.done(store.group.remove('before'))
     first.freeze()
@@ -42,7 +42,7 @@ describe('a store keeps its values when a function wakes', () => {
 
   for (const share of [0.55, 0.95]) {
     const count = Math.round(share * MAX_LOGGED_REMOVALS)
-    it(`that learns of ${count} removals, which its log has no room for beside the older ones`, async () => {
+    it(`and learns of ${count} removals that overflow its log`, async () => {
       const { cluster, store, first } = await filled(1)
       await cluster.done(store.group.removeMany(absent('before', MAX_LOGGED_REMOVALS / 2)))
       await cluster.run(SETTLED)
@@ -61,7 +61,7 @@ describe('a store keeps its values when a function wakes', () => {
     })
   }
 
-  it('that tells of another one, which is still frozen', async () => {
+  it('and reports another function that is still frozen', async () => {
     const { cluster, store, first, second } = await filled(2)
     for (const node of [first, second]) node.freeze()
     await cluster.run(LONG)
@@ -88,7 +88,7 @@ describe('a store keeps its values when a function wakes', () => {
     expect([store.group.stats().items, took < 500]).to.deep.equal([KEYS.length, true])
   })
 
-  it('and has its answer before it is a member again; the store does not stop to ask it once more', async () => {
+  it('and gets its answer before it has rejoined, without a second catch-up', async () => {
     const { cluster, store, first } = await filled(1)
     first.freeze()
     await cluster.run(2 * SETTLED)
@@ -102,7 +102,7 @@ describe('a store keeps its values when a function wakes', () => {
     expect([store.core.view.has(first.id), store.core.coherence.fence.lapses]).to.deep.equal([true, lapses])
   })
 
-  it('and is frozen before the store could ask it what it has removed, which the store learns when it wakes again', async () => {
+  it('and freezes again before the store could fetch its removals', async () => {
     const { cluster, store, first, second } = await filled(2)
     const heal = cluster.cut([first], [store, second])
     await cluster.run(2 * SETTLED)
@@ -118,7 +118,7 @@ describe('a store keeps its values when a function wakes', () => {
     expect([store.group.peek('k0'), store.group.stats().items]).to.deep.equal([undefined, KEYS.length - 1])
   })
 
-  it('but for what the function has removed while the two were apart', async () => {
+  it('except those that the function removed while the two were apart', async () => {
     const { cluster, store, first } = await filled(1)
     const heal = cluster.cut([store], [first])
     await cluster.run(2 * SETTLED)

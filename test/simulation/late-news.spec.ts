@@ -37,8 +37,8 @@ class Story extends CalmCluster {
   }
 }
 
-describe('what was removed on one side of a partition', () => {
-  it('is not had for ever by a process that started meanwhile, and took it over from one that has left', async () => {
+describe('a value that was removed on one side of a partition', () => {
+  it('is eventually dropped by a new process that got it from a member that has left', async () => {
     const story = new Story()
     const [y, z, x] = story.nodes
     story.start(y, z)
@@ -56,7 +56,7 @@ describe('what was removed on one side of a partition', () => {
     expect(await story.old(x, z)).to.equal(0)
   })
 
-  it('is not had for ever where two halves of a cluster that starts find each other late', async () => {
+  it('is eventually dropped when two halves of a starting cluster meet late', async () => {
     const story = new Story()
     const [y, z, x] = story.nodes
     y.start([y.id])
@@ -72,7 +72,7 @@ describe('what was removed on one side of a partition', () => {
     expect(await story.old(x, y, z)).to.equal(0)
   })
 
-  it('is not answered at a member that has learned of it, by one that has not, when who told it has gone', async () => {
+  it('is not served to a member that knows of the removal by one that does not', async () => {
     const story = new Story()
     const [a, b, z] = story.nodes
     story.start(a, b, z)
@@ -90,7 +90,7 @@ describe('what was removed on one side of a partition', () => {
     expect(await story.old(one)).to.equal(0)
   })
 
-  it('is not had for ever by a member that dropped everything, and then took over from one that has not caught up', async () => {
+  it('is eventually dropped by a member that got it from one that had not caught up', async () => {
     const story = new Story()
     const [a, y, z] = story.nodes
     story.start(a, y, z)
@@ -113,9 +113,9 @@ describe('what was removed on one side of a partition', () => {
   })
 })
 
-describe('what was removed while a process was frozen', () => {
+describe('a value that was removed while a process was frozen', () => {
   for (const end of ['leaves', 'crashes'] as const) {
-    it(`is not had by it for a moment, when the only member that it knew ${end} meanwhile, and it has not met those that came`, async () => {
+    it(`is never served by it, even if the only member that it knew ${end} meanwhile`, async () => {
       const story = new Story()
       const [frozen, known, newcomer] = story.nodes
       frozen.start([known.id])

@@ -55,7 +55,7 @@ describe('a previous owner that stops', () => {
     expect(await timeOfGet(story)).to.be.below(MOMENT)
   })
 
-  it('nor one of a key that was removed since, of which it would be asked whether it has heard', async () => {
+  it('delays no get of a key that was removed after it left', async () => {
     const story = await withdrawn()
     await story.cluster.done(story.staying.group.remove(story.key))
     await vanish(story)

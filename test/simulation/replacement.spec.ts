@@ -28,7 +28,7 @@ async function start (seed: number, ms: number): Promise<{ cluster: CalmCluster,
 
 describe('a process that starts', () => {
   for (const seed of [1, 2, 3]) {
-    it(`owns nothing until another one stops, then all that that one had, and none of it is loaded again; seed ${seed}`, async () => {
+    it(`owns nothing until another stops, and then takes over all its values; seed ${seed}`, async () => {
       const { cluster, old, fresh } = await start(seed, A_WHILE)
       const [leaving, ...others] = old as [SimNode, ...SimNode[]]
       const before = ownersOf(others[0] as SimNode)
@@ -69,7 +69,7 @@ describe('a process that starts', () => {
     }
   })
 
-  it('has a position of its own at once next to others that have just started, and after a while where nobody stops', async () => {
+  it('takes its own position at once in a new cluster, and after a while if no member stops', async () => {
     for (const isOld of [false, true]) {
       const { cluster, fresh, old: [first] } = await start(4, isOld ? A_WHILE : 0)
       expect(count(ownersOf(first as SimNode), fresh) > 0).to.equal(!isOld)
@@ -93,14 +93,14 @@ describe('a process that starts', () => {
     })
   }
 
-  it('does not wait where somebody dies, whose values are lost', async () => {
+  it('stops waiting for a position when a member dies', async () => {
     const { cluster, old: [victim, witness], fresh } = await start(5, A_WHILE)
     ;(victim as SimNode).crash()
     await cluster.run(8_000)
     expect(count(ownersOf(witness as SimNode), fresh)).to.be.greaterThan(0)
   })
 
-  it('takes one position: of two that stop, the keys of the other one go to all', async () => {
+  it('replaces only one of two members that stop; the other\'s keys are spread over all', async () => {
     const { cluster, old, fresh } = await start(6, A_WHILE)
     const [a, b, c] = old as [SimNode, SimNode, SimNode]
     await cluster.done(Promise.all([a.leave(), b.leave()]))

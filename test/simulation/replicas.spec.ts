@@ -54,8 +54,8 @@ async function each (work: (cluster: Cluster, what: string) => Promise<void>): P
   }
 }
 
-describe('with replicas, what a killed process had', () => {
-  it('is answered at once, and when all know of it', () => each(async (cluster, what) => {
+describe('with replicas, the values of a failed process', () => {
+  it('are served both before and after its death is known', () => each(async (cluster, what) => {
     await cluster.run(COPIED)
     cluster.kill(cluster.nodes[1])
     expect(await cluster.loads(), `${what}, at once`).to.deep.equal([])
@@ -63,7 +63,7 @@ describe('with replicas, what a killed process had', () => {
     expect(await cluster.loads(), `${what}, later`).to.deep.equal([])
   }))
 
-  it('is answered by the next in line as well when a process is frozen, or cut off, and declared dead for that', () => each(async (cluster, what) => {
+  it('are served by the successor if the process was frozen or cut off', () => each(async (cluster, what) => {
     const [, frozen, ...others] = cluster.nodes
     await cluster.run(COPIED)
     frozen.freeze()
@@ -79,7 +79,7 @@ describe('with replicas, what a killed process had', () => {
     expect(await cluster.loads(), what).to.deep.equal([])
   }))
 
-  it('is there for a process that falls silent long after another one has left gracefully, to which nobody sends anything any more', async () => {
+  it('survive if it falls silent long after another member has left gracefully', async () => {
     const cluster = new Cluster(1)
     const [caller, leaving, frozen] = cluster.nodes
     await cluster.fill()
@@ -103,7 +103,7 @@ describe('with replicas, what a killed process had', () => {
     expect([await cluster.loads(), sent]).to.deep.equal([[], 0])
   })
 
-  it('is not what was removed while the next in line had lost touch with the owner', () => each(async (cluster, what) => {
+  it('exclude those removed while the successor was out of contact', () => each(async (cluster, what) => {
     await cluster.run(COPIED)
     const [caller, owner, successor] = cluster.nodes
     const removed = KEYS.filter(key => caller.core.view.ringOf('g').owners(key, 2).join() === [owner.id, successor.id].join())
@@ -120,7 +120,7 @@ describe('with replicas, what a killed process had', () => {
     }
   }))
 
-  it('is there when a member has just joined, that owns it now or is the next in line', async () => {
+  it('survive if their new owner or successor has only just joined', async () => {
     for (const after of [100, 300, 500, 700, 1_500]) {
       const cluster = new Cluster(after, 4)
       const [, killed, , , joining] = cluster.nodes
@@ -136,7 +136,7 @@ describe('with replicas, what a killed process had', () => {
     }
   })
 
-  it('has a replica again, and so outlives all but one', () => each(async (cluster, what) => {
+  it('get new replicas, and so survive until one member is left', () => each(async (cluster, what) => {
     for (const node of cluster.nodes.slice(1)) {
       await cluster.run(SETTLED)
       cluster.kill(node)
@@ -144,7 +144,7 @@ describe('with replicas, what a killed process had', () => {
     }
   }))
 
-  it('is lost only where both copies were, when two are killed at once', () => each(async (cluster, what) => {
+  it('are lost only if the holder of their replica is killed at the same time', () => each(async (cluster, what) => {
     await cluster.run(COPIED)
     const victims = cluster.nodes.slice(1, 3)
     const lost = KEYS.filter(key => cluster.nodes[0].core.view.ringOf('g').owners(key, 2).every(id => victims.some(victim => victim.id === id)))

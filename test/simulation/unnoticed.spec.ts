@@ -25,14 +25,14 @@ describe('next to a new owner that has not answered yet', () => {
     return { cluster, moved, served: () => [a, b].map(({ group }) => moved.filter(key => group.peek(key) !== undefined).length) }
   }
 
-  it('previous owners and holders of copies answer from memory, for a moment and no longer', async () => {
+  it('previous owners and holders of local copies answer from memory only briefly', async () => {
     const { cluster, moved, served } = await start()
     expect(served()).to.deep.equal([moved.length, moved.length])
     await cluster.run(CONTACT_EXPECTED)
     expect(served()).to.deep.equal([0, 0])
   })
 
-  it('a further change of the ring does not restart that moment', async () => {
+  it('a further change of the ring does not extend how long old values are served', async () => {
     const { cluster, served } = await start()
     const [a, b, , next] = cluster.nodes
     await cluster.run(CONTACT_EXPECTED)
@@ -54,7 +54,7 @@ describe('next to a new owner that has not answered yet', () => {
     expect(new Set(KEYS.filter(key => alone.core.view.owner(key) === other.id).map(key => alone.group.peek(key)))).to.deep.equal(new Set([undefined]))
   })
 
-  it('they answer with nothing whose removal has resolved', async () => {
+  it('no member serves a value whose removal has resolved', async () => {
     const { cluster, moved, served } = await start()
     await cluster.done(cluster.nodes[0].group.removeMany(moved))
     expect(served()).to.deep.equal([0, 0])

@@ -23,7 +23,7 @@ describe('the gets of one tick', () => {
     expect(await requestsFor(64)).to.deep.equal([64])
   })
 
-  it('put no more keys into a request than a batch has', async () => {
+  it('[long] put no more keys into a request than a batch has', async () => {
     expect(await requestsFor(MAX_BATCH_KEYS + 1)).to.deep.equal([MAX_BATCH_KEYS, 1])
   })
 

@@ -43,7 +43,7 @@ describe('the keys', () => {
   }
 
   for (const [name, family] of Object.entries(keyFamilies(SEED))) {
-    it(`are spread evenly when they look like ${name} (seed ${SEED})`, () => {
+    it(`[long] are spread evenly when they look like ${name} (seed ${SEED})`, () => {
       const hashes = Uint32Array.from({ length: KEYS }, (_, i) => hash32(family(i)))
       for (const [i, size] of SIZES.entries()) {
         // a sample has a spread of its own
@@ -59,7 +59,7 @@ describe('the keys', () => {
     }
   })
 
-  it('move only to a new member, within 5 % of its share', () => {
+  it('[long] move only to a new member, within 5 % of its share', () => {
     for (const [i, size] of SIZES.entries()) {
       const ring = rings[i] as HashRing
       const before = Array.from(SLOT_HASHES, hash => ring.owner(hash))

@@ -4,7 +4,7 @@ import { StreamCloseEvent } from '@libp2p/interface'
 import { expect } from 'chai'
 import { multiaddr } from '@multiformats/multiaddr'
 import { TypedEventEmitter } from 'main-event'
-import { setTimeout as delay } from 'node:timers/promises'
+import { once } from 'node:events'
 import { CONNECT_TIMEOUT } from '../../../src/util/constants.js'
 import { ConnectionLostError } from '../../../src/base/errors.js'
 import { DialQueue } from '../../../src/rpc/dial-queue.js'
@@ -203,14 +203,14 @@ describe('a stream', () => {
     let firstTime: AbortSignal | undefined
     const first = connectionWith(async signal => {
       firstTime = signal
-      await delay(60)
+      await once(AbortSignal.timeout(60), 'abort')
       throw closing()
     })
     const second = connectionWith(signal => new Promise((resolve, reject) => {
       // the time of the first one is over, this one's is not
       firstTime?.addEventListener('abort', () => { if (signal.aborted) reject(new Error('out of time')); else resolve(stream) })
     }))
-    expect(await connected(first, second).openStream(FAR, '/test', { timeout: 300 })).to.equal(stream)
+    expect(await dialled(() => connected(first, second).openStream(FAR, '/test', { timeout: 300 }))).to.equal(stream)
     expect([first.abortedWith.length, second.abortedWith.length]).to.deep.equal([1, 0])
   })
 
