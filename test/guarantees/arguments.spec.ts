@@ -40,10 +40,10 @@ describe('arguments:', () => {
     return err
   }
 
-  async function expectInvalid (call: () => Promise<unknown>, name: string, value: unknown): Promise<void> {
+  async function expectInvalid (call: () => Promise<unknown>, name: string, value: unknown, hint = ''): Promise<void> {
     const err = await refusal(call)
     expect(err, err.message).to.be.instanceOf(InvalidParametersError)
-    expect(err.message).to.match(new RegExp(`^${name}: expected .+, got `)).and.include(show(value))
+    expect(err.message).to.match(new RegExp(`^${name}: ${hint}expected .+, got `)).and.include(show(value))
   }
 
   for (const [name, call] of Object.entries(CALLS)) {
@@ -51,7 +51,7 @@ describe('arguments:', () => {
       const callWith = (options: unknown) => () => call(group, 'k' as never, options as never)
       for (const options of [null, 5, 'x', [], AbortSignal.abort()]) await expectInvalid(callWith(options), 'options', options)
       for (const signal of [null, {}, 'x', new AbortController()]) await expectInvalid(callWith({ signal }), 'signal', signal)
-      await expectInvalid(callWith({ singal: AbortSignal.abort() }), 'options', 'singal')
+      await expectInvalid(callWith({ singal: AbortSignal.abort() }), 'options', 'singal', 'did you mean `signal`. ')
       for (const timeout of name in READS ? [-1, NaN, Infinity, 'soon', null, 2 ** 31] : []) await expectInvalid(callWith({ timeout }), 'timeout', timeout)
       const reason = new Error('mine')
       expect(await refusal(callWith({ signal: AbortSignal.abort(reason) }))).to.equal(reason)

@@ -14,7 +14,7 @@ const rows: Row[] = [
   { err: new errors.LoadError({ group: 'g', key: 'k', reason: 'said so' }), name: 'LoadError', message: 'loading "k" of group "g" failed: said so' },
   { err: new errors.CodecError({ ...at, action: 'encode' }), name: 'CodecError', message: 'cannot encode the value of "k" of group "g": the cause', fields: { group: 'g', key: 'k' }, hasCause: true },
   { err: new errors.CodecError({ ...at, action: 'decode' }), name: 'CodecError', message: 'cannot decode the value of "k" of group "g": the cause', hasCause: true },
-  { err: new errors.ValueTooLargeError({ group: 'g', key: 'k', bytes: 12, limit: 3 }), name: 'ValueTooLargeError', message: 'the value of "k" of group "g" has 12 bytes, the limit is 3', fields: { group: 'g', key: 'k', bytes: 12, limit: 3 } },
+  { err: new errors.ValueTooLargeError({ group: 'g', key: 'k', bytes: 12, limit: 3 }), name: 'ValueTooLargeError', message: 'the value of "k" of group "g" has at least 12 bytes, the limit is 3', fields: { group: 'g', key: 'k', bytes: 12, limit: 3 } },
   { err: new errors.GroupNotFoundError('g', PEER_ID), name: 'GroupNotFoundError', message: `group "g" does not exist at ${id}`, fields: { group: 'g', peerId: PEER_ID } },
   { err: new errors.GroupNotFoundError('g'), name: 'GroupNotFoundError', message: 'group "g" does not exist at this member', fields: { peerId: undefined } },
   { err: new errors.DuplicateGroupError('g'), name: 'DuplicateGroupError', message: 'group "g" already exists on this node: get it by its name alone, without options, or change its options with `replace: true`', fields: { group: 'g' } },
@@ -25,6 +25,12 @@ const rows: Row[] = [
   { err: new errors.PeerUnreachableError('p', 'nothing listens', undefined, true), name: 'PeerUnreachableError', message: 'cannot reach p: nothing listens', fields: { refused: true } },
   { err: new errors.ListenError([{ address: '/ip4/1.2.3.4/tcp/5', reason: 'in use' }, { address: '/x', reason: 'no' }], cause), name: 'ListenError', message: 'cannot listen at /ip4/1.2.3.4/tcp/5: in use; /x: no', hasCause: true },
   { err: new errors.ListenError([], cause), name: 'ListenError', message: 'cannot listen at any address: the cause', hasCause: true },
+  {
+    err: new errors.UnknownArgumentsError(),
+    name: 'InvalidParametersError',
+    message: 'key: expected the encoded arguments of a call, such as 7,"USD", ' +
+      'got a key from which they cannot be restored'
+  },
   { err: new errors.OverloadedError('busy'), name: 'OverloadedError', message: 'busy' },
   { err: new errors.NameTakenError({ name: 'n', peerId: PEER_ID }), name: 'NameTakenError', message: `the name "n" is taken by ${id}, which is older and still running: give each process its own \`name\`. This one owns no keys.`, fields: { taken: 'n', peerId: PEER_ID } },
   { err: new errors.LoadCircleError([{ group: 'g', key: 'a' }, { group: 'h', key: 'b' }, { group: 'g', key: 'a' }]), name: 'LoadCircleError', message: 'loaders wait for each other in a cycle: "a" of "g" → "b" of "h" → "a" of "g"' },
