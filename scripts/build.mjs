@@ -21,13 +21,13 @@ const OUTSIDE = [
   // there must be only one in a process
   'prom-client', '@opentelemetry/api', '@nestjs/common', '@nestjs/core'
 ]
-const WITHOUT_WEBASSEMBLY = './scripts/without-webassembly.mjs'
+const WITHOUT_WEBASSEMBLY = './src/transport/without-webassembly.ts'
 const COMMONJS_FOOTER = `// Plain properties instead of getters, so that a test can spy on them.
 module.exports = Object.defineProperty({ ...module.exports }, "__esModule", { value: true });
 // Never called. A file tracer that does not know "module-sync" must also copy the file that Node.js loads.
 function traced() { require("./index.js"); }
 `
-const SOURCES = ['src', 'docs/troubleshooting.md', 'scripts', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
+const SOURCES = ['src', 'docs/troubleshooting.md', 'scripts/build.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
 
 if (existsSync(STAMP) && newest(...SOURCES, 'dist') <= statSync(STAMP).mtimeMs) process.exit()
 if (!existsSync(COMPILER)) {

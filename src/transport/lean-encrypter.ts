@@ -8,7 +8,7 @@ import {
   serviceCapabilities, StreamStateError, type ConnectionEncrypter, type MessageStream, type SecureConnectionOptions,
   type SecuredConnection
 } from '@libp2p/interface'
-import { defaultCrypto, nodeCrypto, pureJsCrypto } from '@libp2p/noise/crypto'
+import { asCrypto, defaultCrypto } from '@libp2p/noise/crypto'
 import { createHmac, getCiphers } from 'node:crypto'
 import { hasMembers, warnUnpatched } from './internals.js'
 import { NoiseMessages } from './noise-messages.js'
@@ -81,12 +81,9 @@ export function replaceDecoder (connection: MessageStream): boolean {
   return true
 }
 
-/**
- * Noise's option `crypto`, without the WebAssembly of its default, which the bundle leaves out. Bun and Node.js in FIPS
- * mode lack the cipher, and use JavaScript.
- */
+/** Noise's option `crypto`. Its default encrypts long messages with a cipher that Bun and Node.js in FIPS mode lack. */
 export function noiseCrypto (): ICryptoInterface {
-  return { ...defaultCrypto, ...getCiphers().includes('chacha20-poly1305') ? nodeCrypto : pureJsCrypto, getHKDF }
+  return { ...defaultCrypto, ...!getCiphers().includes('chacha20-poly1305') && asCrypto, getHKDF }
 }
 
 /**

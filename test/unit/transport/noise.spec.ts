@@ -2,6 +2,7 @@ import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { LeanEncrypter, noiseCrypto, replaceDecoder } from '../../../src/transport/lean-encrypter.js'
+import { ChaCha20Poly1305 } from '../../../src/transport/without-webassembly.js'
 import { NoiseMessages } from '../../../src/transport/noise-messages.js'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { defaultLogger } from '@libp2p/logger'
@@ -171,5 +172,19 @@ describe('the key derivation of a handshake', () => {
     fc.assert(fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), fc.uint8Array({ maxLength: 32 }), (key, input) => {
       expect(Buffer.concat(noiseCrypto().getHKDF(key, input))).to.deep.equal(Buffer.concat(pureJsCrypto.getHKDF(key, input)))
     }), { examples: [[new Uint8Array(32), new Uint8Array()]] })
+  })
+})
+
+describe("the bundle's cipher for short messages", () => {
+  it("agrees with Noise's at every length, and refuses a changed message", () => {
+    const [cipher, key, nonce] = [new ChaCha20Poly1305(), bytes(32, 2), bytes(12, 1)]
+    for (let length = 0; length < 1_200; length++) {
+      const [plain, associated] = [Buffer.alloc(length, 'text'), bytes(length % 33, 3)]
+      const sealed = Buffer.from(pureJsCrypto.chaCha20Poly1305Encrypt(plain, nonce, associated, key).subarray())
+      expect(cipher.seal(key, nonce, plain, associated)).to.deep.equal(sealed)
+      expect(cipher.open(key, nonce, sealed, associated)).to.deep.equal(plain)
+      sealed[0] = sealed.readUInt8(0) ^ 1
+      expect(cipher.open(key, nonce, sealed, associated)).to.equal(null)
+    }
   })
 })
