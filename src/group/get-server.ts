@@ -33,7 +33,10 @@ export class GetServer<V> {
   #serve (request: ServedGet, now: number): void | Promise<void> {
     const group = this.#group
     const { memory } = group
-    const { ask, keys } = request
+    const { ask, keys, peer } = request
+    // an asker that has only just opened the group may know a ttl that this member has not applied yet
+    request.sendsAge = !group.hasLoader && group.ring.termsOf(peer) === undefined &&
+      !group.peers.network.peer(peer).isLegacy
     if (ask === 'get' || ask === 'forwarded' || ask === 'hedged' || isCachedOnly(ask)) {
       group.counts.serverGets += keys.length
       let callers: Cancellation[] | undefined

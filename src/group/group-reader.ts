@@ -172,7 +172,7 @@ export class GroupReader<V> {
   /** Lands a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
   #answered (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
     const { group } = this
-    if (value === undefined) {
+    if (value === undefined || group.hasExpired(value)) {
       if (group.isReadThrough) {
         const err = withoutLoader(group, member)
         return { flight, err, isFinal: !(err instanceof GroupNotFoundError) }
@@ -194,7 +194,7 @@ export class GroupReader<V> {
     let id, decoded
     try {
       id = isKept ? memory.put(key, value, now, 'copy', value.lease) : 0
-      decoded = memory.decode(key, bytes, id)
+      decoded = memory.decode(bytes, id)
     } catch (cause) {
       if (id === undefined) {
         // there was no memory for the copy

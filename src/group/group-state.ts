@@ -143,6 +143,11 @@ export class GroupState<V> {
     return this.ring.loadedUnder(key)?.ttl ?? (ttl === Infinity && !this.hasLoader ? UNSET_TTL : ttl)
   }
 
+  /** Whether another member's value has outlived this member's ttl, which that member did not know. */
+  hasExpired ({ ttl, age = 0 }: Pick<FlightResult, 'ttl' | 'age'>): boolean {
+    return ttl === UNSET_TTL && age > this.settings.ttl
+  }
+
   /** @throws PeerUnreachableError when the member has left */
   member (id: string): Member {
     const member = this.peers.members.get(id)
@@ -238,7 +243,7 @@ export class GroupState<V> {
       return decoded as V
     }
     try {
-      return result === NOTHING ? undefined as V : this.memory.decode(key, result.bytes, result.id)
+      return result === NOTHING ? undefined as V : this.memory.decode(result.bytes, result.id)
     } catch (cause) {
       this.memory.remove(key)
       throw new CodecError({ action: 'decode', ...this.subject(key), cause })

@@ -195,7 +195,7 @@ export class Loads<V> {
       const value = values[i]
       if (value?.isHeld === true) flight.settle(value)
       else if (!this.#group.isMissing(flight, now)) continue
-      else if (value !== undefined) this.finish(load, value)
+      else if (value !== undefined && !this.#group.hasExpired(value)) this.finish(load, value)
       else if (flight.inPlaceOf === undefined || flight.inPlaceOf === ring.owner(flight.key)) this.#run(load)
       else {
         // 1. the others are asked whether a replica counts; 2. its owner is given up, one of many on a machine; 3. the

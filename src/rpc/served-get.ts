@@ -34,6 +34,8 @@ export class ServedGet {
   readonly keys: readonly string[]
   /** How many keys are neither answered nor cancelled. */
   open: number
+  /** Set by the handler: the answers include the ages of their values. */
+  sendsAge = false
   /** To be set by a handler that leaves keys open. Called for each key that the peer does not want any more. */
   onCancel: ((index: number, reason: Error) => void) | undefined
   readonly #stream: ReplyStream
@@ -80,7 +82,7 @@ export class ServedGet {
     const id = (this.id + index) >>> 0
     try {
       if (!isClosed && value === undefined) outbox.frames.frame(FrameType.miss, id)
-      if (!isClosed && value !== undefined) outbox.frames.value(id, value)
+      if (!isClosed && value !== undefined) outbox.frames.value(id, value, this.sendsAge ? value.age : undefined)
     } catch (err) {
       this.fail(index, err)
       return

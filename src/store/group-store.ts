@@ -131,7 +131,8 @@ export class GroupStore<V> {
     const mayKeep = table.lease[slot] === undefined
     const isPopular = mayKeep && this.#stamp(slot, now)
     this.#eviction.use(slot)
-    sink.answer(index, { bytes: table.view(slot), ttl, tags, format, mayKeep, isPopular })
+    const age = now - (table.loadedAt[slot] as number)
+    sink.answer(index, { bytes: table.view(slot), ttl, age, tags, format, mayKeep, isPopular })
     return !mayKeep ? 'copy' : ttl > 0 ? 'owned' : 'stale'
   }
 
@@ -264,7 +265,7 @@ export class GroupStore<V> {
    * @param id - what {@link put} has returned for these bytes: the decoded value is then kept with that entry
    * @throws what the codec throws. That entry is then removed
    */
-  decode (_key: string, bytes: Uint8Array, id = 0): V {
+  decode (bytes: Uint8Array, id = 0): V {
     const slot = this.#table.slotOf(id)
     return slot === NONE || this.#table.isDetached(slot) ? this.#decoder.decode(bytes) : this.#decoder.read(slot)
   }

@@ -32,7 +32,7 @@ export interface Content {
   /** Milliseconds that it took to load; absent = it was not loaded here. */
   took?: number
   /** Milliseconds since it was loaded. @default 0 */
-  age?: number
+  age?: number | undefined
 }
 
 /** What the store knows of a value. A stale one has a `ttl` of 0. */

@@ -54,6 +54,19 @@ describe('a value from a process without the loader', () => {
     }
   })
 
+  it('is not served past the ttl of a member that reads it right after opening the group', async () => {
+    const cluster = await startCluster(['web', 'worker'])
+    const keys = [cluster.key('web'), cluster.key('worker')]
+    for (const pause of [0, TTL]) {
+      const open = (): Group<string> => cluster.member('web').group(`g${pause}`, { ttl: TTL, load: () => 'loaded' })
+      const early = pause === 0 ? open() : undefined
+      await cluster.member('worker').group(`g${pause}`).setMany(keys.map(key => [key, 'written']))
+      await sleep(pause)
+      cluster.age(2 * TTL)
+      expect(await (early ?? open()).getMany(keys)).to.deep.equal(['loaded', 'loaded'])
+    }
+  })
+
   it("gets its owner's ttl with manual membership, unless it has its own", async () => {
     const cluster = await startCluster(['web', 'worker'], { membership: 'manual' })
     const [plain, long, forever] = cluster.keys(3, 'web') as [string, string, string]

@@ -34,6 +34,6 @@ export function plain (bytes: Uint8Array, ttl = Infinity): Value {
 }
 
 /** What of a value has travelled. */
-export function withoutLease ({ lease: _lease, loadTime: _loadTime, ...value }: Value): Value {
+export function withoutLease ({ lease: _lease, loadTime: _loadTime, age: _age, ...value }: Value): Value {
   return value
 }

@@ -6,7 +6,7 @@ import {
 } from '../../util/constants.js'
 import {
   ASKS, DETAILED, Flag, FrameType, HEAD_BYTES, LENGTH_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, VALUE_HEAD_BYTES,
-  ttlCode, writeKeys, writeTags, type Failure
+  FIELD_FLAGS, ttlCode, writeKeys, writeTags, type Failure
 } from './frames.js'
 import { ByteBudget } from './byte-budget.js'
 import { FieldWriter } from './field-writer.js'
@@ -62,7 +62,7 @@ export class FrameWriter {
     this.frame(FrameType.get, id, bytes)
   }
 
-  value (id: number, { bytes, ttl, tags, format, mayKeep, isPopular, loadTime }: Value): void {
+  value (id: number, { bytes, ttl, tags, format, mayKeep, isPopular, loadTime }: Value, age?: number): void {
     if (bytes.length > MAX_VALUE_BYTES) {
       throw new RangeError(`expected a value of at most ${MAX_VALUE_BYTES} bytes, got ${bytes.length}`)
     }
@@ -71,12 +71,14 @@ export class FrameWriter {
       (isPopular ? Flag.popular : 0) |
       (tags.length > 0 ? Flag.tags : 0) |
       (format === DEFAULT_FORMAT ? Flag.defaultFormat : Flag.format) |
-      (loadTime === undefined ? 0 : Flag.loadTime)
+      (loadTime === undefined ? 0 : Flag.loadTime) |
+      (age === undefined ? 0 : Flag.age)
     scratch.clear()
     if (tags.length > 0) writeTags(scratch, tags)
     if (format !== DEFAULT_FORMAT) scratch.shortText(format)
     if (loadTime !== undefined) scratch.u32(loadTime)
-    const optional = (flags & (Flag.tags | Flag.format | Flag.loadTime)) === 0 ? undefined : scratch.bytes
+    if (age !== undefined) scratch.u32(ttlCode(age))
+    const optional = (flags & FIELD_FLAGS) === 0 ? undefined : scratch.bytes
     const isLong = this.#begin(FrameType.value, id, VALUE_HEAD_BYTES + (optional?.length ?? 0) + bytes.length)
     this.#buffer[this.#end] = flags
     this.#end = this.#buffer.writeUInt32BE(ttlCode(ttl), this.#end + 1)

@@ -5,7 +5,7 @@
 //   GET      ask u8 · group · count u16 · key*         the id is that of the first key, the next ones follow it
 //   TRACE    traceparent · LF · tracestate, UTF-8     belongs to the GET with the same id, which follows it
 //   CANCEL   –
-//   VALUE    flags u8 · ttl u32 · [tags] · [format] · [loadTime u32] · the value     milliseconds, 2³²−1 = no end
+//   VALUE    flags u8 · ttl u32 · [tags] · [format] · [loadTime u32] · [age u32] · the value     all in milliseconds
 //   MISS     –
 //   FAILED   status u8 · message, UTF-8
 //   PART     left u32 · piece          of a longer frame, without its length; `left` bytes of it follow
@@ -53,8 +53,10 @@ export interface Failure {
 export const MAX_DETAILS_BYTES = 4_096
 
 /** The bits in the `flags` of a VALUE. */
-export const Flag = { mayKeep: 1, popular: 2, tags: 4, defaultFormat: 8, format: 16, loadTime: 32 } as const
-const ALL_FLAGS = 63
+export const Flag = { mayKeep: 1, popular: 2, tags: 4, defaultFormat: 8, format: 16, loadTime: 32, age: 64 } as const
+const ALL_FLAGS = 127
+/** The flags that announce a field. */
+export const FIELD_FLAGS = Flag.tags | Flag.format | Flag.loadTime | Flag.age
 /** Added to the status of a FAILED that has more than a message. */
 export const DETAILED = 128
 
@@ -186,7 +188,8 @@ export function readValue (frame: Buffer, lease?: Lease): Value {
   let tags = NO_TAGS
   let format = (flags & Flag.defaultFormat) === 0 ? '' : DEFAULT_FORMAT
   let loadTime: number | undefined
-  if ((flags & (Flag.tags | Flag.format | Flag.loadTime)) !== 0) {
+  let age: number | undefined
+  if ((flags & FIELD_FLAGS) !== 0) {
     const fields = new FieldReader(frame, at)
     if ((flags & Flag.tags) !== 0) {
       tags = readTags(fields)
@@ -198,6 +201,7 @@ export function readValue (frame: Buffer, lease?: Lease): Value {
       }
     }
     if ((flags & Flag.loadTime) !== 0) loadTime = fields.u32()
+    if ((flags & Flag.age) !== 0) age = fields.u32()
     at = fields.at
   }
   return {
@@ -208,6 +212,7 @@ export function readValue (frame: Buffer, lease?: Lease): Value {
     mayKeep: (flags & Flag.mayKeep) !== 0,
     isPopular: (flags & Flag.popular) !== 0,
     loadTime,
+    age,
     lease
   }
 }

@@ -65,7 +65,7 @@ describe('a requester', () => {
     ['a failure without a status', Buffer.from('0000000584' + '00000000', 'hex')],
     ['a failure whose message is not UTF-8', Buffer.from('0000000784' + '00000000' + '01' + 'ff', 'hex')],
     ['a value without its ttl', Buffer.from('0000000981' + '00000000' + '00' + '000000', 'hex')],
-    ['a value with an unknown flag', Buffer.from('0000000a81' + '00000000' + '20' + '00000000', 'hex')],
+    ['a value with an unknown flag', Buffer.from('0000000a81' + '00000000' + '80' + '00000000', 'hex')],
     ['a value with tags that are none', Buffer.from('0000000b81' + '00000000' + '04' + '00000000' + '00', 'hex')],
     ['a miss with something behind it', Buffer.from('0000000682' + '00000000' + '00', 'hex')],
     ['an unknown type', Buffer.from('00000005ff' + '00000000', 'hex')]
