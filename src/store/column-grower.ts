@@ -8,15 +8,11 @@ type NumberColumn = Float64Array | Int32Array | Uint32Array | Uint8Array
 export const FIRST_SLOTS = 64
 /** Each growth multiplies a column's length by this. */
 const GROWTH = 1.25
-/**
- * Each column grows in STEPS steps, spread over the filling of GROWN_WITHIN of the slots. The last column is done when
- * the table is full.
- */
-const STEPS = 8
+/** This fraction of the slots fills between the growth of one column and the next. The last grows just in time. */
 const GROWN_WITHIN = 1 / 112
 
 /**
- * Grows the columns in steps, before they are full. The first write to a page of memory costs far more than copying
+ * Grows one column at a time, before they are full. The first write to a page of memory costs far more than copying
  * one: for the columns of a million entries it takes a tenth of a second, while gets wait.
  *
  * A replaced column is emptied, so never hold one while slots are added. All replaced columns together are four times
@@ -24,15 +20,14 @@ const GROWN_WITHIN = 1 / 112
  * meanwhile, and the process would keep that memory.
  */
 export class ColumnGrower {
-  /** The slot at which the next step is due. All columns cover the slots below it. */
+  /** The slot at which the next column grows. All columns cover the slots below it. */
   dueAt = 0
   readonly #table: Record<string, NumberColumn>
   readonly #names: readonly string[]
   /** Slots that all columns have. */
   #size = FIRST_SLOTS
-  /** The steps done in this growth, and the longer column that is being prepared. */
-  #steps = 0
-  #longer: NumberColumn | undefined
+  /** The columns that are longer already. */
+  #grown = 0
 
   /** @param table - each of its public properties that is a typed array is a column of {@link FIRST_SLOTS} */
   constructor (table: object) {
@@ -44,27 +39,21 @@ export class ColumnGrower {
   /** Grows the columns until all of them cover `slot`. */
   reach (slot: number): void {
     while (slot >= this.dueAt) {
-      const name = this.#names[Math.floor(this.#steps / STEPS)] as string
+      const name = this.#names[this.#grown++] as string
       const column = this.#table[name] as NumberColumn
-      const size = Math.ceil(this.#size * GROWTH)
-      const longer = this.#longer ??= new (column.constructor as new (size: number) => NumberColumn)(size)
-      const part = this.#steps++ % STEPS
-      longer.fill(0, size * part / STEPS, size * (part + 1) / STEPS)
-      if (part === STEPS - 1) {
-        longer.set(column)
-        this.#table[name] = longer
-        release(new Uint8Array(column.buffer))
-        this.#longer = undefined
-      }
-      if (this.#steps === this.#names.length * STEPS) {
-        this.#size = size
-        this.#steps = 0
+      const longer = new (column.constructor as new (size: number) => NumberColumn)(Math.ceil(this.#size * GROWTH))
+      longer.set(column)
+      this.#table[name] = longer
+      release(new Uint8Array(column.buffer))
+      if (this.#grown === this.#names.length) {
+        this.#size = longer.length
+        this.#grown = 0
       }
       this.#schedule()
     }
   }
 
   #schedule (): void {
-    this.dueAt = Math.floor(this.#size * (1 - GROWN_WITHIN * (this.#names.length - this.#steps / STEPS)))
+    this.dueAt = Math.floor(this.#size * (1 - GROWN_WITHIN * (this.#names.length - this.#grown)))
   }
 }

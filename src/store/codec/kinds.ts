@@ -247,8 +247,8 @@ class Writer {
     const { name, message, stack } = error
     this.#as(name, error, undefined)
     const written = [C1, 'error', ...this.#list([name, message, stack].map(String))]
-    const own = Object.keys(error).filter(key => !['name', 'message', 'stack', 'cause', 'errors'].includes(key))
-    for (const key of ['cause', 'errors'].filter(key => Object.hasOwn(error, key)).concat(own)) {
+    for (const key of new Set(['cause', 'errors', ...Object.keys(error)])) {
+      if (!Object.hasOwn(error, key) || ['name', 'message', 'stack'].includes(key)) continue
       const [depth, steps] = [this.#ancestors.length, this.#path.length]
       try {
         written.push(...this.#entries(error, [key]))
@@ -352,18 +352,11 @@ class Reader {
     if (typeof value === 'function') throw foreign()
     if (typeof value !== 'object' || value === null || WHOLE.has(Object.getPrototypeOf(value))) return value
     if (Array.isArray(value)) {
-      return value[0] === C1
-        ? this.#kind(value)
-        : this.#within(value, array => {
-          for (const [i, part] of array.entries()) array[i] = this.read(part)
-        })
+      if (value[0] === C1) return this.#kind(value)
+      return this.#within<unknown[]>([], array => { for (const part of value) array.push(this.read(part)) })
     }
     if (value instanceof Set) {
-      return this.#within(value as Set<unknown>, set => {
-        const parts = [...set]
-        set.clear()
-        for (const part of parts) set.add(this.read(part))
-      })
+      return this.#within(new Set(), set => { for (const part of value) set.add(this.read(part)) })
     }
     if (Object.getPrototypeOf(value) !== Object.prototype) throw foreign()
     return this.#within(value as Record<string, unknown>, object => {
@@ -475,10 +468,7 @@ function errorOf (name: string, message: string, stack: string): Error {
     name === 'AggregateError'
       ? new AggregateError([], message)
       : new (ERRORS.find(Kind => Kind.name === name) ?? Error)(message)
-  const define = (key: string, value: string): void => {
-    Object.defineProperty(error, key, { value, configurable: true, writable: true, enumerable: false })
-  }
-  if (error.name !== name) define('name', name)
-  define('stack', stack)
+  if (error.name !== name) Object.defineProperty(error, 'name', { value: name, configurable: true, writable: true })
+  error.stack = stack
   return error
 }

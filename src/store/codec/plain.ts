@@ -65,8 +65,9 @@ function hasPlainParts (value: object, budget: SizeBudget, ancestors: object[]):
   if (prototype === Array.prototype) {
     const array = value as unknown[]
     // ends at the first hole, of which there may be billions
-    for (let i = 0; i in array; i++) if (!isPlain(array[i], budget, ancestors)) return false
-    return isPlainList(array)
+    for (let i = 0; i < array.length; i++) if (!(i in array && isPlain(array[i], budget, ancestors))) return false
+    // finds named properties far sooner than Object.keys, which makes a string of each index
+    return Object.values(array).length === array.length
   }
   if (prototype === Set.prototype) {
     for (const part of value as Set<unknown>) if (!isPlain(part, budget, ancestors)) return false
