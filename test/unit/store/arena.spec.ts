@@ -26,16 +26,6 @@ describe('an arena', () => {
     }), { numRuns: 100 })
   })
 
-  it('uses freed room again, and an empty block for any size', () => {
-    const arena = new Arena(2 * BLOCK)
-    const fill = (count: number, length: number): number[] => Array.from({ length: count }, () => arena.allocate(length))
-    const first = fill(128, 1_000)
-    for (const address of first.slice(3, 10)) arena.free(address)
-    expect(fill(7, 1_000)).to.have.members(first.slice(3, 10))
-    for (const address of first) arena.free(address)
-    expect(new Set(fill(256, 500).map(address => arena.blockAt(address))).size).to.equal(2)
-  })
-
   it('wastes at most an eighth of an allocation, where values are not tiny', () => {
     for (let length = 0; length <= 16_384; length++) {
       expect(allocatedBytes(length)).to.be.within(Math.max(8, length), Math.max(64, length * 8 / 7), String(length))

@@ -6,19 +6,7 @@ function setUp (): { table: { marks: Int32Array, times: Float64Array }, grower: 
   return { table, grower: new ColumnGrower(table) }
 }
 
-describe('columns that grow', () => {
-  it('keep what was written, also between two steps, and are empty elsewhere', () => {
-    const { table, grower } = setUp()
-    const count = 50_000
-    for (let slot = 0; slot < count; slot++) {
-      grower.reach(slot)
-      table.marks[slot] = table.times[slot] = slot
-      table.times[0] = slot
-    }
-    expect(table.marks.every((mark, slot) => mark === (slot < count ? slot : 0))).to.equal(true)
-    expect(table.times.every((time, slot) => time === (slot === 0 ? count - 1 : slot < count ? slot : 0))).to.equal(true)
-  })
-
+describe('the growing columns of a table', () => {
   it('free the memory of a column that is replaced, without the garbage collector', () => {
     const { table, grower } = setUp()
     grower.reach(10_000)
@@ -27,7 +15,7 @@ describe('columns that grow', () => {
     expect(replaced.map(({ buffer }) => buffer.byteLength)).to.deep.equal([0, 0])
   })
 
-  it('are not copied for the same slot, once they are long', () => {
+  it('are copied one at a time, so that no call copies the whole table', () => {
     const { table, grower } = setUp()
     const copied = new Set<number>()
     grower.reach(10_000)

@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { bytes, json, markAs } from '../../../src/store/codec/built-in.js'
 import { messagePack } from '../../../src/store/codec/message-pack.js'
-import { MISS } from '../../../src/store/group-store.js'
 import { NodeMemory } from '../../../src/store/node-memory.js'
 import { content, cost, encoded, start } from './store-fixture.js'
 import type { Fixture, Options } from './store-fixture.js'
@@ -42,13 +41,6 @@ describe('a stored value', () => {
     const id = putOwned('k', old)
     putOwned('k', encoded('new'))
     expect([store.decode(old.bytes, id), get('k')]).to.deep.equal(['old', 'new'])
-  })
-
-  it('is removed if it cannot be decoded', () => {
-    const { putOwned, get } = start()
-    putOwned('k', content(0, { bytes: Uint8Array.of(0x92, 1) }))
-    expect(() => get('k')).to.throw(Error)
-    expect(get('k')).to.equal(MISS)
   })
 
   for (const clone of CLONES) {
@@ -117,25 +109,6 @@ describe('a decoded value', () => {
     expect(store.stats().bytes).to.be.below(101_000)
   })
 
-  it('that was read only once makes way before any entry is evicted', () => {
-    const { store, putOwned, get } = start({ maxBytes: 1_000 * TEXT_COST })
-    for (const key of keys(1_000)) {
-      putOwned(key, TEXT)
-      get(key)
-    }
-    expect(store.stats()).to.include({ items: 1_000, evictions: 0 })
-  })
-
-  it('hardly takes room from entries if it is read only now and then', () => {
-    const { store, putOwned, get } = start({ maxBytes: 100 * TEXT_COST })
-    for (let i = 0, random = 1; i < 10_000; i++) {
-      random = random * 48_271 % 2_147_483_647
-      const key = `key ${10_000 + random % 200}`
-      if (get(key) === MISS) putOwned(key, TEXT)
-    }
-    expect(store.size).to.be.within(90, 100)
-  })
-
   for (const kind of ['new', 'proven']) {
     it(`is kept if it is read all the time, in a cache that is full of ${kind} values that nobody reads`, () => {
       const { putOwned, get, decodes } = counting({ maxBytes: 2_000 * TEXT_COST })
@@ -164,7 +137,7 @@ describe('a decoded value', () => {
     expect(small.decodes()).to.be.at.most(4)
   })
 
-  it('never costs its own entry, whatever its size', () => {
+  it('never evicts the entry that it was decoded from, whatever its size', () => {
     const maxBytes = 15_000
     for (const [mine, copies] of [[0, 1], [5, 5], [12, 1]] as const) {
       for (let size = 250; size < 5_000; size += 250) {

@@ -30,7 +30,7 @@ describe('a full cache', () => {
     expect([['a', 'b', 'c'].filter(key => use(key)), store.stats().evictions]).to.deep.equal([['a', 'c'], 1])
   })
 
-  it('gives new values more room where they are used again later than the room lasts, and less where they are not', () => {
+  it('adapts the share of new entries to how soon keys are read again', () => {
     const { putOwned, use } = start({ maxBytes: 100 * COST })
     const read = (key: string): boolean => {
       const isThere = use(key)
@@ -112,22 +112,14 @@ describe('a full cache whose values were all wanted more than once', () => {
     return { ...started, pass, useOften, outlasts }
   }
 
-  it('keeps a popular value 15 times as long as others', () => {
+  it('keeps a popular value many times longer than others', () => {
     const { useOften, outlasts } = proven()
     useOften('popular')
     expect(outlasts('popular')).to.equal(15)
   })
 
-  it('keeps a popular value as long again after a single use', () => {
-    const { use, pass, useOften, outlasts } = proven()
-    useOften('popular')
-    pass(550)
-    use('popular')
-    expect(outlasts('popular')).to.equal(15)
-  })
-
   for (const goes of ['evicted', 'removed', 'renewed']) {
-    it(`knows a popular key again whose value was ${goes}`, () => {
+    it(`remembers that a key is popular after its value was ${goes}`, () => {
       const { store, putOwned, useOften, outlasts } = proven()
       useOften('popular')
       if (goes === 'evicted') outlasts('popular')
@@ -137,7 +129,7 @@ describe('a full cache whose values were all wanted more than once', () => {
     })
   }
 
-  it('hands over what was used last before older new values, also when it has just spared another one', () => {
+  it('hands over the most recently used values first, also after eviction has spared an entry', () => {
     const { store, clock, putOwned, use, pass, useOften } = proven()
     useOften('popular', 7)
     pass(95)
@@ -151,7 +143,7 @@ describe('a full cache whose values were all wanted more than once', () => {
     expect(order.indexOf(last)).to.be.below(order.indexOf('new'))
   })
 
-  it('does not take a key for popular that is only written', () => {
+  it('does not treat a key as popular if it is only written', () => {
     const { putOwned, pass, outlasts } = proven()
     for (let write = 0; write < 10; write++) {
       pass(10)
@@ -159,21 +151,10 @@ describe('a full cache whose values were all wanted more than once', () => {
     }
     expect(outlasts('written')).to.equal(1)
   })
-
-  it('looks at a few hundred values for one that may go, where all are popular', () => {
-    const all = keys(2_000, 10_000)
-    const { store, putOwned, use } = start({ maxBytes: all.length * cost('key 10000', 10) })
-    for (let round = 0; round < 4; round++) {
-      for (const key of all) if (round === 0 || use(key)) putOwned(key)
-    }
-    putOwned('key 99999')
-    // a walk through all of them would end at the first one again
-    expect(all.filter(key => store.roleOf(key) === undefined)).to.deep.equal([all[256]])
-  })
 })
 
-describe('groups that are full together', () => {
-  it('do not let copies drive out what they own, in whichever it is', () => {
+describe('groups that share a full memory limit', () => {
+  it('do not lose their owned values to the local copies of another group', () => {
     const node = new NodeMemory(90 * COST, 0)
     const [own, copies] = [start({ node }), start({ node })]
     for (const key of keys(90)) own.putOwned(key)

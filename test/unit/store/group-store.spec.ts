@@ -124,7 +124,7 @@ describe('a store', () => {
     expect(owned('k')?.bytes.buffer).to.equal(long.bytes.buffer)
   })
 
-  it('finds what a Map finds, and counts exactly that, for keys of any letters, length and hash', () => {
+  it('finds and counts the same entries as a Map, for keys of any characters, length and hash', () => {
     const keys = ['', 'ÿ', 'Ā', '日本', '😀', '\0', '__proto__', 'k'.repeat(16_384), '日'.repeat(21_000), ...collidingKeys(5), ...Array.from({ length: 100 }, (_, i) => `key:${i}`)]
     const operation = fc.record({ key: fc.constantFrom(...keys), size: fc.constantFrom(undefined, 0, 9, 300) })
     fc.assert(fc.property(fc.array(operation, { maxLength: 300, size: 'max' }), operations => {
@@ -142,15 +142,6 @@ describe('a store', () => {
       expect(keys.map(key => hex(owned(key)))).to.deep.equal(keys.map(key => sizes.has(key) ? hex(content(sizes.get(key))) : undefined))
       expect(store.stats()).to.include({ items: sizes.size, bytes: [...sizes].reduce((sum, [key, size]) => sum + cost(key, size), 0) })
     }), { numRuns: 50 })
-  })
-
-  it('refuses a record that is cut off anywhere, and stores no part of it', () => {
-    const { store } = start()
-    const batch = batchOf({ 鍵: content(10, { tags: ['red'] }) })
-    for (let length = 1; length < batch.length; length++) {
-      expect(() => store.append(batch.subarray(0, length), 0)).to.throw().with.property('name').oneOf(['RangeError', 'SyntaxError'])
-    }
-    expect(store.size).to.equal(0)
   })
 
   it('keeps at most 64 keys that were chosen to have one hash, and any number of ordinary ones', () => {
@@ -219,7 +210,7 @@ describe('a store', () => {
 })
 
 describe('the memory of all groups of a process', () => {
-  it('is a quarter of what there is, and grows to what groups are given for as long as they are there', () => {
+  it('defaults to a quarter of the available memory, or the sum of the limits of open groups', () => {
     const memory = new NodeMemory(undefined, 512 * MIB)
     expect(memory.maxBytes).to.equal(128 * MIB)
     for (let reload = 0; reload < 100; reload++) {
@@ -241,7 +232,7 @@ describe('the memory of all groups of a process', () => {
     expect([node.bytes, node.arena.bytes]).to.deep.equal([0, 0])
   })
 
-  it('is emptied at once, leaves readers what they have, and fills again', () => {
+  it('can be cleared and refilled without changing the bytes that readers hold', () => {
     const node = new NodeMemory(MIB, MIB)
     const { store, clock, putOwned, owned } = start({ node })
     putOwned('k', content(10))

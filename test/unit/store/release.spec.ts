@@ -11,7 +11,7 @@ describe('bytes that are released', () => {
     expect(before - process.memoryUsage().arrayBuffers).to.be.above(size / 2)
   })
 
-  it('stay where they are a part of a buffer, whose rest is somebody else\'s', () => {
+  it('are left intact if they are only part of a buffer', () => {
     const whole = new Uint8Array(MIN_RELEASED_BYTES + 1)
     release(whole.subarray(1))
     expect(whole.length).to.equal(MIN_RELEASED_BYTES + 1)

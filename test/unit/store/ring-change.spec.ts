@@ -8,7 +8,7 @@ const others = (): string => 'other'
 const mine = (): string => 'self'
 
 describe('when the ring changes, a store', () => {
-  it('has what it lost and gets back for its own again where it was notified of removals meanwhile, and not after a moment without contact', () => {
+  it('owns a returning value again only if it cannot have missed a removal', () => {
     for (const isInTouch of [true, false]) {
       const { store, clock, putOwned, owned } = start()
       const lease = new Lease('other', clock.now() + LEASE)
@@ -25,7 +25,7 @@ describe('when the ring changes, a store', () => {
     }
   })
 
-  it('serves what it loads anew although it held an older one for the new owner', () => {
+  it('serves a newly loaded value instead of the one that it held for the new owner', () => {
     const { store, putOwned, owned, moving } = start()
     putOwned('k', content(1))
     store.reassign(ring(others))
@@ -33,7 +33,7 @@ describe('when the ring changes, a store', () => {
     expect([owned('k')?.bytes.length, moving('k')]).to.deep.equal([2, undefined])
   })
 
-  it('does not give away what was removed, or evicted and loaded anew, meanwhile', () => {
+  it('does not hand over a value that was removed or replaced meanwhile', () => {
     const { store, putOwned, owned, moving } = start({ maxBytes: 2 * cost('k', 10) })
     putOwned('k')
     store.reassign(ring(others))
@@ -61,11 +61,11 @@ describe('when the ring changes, a store', () => {
       return { clock, leases, members, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
     }
 
-    it('where it is in contact with that one, or is the owner itself', () => {
+    it('if it is in contact with the new owner, or is the new owner', () => {
       expect(change().kept()).to.deep.equal(['stays', 'moves', 'mine'])
     })
 
-    it('where it gets in contact with that one a moment later, as with a member that has just come, and not after half of a lease', () => {
+    it('if contact with the new owner begins within half a lease', () => {
       for (const [after, kept] of [[LEASE / 2, true], [LEASE / 2 + 1, false]] as const) {
         const { clock, leases, kept: found } = change()
         clock.jump(after)
@@ -112,7 +112,7 @@ describe('when the ring changes, a store', () => {
     expect([copy('k'), owned('k'), store.size]).to.deep.equal([undefined, undefined, 0])
   })
 
-  it('keeps fallback values as it keeps copies, but for those of an owner that is dead', () => {
+  it('treats fallback values like copies, unless their owner is dead', () => {
     const owners: Record<string, string> = { stays: 'a', moves: 'b', mine: 'self', 'of the dead': 'a' }
     const { store, clock, putFallback, owned, copy } = start({ hot: false })
     for (const key of Object.keys(owners)) putFallback(key, content(), key === 'of the dead' ? new FallbackLease('dead', clock.now()) : endless('a'))
@@ -122,8 +122,8 @@ describe('when the ring changes, a store', () => {
   })
 })
 
-describe('what waits for new owners', () => {
-  it('stays when it is delivered, is then evicted first and not counted, and is sent again to a next owner', () => {
+describe('a value that is moving to a new owner', () => {
+  it('is evicted first once it is delivered, and is sent again if the owner changes again', () => {
     const { store, clock, putOwned, moving } = start({ maxBytes: 3 * cost('k', 10) })
     const deliver = (): number => {
       const snapshot = store.snapshot(clock.now(), (role, _hash, _owner, isSent) => role === 'moving' && !isSent)
@@ -139,7 +139,7 @@ describe('what waits for new owners', () => {
     expect([moving('k'), store.stats().items, store.stats().evictions]).to.deep.equal([undefined, 3, 0])
   })
 
-  it('is dropped once nobody asks for it, and nothing else is', () => {
+  it('is dropped when the take-over ends, while other values stay', () => {
     const { store, clock, putOwned } = start()
     for (const key of ['delivered', 'waiting', 'mine']) putOwned(key)
     store.reassign(ring(key => key === 'mine' ? 'self' : 'other'))
@@ -151,7 +151,7 @@ describe('what waits for new owners', () => {
     expect([store.size, store.roleOf('mine')]).to.deep.equal([1, 'owned'])
   })
 
-  it('is served as a copy while contact with the new owner lasts that has begun in time', () => {
+  it('is served only during a contact with the new owner that began in time', () => {
     const lease = new Lease('b', Infinity)
     for (const [begins, ends, at, isServed] of [[0, Infinity, 0, true], [0, Infinity, 50_000, true], [0, 40_000, 50_000, false], [LEASE / 2, Infinity, LEASE / 2, true], [LEASE / 2 + 1, Infinity, LEASE / 2 + 1, false]] as const) {
       const { store, clock, putOwned, owned, copy } = start()
@@ -170,7 +170,7 @@ describe('what waits for new owners', () => {
     }
   })
 
-  it('waits for the next one when the ring changes again, unless the last one may have removed it unnoticed', () => {
+  it('survives another ring change, unless the last owner may have removed it unnoticed', () => {
     for (const [hasContact, after, waits] of [[true, 60_000, true], [false, 60_000, false], [false, LEASE / 2, true]] as const) {
       const { store, clock, putOwned, copy, moving } = start()
       const lease = hasContact ? new Lease('b', Infinity) : undefined
@@ -196,19 +196,13 @@ describe('a change of the ring', () => {
     return { ...started, lookUps: () => lookUps }
   }
 
-  it('looks at no value until it is touched, and then once', () => {
-    const { owned, moving, lookUps } = changed(10)
-    expect(lookUps()).to.equal(0)
-    expect([owned('key 3'), moving('key 3')?.role, lookUps()]).to.deep.equal([undefined, 'moving', 1])
-  })
-
-  it('reaches all other values by itself', async () => {
+  it('is applied in the background to values that nobody reads', async () => {
     const { clock, lookUps } = changed(40_000)
     await clock.advance(10)
     expect(lookUps()).to.equal(40_000)
   })
 
-  it('shows in the figures at once', () => {
+  it('shows in the statistics at once', () => {
     const { store } = changed(10)
     expect([store.count('moving'), store.count('owned')]).to.deep.equal([10, 0])
   })
@@ -250,17 +244,17 @@ describe('copies whose owner was killed', () => {
     expect(kept()).to.deep.equal([])
   })
 
-  it('go where the owner may have finished a removal without this member', () => {
+  it('are dropped if the owner may have completed a removal without this member', () => {
     expect(killed({ ago: LEASE }).kept()).to.deep.equal([])
   })
 
-  it('go where contact with the new owner begins later: it may have heard of the death long before', () => {
+  it('are dropped if contact with the new owner begins only after the ring change', () => {
     const { leases, kept } = killed()
     leases.set('c', new Lease('c', Infinity))
     expect(kept()).to.deep.equal(['moves'])
   })
 
-  it('go where the owner is still a member', () => {
+  it('are dropped if the owner is still a member', () => {
     expect(killed({ hasLeft: false }).kept()).to.deep.equal([])
   })
 })

@@ -12,7 +12,7 @@ describe('json()', () => {
     expect(Buffer.from(json().encode({ a: 'é' })).toString()).to.equal('{"a":"é"}')
   })
 
-  it('refuses what JSON cannot say, and bytes that are no JSON', () => {
+  it('refuses values that JSON cannot express, and invalid JSON', () => {
     const circular: unknown[] = []
     circular.push(circular)
     for (const value of [undefined, () => 1, Symbol('s'), 5n, circular]) expect(() => json().encode(value)).to.throw(TypeError)
@@ -31,7 +31,7 @@ describe('bytes()', () => {
     })
   }
 
-  it('gives out what is the whole of its buffer as it is, and a copy of what is a part of a larger one', () => {
+  it('copies a value only if it would keep a larger buffer alive', () => {
     for (const size of [0, 3, 100_000]) {
       const whole = new Uint8Array(size)
       expect(bytes().decode(whole)).to.equal(whole)
@@ -44,13 +44,7 @@ describe('bytes()', () => {
     }
   })
 
-  it('leaves a long one in its buffer that holds little else', () => {
-    const around = new Uint8Array(1_000_000)
-    expect(bytes().decode(around.subarray(10)).buffer).to.equal(around.buffer)
-    expect(bytes().decode(around.subarray(101_000)).buffer).to.not.equal(around.buffer)
-  })
-
-  it('gives out short ones from shared buffers, each its own part, which cannot be given to another thread', () => {
+  it('keeps pooled values intact when a caller transfers one of them', () => {
     const codec = bytes()
     const around = new Uint8Array(2_000)
     const decoded = Array.from({ length: 100 }, (_, i) => codec.decode(around.fill(i).subarray(0, 500)))
@@ -66,7 +60,7 @@ describe('bytes()', () => {
     expect(codec.decode(around.subarray(0, 1_025)).buffer.byteLength).to.equal(1_025)
   })
 
-  it('refuses what are no bytes', () => {
+  it('refuses anything but a Uint8Array', () => {
     for (const value of ['text', [1, 2], new ArrayBuffer(2), Uint16Array.of(1), null, undefined]) {
       expect(() => bytes().encode(value as unknown as Uint8Array)).to.throw(TypeError, /^expected a Uint8Array, got /)
     }

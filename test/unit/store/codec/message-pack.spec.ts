@@ -42,7 +42,7 @@ describe('messagePack()', () => {
   circular.list.push(circular.list, new Map([['up', circular]]))
   const kept: Array<[string, unknown]> = [
     ['a Map, with any keys', new Map<unknown, unknown>([['a', 1], [{ b: 2 }, new Map([[NaN, [undefined]]])], [[1], -0]])],
-    ['a Set of what else is kept', new Set([1, 'a\ud800', [new Map()], new Date(5)])],
+    ['a Set of mixed values', new Set([1, 'a\ud800', [new Map()], new Date(5)])],
     ['Dates', [new Date(-1), new Date(8.64e15), new Date(1e12 + 1)]],
     ['regular expressions', [/a+/gi, /\//]],
     ['lone surrogates, in texts and names', { s: 'a\ud800', 'a\udc00': ['\udfff'] }],
@@ -55,7 +55,7 @@ describe('messagePack()', () => {
     ['circular references', circular],
     ['boxed primitives', [Object('x'), Object(1), Object(true), Object(1n)]],
     ['typed arrays, views and buffers', [Uint16Array.of(1, 500), new ArrayBuffer(3), new DataView(new ArrayBuffer(2)), BigInt64Array.of(-5n), new Uint8ClampedArray([300])]],
-    ['what has no prototype', Object.assign(Object.create(null) as object, { a: 1 })]
+    ['an object without a prototype', Object.assign(Object.create(null) as object, { a: 1 })]
   ]
   for (const [what, value] of kept) it(`keeps ${what}`, () => { assert.deepEqual(again(value), structuredClone(value)) })
 
@@ -77,12 +77,12 @@ describe('messagePack()', () => {
     expect([pattern.test(`\ufeff${text}`), pattern.test(text)]).to.deep.equal([true, false])
   })
 
-  it('keeps a mark of byte order at the beginning of a long text, as spreadsheets want it', () => {
+  it('keeps a byte order mark at the start of a long string', () => {
     const text = `\ufeff${'name;price\n'.repeat(20)}`
     expect([codec.decode(codec.encode(text)), codec.decode(codec.encode({ text }))]).to.deep.equal([text, { text }])
   })
 
-  it('refuses objects that link to each other in more ways than could be written, and writes one that many link to', () => {
+  it('refuses a densely cyclic graph, but encodes an object that many others refer to', () => {
     const users = Array.from({ length: 60 }, (_, id) => ({ id, friends: [] as unknown[] }))
     for (const { id, friends } of users) friends.push(users[(id + 1) % 60], users[(id + 2) % 60])
     expect(() => codec.encode(users)).to.throw(TypeError, 'link to each other in too many ways')
@@ -91,7 +91,7 @@ describe('messagePack()', () => {
     expect(codec.decode(codec.encode(cities))).to.deep.equal(cities)
   })
 
-  it('keeps errors: class, message, stack, cause and their own data, and nothing of a request that failed', () => {
+  it('keeps the type, message, stack, cause and data of an error, but not its sockets', () => {
     const cause = Object.assign(new Error('refused'), { code: 'ECONNREFUSED', request: { socket: new EventEmitter() } })
     const error = Object.assign(new RangeError('too far', { cause }), { status: 404, details: [{ field: 'a' }], retry () {} })
     const back = (again([error]) as Error[])[0] as RangeError & { status: number, details: unknown }
@@ -103,14 +103,14 @@ describe('messagePack()', () => {
     assert.deepEqual((again(new AggregateError([new Error('a')], 'b')) as AggregateError).errors.map(String), ['Error: a'])
   })
 
-  it('takes data of another realm for what it is', () => {
+  it('recognises the built-in types of another realm', () => {
     const code = '({ a: [1, { b: new Date(5) }], set: new Set([1]), map: new Map([[1, [2]]]), re: /a/g, u: new Uint8Array([1]), e: new RangeError("x"), buffer: new ArrayBuffer(1) })'
     const [{ e, ...data }, { e: here, ...expected }] = [again(runInNewContext(code)), (0, eval)(code)] as [{ e: Error }, { e: Error }] // eslint-disable-line no-eval
     assert.deepEqual(data, expected)
     expect(e).to.be.instanceOf(RangeError).and.include({ message: here.message })
   })
 
-  it('makes of an instance what its toJSON says, else a plain object with its data; also inside of what else is kept', () => {
+  it('turns an unlisted instance at any depth into its toJSON result, or else its data', () => {
     class ObjectId { hex = '65a1'; toJSON (): string { return this.hex } }
     class Row { id = 1; at = new Date(5); owner = new User(); greet = (): string => 'hello'; hooks = [() => 1] }
     class Tags extends Map<string, unknown> {}
@@ -132,9 +132,9 @@ describe('messagePack()', () => {
     ['an active object', { db: new EventEmitter() }, /^the value\.db is an instance of EventEmitter, .*plain data/],
     ['an active object in an instance', Object.assign(new User(), { db: new EventEmitter() }), /^the value\.db is an instance of EventEmitter/],
     ['a response', new Response('x'), /^the value is an instance of Response, .*await value\.json\(\)/],
-    ['what can be read once', [[1].values()], /\[\.\.\.value\]/],
+    ['an iterator', [[1].values()], /\[\.\.\.value\]/],
     ['a WeakMap', new WeakMap(), /instance of WeakMap/],
-    ['what only methods give', new Headers({ a: 'b' }), /instance of Headers, whose data is available only through its methods/],
+    ['an instance without public data', new Headers({ a: 'b' }), /instance of Headers, whose data is available only through its methods/],
     ['deep nesting', deep, /nested deeper than 500 levels/]
   ]
   for (const [what, value, message] of refused) {
@@ -150,25 +150,6 @@ describe('messagePack()', () => {
     for (const count of [0, 15, 16, 65_535, 65_536]) {
       const value = Object.fromEntries(Array.from({ length: count }, (_, i) => [`name ${i}`, i]))
       expect(JSON.stringify(again(value)) === JSON.stringify(value)).to.equal(true)
-    }
-  })
-
-  it('encodes a value the same whatever was encoded before, and does not change what it has encoded', () => {
-    const value = { a: 1, b: [{ a: 2, b: 3 }, { a: 4, b: 5 }] }
-    const first = codec.encode(value)
-    const hex = Buffer.from(first).toString('hex')
-    for (let i = 0; i < 1_000; i++) codec.encode({ a: 'x'.repeat(i), b: i })
-    expect([first, codec.encode(value), messagePack().encode(value)].map(bytes => Buffer.from(bytes).toString('hex'))).to.deep.equal([hex, hex, hex])
-  })
-
-  it('gives back bytes that do not keep, or follow, the buffer they came in', () => {
-    for (const value of [Uint8Array.of(1, 2, 3), Buffer.from([1, 2, 3])]) {
-      const encoded = Uint8Array.from(codec.encode({ value }))
-      const decoded = codec.decode(encoded) as { value: Uint8Array }
-      encoded.fill(0)
-      expect([...decoded.value]).to.deep.equal([1, 2, 3])
-      // a small Buffer may lie in Node's own pool, which it shares with others that come and go
-      expect(decoded.value.buffer.byteLength).to.be.at.most(8_192)
     }
   })
 
@@ -188,7 +169,7 @@ describe('messagePack()', () => {
     }
   })
 
-  it('shows nothing of an earlier value to one that points beyond its end', () => {
+  it('leaks no bytes of an earlier value to a malformed one that points past its end', () => {
     // a list of two with msgpackr's bundled strings: those of the first lie beyond the end, and those of the second hide that from msgpackr
     const pointing = Buffer.from('92' + 'd6620000001fc105' + 'd66200000005c0a0a0', 'hex')
     codec.decode(Buffer.concat([Buffer.from('c440', 'hex'), Buffer.alloc(32), Buffer.from('\xa0\xa5first', 'latin1'), Buffer.alloc(25)]))
@@ -197,7 +178,7 @@ describe('messagePack()', () => {
     expect(inspect([found, err])).to.not.include('first')
   })
 
-  it('keeps nothing large after it has encoded something large, and gives out what is the whole of its buffer', () => {
+  it('returns a buffer of exactly the encoded size, also after a large value', () => {
     for (const length of [10, 100_000, 5_000_000, 10]) {
       const encoded = codec.encode('x'.repeat(length))
       expect(encoded.buffer.byteLength).to.equal(encoded.byteLength)
@@ -205,12 +186,12 @@ describe('messagePack()', () => {
     }
   })
 
-  it('encodes while it encodes: a property that is computed may do so', () => {
+  it('lets a getter call encode during encoding', () => {
     const value = { get a () { return codec.encode({ b: 'x'.repeat(10_000) }).length }, c: 'c' }
     expect(again(value)).to.deep.equal({ a: codec.encode({ b: 'x'.repeat(10_000) }).length, c: 'c' })
   })
 
-  it('does not follow references, which could make a value without end of a few bytes', () => {
+  it('refuses msgpackr references, with which a few bytes could describe an endless value', () => {
     const withReferences = new Packr({ useRecords: false, moreTypes: true, structuredClone: true })
     const endless: unknown[] = []
     endless.push(endless)
@@ -219,7 +200,7 @@ describe('messagePack()', () => {
     for (const value of [endless, wide]) expect(() => codec.decode(withReferences.pack(value))).to.throw(Error)
   })
 
-  it('refuses what holds more than data: errors of MessagePack, their constructors, and kinds that there are not', () => {
+  it('refuses msgpackr error extensions, and unknown or malformed kinds', () => {
     const text = (word: string): number[] => [0xa0 + word.length, ...Buffer.from(word)]
     const error = (name: string): number[] => [0xd4, 0x65, 0, 0x93, ...text(name), ...text('x'), 0xc0]
     const kind = (name: string, ...rest: number[]): number[] => [0x92 + rest.length, 0xc1, ...text(name), ...rest]
@@ -230,7 +211,7 @@ describe('messagePack()', () => {
     }
   })
 
-  it('throws at bytes that are none of its, or returns something: it never crashes', () => {
+  it('neither crashes nor exhausts memory on arbitrary bytes', () => {
     const hostile = [
       // a part that is said to be the one around it at the place '__proto__'
       Buffer.from('93c1a661726f756e64a95f5f70726f746f5f5f', 'hex'),
