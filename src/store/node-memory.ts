@@ -14,7 +14,7 @@ const SHARE = 1 / 4
 const BYTES_PER_VISIT = 16
 
 /** What the process's memory needs of a group's EntryTable. */
-interface Table {
+interface ArenaUser {
   clear (isArenaKept: boolean): void
   compact (): Iterable<void>
 }
@@ -29,7 +29,7 @@ export class NodeMemory {
   size = 0
   bytes = 0
   /** The Eviction of each group. */
-  readonly groups = new Set<{ readonly table: Table }>()
+  readonly groups = new Set<{ readonly table: ArenaUser }>()
   readonly #given: number | undefined
   readonly #available: number
   /** The `maxBytes` that the user set for each group, by group name. */
