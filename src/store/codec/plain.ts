@@ -55,7 +55,7 @@ function hasPlainParts (value: object, budget: SizeBudget, ancestors: object[]):
   if (prototype === Object.prototype || prototype === null) {
     // the properties that it hides must not count
     if ('toJSON' in value) return false
-    for (const name of Object.keys(value)) {
+    for (const name in value) {
       const part = (value as Record<string, unknown>)[name]
       if (part !== undefined) budget.spend(name.length)
       if (name === '__proto__' || !isPlainText(name) || !isPlain(part, budget, ancestors)) return false
@@ -66,7 +66,7 @@ function hasPlainParts (value: object, budget: SizeBudget, ancestors: object[]):
     const array = value as unknown[]
     // ends at the first hole, of which there may be billions
     for (let i = 0; i < array.length; i++) if (!(i in array && isPlain(array[i], budget, ancestors))) return false
-    // finds named properties far sooner than Object.keys, which makes a string of each index
+    // finds named properties without making a string of each index, as Object.keys would
     return Object.values(array).length === array.length
   }
   if (prototype === Set.prototype) {

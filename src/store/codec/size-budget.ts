@@ -42,7 +42,7 @@ export class SizeBudget {
 
   /** Counts a remembered part again. @returns its written form, or undefined if the part has to be walked */
   reuse (part: object): unknown {
-    const known = this.#largeParts.get(part)
+    const known = this.#largeParts.size === 0 ? undefined : this.#largeParts.get(part)
     if (known !== undefined) this.spend(known.bytes)
     return known?.written
   }
