@@ -80,7 +80,7 @@ function overCache (load: (key: string) => unknown): Subject {
         if (value !== MISS) return value
         loads++
         const bytes = codec.encode(await load(key))
-        return cache.decode(bytes, cache.put(key, { bytes, ttl: Infinity, tags: [] }, systemClock.now(), 'owned'))
+        return cache.decode(key, bytes, cache.put(key, { bytes, ttl: Infinity, tags: [] }, systemClock.now(), 'owned'))
       }
       return { get, items: () => cache.size }
     },

@@ -194,7 +194,7 @@ export class GroupReader<V> {
     let id, decoded
     try {
       id = isKept ? memory.put(key, value, now, 'copy', value.lease) : 0
-      decoded = memory.decode(bytes, id)
+      decoded = memory.decode(key, bytes, id)
     } catch (cause) {
       if (id === undefined) {
         // there was no memory for the copy

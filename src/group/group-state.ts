@@ -243,7 +243,7 @@ export class GroupState<V> {
       return decoded as V
     }
     try {
-      return result === NOTHING ? undefined as V : this.memory.decode(result.bytes, result.id)
+      return result === NOTHING ? undefined as V : this.memory.decode(key, result.bytes, result.id)
     } catch (cause) {
       this.memory.remove(key)
       throw new CodecError({ action: 'decode', ...this.subject(key), cause })

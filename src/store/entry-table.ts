@@ -10,6 +10,7 @@
 import { markAsUntransferable } from 'node:worker_threads'
 import { addTo } from '../util/limits.js'
 import { MAX_PACKED_BYTES } from '../util/constants.js'
+import { interned } from '../util/strings.js'
 import { OFFSET_MASK, allocatedBytes } from './arena.js'
 import { ColumnGrower, FIRST_SLOTS } from './column-grower.js'
 import { HEAP_FACTOR } from './freeze.js'
@@ -411,13 +412,12 @@ export class EntryTable<V> {
 
   // ---- decoded values ----
 
-  keepDecoded (slot: number, decoded: DecodedValue<V>): void {
-    // the caller's key may be a slice, which keeps a long string alive
-    decoded.key = this.keyOf(slot)
+  keepDecoded (slot: number, key: string, decoded: DecodedValue<V>): void {
+    decoded.key = interned(key)
     decoded.slot = slot
     decoded.index = this.kept.push(decoded) - 1
     setIn(this.decoded, slot, decoded)
-    this.keptSlots.set(decoded.key, slot)
+    this.keptSlots.set(key, slot)
     this.#count(this.list[slot] as number, 0, decoded.cost)
   }
 

@@ -107,7 +107,7 @@ export class GroupStore<V> {
     if (slot === NONE) return MISS
     const table = this.#table
     this.hit = table.lease[slot] !== undefined ? 'copy' : now < (table.freshUntil[slot] as number) ? 'owned' : 'stale'
-    return this.#decoder.read(slot)
+    return this.#decoder.read(key, slot)
   }
 
   /**
@@ -265,9 +265,9 @@ export class GroupStore<V> {
    * @param id - what {@link put} has returned for these bytes: the decoded value is then kept with that entry
    * @throws what the codec throws. That entry is then removed
    */
-  decode (bytes: Uint8Array, id = 0): V {
+  decode (key: string, bytes: Uint8Array, id = 0): V {
     const slot = this.#table.slotOf(id)
-    return slot === NONE || this.#table.isDetached(slot) ? this.#decoder.decode(bytes) : this.#decoder.read(slot)
+    return slot === NONE || this.#table.isDetached(slot) ? this.#decoder.decode(bytes) : this.#decoder.read(key, slot)
   }
 
   // ---- storing ----

@@ -51,18 +51,18 @@ export class ValueDecoder<V> {
    * The value of an entry, for one caller. Counts as a use.
    * @throws what the codec throws. The entry is then deleted
    */
-  read (slot: number): V {
+  read (key: string, slot: number): V {
     const table = this.#table
     const usedAt = table.usedAt[slot] as number
     this.#eviction.use(slot)
     const kept = table.decoded[slot]
-    if (kept === undefined || kept.isDetached) return this.#decodeAndKeep(slot, usedAt)
+    if (kept === undefined || kept.isDetached) return this.#decodeAndKeep(key, slot, usedAt)
     kept.readAt = this.#node.time
     return kept.read()
   }
 
   /** @param usedAt - {@link NodeMemory.time} of the use before this one */
-  #decodeAndKeep (slot: number, usedAt: number): V {
+  #decodeAndKeep (key: string, slot: number, usedAt: number): V {
     const table = this.#table
     const codec = this.#codec
     const clone = this.#clone
@@ -82,7 +82,7 @@ export class ValueDecoder<V> {
     const decoded = new DecodedValue(value, clone, bytes, (table.keyForm[slot] as number) >>> 1)
     // the user's codec may have used the cache
     const isUnchanged = table.slotOf(id) === slot && table.decoded[slot] === undefined
-    if (isUnchanged && this.#makeRoomFor(decoded, slot, usedAt)) table.keepDecoded(slot, decoded)
+    if (isUnchanged && this.#makeRoomFor(decoded, slot, usedAt)) table.keepDecoded(slot, key, decoded)
     return decoded.read()
   }
 

@@ -29,7 +29,7 @@ describe('a stored value', () => {
         const { store, putOwned, get, decodes } = counting({ clone })
         const stored = encoded(value)
         const id = putOwned('k', stored)
-        const got = [store.decode(stored.bytes, id), store.decode(stored.bytes, id), get('k'), get('k')]
+        const got = [store.decode('k', stored.bytes, id), store.decode('k', stored.bytes, id), get('k'), get('k')]
         expect([got, decodes()]).to.deep.equal([Array(4).fill(value), 1])
       }
     }
@@ -40,7 +40,7 @@ describe('a stored value', () => {
     const old = encoded('old')
     const id = putOwned('k', old)
     putOwned('k', encoded('new'))
-    expect([store.decode(old.bytes, id), get('k')]).to.deep.equal(['old', 'new'])
+    expect([store.decode('k', old.bytes, id), get('k')]).to.deep.equal(['old', 'new'])
   })
 
   for (const clone of CLONES) {
