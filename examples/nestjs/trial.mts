@@ -31,6 +31,7 @@ const env = {
   CACHE_SECRET: randomUUID(),
   PORT: `${port}`
 }
+let resent = 0
 
 try {
   await createTables()
@@ -84,7 +85,13 @@ async function compareResponses (): Promise<void> {
 }
 
 async function request (id: number, init?: RequestInit): Promise<string> {
-  const response = await fetch(`http://127.0.0.1:${port}/products/${id}`, init)
+  const send = (): Promise<Response> => fetch(`http://127.0.0.1:${port}/products/${id}`, init)
+  const response = await send().catch(err => {
+    // any server that stops may close an idle connection just as a request is sent. Load balancers send it again
+    if (!['UND_ERR_SOCKET', 'ECONNRESET'].includes(err.cause?.code)) throw err
+    resent++
+    return send()
+  })
   assert.equal(response.status, 200)
   return response.text()
 }
@@ -136,4 +143,5 @@ async function reloadUnderTraffic (): Promise<void> {
   const killed = (await readFile(join(home, 'pm2.log'), 'utf8')).split('SIGKILL').length - 1
   console.log(`${RELOADS} reloads: ${killed} workers killed, ${stale} of ${reads} reads stale, ` +
     `${await queriesForUnchangedRows() - before} queries for unchanged rows`)
+  console.log(`${resent} requests met a closing connection, and were sent again`)
 }

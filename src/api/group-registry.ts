@@ -162,7 +162,9 @@ export class GroupRegistry {
  */
 function isSecondCopy<V> (first: MemoizedFunction<V> | undefined, second: MemoizedFunction<V> | undefined): boolean {
   if (first === undefined || second === undefined || first.source === second.source) return false
-  if (process.env.NEXT_RUNTIME !== undefined) return first.source.length === second.source.length
+  // `next start` sets the first variable, and the server of a standalone build the second
+  const isNext = (process.env.NEXT_RUNTIME ?? process.env.__NEXT_PRIVATE_STANDALONE_CONFIG) !== undefined
+  if (isNext) return first.source.length === second.source.length
   const text = String(first.source)
   // all bound functions have the same text
   return text === String(second.source) && !text.includes('[native code]')

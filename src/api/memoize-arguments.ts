@@ -14,7 +14,7 @@ type Class = (new () => unknown) & { prototype: object }
 export function kindOf (value: object): 'object' | 'array' | 'Date' | 'instance' {
   const prototype: unknown = Object.getPrototypeOf(value)
   // another realm, such as that of a Jest test, has prototypes of its own: only their number is the same
-  const count = prototype === Object.prototype ? 1 : prototypesOf(value).length
+  const count = prototype === Object.prototype ? 1 : prototype === Array.prototype ? 2 : prototypesOf(value).length
   if (Array.isArray(value)) return count === 2 && isPlainList(value) ? 'array' : 'instance'
   if (count <= 1) return hasToJSON(value) ? 'instance' : 'object'
   // fake timers replace Date with a subclass

@@ -28,6 +28,8 @@ class Unidentifiable extends Error {
 
 /** Encodes the calls of one function. */
 export class KeyEncoder {
+  /** Whether any call has had a signal. Until then, nobody has to search the arguments for one. */
+  hasSeenSignal = false
   readonly #name: string
   /** The source text of each class that was seen, by its name, which is all that a key has of it. */
   readonly #classes = new Map<string, string>()
@@ -42,12 +44,12 @@ export class KeyEncoder {
   encode (args: readonly unknown[]): string {
     this.#digests = undefined
     let { length } = args
-    while (length > 0 && isSignal(args[length - 1])) length--
+    while (length > 0 && this.#isSignal(args[length - 1])) length--
     let key = ''
     for (let i = 0; i < length; i++) {
       try {
-        if (i > 0) key += ','
-        key += this.#encode(isSignal(args[i]) ? undefined : args[i], 0)
+        const text = this.#encode(this.#isSignal(args[i]) ? undefined : args[i], 0)
+        key = i === 0 ? text : `${key},${text}`
       } catch (err) {
         if (!(err instanceof Unidentifiable)) throw err
         const at = err.path.length === 0 ? '' : ` at ${err.path.slice(0, 8).join('.')}`
@@ -58,6 +60,12 @@ export class KeyEncoder {
       }
     }
     return shortened(key)
+  }
+
+  #isSignal (value: unknown): boolean {
+    if (!isSignal(value)) return false
+    this.hasSeenSignal = true
+    return true
   }
 
   #encode (value: unknown, depth: number): string {
@@ -97,11 +105,13 @@ export class KeyEncoder {
     for (const symbol of Object.getOwnPropertySymbols(value)) {
       if (Object.prototype.propertyIsEnumerable.call(value, symbol)) throw new Unidentifiable('a symbol')
     }
-    const names = kind === 'array' ? (value as unknown[]).keys() : sorted(Object.keys(value))
+    const names = kind === 'array' ? undefined : sorted(Object.keys(value))
+    const { length } = names ?? value as unknown[]
     let text = ''
-    for (const name of names) {
+    for (let i = 0; i < length; i++) {
+      const name = names?.[i] ?? i
       const property = (value as Record<string, unknown>)[name]
-      if (depth === 0 && kind === 'object' && isSignal(property)) continue
+      if (depth === 0 && kind === 'object' && this.#isSignal(property)) continue
       if (text !== '') text += ','
       if (kind === 'object') text += `${this.#encode(name, depth)}:`
       try {

@@ -32,7 +32,8 @@ export function memoize<V> (
   }
   const fixedTags = typeof tags === 'function' ? [] : tagsOption('tags', tags)
   const errors = oneOf('errors', errorsOption, ['wrapped', 'original'], 'wrapped')
-  const keyOf = customKey === undefined ? encodedKeys(name) : customKeys(name, functionOption('key', customKey))
+  const encoder = new KeyEncoder(name)
+  const keyOf = customKey === undefined ? encodedKeys(name, encoder) : customKeys(name, customKey)
   const own: MemoizedFunction<V> = {
     source: fn,
     keys: customKey === undefined ? 'arguments' : 'custom',
@@ -77,7 +78,7 @@ export function memoize<V> (
   function memoized (this: unknown, ...args: unknown[]): Promise<V> {
     try {
       const key = keyOf(args)
-      const signal = signalOf(args)
+      const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
       return GroupHandle.getOrMake(group, key, signal, () => makerOf(key, this, copyOf(args), signal))
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
@@ -93,10 +94,9 @@ export function memoize<V> (
   } satisfies Pick<Memoized<unknown[], V>, keyof Memoized<unknown[], V>>)
 }
 
-function encodedKeys (name: string): (args: unknown[]) => string {
-  const encoder = new KeyEncoder(name)
+function encodedKeys (name: string, encoder: KeyEncoder): (args: unknown[]) => string {
   return args => {
-    if (args.length === 3 && isOfMap(args)) {
+    if (args.length === 3 && isOfMap(args[0], args[1], args[2])) {
       const problem = 'was called as in `ids.map(fn)`, so the index and the whole array are part of each key'
       warnOnce('GROUPCACHE_MAP_ARGUMENTS', `${show(name)} ${problem}. Write \`ids.map(id => fn(id))\``, name)
     }
@@ -104,11 +104,12 @@ function encodedKeys (name: string): (args: unknown[]) => string {
   }
 }
 
-function isOfMap ([item, index, array]: unknown[]): boolean {
+function isOfMap (item: unknown, index: unknown, array: unknown): boolean {
   return typeof index === 'number' && Array.isArray(array) && index in array && array[index] === item
 }
 
 function customKeys (name: string, keyOf: (...args: unknown[]) => unknown): (args: unknown[]) => string {
+  functionOption('key', keyOf)
   return args => {
     const key = keyOf(...args)
     if (typeof key === 'string') return shortened(key)
