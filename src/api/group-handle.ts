@@ -91,7 +91,8 @@ export class GroupHandle<V> implements Group<V> {
 
   /** Gets a result of a memoized function by its key. On a miss, the group's loader runs here. */
   async #getByKey (key: string, wait?: WaitOptions, report?: GetReport): Promise<V> {
-    return this.#getOrMake(key, () => ({ make: context => this.#group.settings.load?.(key, context) as V }), wait, report)
+    const { settings } = this.#group
+    return this.#getOrMake(key, () => ({ make: context => settings.load?.(key, context) as V }), wait, report)
   }
 
   /** Gets a key, fills in `report`, and publishes a trace if gets are traced. */

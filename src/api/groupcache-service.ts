@@ -314,7 +314,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return fence.lapses
   }
 
-  get monitor (): Pick<Monitor, 'figuresOf' | 'isMemoized' | 'ownerOf' | 'wideRemovals' | 'dismiss' | 'setHttpAddress'> {
+  get monitor (): Pick<
+    Monitor, 'figuresOf' | 'isMemoized' | 'ownerOf' | 'wideRemovals' | 'dismiss' | 'setHttpAddress'
+  > {
     return this.#monitor
   }
 

@@ -54,8 +54,8 @@ export class KeyEncoder {
         if (!(err instanceof Unidentifiable)) throw err
         const at = err.path.length === 0 ? '' : ` at ${err.path.slice(0, 8).join('.')}`
         throw new InvalidParametersError(
-          `argument ${i + 1} of ${show(this.#name)}${at}: expected data that identifies the call, got ${err.message}. ` +
-          'Give the function the option `key`'
+          `argument ${i + 1} of ${show(this.#name)}${at}: expected data that identifies the call, ` +
+          `got ${err.message}. Give the function the option \`key\``
         )
       }
     }

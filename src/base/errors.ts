@@ -160,7 +160,7 @@ function isClientError ({ statusCode = 0 }: HttpFields): boolean {
 /** A memoized function has no result for a key, and cannot be run with the key alone. */
 export class UnknownArgumentsError extends InvalidParametersError {
   constructor () {
-    super('key: expected the encoded arguments of a call, such as 7,"USD", got a key from which they cannot be restored')
+    super('key: expected the encoded arguments of a call, such as 7,"USD", got a key that does not contain them')
   }
 }
 

@@ -33,7 +33,7 @@ export interface Maker<V> extends ValueOptions {
   readonly errors?: 'original' | 'wrapped'
 }
 
-/** A claim that this member holds. 'unclaimed': the owner cannot be asked, and only this node's callers get the value. */
+/** A claim that this member holds. 'unclaimed': the owner cannot be asked, so the value is not kept. */
 export type ObtainedClaim = (Grant & { readonly owner: string }) | 'unclaimed'
 
 /**

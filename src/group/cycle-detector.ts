@@ -160,7 +160,8 @@ export class CycleDetector {
 
   #error (key: string, cycle: ClusterKey[]): LoadError {
     const { isMemoized } = this.#host
-    const cause = new LoadCircleError(cycle.map(step => isMemoized?.(step.group) === true ? { ...step, key: '…' } : step))
+    const shown = cycle.map(step => isMemoized?.(step.group) === true ? { ...step, key: '…' } : step)
+    const cause = new LoadCircleError(shown)
     return new LoadError({ group: this.#group, key, isPrivate: isMemoized?.(this.#group), cause })
   }
 }

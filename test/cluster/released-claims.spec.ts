@@ -45,7 +45,8 @@ describe('beside a member of the released version', function () {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     const discovery = [bootstrap(node.multiaddrs.map(String))]
-    released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
+    const { createGroupcache } = await importReleased()
+    released = await createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
     let runs = 0
     const old = released.memoize('fn', (_query: object) => `old ${++runs}`)
     const fn = node.memoize('fn', (_query: object) => `new ${++runs}`)

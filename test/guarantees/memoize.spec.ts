@@ -188,7 +188,7 @@ describe('a memoized function', () => {
     const outcomes = [() => { throw new Error('down') }, () => 'x'.repeat(99), Symbol, (): unknown => a('hunter2', 3)]
     const { a, b } = await memoized((_secret, i) => outcomes[i as number]?.(), { maxValueBytes: 50 })
     for (const i of outcomes.keys()) {
-      for (const fn of [a, b]) expect(inspect(await rejection(fn('hunter2', i)), { depth: 9 })).not.to.include('hunter2')
+      for (const fn of [a, b]) expect(inspect(await rejection(fn('hunter2', i)), { depth: 9 })).not.to.match(/hunter/)
     }
   })
 

@@ -180,7 +180,7 @@ describe('the package', function () {
   it('is one copy for import and require, and each entry also loads where require() takes only CommonJS', async () => {
     const code = "import('groupcache').then(({ LoadError }) => console.log(LoadError === require('groupcache').LoadError))"
     expect(await run('--eval', code)).to.equal('true\n')
-    const entries = "['', '/keyv', '/next', '/opentelemetry', '/side-door', '/testing']"
+    const entries = "['', '/keyv', '/nestjs', '/next', '/opentelemetry', '/side-door', '/testing']"
     expect(await run('--no-experimental-require-module', '-p', `${entries}.every(name => require('groupcache' + name))`))
       .to.equal('true\n')
   })

@@ -54,6 +54,13 @@ describe('stopping on a signal', () => {
     expect(killed).to.deep.equal([['kill', process.pid, 'SIGUSR2'], ['exit', 128 + constants.signals.SIGUSR2]])
   }))
 
+  it('leaves the stop to another listener if `unlessHandled` is set', () => {
+    let stops = 0
+    stopOnSignals({ stop: async () => { stops++ } }, { signals: ['SIGUSR2'], unlessHandled: true })
+    process.once('SIGUSR2', () => {}).emit('SIGUSR2', 'SIGUSR2')
+    expect([stops, process.listenerCount('SIGUSR2')]).to.deep.equal([0, 0])
+  })
+
   it('ignores a repeated signal, except a later second Ctrl-C', () => withoutKilling(async killed => {
     const stopping = Promise.withResolvers<void>()
     const others = process.listeners('SIGINT')

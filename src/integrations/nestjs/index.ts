@@ -2,4 +2,5 @@
 
 export { Cached, InjectGroupcache, RemovesTags, type AsyncMethodDecorator, type CachedOptions } from './decorators.js'
 export { GROUPCACHE } from './method-cache.js'
-export { GroupcacheModule, type GroupcacheModuleOptions } from './module.js'
+export { GroupcacheModule } from './module.js'
+export type * from './types.js'

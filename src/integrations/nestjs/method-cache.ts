@@ -6,7 +6,7 @@ import type { Groupcache, MemoizeOptions } from '../../index.js'
 
 /** The injection token of the cache, for `app.get()`, factories and mocks. */
 export const GROUPCACHE = 'GROUPCACHE'
-/** The injection token of the {@link MethodCache}, and the property under which providers have it. */
+/** The injection token of the MethodCache, and the property under which providers have it. */
 export const METHOD_CACHE = Symbol('groupcache')
 /** The key of the metadata that lists the cached methods of a prototype. */
 export const CACHED_METHODS = Symbol('cached methods')
@@ -25,6 +25,7 @@ export function cachedMethodsOf (target: unknown): CachedMethod[] | undefined {
   return Reflect.getMetadata(CACHED_METHODS, Object(target) as object) as CachedMethod[] | undefined
 }
 
+/** @internal */
 export class MethodCache {
   readonly cache: Groupcache
   readonly #discovery: DiscoveryService

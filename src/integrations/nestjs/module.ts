@@ -4,20 +4,10 @@ import { ConfigurableModuleBuilder, Logger } from '@nestjs/common'
 import { DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
 import { createGroupcache, endServer, stopOnSignals } from '../../index.js'
 import { GROUPCACHE, METHOD_CACHE, MethodCache } from './method-cache.js'
-import type {
-  BeforeApplicationShutdown, ConfigurableModuleAsyncOptions, DynamicModule, OnApplicationShutdown, OnModuleInit
-} from '@nestjs/common'
+import type { BeforeApplicationShutdown, OnApplicationShutdown, OnModuleInit } from '@nestjs/common'
 import type { Server } from 'node:http'
-import type { Duration, Groupcache, GroupcacheOptions, StandaloneGroupcache } from '../../index.js'
-
-export interface GroupcacheModuleOptions extends GroupcacheOptions {
-  /** What the application waits for before it listens. @default `{ members: 2, ifThere: true }` */
-  ready?: Parameters<Groupcache['ready']>[0] | undefined
-  /** How long the requests in progress may take when the application ends. @default 5_000 */
-  shutdownTimeout?: Duration | undefined
-  /** The module is always global. */
-  isGlobal?: true | undefined
-}
+import type { Groupcache, StandaloneGroupcache } from '../../index.js'
+import type { DynamicModule, GroupcacheModuleAsyncOptions, GroupcacheModuleOptions } from './types.js'
 
 const { ConfigurableModuleClass: OptionsModule, MODULE_OPTIONS_TOKEN: OPTIONS } =
   new ConfigurableModuleBuilder<GroupcacheModuleOptions>().setFactoryMethodName('createGroupcacheOptions').build()
@@ -28,10 +18,7 @@ export class GroupcacheModule {
     return this.forRootAsync({ useFactory: () => options })
   }
 
-  /** Takes the options from `useFactory`, or from `createGroupcacheOptions()` of `useClass` or `useExisting`. */
-  static forRootAsync (
-    options: ConfigurableModuleAsyncOptions<GroupcacheModuleOptions, 'createGroupcacheOptions'> & { isGlobal?: true }
-  ): DynamicModule {
+  static forRootAsync (options: GroupcacheModuleAsyncOptions): DynamicModule {
     const { imports = [], providers = [] } = OptionsModule.registerAsync(options)
     return {
       module: GroupcacheModule,
