@@ -43,7 +43,7 @@ export class Coherence {
       this.fence.isOpen(clock.now()) && clock.now() >= this.resync.wokenAt + REMOVALS_KEPT_FOR)
     this.notifier = new Notifier(ports)
     this.coordinator = new Coordinator(ports, this.log, this.notifier)
-    this.missed = new MissedRemovals(ports, this.log, this.notifier, this.coordinator)
+    this.missed = new MissedRemovals(ports, this.log, this.notifier, this.coordinator, id => this.resync.mayLack(id))
     this.catchUp = new CatchUp(ports, this.log, this.missed)
     this.resync = new Resync(ports, this.catchUp)
     this.fence = this.resync.fence

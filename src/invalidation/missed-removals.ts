@@ -19,8 +19,13 @@ export class MissedRemovals {
   readonly #removals: RemovalLog
   readonly #notifier: Notifier
   readonly #coordinator: Coordinator
+  readonly #mayLack: (id: string) => boolean
 
-  constructor (ports: Ports, removals: RemovalLog, notifier: Notifier, coordinator: Coordinator) {
+  /** @param mayLack - whether a peer may have missed the same removals as this member */
+  constructor (
+    ports: Ports, removals: RemovalLog, notifier: Notifier, coordinator: Coordinator, mayLack: (id: string) => boolean
+  ) {
+    this.#mayLack = mayLack
     this.#ports = ports
     this.#removals = removals
     this.#notifier = notifier
@@ -30,6 +35,7 @@ export class MissedRemovals {
   /** @param missed - a part of the log of member `from`, in its order */
   apply (missed: readonly Announced[], from: string): void {
     const { view } = this.#ports
+    const isDue = (id: string): boolean => id !== from && this.#mayLack(id)
     /** By member, the removals of which it is notified unless it has heard of them. */
     const unlessHeard = new Map<string, Set<Announced>>()
     for (const announced of missed) {
@@ -38,12 +44,12 @@ export class MissedRemovals {
       const peers = this.#peersFor(removal, from)
       const isOwner = peers.delete(view.self)
       this.#coordinator.apply(announced, 'missed', isOwner)
-      peers.delete(from)
+      for (const id of peers) if (!isDue(id)) peers.delete(id)
       // a peer with a copy from this member has to invalidate it, even if it has heard of the removal
       if (isOwner || missed.length < MANY) void this.#notifier.notify(peers, announced)
       else for (const id of peers) addTo(unlessHeard, id, announced)
       // every member owns some of the keys of a tag or a group, and may be asked for the removed values
-      if (removal.kind !== 'keys') for (const id of view.others()) if (id !== from) addTo(unlessHeard, id, announced)
+      if (removal.kind !== 'keys') for (const id of view.others()) if (isDue(id)) addTo(unlessHeard, id, announced)
     }
     for (const [id, removals] of unlessHeard) void this.passOn(id, [...removals])
   }

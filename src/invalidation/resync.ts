@@ -3,7 +3,7 @@
 
 import { PING } from '../rpc/messages/cluster.js'
 import { pause, within } from '../util/clock.js'
-import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, REJOIN_TIME } from '../util/constants.js'
+import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, REJOIN_TIME } from '../util/constants.js'
 import { putLast } from '../util/limits.js'
 import { ReadFence } from './read-fence.js'
 import type { Report } from '../rpc/messages/invalidation.js'
@@ -74,6 +74,14 @@ export class Resync {
     // the asker does not know, and so does not ask, a member that has joined while it was away
     const since = Math.max(this.#startedAt, this.#catchUp.emptiedAt, isResyncing ? this.#joinedAt : -Infinity)
     return { witnessedFor: view.isOpen ? Math.floor(now - since) : 0, isResyncing }
+  }
+
+  /**
+   * Whether a peer may lack the removals that this member hears of late. After a freeze, only one whose streams have
+   * lasted can have copies from here. Any other peer may have started after those removals, and have newer values.
+   */
+  mayLack (id: string): boolean {
+    return this.#running === 0 || this.#ports.network.peer(id).openSince < this.wokenAt - MAX_STANDSTILL / 2
   }
 
   stop (): void {

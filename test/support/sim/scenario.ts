@@ -266,6 +266,14 @@ export class Process {
     })))
   }
 
+  /** As {@link expectCurrent}. @throws Violation if a value has to be loaded */
+  async expectCached (keys: readonly string[]): Promise<void> {
+    const loads = (): string => keys.map(key => this.#world.database.loadsOf(key)).join()
+    const before = loads()
+    await this.expectCurrent(keys)
+    if (loads() !== before) throw new Violation('second load', `${this.#name} has lost values`)
+  }
+
   // ---- writes: each changes the database, and then tells the cache ----
 
   remove (keys: readonly string[]): Promise<void> {

@@ -1,0 +1,85 @@
+// In virtual time: what is kept and what is removed when writes overlap with freezes, restarts and joins.
+
+import { expect } from 'chai'
+import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
+import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
+
+function guarantee (title: string, script: Scenario['script']): void {
+  it(title, () => expectOutcome({ guardsAgainst: 'stale read', options: { copies: 2 }, script }, 1, 'no violation'))
+}
+
+describe('when faults overlap', () => {
+  for (const size of [2, 3]) {
+    guarantee(`frozen members serve nothing that the last of ${size} removed before it restarted`, async world => {
+      const [remover, ...frozen] = await world.cluster(size)
+      await remover.get(world.keys)
+      const wakes = frozen.map(member => member.freeze())
+      await remover.remove(world.keys)
+      await remover.leave()
+      remover.start(...frozen)
+      for (const wake of wakes) wake()
+      for (const member of frozen) await member.expectCurrent(world.keys)
+    })
+  }
+
+  guarantee('a finished removal of a tag from every group spares newer values when a member joins', async world => {
+    const [a, b, c] = await world.cluster(3)
+    await a.removeByTagEverywhere()
+    await a.get(world.keys)
+    world.process().start(a, b, c)
+    await world.wait(SETTLED)
+    await b.expectCached(world.keys)
+  })
+
+  for (const ms of [2_500, SETTLED]) {
+    guarantee(`the last of several writes to an owner that is frozen for ${ms} ms is kept`, async world => {
+      const [owner, writer] = await world.cluster(3)
+      const keys = owner.ownKeys
+      const waking = world.wait(ms).then(owner.freeze())
+      for (const write of ['set', 'remove', 'set'] as const) {
+        void writer[write](keys)
+        await world.wait(MOMENT)
+      }
+      await waking
+      await world.wait(SETTLED)
+      await writer.expectCached(keys)
+    })
+  }
+
+  guarantee('values that were set survive a join during a freeze in which the logs overflow', async world => {
+    const [frozen, a, b] = await world.cluster(3)
+    await a.set(world.keys)
+    const wake = frozen.freeze()
+    await a.remove(Array.from({ length: MAX_LOGGED_REMOVALS + 1 }, (_, i) => String(i)))
+    await world.wait(SETTLED)
+    world.process().start(a, b)
+    await world.wait(SETTLED)
+    wake()
+    await world.wait(SETTLED)
+    await b.expectCached(world.keys)
+  })
+
+  guarantee('a set that resolves during a join survives the crash of its owner', async world => {
+    const [a, b, c] = await world.cluster(3)
+    const newcomer = world.process()
+    newcomer.start(a, b, c)
+    await world.until(() => a.sees(newcomer))
+    await a.set(world.keys)
+    a.crash()
+    await world.wait(SETTLED)
+    await b.expectCached(world.keys)
+  })
+
+  guarantee('a pause of a member delays a removal by little more than the pause', async world => {
+    const [paused, remover] = await world.cluster(4)
+    const { scheduler } = world.network
+    await paused.get(world.keys)
+    const wake = paused.freeze()
+    const removal = remover.remove(world.keys)
+    await world.until(() => !remover.sees(paused))
+    wake()
+    const wokenAt = scheduler.now
+    await removal
+    expect(scheduler.now - wokenAt).to.be.below(400)
+  })
+})
