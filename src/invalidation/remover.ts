@@ -147,8 +147,9 @@ export class Remover {
     }
     // a get that this process makes next finds nothing old in memory
     this.#parts.coordinator.invalidate(removal)
-    const owners = removal.kind === 'keys' && new Set(removal.keys.map(key => this.#ownerOf(key, removal.group)))
-    const id = JSON.stringify({ ...removal, keys: owners && [...owners].sort() })
+    const id = removal.kind === 'keys'
+      ? `${removal.isExpiry} ${this.#ownersOf(removal.keys, removal.group)} ${removal.group}`
+      : JSON.stringify(removal)
     const batch = this.#batches.get(id) ?? { ...Promise.withResolvers<void>(), removal, names: new Set(), callers: [] }
     this.#batches.set(id, batch)
     for (const name of namesOf(removal)) batch.names.add(name)
@@ -394,6 +395,12 @@ export class Remover {
 
   #ownerOf (key: string, group: string): string {
     return this.#ports.view.ringOf(group).owner(key) ?? this.#ports.view.self
+  }
+
+  /** Names the set of the keys' owners. */
+  #ownersOf (keys: readonly string[], group: string): string {
+    const owners = keys.map(key => this.#ownerOf(key, group))
+    return (owners.length > 1 ? [...new Set(owners)].sort() : owners).join()
   }
 
   #newTicket (): Ticket {

@@ -36,10 +36,13 @@ export class WriteOrder {
   }
 
   /** Calls `send` when it is the write's turn, in this tick if it can be. */
-  async run (write: Write, send: () => Promise<void>): Promise<void> {
+  run (write: Write, send: () => Promise<void>): Promise<void> {
     this.#checkRoute()
     const earlier = this.#sets.size + this.#removals.size === 0 ? [] : this.#conflictsOf(write)
-    if (earlier.length === 0) return this.#start(write, send)
+    return earlier.length === 0 ? this.#start(write, send) : this.#startAfter(earlier, write, send)
+  }
+
+  async #startAfter (earlier: Array<Promise<void>>, write: Write, send: () => Promise<void>): Promise<void> {
     const turn = Promise.withResolvers<void>()
     this.#block(write, turn.promise)
     await Promise.all(earlier)
@@ -50,7 +53,9 @@ export class WriteOrder {
   }
 
   #start (write: Write, send: () => Promise<void>): Promise<void> {
-    const done = send().finally(() => this.#pipelined.delete(write))
+    const done = send()
+    const end = (): void => { this.#pipelined.delete(write) }
+    done.then(end, end)
     this.#pipelined.set(write, done)
     return done
   }
