@@ -25,10 +25,9 @@ const CLIENT_PATIENCE = 300
  *
  * - `witness`: it knows all removals of the time in question.
  * - `frozen`: it knows those that it took part in, but was away itself.
- * - `gone`: the process has ended, has restarted, or has lost track, so its removals may be lost.
- * - `unreachable`: it may be alive, and does not answer.
+ * - `absent`: it does not answer, has restarted, or has lost track, so only a witness can report its removals.
  */
-type Testimony = 'witness' | 'frozen' | 'gone' | 'unreachable'
+type Testimony = 'witness' | 'frozen' | 'absent'
 
 type Ask = (id: string, timeout: number) => Promise<CaughtUp>
 
@@ -133,8 +132,7 @@ export class Resync {
   }
 
   /**
-   * Catches up with all members. Drops everything if one of them cannot be asked, or if one is gone and no witness is
-   * left:
+   * Catches up with all members. Drops everything if one of them is absent and none is a witness. Otherwise:
    * 1. This process is frozen.
    * 2. A member removes a value that this process holds, and then stops or restarts.
    * 3. This process wakes. Those that answer have just started, or were frozen too, and report nothing.
@@ -144,15 +142,12 @@ export class Resync {
   async #askAll (ask: Ask, since = Infinity): Promise<void> {
     const testimonies = await Promise.all(this.#ports.view.others().map(async (id): Promise<Testimony> => {
       const outcome = await this.#insist(id, ask)
-      if (typeof outcome === 'string') return outcome
-      if (outcome.witnessSince > since) return 'gone'
+      if (outcome === 'absent' || outcome.witnessSince > since) return 'absent'
       return outcome.isResyncing ? 'frozen' : 'witness'
     }))
     if (!this.#ports.view.isOpen) return
-    const needsWitness = testimonies.includes('gone') || this.#lostAt >= since
-    if (testimonies.includes('unreachable') || (needsWitness && !testimonies.includes('witness'))) {
-      this.#catchUp.dropAll()
-    }
+    const needsWitness = testimonies.includes('absent') || this.#lostAt >= since
+    if (needsWitness && !testimonies.includes('witness')) this.#catchUp.dropAll()
   }
 
   /**
@@ -161,7 +156,7 @@ export class Resync {
    * 2. The other declares it dead, and cuts their connections.
    * 3. It wakes, and the first questions are lost with those connections.
    */
-  async #insist (id: string, ask: Ask): Promise<CaughtUp | 'gone' | 'unreachable'> {
+  async #insist (id: string, ask: Ask): Promise<CaughtUp | 'absent'> {
     const { clock, network, log } = this.#ports
     const end = clock.now() + CATCH_UP_TIMEOUT
     for (;;) {
@@ -170,12 +165,12 @@ export class Resync {
       } catch (err) {
         log('%s could not be asked yet what was missed - %e', id, err)
       }
-      if (network.peer(id).isGone) return 'gone'
+      if (network.peer(id).isGone) return 'absent'
       if (clock.now() + RETRY_PAUSE >= end) break
       await pause(clock, RETRY_PAUSE)
     }
     void this.#keepAsking(id).then(() => this.#keepPinging(id))
-    return 'unreachable'
+    return 'absent'
   }
 
   /**

@@ -3,7 +3,7 @@
 // that has lost its replicas.
 
 import { every, pause, untilNextRound, within, type Timer } from '../util/clock.js'
-import { HAND_OVER_DELAY, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
+import { HAND_OVER_DELAY, LEASE, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
 import { addTo } from '../util/limits.js'
 import { placement } from '../ring/placement.js'
 import { hash32, type HashRing } from '../ring/hash-ring.js'
@@ -16,7 +16,7 @@ import type { TransferGroup } from './transfer-group.js'
 const SLICE = 4_096
 /** If more keys than this wait for a holder, it is sent all its replicas again instead. */
 const MAX_BACKLOG = 8_192
-/** Milliseconds between two checks whether the value of a set has reached its owner. */
+/** Milliseconds between two checks whether the value of a set has reached a second member. */
 const TRANSIT_POLL = 10
 
 type KeysByGroup = Map<TransferGroup, Set<string>>
@@ -77,25 +77,27 @@ export class Replication {
     return [...placement(history.current, hash, settings.copies), ...previous]
   }
 
-  /** See {@link Backups.replicated}. It follows the value through changes of the ring, for REPLICA_PATIENCE. */
+  /** See {@link Backups.replicated}. It follows the value through changes of the ring. */
   async replicated (group: TransferGroup, key: string, keptBy: readonly string[]): Promise<void> {
     const { clock, network } = this.#context
-    const end = clock.now() + REPLICA_PATIENCE
-    while (group.settings.copies === 2 && clock.now() < end) {
+    const begin = clock.now()
+    while (group.settings.copies === 2 && clock.now() < begin + LEASE) {
       const ring = group.history.current
       const id = this.#holderOn(ring, hash32(key))
       if (id === undefined) {
         // the value is about to be handed over, or to become this member's own
-        if (!group.memory.isInTransit(key)) return
+        if (!group.memory.isInTransit(key) || clock.now() >= begin + REPLICA_PATIENCE) return
         await pause(clock, TRANSIT_POLL)
         continue
       }
       const holder = this.#holder(id)
       if (keptBy.includes(id)) return
-      // a holder that has just acknowledged the set is not silent any more
-      holder.isSilent &&= (network.peer(id).lease?.knownUntil ?? -Infinity) < clock.now() - REPLICA_PATIENCE
+      // a holder that has answered lately, for example by acknowledging the set, is at worst busy
+      const isBusy = clock.now() < (network.peer(id).lastContact ?? -Infinity) + REPLICA_PATIENCE
+      holder.isSilent &&= !isBusy
       await this.#sendNow(group, key, holder)
-      if (group.history.current === ring) return
+      if (isBusy && holder.isSilent && !network.peer(id).isGone) await pause(clock, TRANSIT_POLL)
+      else if (group.history.current === ring) return
     }
     this.stored(group, key)
   }

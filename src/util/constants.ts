@@ -247,7 +247,7 @@ export const MAX_RECORD_BYTES = 8_192
 export const REPLICA_DELAY = 200
 /** Interval of the check that a member still has the replicas that it was sent. It also retries a silent member. */
 export const REPLICA_HEARTBEAT = 2_000
-/** Longest wait of a `set` for its replica. While the holder is silent, later sets do not wait at all. */
+/** How long a `set` waits for a silent holder of its replica. Later sets do not wait for it at all. */
 export const REPLICA_PATIENCE = 1_000
 /**
  * After the loss of a machine, the remaining members have so much to do that some fall silent for a second or two. So a

@@ -68,13 +68,11 @@ describe('a process that wakes', () => {
     coherence.stop()
   })
 
-  it('drops everything when that one cannot be asked for so long, and goes on asking it all the same', async () => {
+  it('relies on a witness when a member cannot be asked, and goes on asking that member', async () => {
     const { clock, group, network, isBack, asked, coherence } = await wake(CATCH_UP_TIMEOUT + 1_000)
     await clock.advance(CATCH_UP_TIMEOUT)
     expect(isBack()).to.equal(true)
-    expect(group.done).to.include('invalidate all')
-    expect(group.done).to.not.include('invalidate k')
-    expect(network.done).to.include('revoke')
+    expect(group.done).to.deep.equal(['detach all'])
     await clock.advance(2_000)
     expect(group.done).to.include('invalidate k')
     const { length } = asked('b')
