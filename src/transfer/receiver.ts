@@ -3,6 +3,8 @@
 // after the request, so removal-check.ts knows which removals are in doubt; and there is contact, which gives a lease.
 
 import { GroupNotFoundError } from '../base/errors.js'
+import { hash32 } from '../ring/hash-ring.js'
+import { placement } from '../ring/placement.js'
 import { PULL, type Offer, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
 import { untilFenceOpen, type TransferContext } from './context.js'
 import { RemovalCheck, type Request } from './removal-check.js'
@@ -47,9 +49,12 @@ export class Receiver {
    */
   keep (group: TransferGroup, from: string, { key, bytes, ttl, tags, format }: NewValue): boolean {
     const { view, network, clock, coherence: { catchUp } } = this.#context
-    const owner = view.ringOf(group.name).owner(key)
+    const [owner, holder] = placement(view.ringOf(group.name).current, hash32(key), group.copies)
+    const contact = catchUp.isUpToDateWith(from) ? network.peer(from).lease : undefined
+    // a new owner may not have offered any replica yet
+    if (owner === from && holder === view.self && contact !== undefined) this.#leases.begin(from, contact)
     const lease = owner === from ? this.#leases.running(from) : undefined
-    const mayOwn = owner === view.self && network.peer(from).lease !== undefined && catchUp.isUpToDateWith(from)
+    const mayOwn = owner === view.self && contact !== undefined
     if ((!mayOwn && lease === undefined) || !group.encoder.isReadable(format, bytes)) return false
     const content = { bytes: new Uint8Array(bytes), ttl, tags }
     if (lease === undefined) group.memory.put(key, content, clock.now(), 'owned')

@@ -90,7 +90,14 @@ export class ReplicaLeases {
       return before
     }
     this.end(owner)
-    const held = { lease: new ReplicaLease(contact), epoch: randomId(this.#context), emptiedAt: catchUp.emptiedAt }
+    return this.begin(owner, contact)
+  }
+
+  /** Begins the lease for an owner's replicas, unless there is one. */
+  begin (owner: string, contact: Lease): Held {
+    const { emptiedAt } = this.#context.coherence.catchUp
+    const held = this.#held.get(owner) ??
+      { lease: new ReplicaLease(contact), epoch: randomId(this.#context), emptiedAt }
     this.#held.set(owner, held)
     return held
   }
