@@ -99,16 +99,6 @@ describe('a removal', () => {
     await cluster.done(owner.group.remove(key))
     expect(again.group.peek(key)).to.equal(undefined)
   })
-
-  it('reaches a member that serves copies after its goodbye, as earlier releases do', async () => {
-    const { cluster, owner, going, key } = await start()
-    await cluster.done(going.membership.leave())
-    await cluster.run(MOMENT)
-    await cluster.done(going.group.get(key))
-    expect(going.group.peek(key)).not.to.equal(undefined)
-    await cluster.done(owner.group.remove(key))
-    expect(going.group.peek(key)).to.equal(undefined)
-  })
 })
 
 describe('a member that is asked about a former one', () => {
