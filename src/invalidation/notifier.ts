@@ -7,7 +7,7 @@ import { INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/constants.j
 import type { Announced } from '../rpc/wire/removal.js'
 import type { Ports } from './ports.js'
 
-/** Milliseconds to wait before notifying a peer again after a failed attempt. */
+/** Least milliseconds between the beginnings of two attempts to notify a peer. */
 const RETRY_PAUSE = 200
 
 /** The answer of a member that cannot say who has acknowledged a removal. The remover then notifies all members. */
@@ -86,12 +86,13 @@ export class Notifier {
     const acknowledge = (): void => { end(true) }
     const send = (): void => {
       if (state === 'over') return
+      const retryAt = clock.now() + RETRY_PAUSE
       network.peer(id).call(notificationOf(announced.removal), announced).then(acknowledge, (err: unknown) => {
         log('%s could not be notified of a removal - %e', id, err)
         // once the others have declared the peer dead, a firewall looks like its death, while its lease may still run
         if (state === 'in contact' && network.peer(id).isGone) return acknowledge()
         if (state === 'in contact' && clock.now() + RETRY_PAUSE >= start + MAX_STANDSTILL) cutOff()
-        clock.setTimeout(send, RETRY_PAUSE)
+        clock.setTimeout(send, Math.max(0, retryAt - clock.now()))
       })
     }
     // An answer on an old stream would renew the peer's lease. A stream that is newer than `start` has begun with a

@@ -379,11 +379,12 @@ export class Remover {
 
   /** Pauses after a failed attempt, or notes the member as unreached. */
   async #mayRetry (task: Task, id: string, err: unknown): Promise<boolean> {
-    const { clock } = this.#ports
+    const { clock, view } = this.#ports
     const mayRetry = clock.now() < task.deadline && !task.isAbandoned() && !(err instanceof LargePacketsLostError)
     this.order.interrupt()
-    if (mayRetry) await pause(clock, RETRY_PAUSE)
-    else task.unreached.set(id, err)
+    if (!mayRetry) task.unreached.set(id, err)
+    // the keys of a member that is off the ring have other owners already
+    else if (view.has(id)) await pause(clock, RETRY_PAUSE)
     return mayRetry
   }
 

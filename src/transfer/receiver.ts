@@ -51,9 +51,10 @@ export class Receiver {
     const { view, network, clock, coherence: { catchUp } } = this.#context
     const [owner, holder] = placement(view.ringOf(group.name).current, hash32(key), group.copies)
     const contact = catchUp.isUpToDateWith(from) ? network.peer(from).lease : undefined
+    const isHolder = owner === from && holder === view.self
     // a new owner may not have offered any replica yet
-    if (owner === from && holder === view.self && contact !== undefined) this.#leases.begin(from, contact)
-    const lease = owner === from ? this.#leases.running(from) : undefined
+    if (isHolder && contact !== undefined) this.#leases.begin(from, contact)
+    const lease = isHolder ? this.#leases.running(from) : undefined
     const mayOwn = owner === view.self && contact !== undefined
     if ((!mayOwn && lease === undefined) || !group.encoder.isReadable(format, bytes)) return false
     const content = { bytes: new Uint8Array(bytes), ttl, tags }

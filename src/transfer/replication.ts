@@ -93,10 +93,10 @@ export class Replication {
       const holder = this.#holder(id)
       if (keptBy.includes(id)) return
       // a holder that has answered lately, for example by acknowledging the set, is at worst busy
-      const isBusy = clock.now() < (network.peer(id).lastContact ?? -Infinity) + REPLICA_PATIENCE
-      holder.isSilent &&= !isBusy
+      const isBusy = (): boolean => clock.now() < (network.peer(id).lastContact ?? -Infinity) + REPLICA_PATIENCE
+      holder.isSilent &&= !isBusy()
       await this.#sendNow(group, key, holder)
-      if (isBusy && holder.isSilent && !network.peer(id).isGone) await pause(clock, TRANSIT_POLL)
+      if (holder.isSilent && isBusy() && !network.peer(id).isGone) await pause(clock, TRANSIT_POLL)
       else if (group.history.current === ring) return
     }
     this.stored(group, key)

@@ -231,7 +231,7 @@ export class OverlapsRun {
   async #write (
     process: Process, kind: Write['kind'], groups: readonly string[], keys: string[], work: () => Promise<void>
   ): Promise<void> {
-    const what = `${process.node.name} write ${this.#history.writes.length}, ${kind} of ${groups.join()} ${keys.join()},`
+    const what = `${process.node.name} write ${this.#history.writes.length}, ${kind} ${groups.join()} ${keys.join()},`
     const writes = groups.map(group => ({ kind, group, keys, begin: this.#now, end: Infinity }))
     this.#history.writes.push(...writes)
     this.#trace.add(what, 'begins')
@@ -253,7 +253,8 @@ export class OverlapsRun {
       const value = await process.groups[group].get(key)
       const read = { begin, end: this.#now }
       this.#trace.add(what, 'finds', value?.source ?? 'nothing')
-      if (process.node.isUp) this.#reads.push(() => { this.#fail(this.#history.checkRead(group, key, read, value), what) })
+      if (!process.node.isUp) return
+      this.#reads.push(() => { this.#fail(this.#history.checkRead(group, key, read, value), what) })
     } catch (err) {
       if (process.state === 'ready') this.#fail(`failed get: ${String(err)}`, what)
     }
