@@ -1,4 +1,4 @@
-// Finds peers with `@libp2p/mdns`: on the loopback interface, or on the local network by IPv4 and on each interface with
+// Finds peers with `@libp2p/mdns`: on loopback, or on the local network by IPv4 and on each interface with
 // IPv6, since a network or some of its hosts may lack either. The module queries and reads the answers. This file gives
 // the answers, because the module announces only private addresses, and does not limit their rate.
 
