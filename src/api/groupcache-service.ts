@@ -315,7 +315,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   get monitor (): Pick<
-    Monitor, 'figuresOf' | 'isMemoized' | 'ownerOf' | 'wideRemovals' | 'dismiss' | 'setHttpAddress'
+    Monitor, 'figuresOf' | 'isMemoized' | 'ownerOf' | 'shares' | 'wideRemovals' | 'dismiss' | 'setHttpAddress'
   > {
     return this.#monitor
   }

@@ -112,6 +112,11 @@ export class Monitor {
     return view.get(view.owner(key) ?? '')
   }
 
+  /** Each member's share of the keys, from 0 to 1, by peer id. */
+  shares (): ReadonlyMap<string, number> {
+    return this.#node.cluster().view.ring.shares()
+  }
+
   /** The removals of a tag or of a whole group that this node has heard of, the latest first. */
   wideRemovals (): WideRemoval[] {
     return this.#node.cluster().core.coherence.log.wide(Infinity)

@@ -41,7 +41,7 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
   }
   const served = new Map(Array.from(settings.groups, ([name, own]) =>
     [name, 'group' in own ? applicationGroup(own.group) : createGroup(name, own, settings, ask)]))
-  const local = new LocalStatus(cache, served)
+  const local = new LocalStatus(cache, [...served.keys()])
   const server: ServerState = { ...settings, served, local, locks: cache.group(LOCKS_GROUP) }
   const streams = new EventStreams()
   let monitor: ClusterMonitor | undefined

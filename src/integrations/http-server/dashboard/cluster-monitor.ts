@@ -22,8 +22,7 @@ import { pageUrlOf } from './page-url.js'
 import { SteadyVerdict } from './steady-verdict.js'
 import { timelineOf, withRemovals, type Timeline } from './timeline.js'
 import { verdictOf } from './verdict.js'
-import type { SendEvent } from './event-streams.js'
-import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView } from './snapshot.js'
+import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView, SendEvent } from './snapshot.js'
 
 const SECOND = 1_000
 /** Milliseconds that a round waits for the members' answers. */

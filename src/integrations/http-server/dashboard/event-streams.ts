@@ -2,13 +2,12 @@
 
 import { HttpError } from '../http-error.js'
 import type { RequestContext } from '../context.js'
+import type { SendEvent } from './snapshot.js'
 
 const MAX_STREAMS = 64
 /** Events that may queue for one client. One more ends its stream. */
 const MAX_QUEUED = 16
 const HEADERS = { 'Content-Type': 'text/event-stream', 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' }
-
-export type SendEvent = (event: string, data: unknown) => void
 
 export class EventStreams {
   /** For each open stream, the function that ends it. */

@@ -8,13 +8,10 @@ import { dropOldest } from '../../../util/limits.js'
 import { sumBy } from './aggregate.js'
 import type { GroupStats, Member } from '../../../base/types/group.js'
 import type { InternalCache } from '../../internals.js'
-import type { ServerState } from '../context.js'
-import type { SendEvent } from './event-streams.js'
-import type { LocalSnapshot, MemberCounts, MemberView, Status } from './snapshot.js'
+import type { LocalSnapshot, MemberCounts, MemberView, SendEvent, Status } from './snapshot.js'
 
 /** Seconds of rates that are kept for a client that has just subscribed. */
 const HISTORY = 120
-const SAMPLE_KEYS = Array.from({ length: 4_096 }, (_, i) => `share/${i}`)
 const MAX_EVENTS = 50
 /** Milliseconds for which a member that has left or died is listed by default. */
 const GONE_LISTED_FOR = 60_000
@@ -28,7 +25,7 @@ export class LocalStatus {
   /** Counts the keys that HTTP clients ask for. */
   readonly hotKeys = new HotKeys()
   readonly #cache: InternalCache
-  readonly #served: ServerState['served']
+  readonly #served: readonly string[]
   readonly #startedAt = systemClock.now()
   /** One sample per second, the oldest first. */
   readonly #history: MemberCounts[] = []
@@ -40,12 +37,11 @@ export class LocalStatus {
   readonly #subscribers = new Set<SendEvent>()
   readonly #closing = new AbortController()
   readonly #timer = setInterval(() => { this.#tick() }, 1_000).unref()
-  #shares: Map<string | undefined, number> | undefined
   #totals: MemberCounts
   #memory = { rss: 0, heapUsed: 0 }
   #seconds = 0
 
-  constructor (cache: InternalCache, served: ServerState['served']) {
+  constructor (cache: InternalCache, served: readonly string[]) {
     this.#cache = cache
     this.#served = served
     this.#totals = countsOf(Object.values(this.#groups()))
@@ -53,7 +49,6 @@ export class LocalStatus {
     for (const kind of ['join', 'leave', 'fail'] as const) {
       cache.addEventListener(`member:${kind}`, ({ detail }) => { this.#onMember(kind, detail) }, { signal })
     }
-    cache.addEventListener('ring:change', () => { this.#shares = undefined }, { signal })
   }
 
   /**
@@ -87,7 +82,7 @@ export class LocalStatus {
       uptime: Math.round(systemClock.now() - this.#startedAt),
       members,
       connections,
-      served: [...new Set([...this.#served.keys(), ...cache.store === undefined ? [] : Object.keys(groups)])],
+      served: [...new Set([...this.#served, ...cache.store === undefined ? [] : Object.keys(groups)])],
       groups,
       memory: { ...this.#memory, cached: sumBy(Object.values(groups), ({ bytes, hotBytes }) => bytes + hotBytes) }
     }
@@ -96,7 +91,7 @@ export class LocalStatus {
   /** Returns the members sorted by name, including those that left or died in the last `goneFor` milliseconds. */
   members (goneFor = GONE_LISTED_FOR): MemberView[] {
     const now = systemClock.now()
-    const shares = this.#shares ??= this.#estimateShares()
+    const shares = this.#cache.monitor?.shares()
     const present = this.#cache.members.map(member =>
       ({ member, at: this.#joinedAt.get(member.peerId.toString()) ?? this.#startedAt }))
     return [...present, ...[...this.#gone.values()].filter(({ at }) => now - at < goneFor)].map(({ member, at }) => {
@@ -111,7 +106,7 @@ export class LocalStatus {
         weight,
         incarnation,
         multiaddrs: member.multiaddrs.map(String),
-        share: shares.get(peerId) ?? 0,
+        share: shares?.get(peerId) ?? 0,
         since: Math.round(now - at)
       }
     }).sort((a, b) => a.displayName < b.displayName ? -1 : 1)
@@ -135,7 +130,6 @@ export class LocalStatus {
   #onMember (kind: MemberEventKind, member: Member): void {
     const id = member.peerId.toString()
     const at = systemClock.now()
-    this.#shares = undefined
     this.#events = [{ kind, name: member.name, at }, ...this.#events].slice(0, MAX_EVENTS)
     this.#gone.delete(id)
     if (kind === 'join') {
@@ -167,18 +161,6 @@ export class LocalStatus {
   #groups (): Status['groups'] {
     const all = Object.entries(this.#cache.stats().groups)
     return Object.fromEntries(all.filter(([name]) => !HTTP_SERVER_GROUPS.includes(name)))
-  }
-
-  /** Each member's share of the keys, by peer id. */
-  #estimateShares (): Map<string | undefined, number> {
-    const [first] = this.#served.values()
-    const shares = new Map<string | undefined, number>()
-    for (const key of SAMPLE_KEYS) {
-      // not all members need have the groups of this server
-      const id = (this.#cache.monitor?.ownerOf(key) ?? first?.group.owner(key))?.peerId.toString()
-      shares.set(id, (shares.get(id) ?? 0) + 1 / SAMPLE_KEYS.length)
-    }
-    return shares
   }
 }
 

@@ -11,11 +11,13 @@ import type { KeyUsage } from './key-usage.js'
 import type { Mark } from './timeline.js'
 import type { Verdict } from './verdict.js'
 
+export type SendEvent = (event: string, data: unknown) => void
+
 /** `GET /v1/members`. */
 export interface MemberView extends Required<Omit<Member, 'peerId' | 'multiaddrs'>> {
   peerId: string
   multiaddrs: string[]
-  /** The member's share of the keys, from 0 to 1, estimated from a sample of 4,096 keys. */
+  /** The member's share of the keys, from 0 to 1. */
   share: number
   /** Milliseconds since this server first saw the member, or since the member left or died. */
   since: number
