@@ -122,7 +122,8 @@ export class GroupStore<V> {
     format: string,
     want: Want = 'servable'
   ): Hit | undefined {
-    const slot = this.#find(key, now, want)
+    // V8 has not hashed a key from the network, so the index is faster than the Map of decoded values
+    const slot = this.#find(key, now, want, hash32(key))
     if (slot === NONE) return undefined
     const table = this.#table
     const ttl = Math.max(0, (table.freshUntil[slot] as number) - now)
@@ -201,9 +202,9 @@ export class GroupStore<V> {
   }
 
   /** The one way to a value: returns the slot of an entry that the reader may have, or {@link NONE}. */
-  #find (key: string, now: number, want: Want): number {
-    if (!this.#fence.isOpen(now)) return NONE
-    const first = want === 'replica' ? this.#slotOf(key, true) : this.#slotOf(key)
+  #find (key: string, now: number, want: Want, hash?: number): number {
+    if (!this.#fence.isOpen(now) || this.#table.size === 0) return NONE
+    const first = this.#slotOf(key, want === 'replica', hash)
     if (first !== NONE && this.#isWanted(first, now, want)) return first
     if (want !== 'replica' && want !== 'forOwner') return NONE
     const second = this.#slotOf(key, want === 'forOwner')

@@ -3,6 +3,9 @@
 import { isUtf8 } from 'node:buffer'
 import { ProtocolViolationError } from '../../base/errors.js'
 
+/** The last short text that was ASCII. The name of a group or format repeats, and comparing is faster than decoding. */
+let lastName = ''
+
 /** Every method throws ProtocolViolationError when the frame ends before the field does. */
 export class FieldReader {
   readonly #frame: Buffer
@@ -32,7 +35,16 @@ export class FieldReader {
 
   /** A text behind its length in 8 bits. */
   shortText (): string {
-    return this.#text(this.u8())
+    const length = this.u8()
+    let same = 0
+    while (same < length && this.#frame[this.#at + same] === lastName.charCodeAt(same)) same++
+    if (same === length && length === lastName.length) {
+      this.#at += length
+      return lastName
+    }
+    const text = this.#text(length)
+    if (text.length === length) lastName = text
+    return text
   }
 
   /** A text behind its length in 16 bits. */
@@ -90,7 +102,7 @@ export class FieldReader {
   /** Refuses invalid UTF-8: decoding would put U+FFFD in its place, so different keys would become one. */
   #text (bytes: number): string {
     const start = this.#take(bytes)
-    const text = this.#frame.toString('utf8', start, this.#at)
+    const text = this.#frame.toString(undefined, start, this.#at)
     if (text.includes('\ufffd') && !isUtf8(this.#frame.subarray(start, this.#at))) {
       throw new ProtocolViolationError('a text that is not UTF-8')
     }

@@ -3,19 +3,24 @@
 import { MAX_PACKED_BYTES } from '../../util/constants.js'
 
 const FIRST_BYTES = 128
+/** Up to this length, a loop copies ASCII faster than a call into Node.js does. */
+const MAX_LOOPED = 32
 
 export class FieldWriter {
   #buffer = Buffer.allocUnsafe(FIRST_BYTES)
   #end = 0
+  /** The last result of {@link bytes}. The frames of one answer mostly have fields of the same length. */
+  #view: Buffer | undefined
 
   /** What was written: a view. */
   get bytes (): Buffer {
-    return this.#buffer.subarray(0, this.#end)
+    if (this.#view?.length !== this.#end) this.#view = this.#buffer.subarray(0, this.#end)
+    return this.#view
   }
 
   /** Starts again. A frame may still refer to long contents, so their buffer is not reused. */
   clear (): this {
-    if (this.#end > MAX_PACKED_BYTES) this.#buffer = Buffer.allocUnsafe(FIRST_BYTES)
+    if (this.#end > MAX_PACKED_BYTES) this.#use(Buffer.allocUnsafe(FIRST_BYTES))
     this.#end = 0
     return this
   }
@@ -47,7 +52,7 @@ export class FieldWriter {
   /** A text behind its length in 8 bits. @throws RangeError when it is longer than that can say */
   shortText (text: string): this {
     this.#reserve(1 + text.length * 3)
-    const bytes = this.#buffer.write(text, this.#end + 1)
+    const bytes = this.#write(text, this.#end + 1)
     this.#end = this.#buffer.writeUInt8(bytes, this.#end) + bytes
     return this
   }
@@ -55,9 +60,20 @@ export class FieldWriter {
   /** A text behind its length in 16 bits. @throws RangeError when it is longer than that can say */
   text (text: string): this {
     this.#reserve(2 + text.length * 3)
-    const bytes = this.#buffer.write(text, this.#end + 2)
+    const bytes = this.#write(text, this.#end + 2)
     this.#end = this.#buffer.writeUInt16BE(bytes, this.#end) + bytes
     return this
+  }
+
+  /** @returns the number of bytes */
+  #write (text: string, at: number): number {
+    const buffer = this.#buffer
+    for (let i = 0; i < text.length; i++) {
+      const code = text.charCodeAt(i)
+      if (code > 0x7f || text.length > MAX_LOOPED) return buffer.write(text, at)
+      buffer[at + i] = code
+    }
+    return text.length
   }
 
   #reserve (bytes: number): void {
@@ -65,6 +81,11 @@ export class FieldWriter {
     if (needed <= this.#buffer.length) return
     const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.#buffer.length))
     this.#buffer.copy(grown, 0, 0, this.#end)
-    this.#buffer = grown
+    this.#use(grown)
+  }
+
+  #use (buffer: Buffer<ArrayBuffer>): void {
+    this.#buffer = buffer
+    this.#view = undefined
   }
 }

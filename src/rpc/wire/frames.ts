@@ -205,7 +205,7 @@ export function readValue (frame: Buffer, lease?: Lease): Value {
     at = fields.at
   }
   return {
-    bytes: checkedValue(frame.subarray(at)),
+    bytes: checkedValue(new Uint8Array(frame.buffer, frame.byteOffset + at, frame.length - at)),
     ttl: ttlOf(frame.readUInt32BE(HEAD_BYTES + 1)),
     tags,
     format,
@@ -222,7 +222,7 @@ export function readBytes (fields: FieldReader): Buffer {
   return checkedValue(fields.rest())
 }
 
-function checkedValue (bytes: Buffer): Buffer {
+function checkedValue<T extends Uint8Array> (bytes: T): T {
   if (bytes.length > MAX_VALUE_BYTES) {
     throw new ProtocolViolationError(`a value of ${bytes.length} bytes, expected at most ${MAX_VALUE_BYTES}`)
   }
