@@ -66,8 +66,11 @@ export class GetServer<V> {
   #missing (request: ServedGet, index: number, caller: Cancellation, now: number): void {
     const group = this.#group
     const key = request.keys[index] as string
-    const load = (): void => {
+    const cachedOnly = isCachedOnly(request.ask)
+    /** @param isRacing - the get was passed on to an owner that has stalled, and may still have a better answer */
+    const load = (isRacing = false): void => {
       this.#loads.load(key, caller, (result, err) => {
+        if (isRacing && !cachedOnly && (result ?? NOTHING) === NOTHING) return
         if (result === undefined) request.fail(index, err)
         else if (result === NOTHING) request.answer(index, undefined)
         else {
@@ -79,16 +82,17 @@ export class GetServer<V> {
           if (typical > 0 && !group.peers.network.peer(request.peer).isLegacy) value.loadTime = typical
           request.answer(index, value)
         }
-      }, { asker: request.peer, isCachedOnly: isCachedOnly(request.ask), isHedge: request.ask.endsWith('hedged') })
+      }, { asker: request.peer, isCachedOnly: cachedOnly, isHedge: isRacing || request.ask.endsWith('hedged') })
     }
-    if (!request.ask.endsWith('get') || this.#ownerToAsk(key, request.peer) === undefined) {
+    const owner = this.#ownerToAsk(key, request.peer)
+    if (!request.ask.endsWith('get') || owner === undefined) {
       load()
       return
     }
     this.#forward(key, request, caller).then(value => {
       if (value !== 'load') request.answer(index, value && this.#valueOf(value, false, false, value.format))
       else if (request.isOpen(index)) load()
-    }).catch((err: unknown) => { request.fail(index, err) })
+    }).catch((err: unknown) => { request.fail(index, err) }).finally(group.whenStalled(owner, () => { load(true) }))
   }
 
   /** The member that owns a key on this member's ring, if that differs from the asker's ring. */

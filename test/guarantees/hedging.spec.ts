@@ -74,6 +74,14 @@ describe('hedged gets', () => {
     })
   }
 
+  it('a get is hedged by a member that has passed it on to a stalled owner', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
+    const { a } = await cluster.group({ hedge: '20ms' })
+    await cluster.setRing(['a', 'c'], 'a')
+    stall(cluster, 'b')
+    expect(await within(30, a.get(cluster.key('b', 'c')))).to.match(/from c/)
+  })
+
   it('a process does not hedge while most members are stalled', async () => {
     const cluster = await startCluster(['a', 'b', 'c', 'd'])
     const { a } = await cluster.group({ hedge: '20ms' })
