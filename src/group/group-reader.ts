@@ -89,7 +89,8 @@ export class GroupReader<V> {
    * Does the work of at most MAX_BATCH_KEYS new flights: loads this member's own keys, and asks for the others.
    *
    * A request that has half of all waiting gets leaves at once. The owner then works on one half while this process
-   * works on the other, instead of taking turns. Keys for `loadMany` stay together, because each request costs a query.
+   * works on the other, instead of taking turns. A list is not split, because the second message would cost what the
+   * overlap saves. Nor are keys for `loadMany`, because each request costs a query.
    */
   fetch (flights: readonly Flight[]): void {
     const { group } = this
@@ -104,7 +105,7 @@ export class GroupReader<V> {
       }
       const read = addRead(this.#unsent, owner, 'get', 1, flight)
       if (this.#unsentKeys++ === 0) rightAfter(this.sendAll)
-      if (maySplit && read.keys.length >= half) {
+      if (maySplit && read.keys.length >= half && flight === flights.at(-1)) {
         this.#unsent.delete(owner)
         this.#send(read).sendNow()
       }
