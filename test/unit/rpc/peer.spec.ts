@@ -84,7 +84,7 @@ describe('requests between two members', () => {
     await settled()
     expect([streams.length, waiting.length]).to.deep.equal([2, 2])
     waiting[1]?.resolve(plain(Buffer.from('new')))
-    expect((await answer)?.bytes.toString()).to.equal('new')
+    expect(Buffer.from((await answer)?.bytes ?? []).toString()).to.equal('new')
   })
 
   it('reject at their timeout, which also cancels a get', async () => {

@@ -13,7 +13,7 @@ import type { Value } from '../../../src/rpc/wire/ask.js'
 
 function listening (heard: string[]): GetReceiver {
   return {
-    answered: (index, value) => { heard.push(`${index} ${value?.bytes.toString() ?? 'miss'}`) },
+    answered: (index, value) => { heard.push(`${index} ${Buffer.from(value?.bytes ?? 'miss').toString()}`) },
     failed: (index, err) => { heard.push(`${index} ${err.name}`) },
     flush: () => { heard.push('flush') }
   }
