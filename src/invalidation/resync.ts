@@ -10,8 +10,8 @@ import type { Report } from '../rpc/messages/invalidation.js'
 import type { CatchUp, CaughtUp } from './catch-up.js'
 import type { Ports } from './ports.js'
 
-/** Milliseconds to wait before asking a member again while gets wait. */
-const RETRY_PAUSE = 200
+/** Milliseconds before a member is asked again, doubling. All gets of this member's keys wait meanwhile. */
+const RETRY_PAUSE = { first: 5, max: 200 }
 /** Milliseconds between the background attempts to catch up with a member that could not be asked. */
 const BACKGROUND_PAUSE = 500
 /**
@@ -159,15 +159,15 @@ export class Resync {
   async #insist (id: string, ask: Ask): Promise<CaughtUp | 'absent'> {
     const { clock, network, log } = this.#ports
     const end = clock.now() + CATCH_UP_TIMEOUT
-    for (;;) {
+    for (let ms = RETRY_PAUSE.first; ; ms = Math.min(2 * ms, RETRY_PAUSE.max)) {
       try {
         return await ask(id, end - clock.now())
       } catch (err) {
         log('%s could not be asked yet what was missed - %e', id, err)
       }
       if (network.peer(id).isGone) return 'absent'
-      if (clock.now() + RETRY_PAUSE >= end) break
-      await pause(clock, RETRY_PAUSE)
+      if (clock.now() + ms >= end) break
+      await pause(clock, ms)
     }
     void this.#keepAsking(id).then(() => this.#keepPinging(id))
     return 'absent'
