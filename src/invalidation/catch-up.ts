@@ -126,10 +126,10 @@ export class CatchUp {
 
   /**
    * Resolves when this node has heard of these removals, whose notifications may be on their way, or after about
-   * TAKE_OVER_TIMEOUT.
+   * `timeout` milliseconds.
    */
-  async untilHeard (tickets: readonly Ticket[]): Promise<void> {
-    for (let ms = 1; ms < TAKE_OVER_TIMEOUT && this.#unheard(tickets).length > 0; ms *= 2) {
+  async untilHeard (tickets: readonly Ticket[], timeout = TAKE_OVER_TIMEOUT): Promise<void> {
+    for (let ms = 1; ms < timeout && this.#unheard(tickets).length > 0; ms *= 2) {
       await pause(this.#ports.clock, ms)
     }
   }
@@ -219,7 +219,7 @@ export class CatchUp {
    * @returns in `unheard`, the removals that this node has missed and whose text the peer has forgotten
    */
   async #ask (id: string, elapsed: number, timeout: number): Promise<CaughtUp & { unheard: Ticket[] | 'unknown' }> {
-    const { clock } = this.#ports
+    const { view, clock, isClientOnly } = this.#ports
     const { missed, forgotten, witnessedFor, isResyncing } = await this.#report(id, elapsed, timeout)
     const peer = { witnessSince: clock.now() - witnessedFor, isResyncing }
     if (missed === 'all') return { ...peer, isComplete: false, unheard: 'unknown' }
@@ -227,7 +227,9 @@ export class CatchUp {
       await this.#skipOld(this.#unheard([...forgotten, ...missed.map(({ ticket }) => ticket)]))
     }
     this.#missed.apply(missed.filter(({ ticket }) => !this.#removals.has(ticket)), id)
-    if (this.#caughtUp.size > 0) await this.untilHeard(forgotten)
+    // a script's removals go through the owners, which may be slow to notify this node of so many
+    const mayBeScript = !view.has(id) || isClientOnly(id)
+    if (this.#caughtUp.size > 0) await this.untilHeard(forgotten, mayBeScript ? CATCH_UP_TIMEOUT : TAKE_OVER_TIMEOUT)
     const unheard = this.#unheard(forgotten)
     return { ...peer, isComplete: unheard.length === 0, unheard }
   }

@@ -139,11 +139,14 @@ export class Coordinator {
    * 3. A get finds neither value.
    */
   async #spread (group: InvalidatedGroup, announced: Announced, newValue: NewValue): Promise<number> {
-    const { network } = this.#ports
+    const { view, network } = this.#ports
     const setting: Setting = { ticket: announced.ticket, newValue, hop: 'forwarded' }
-    const receivers = newValue.bytes.length > MAX_REPLACED_BYTES ? [] : group.transfer.backupsOf(newValue.key)
+    const backups = group.transfer.backupsOf(newValue.key)
+    // a peer that is about to join may own the key already on its own ring
+    const getsValue = (id: string): boolean =>
+      newValue.bytes.length <= MAX_REPLACED_BYTES && (backups.includes(id) || !view.has(id))
     const keptBy: string[] = []
-    const digest = await this.#notifyAll(announced, undefined, id => receivers.includes(id)
+    const digest = await this.#notifyAll(announced, undefined, id => getsValue(id)
       ? network.peer(id).call(REPLACE, setting).then(isKept => { if (isKept) keptBy.push(id) })
       : undefined)
     await group.transfer.replicated(newValue.key, keptBy)

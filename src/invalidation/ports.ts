@@ -42,7 +42,7 @@ export interface ClusterView {
 
 /** Keeps the value of a set at the members that answer for its key if the owner does not. */
 export interface Backups {
-  /** The holder of a key's replica, and its previous owners, which may not have heard that they have lost it. */
+  /** The holder of a key's replica, and the members that may take themselves for its owner. */
   backupsOf (key: string): readonly string[]
   /** Keeps a value that member `from` has just stored, if this member owns the key or may hold its replica. */
   keep (from: string, newValue: NewValue): boolean

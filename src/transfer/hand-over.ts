@@ -42,7 +42,7 @@ export class HandOver {
   readonly #onProgress: (progress: HandOverProgress) => void
   #run: Progress | undefined
   /** The member that has been sent this member's own values, and is to take its keys. */
-  #replacement: string | undefined
+  replacement: string | undefined
   /** Ends the present round of a stop, so that the values are selected again. */
   #replan = (): void => {}
 
@@ -53,7 +53,7 @@ export class HandOver {
   }
 
   stop (): void {
-    this.#run = this.#replacement = undefined
+    this.#run = this.replacement = undefined
     this.#replan()
   }
 
@@ -72,7 +72,7 @@ export class HandOver {
 
   /** The replacement has lost the values that it was sent, or does not take this member's keys. */
   unmarkSent (id: string): void {
-    if (id === this.#replacement) for (const { memory } of this.#context.groups()) memory.clearSent()
+    if (id === this.replacement) for (const { memory } of this.#context.groups()) memory.clearSent()
   }
 
   ringChanged (): void {
@@ -93,7 +93,7 @@ export class HandOver {
    */
   async toReplacement (id: string, limits: HandOverLimits): Promise<void> {
     const run = this.#begin('stop')
-    this.#replacement = id
+    this.replacement = id
     await this.#within(run, limits.timeout, async isOver => {
       for (let round = 0, before = -1; round < MAX_ROUNDS && run.taken > before && !isOver(); round++) {
         before = run.taken

@@ -71,7 +71,7 @@ export class Transfers {
       fetch: (keys, now, stalled) => previous.fetch(keys, now, stalled),
       serve: (request, now) => previous.serve(request, now),
       stored: key => { this.#replication.stored(group, key) },
-      backupsOf: key => this.#replication.backupsOf(group, key),
+      backupsOf: key => this.#replication.backupsOf(group, key).concat(this.handOver.replacement ?? []),
       keep: (from, newValue) => this.#receiver.keep(group, from, newValue),
       replicated: (key, keptBy) => this.#replication.replicated(group, key, keptBy),
       configured: () => { this.#replication.ringChanged(group) },
