@@ -36,7 +36,8 @@ let resent = 0
 try {
   await createTables()
   await pm2('start dist/main.js --name plain', { CACHE: 'off', PORT: `${plainPort}` })
-  await pm2('start ecosystem.config.js')
+  // workers inherit the environment of the command that has started PM2's daemon
+  await pm2('start ecosystem.config.js', { CACHE: 'on' })
   await Promise.all([port, plainPort].map(untilListening))
   await compareResponses()
   await reloadUnderTraffic()

@@ -10,7 +10,7 @@ import { warnOnce } from '../util/warnings.js'
 import { GroupHandle } from './group-handle.js'
 import { copyOf, signalOf } from './memoize-arguments.js'
 import { KeyEncoder, decodeArguments, shortened } from './memoize-key.js'
-import type { GroupOptions } from '../base/types/group.js'
+import type { GroupOptions, LoadContext } from '../base/types/group.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
 import type { Maker } from '../group/claimant.js'
 import type { MemoizedFunction } from '../group/settings.js'
@@ -48,7 +48,7 @@ export function memoize<V> (
   const group = registry.open<V>(name, {
     ...rest,
     ttl: typeof ttl === 'function' ? undefined : ttl,
-    load (key, context) {
+    load (key, context: LoadContext<V>) {
       const args = customKey === undefined ? decodeArguments(key) : undefined
       if (args === undefined) throw new UnknownArgumentsError()
       return own.run(undefined, args, context)
