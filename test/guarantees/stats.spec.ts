@@ -49,13 +49,14 @@ describe('the stats of a group', () => {
   })
 
   it('add up after a random mix of calls (seed 1)', async () => {
-    const random = seeded(1)
+    // with one generator for both, the calls would depend on the number of loads
+    const [random, forLoads] = [seeded(1), seeded(2)]
     const cluster = await sharedCluster('a', 'b', 'c')
     let [gets, loads] = [0, 0]
     const load = async (key: string): Promise<string> => {
       loads++
-      await sleep(random() * 3)
-      return random() > 0.2 ? key : expect.fail('no value')
+      await sleep(forLoads() * 3)
+      return forLoads() > 0.2 ? key : expect.fail('no value')
     }
     const groups = Object.values(await cluster.group({ ttl: 50, staleWhileRevalidate: 20, staleIfError: 20, maxBytes: 3_000, hot: { maxItems: 5, ttl: 30 }, load }))
     const calls: Array<Promise<unknown>> = []
