@@ -335,11 +335,10 @@ export class GroupHandle<V> implements Group<V> {
     }
     const { order } = this.#group.peers.removals
     const setAll = async (): Promise<void> => {
-      // later calls would overtake the sets that have not begun
-      if (isPaced) order.interrupt()
       await Promise.all(Array.from({ length: Math.min(MAX_SETS, all.size) }, setSome))
     }
     const tags = tagsOption('tags', options?.tags)
+    // later calls must not overtake the sets that have not begun
     await (isPaced ? order.run({ kind: 'set', group: this.name, keys: [...all.keys()], tags }, setAll) : setAll())
     for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
   }

@@ -27,8 +27,6 @@ export interface Ports {
 }
 
 export interface ClusterView {
-  /** Changes whenever the ring of any group may have changed. */
-  readonly version: number
   readonly self: string
   /** This node is running. */
   readonly isOpen: boolean

@@ -4,14 +4,13 @@ import { NotStartedError } from '@libp2p/interface'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError, notStarted } from '../base/errors.js'
 import { SET, STORE, removing, type Setting } from '../rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../rpc/peer.js'
-import { PIECE_BYTES } from '../rpc/wire/frames.js'
 import { namesOf, type Announced, type Hop, type Removal, type NewValue, type Ticket } from '../rpc/wire/removal.js'
 import { abortReason, onAbortOf } from '../util/abort-signal.js'
-import { afterPromises, pause, rightAfter } from '../util/clock.js'
+import { pause, rightAfter } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
 import { PATIENTLY, removalOf } from './coordinator.js'
 import { NO_DIGEST, digestOf, type Notifier } from './notifier.js'
-import { WriteOrder, type Write } from './write-order.js'
+import { WriteOrder } from './write-order.js'
 import type { Message } from '../rpc/messages/message.js'
 import type { Ports } from './ports.js'
 import type { SetGate, SetParts } from './set-gate.js'
@@ -19,16 +18,18 @@ import type { SetGate, SetParts } from './set-gate.js'
 /** Milliseconds between attempts to reach an owner. By then the ring may name another owner. */
 const RETRY_PAUSE = 250
 
-/** Whether nobody waits for a removal any more, so that it is not retried. */
-type IsAbandoned = () => boolean
+/** A write is retried as long as one of its callers waits, and has not reached its deadline. */
+interface Caller {
+  readonly isWaiting: () => boolean
+  readonly deadline: number
+}
 
 /** Something to ask of the owners of some keys, or of all members, until it is done or the time is up. */
 interface Task {
   readonly group: string
   /** Asks one member, for all or a part of the keys. */
   readonly ask: (id: string, hop: Hop, keys: readonly string[]) => Promise<unknown>
-  readonly isAbandoned: IsAbandoned
-  readonly deadline: number
+  readonly callers: readonly Caller[]
   /** The last error of each member that was not reached in the end. */
   readonly unreached: Map<string, unknown>
 }
@@ -38,7 +39,13 @@ interface RemovalBatch extends PromiseWithResolvers<void> {
   /** The first of the removals. The others differ only in their keys. */
   readonly removal: Removal
   readonly names: Set<string>
-  readonly callers: IsAbandoned[]
+  readonly callers: Caller[]
+}
+
+/** Sets of one key that wait for their turns. Only the last is sent, so the sets of a hot key do not pile up. */
+interface SetBatch extends PromiseWithResolvers<void> {
+  readonly callers: Caller[]
+  wait: 'all' | 'owner'
 }
 
 interface RemoverParts extends SetParts {
@@ -47,19 +54,19 @@ interface RemoverParts extends SetParts {
 }
 
 export class Remover {
-  readonly order: WriteOrder
+  readonly order = new WriteOrder()
   readonly #ports: Ports
   readonly #parts: RemoverParts
   /** For each caller that waits, the function that rejects its call. */
   readonly #callers = new Set<(err: Error) => void>()
-  readonly #failed: Array<{ deadline: number, resolve: () => void }> = []
+  /** By group and key. */
+  readonly #waitingSets = new Map<string, SetBatch>()
   /** The batches that start at the end of this tick. Undefined until the first removal of a tick. */
   #batches: Map<string, RemovalBatch> | undefined
 
   constructor (ports: Ports, parts: RemoverParts) {
     this.#ports = ports
     this.#parts = parts
-    this.order = new WriteOrder(ports.view)
   }
 
   /** Rejects the calls in progress, because a node without members would take them for complete. */
@@ -72,9 +79,8 @@ export class Remover {
    * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
    */
   remove (removal: Removal, signal?: AbortSignal): Promise<void> {
-    // the owner of an earlier set may hear of this removal from any member, and so before the set
-    if (removal.kind !== 'keys') this.order.interrupt()
-    return this.#call(removal, signal, isAbandoned => this.order.run(removal, () => this.#batch(removal, isAbandoned)))
+    return this.#call(removal, signal, caller =>
+      this.order.run(removal, () => this.#afterResync(() => this.#batch(removal, caller))))
   }
 
   /**
@@ -84,19 +90,38 @@ export class Remover {
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
   set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, hasTurn = false): Promise<void> {
-    const write: Write = { kind: 'set', group: newValue.group, keys: [newValue.key], tags: newValue.tags }
-    // the batched removals may turn out to be sent in parts
-    this.#flush()
-    return this.#call(removalOf(newValue), signal, isAbandoned => {
-      const send = (): Promise<void> => this.#set(newValue, wait, isAbandoned)
-      return hasTurn ? send() : this.order.run(write, send)
+    return this.#call(removalOf(newValue), signal, caller =>
+      hasTurn ? this.#afterResync(() => this.#set(newValue, wait, [caller])) : this.#queueSet(newValue, wait, caller))
+  }
+
+  #queueSet (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): Promise<void> {
+    const { group, key, tags } = newValue
+    const id = `${group}\n${key}`
+    const batch: SetBatch = this.#waitingSets.get(id) ?? { callers: [], wait, ...Promise.withResolvers() }
+    this.#waitingSets.set(id, batch)
+    batch.callers.push(caller)
+    if (wait === 'all') batch.wait = wait
+    void this.order.run({ kind: 'set', group, keys: [key], tags }, async () => {
+      if (batch.callers.at(-1) !== caller) return
+      this.#waitingSets.delete(id)
+      await this.#afterResync(() => this.#set(newValue, batch.wait, batch.callers)).then(batch.resolve, batch.reject)
     })
+    return batch.promise
+  }
+
+  /**
+   * Starts a write once the read fence is open. Otherwise:
+   * 1. This process is frozen, and the others declare it dead.
+   * 2. It wakes, and uses its old ring to remove keys that others own now.
+   */
+  #afterResync (start: () => Promise<void>): Promise<void> {
+    const { view, clock } = this.#ports
+    if (!view.isOpen) return Promise.reject(notStarted())
+    return this.#parts.fence.isOpen(clock.now()) ? start() : this.#parts.fence.resync().then(start)
   }
 
   /** Runs `work` for a caller, which stops waiting when its signal aborts or the node stops. */
-  #call (
-    removal: Removal, signal: AbortSignal | undefined, work: (isAbandoned: IsAbandoned) => Promise<void>
-  ): Promise<void> {
+  #call (removal: Removal, signal: AbortSignal | undefined, work: (caller: Caller) => Promise<void>): Promise<void> {
     const { view, clock } = this.#ports
     if (!view.isOpen) return Promise.reject(notStarted())
     const wasInReach = this.#reachesOwner()
@@ -115,13 +140,10 @@ export class Remover {
         const cause = new Error('this process has weight 0, and so have all members that it reaches')
         reject(new InvalidationIncompleteError({ group: removal.group, members: [], cause }))
       }
-      const start = (): Promise<void> => work(() => !this.#callers.has(fail))
       const stopListening = onAbortOf(signal, () => { fail(abortReason(signal)) })
       this.#callers.add(fail)
-      // without the resync: 1. this process was frozen, and the others declared it dead; 2. it uses its old ring to
-      // remove keys that others own now
-      const done = this.#parts.fence.isOpen(clock.now()) ? start() : this.#parts.fence.resync().then(start)
-      done.then(succeed, fail)
+      const deadline = clock.now() + INVALIDATION_TIMEOUT
+      work({ isWaiting: () => this.#callers.has(fail), deadline }).then(succeed, fail)
       if (signal?.aborted === true) fail(abortReason(signal))
     })
   }
@@ -139,11 +161,11 @@ export class Remover {
    * Starts the first removal of a tick at once, and merges the later ones. Only keys of the same owners are merged, so
    * an owner that does not answer neither delays nor fails the removal of other keys.
    */
-  #batch (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
+  #batch (removal: Removal, caller: Caller): Promise<void> {
     if (this.#batches === undefined) {
       this.#batches = new Map()
       rightAfter(() => { this.#flush() })
-      return this.#remove(removal, isAbandoned)
+      return this.#remove(removal, [caller])
     }
     // a get that this process makes next finds nothing old in memory
     this.#parts.coordinator.invalidate(removal)
@@ -153,7 +175,7 @@ export class Remover {
     const batch = this.#batches.get(id) ?? { ...Promise.withResolvers<void>(), removal, names: new Set(), callers: [] }
     this.#batches.set(id, batch)
     for (const name of namesOf(removal)) batch.names.add(name)
-    batch.callers.push(isAbandoned)
+    batch.callers.push(caller)
     return batch.promise
   }
 
@@ -162,50 +184,50 @@ export class Remover {
     this.#batches = undefined
     for (const { removal, names, callers, resolve } of batches) {
       const merged = removal.kind === 'keys' ? { ...removal, keys: [...names] } : removal
-      resolve(this.#remove(merged, () => callers.every(isAbandoned => isAbandoned())))
+      resolve(this.#remove(merged, callers))
     }
   }
 
-  #remove (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
-    if (removal.kind !== 'keys') return this.#removeEverywhere(removal, isAbandoned)
+  #remove (removal: Removal, callers: readonly Caller[]): Promise<void> {
+    if (removal.kind !== 'keys') return this.#removeEverywhere(removal, callers)
     // Each batch keeps its ticket when it is retried, and so goes whole to each of its new owners. Otherwise:
     // 1. An owner is frozen, and the removal completes at another one under a new ticket.
     // 2. The key is set.
     // 3. The first owner wakes, carries out the removal, and the new value is lost.
-    const task = this.#task(removal.group, isAbandoned, async () => {})
+    const task = this.#task(removal.group, callers, async () => {})
     return Promise.all(batchesOf(removal.keys, key => this.#ownerOf(key, task.group)).map(batch => {
       const announced = { ticket: this.#newTicket(), removal: { ...removal, keys: batch.keys } }
       // two owners that forwarded the batch to each other would wait for each other
       const ask: Task['ask'] = (id, hop, keys) =>
         this.#removeAt(id, keys.length < batch.keys.length ? 'forwarded' : hop, announced)
-      return this.#atOwner({ ...task, ask }, batch)
+      return this.#atOwner({ ...task, ask }, batch).then(() => { if (task.unreached.size > 0) this.#giveUp(announced) })
     })).then(() => { this.#checkReached(task) })
   }
 
   /** Removes a tag or a whole group: every member does the owner's part. */
-  #removeEverywhere (removal: Removal, isAbandoned: IsAbandoned): Promise<void> {
+  #removeEverywhere (removal: Removal, callers: readonly Caller[]): Promise<void> {
     const announced = { ticket: this.#newTicket(), removal }
-    return this.#atMembers(this.#task(removal.group, isAbandoned, id => this.#askToRemove(id, 'forwarded', announced)))
+    return this.#atMembers(this.#task(removal.group, callers, id => this.#askToRemove(id, 'forwarded', announced)))
   }
 
-  async #set (newValue: NewValue, wait: 'all' | 'owner', isAbandoned: IsAbandoned): Promise<void> {
-    // a removal that was called earlier must not remove the new value
-    this.#flush()
+  async #set (newValue: NewValue, wait: 'all' | 'owner', callers: readonly Caller[]): Promise<void> {
     const { view, network } = this.#ports
     const { group, key } = newValue
     const ticket = this.#newTicket()
     const announced = { ticket, removal: removalOf(newValue) }
-    const task = this.#task(group, isAbandoned, async (id, hop) => {
+    const task = this.#task(group, callers, async (id, hop) => {
       const setting = { ticket, newValue, hop }
       const here = id === view.self ? this.#parts.sets.set(id, setting, wait) : undefined
       if (wait === 'owner') await (here ?? this.#send(STORE, id, setting))
       else await this.#notifyRest(id, here ?? this.#send(SET, id, setting), announced)
     })
-    await this.#parts.sets.sending(ticket, () => !isAbandoned(), () => this.#atOwners(task, [key]))
+    const isAwaited = (): boolean => callers.some(caller => caller.isWaiting())
+    await this.#parts.sets.sending(ticket, isAwaited, () => this.#atOwners(task, [key]))
     const [unreached] = task.unreached
     if (unreached !== undefined) {
       const [id, cause] = unreached
-      if (cause instanceof LargePacketsLostError) await this.#remove(announced.removal, isAbandoned)
+      if (cause instanceof LargePacketsLostError) await this.#remove(announced.removal, callers)
+      else this.#giveUp(announced)
       const { peerId } = network.peer(id)
       throw new OwnerUnreachableError({ group, key, peerId, displayName: view.get(id)?.displayName, cause })
     }
@@ -217,16 +239,26 @@ export class Remover {
    * if the owner cannot. Never rejects.
    */
   async #followUp (announced: Announced, key: string): Promise<void> {
-    const { view, log } = this.#ports
+    const { view, clock, log } = this.#ports
     // in this tick, so that this process does not answer its callers with the value that they have replaced
     void this.#applyHere(announced)
     const task = this.#task(
       announced.removal.group,
-      () => !view.isOpen,
+      [{ isWaiting: () => view.isOpen, deadline: clock.now() + INVALIDATION_TIMEOUT }],
       (id, hop) => this.#removeAt(id, hop, announced)
     )
     await this.#atOwners(task, [key])
     for (const [id, err] of task.unreached) log('%s did not say whether all know of a new value - %e', id, err)
+  }
+
+  /**
+   * Announces a write that is not retried any more as a removal, without waiting for anybody. Otherwise:
+   * 1. The request waits at a frozen owner, and its caller aborts.
+   * 2. The key is set at the next owner.
+   * 3. The first owner wakes. Nobody has heard the ticket, so the request drops the newer value.
+   */
+  #giveUp (announced: Announced): void {
+    if (this.#ports.view.isOpen) void this.#applyHere(announced)
   }
 
   // ---- one request ----
@@ -237,7 +269,6 @@ export class Remover {
 
   #askToRemove (id: string, hop: Hop, { ticket, removal }: Announced): Promise<number> {
     const { view, network } = this.#ports
-    this.#noteSize(namesOf(removal))
     return id === view.self
       ? this.#parts.sets.remove(id, { ticket, removal }, hop)
       : network.peer(id).call(removing(removal), { ticket, removal, hop }, PATIENTLY)
@@ -249,8 +280,6 @@ export class Remover {
    */
   async #send<A> (message: Message<Setting, A>, id: string, setting: Setting): Promise<A> {
     const { view, network } = this.#ports
-    const { key, tags, bytes } = setting.newValue
-    this.#noteSize([key, ...tags], bytes.length)
     let failure: unknown
     for (const member of new Set([id, ...view.others()])) {
       try {
@@ -258,17 +287,11 @@ export class Remover {
           .peer(member)
           .call(message, member === id ? setting : { ...setting, hop: 'owner' }, PATIENTLY)
       } catch (err) {
-        this.order.interrupt()
         failure ??= err
         if (!(err instanceof LargePacketsLostError)) break
       }
     }
     throw failure
-  }
-
-  /** A long request is sent in parts, so shorter ones overtake it. */
-  #noteSize (names: readonly string[], valueBytes = 0): void {
-    if (Buffer.byteLength(names.join()) + valueBytes > PIECE_BYTES) this.order.interrupt()
   }
 
   /**
@@ -297,8 +320,8 @@ export class Remover {
 
   // ---- whom to ask, and retries ----
 
-  #task (group: string, isAbandoned: IsAbandoned, ask: Task['ask']): Task {
-    return { group, ask, isAbandoned, deadline: this.#ports.clock.now() + INVALIDATION_TIMEOUT, unreached: new Map() }
+  #task (group: string, callers: readonly Caller[], ask: Task['ask']): Task {
+    return { group, ask, callers, unreached: new Map() }
   }
 
   /** Asks the present owner of each key. Never rejects. */
@@ -311,20 +334,9 @@ export class Remover {
     return task.ask(batch.id, 'owner', batch.keys).catch((err: unknown) => this.#failOver(task, batch, err))
   }
 
-  /** Resumes the tasks that have failed together in the order in which they began, which is that of their deadlines. */
-  #inCallOrder ({ deadline }: Task): Promise<void> {
-    return new Promise(resolve => {
-      if (this.#failed.push({ deadline, resolve }) > 1) return
-      afterPromises(() => {
-        for (const task of this.#failed.splice(0).sort((a, b) => a.deadline - b.deadline)) task.resolve()
-      })
-    })
-  }
-
   /** An owner that is gone, or lacks the group, holds nothing, so the next in line is asked at once. */
   async #failOver (task: Task, failed: KeyBatch, err: unknown): Promise<void> {
     const { view } = this.#ports
-    await this.#inCallOrder(task)
     const retry = async ({ id, keys }: KeyBatch, err: unknown): Promise<void> => {
       if (await this.#mayRetry(task, id, err)) await this.#atOwners(task, keys)
     }
@@ -380,8 +392,8 @@ export class Remover {
   /** Pauses after a failed attempt, or notes the member as unreached. */
   async #mayRetry (task: Task, id: string, err: unknown): Promise<boolean> {
     const { clock, view } = this.#ports
-    const mayRetry = clock.now() < task.deadline && !task.isAbandoned() && !(err instanceof LargePacketsLostError)
-    this.order.interrupt()
+    const mayRetry = !(err instanceof LargePacketsLostError) &&
+      task.callers.some(({ isWaiting, deadline }) => isWaiting() && clock.now() < deadline)
     if (!mayRetry) task.unreached.set(id, err)
     // the keys of a member that is off the ring have other owners already
     else if (view.has(id)) await pause(clock, RETRY_PAUSE)

@@ -1,99 +1,71 @@
-// Makes the writes of this process to one key take effect in the order of their calls.
+// Makes the writes of this process to one key take effect in the order of their calls: a write starts when the earlier
+// ones that it conflicts with have ended. Sharing a stream would not be enough, because a request can be sent in parts,
+// forwarded, held back or retried:
 //
-// Writes to one owner share a stream, which keeps their order, so they are normally pipelined. A write can be overtaken
-// only if it is sent in parts, is retried, or was sent before the ring changed:
-//
-// 1. A large value is set, and its first part is sent.
-// 2. The key is removed. That short request travels between two parts.
-// 3. The last part arrives. The owner stores the removed value.
-//
-// After such an event, a new write waits for the earlier ones that it conflicts with.
+// 1. A key is set, and the request waits at a member that forwards it to a frozen owner.
+// 2. The key is removed, which that member does at once.
+// 3. The set is retried, and brings the removed value back.
 
-import { addTo } from '../util/limits.js'
 import { namesOf, type Removal } from '../rpc/wire/removal.js'
 
 export type Write =
   | Removal
   | { readonly kind: 'set', readonly group: string, readonly keys: readonly string[], readonly tags: readonly string[] }
 
-export class WriteOrder {
-  readonly #view: { readonly version: number }
-  /** The writes in progress that a new write may follow at once, and their results. */
-  readonly #pipelined = new Map<Write, Promise<void>>()
-  /** The version of the view under which they were sent. */
-  #route: number | 'interrupted' = 'interrupted'
-  /** For each {@link subjectsOf subject}, what a conflicting write has to wait for. */
-  readonly #sets = new Map<string, Promise<void>>()
-  readonly #removals = new Map<string, Promise<void>>()
+/** Removals may overlap, and so may the sets of a tag or a group. A set overlaps with no other write of its key. */
+type Access = 'removals' | 'sets' | 'exclusive'
 
-  constructor (view: { readonly version: number }) {
-    this.#view = view
-  }
-
-  /** Reports that a write in progress may be overtaken. */
-  interrupt (): void {
-    this.#route = 'interrupted'
-  }
-
-  /** Calls `send` when it is the write's turn, in this tick if it can be. */
-  run (write: Write, send: () => Promise<void>): Promise<void> {
-    this.#checkRoute()
-    const earlier = this.#sets.size + this.#removals.size === 0 ? [] : this.#conflictsOf(write)
-    return earlier.length === 0 ? this.#start(write, send) : this.#startAfter(earlier, write, send)
-  }
-
-  async #startAfter (earlier: Array<Promise<void>>, write: Write, send: () => Promise<void>): Promise<void> {
-    const turn = Promise.withResolvers<void>()
-    this.#block(write, turn.promise)
-    await Promise.all(earlier)
-    this.#checkRoute()
-    const done = this.#start(write, send)
-    turn.resolve(this.#route === 'interrupted' ? done : undefined)
-    return done
-  }
-
-  #start (write: Write, send: () => Promise<void>): Promise<void> {
-    const done = send()
-    const end = (): void => { this.#pipelined.delete(write) }
-    done.then(end, end)
-    this.#pipelined.set(write, done)
-    return done
-  }
-
-  #checkRoute (): void {
-    if (this.#route === this.#view.version) return
-    this.#route = this.#view.version
-    for (const [write, done] of this.#pipelined) this.#block(write, done)
-    this.#pipelined.clear()
-  }
-
-  /** The order of two removals does not matter, nor that of sets of different keys. */
-  #conflictsOf (write: Write): Array<Promise<void>> {
-    const find = (pending: Map<string, Promise<void>>, of: Write): Array<Promise<void>> =>
-      subjectsOf(of).flatMap(subject => pending.get(subject) ?? [])
-    return write.kind === 'set'
-      ? [...find(this.#sets, { ...write, kind: 'keys' }), ...find(this.#removals, write)]
-      : find(this.#sets, write)
-  }
-
-  /** Makes conflicting writes wait for `until`, in addition to what they would wait for already. */
-  #block (write: Write, until: Promise<void>): void {
-    const pending = write.kind === 'set' ? this.#sets : this.#removals
-    const byEarlier = new Map<Promise<void> | undefined, Set<string>>()
-    for (const subject of subjectsOf(write)) addTo(byEarlier, pending.get(subject), subject)
-    for (const [earlier, subjects] of byEarlier) {
-      const both: Promise<void> = Promise.allSettled([earlier, until]).then(() => {
-        for (const subject of subjects) if (pending.get(subject) === both) pending.delete(subject)
-      })
-      for (const subject of subjects) pending.set(subject, both)
-    }
-  }
+/** Consecutive writes of one key, tag or group that may overlap. */
+interface Phase {
+  readonly subject: string
+  readonly access: Access
+  /** How many of its writes have not ended. */
+  writes: number
+  /** Resolves when the previous phase ends, if there was one. */
+  readonly turn: PromiseWithResolvers<void> | undefined
+  next?: Phase
 }
 
-/** Names what a removal removes, or for a set, all that a removal of its values could name. */
-function subjectsOf (write: Write): string[] {
-  const { group } = write
-  if (write.kind === 'set') return [...subjectsOf({ ...write, kind: 'keys' }), ...write.tags, group]
-  // a tag that happens to equal another subject only causes a needless wait
-  return namesOf(write).map(name => write.kind === 'keys' ? `${group}\n${name}` : name)
+export class WriteOrder {
+  /** The latest phase of each subject that is being written. */
+  readonly #latest = new Map<string, Phase>()
+
+  /** Calls `send` when it is the write's turn, in this tick if it conflicts with no other. */
+  async run (write: Write, send: () => Promise<void>): Promise<void> {
+    const phases = write.kind === 'set'
+      ? [
+          ...this.#enter({ ...write, kind: 'keys' }, 'exclusive'),
+          ...this.#enter({ kind: 'all', group: write.group }, 'sets'),
+          ...write.tags.flatMap(tag => this.#enter({ kind: 'tag', group: write.group, tag }, 'sets'))
+        ]
+      : this.#enter(write, 'removals')
+    try {
+      for (const { turn } of phases) if (turn !== undefined) await turn.promise
+      await send()
+    } finally {
+      for (const phase of phases) this.#leave(phase)
+    }
+  }
+
+  /** Adds a write to a phase of each subject that `scope` names. A tag is one subject for all groups. */
+  #enter (scope: Removal, access: Access): Phase[] {
+    return namesOf(scope).map(name => {
+      const subject = `${scope.kind} ${scope.kind === 'keys' ? scope.group : ''}\n${name}`
+      const latest = this.#latest.get(subject)
+      if (latest?.access === access && access !== 'exclusive') {
+        latest.writes++
+        return latest
+      }
+      const phase: Phase = { subject, access, writes: 1, turn: latest && Promise.withResolvers() }
+      if (latest !== undefined) latest.next = phase
+      this.#latest.set(subject, phase)
+      return phase
+    })
+  }
+
+  #leave (phase: Phase): void {
+    if (--phase.writes > 0) return
+    if (phase.next === undefined) this.#latest.delete(phase.subject)
+    else phase.next.turn?.resolve()
+  }
 }

@@ -34,6 +34,25 @@ describe('the writes of one process to one key take effect in the order of the c
     }
   })
 
+  it('when the first removes a tag from every group, and a member hears of it late', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a, b } = await cluster.group()
+    const key = cluster.key('b')
+    await a.clear()
+    const release = cluster.hold('c', 'b')
+    const writes = [cluster.member('a').removeByTag('t'), a.set(key, 'new', { tags: ['t'] })]
+    await Promise.all([...writes, sleep(100).then(release)])
+    expect(await b.get(key)).to.equal('new')
+  })
+
+  it('without a round trip for each set of a burst', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a, b } = await cluster.group<number>({ load: undefined })
+    const key = cluster.key('b')
+    const seen = await Promise.all([1, 2, 3, 4].map(value => a.set(key, value).then(() => b.peek(key))))
+    expect(seen).to.deep.equal([1, 4, 4, 4])
+  })
+
   it('when the key gets another owner between them', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
     const { a, c } = await cluster.group({ load: undefined })

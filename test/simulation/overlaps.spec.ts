@@ -46,6 +46,18 @@ describe('when faults overlap', () => {
     })
   }
 
+  guarantee('an aborted removal that waits at a frozen owner spares a later set', async world => {
+    const [owner, writer] = await world.cluster(3)
+    const keys = owner.ownKeys
+    await writer.set(keys)
+    const wake = owner.freeze()
+    await writer.abortRemoval(keys)
+    await writer.set(keys)
+    wake()
+    await world.wait(SETTLED)
+    await writer.expectCached(keys)
+  })
+
   guarantee('values that were set survive a join during a freeze in which the logs overflow', async world => {
     const [frozen, a, b] = await world.cluster(3)
     await a.set(world.keys)

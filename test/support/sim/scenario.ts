@@ -3,6 +3,7 @@
 
 import { TIMINGS } from '../../../src/membership/timings.js'
 import { seeded } from '../seeds.js'
+import { rejection } from '../thrown.js'
 import { Database, TAG } from './database.js'
 import { IDS } from './ids.js'
 import { EVERY_GROUP } from '../../../src/rpc/wire/removal.js'
@@ -278,6 +279,14 @@ export class Process {
 
   remove (keys: readonly string[]): Promise<void> {
     return this.#write('remove', keys, () => this.#node.group.removeMany(keys))
+  }
+
+  /** Calls `removeMany`, and aborts the call at once. */
+  async abortRemoval (keys: readonly string[]): Promise<void> {
+    const controller = new AbortController()
+    const removal = this.#node.group.removeMany(keys, { signal: controller.signal })
+    controller.abort()
+    await rejection(removal)
   }
 
   /** Removes the tag that all values have. */

@@ -14,7 +14,6 @@ export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJch
 type RemovalPeer = Pick<Peer, 'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams'>
 
 export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
-  readonly version = 0
   readonly self = 'me'
   isOpen = true
   /** Peers that members name, but that have not spoken yet. */
