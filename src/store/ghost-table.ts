@@ -9,7 +9,7 @@
 // Returns come in bursts, and a share that followed each burst would drive out the proven entries. So the share stays
 // near the new entries' fraction of all uses: it is large only where most keys are wanted just twice.
 //
-// The numbers below were chosen by replaying recorded traces; see docs/caching.md.
+// The numbers below were chosen by replaying recorded traces; see docs/internals/decisions.md.
 
 /** Limit of a key's use count, which omits the first use: a mark has four bits for it. */
 export const MAX_USES = 15

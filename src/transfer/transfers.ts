@@ -4,7 +4,7 @@
 //   hand-over.ts, replication.ts ──► sender.ts ──► receiver.ts ──► removal-check.ts
 //   a get that cannot wait ──► previous-values.ts ──────────────────────┘
 //
-// docs/hand-over.md explains why nothing old comes back. This file connects the parts to their node.
+// docs/internals/transfer.md explains why no removed value comes back. This file connects the parts to their node.
 
 import { pause } from '../util/clock.js'
 import { LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'

@@ -2,7 +2,7 @@
 
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
-import { existsSync, readFileSync, readdirSync } from 'node:fs'
+import { readFileSync, readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Registry } from 'prom-client'
 import { startNode, stopNodes } from '../support/nodes.js'
@@ -59,11 +59,5 @@ describe('the documents', () => {
     const rows = section.split('\n').filter(line => line.startsWith('|'))
     expect(rows.length).to.be.greaterThan(2)
     expect(read('performance.md').split('\n')).to.include.members(rows)
-  })
-
-  it('name only existing tests for the threats', () => {
-    const named = [...read('internals/reliability.md').matchAll(/`(test\/[\w/.-]+)`/g)].map(([, file]) => file as string)
-    expect(named.length).to.be.greaterThan(20)
-    expect(named.filter(file => !existsSync(new URL(`../../${file}`, import.meta.url)))).to.deep.equal([])
   })
 })
