@@ -6,7 +6,6 @@ import { AnyCodec } from '../store/codec/any-codec.js'
 import { Usage } from '../usage/usage.js'
 import { CacheGroup } from '../group/cache-group.js'
 import { groupSettings, type GroupSettings, type MemoizedFunction } from '../group/settings.js'
-import { systemClock } from '../util/clock.js'
 import { HTTP_SERVER_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from '../base/errors.js'
 import { GroupHandle } from './group-handle.js'
@@ -17,20 +16,19 @@ import type { NodeMemory } from '../store/node-memory.js'
 import type { SavedValues } from '../transfer/folder/saved-values.js'
 import type { Settings } from './settings.js'
 import type { GroupOptions } from '../base/types/group.js'
-import type { Logger } from '@libp2p/interface'
+import type { NodeContext } from '../cluster/node-context.js'
 
 /** The settings that a store copies from the members that load a group. */
 const ADOPTED = ['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'hedge', 'codec'] as const
 
 /** The parts of a node that its groups use. */
-interface NodeParts {
+interface NodeParts extends Pick<NodeContext, 'events' | 'clock' | 'random' | 'log'> {
   settings: Settings
   groups: Groups<CacheGroup<unknown>>
   memory: NodeMemory
   cluster: Cluster
   monitor: Monitor
   folder: SavedValues | undefined
-  log: Logger
 }
 
 export class GroupRegistry {
@@ -40,6 +38,7 @@ export class GroupRegistry {
   constructor (node: NodeParts) {
     const { settings, groups, cluster: { view } } = node
     this.#node = node
+    node.events.on('ring', this.#compareSettings).on('groups', this.#onAnnouncement)
     if (settings.store) {
       groups.makeOnDemand(name => this.#create(name, storeSettings(view.ringOf(name).termsElsewhere()), true))
     }
@@ -62,16 +61,16 @@ export class GroupRegistry {
   }
 
   /** Warns if another member has different settings for a group. */
-  compareSettings (): void {
+  readonly #compareSettings = (): void => {
     const { settings, groups, cluster } = this.#node
     // a store copies the settings of its groups from the others, so there is nothing to compare
     if (!settings.store) this.#terms.check(cluster.view, groups)
   }
 
-  /** Call when the groups that other members announce have changed. A store adopts their settings. */
-  onAnnouncement (): void {
+  /** The groups that other members announce have changed. A store adopts their settings. */
+  readonly #onAnnouncement = (): void => {
     const { groups, cluster: { view } } = this.#node
-    this.compareSettings()
+    this.#compareSettings()
     for (const group of groups.values()) group.adoptTtl()
     if (!groups.isOfStore) return
     for (const [name, group] of groups) {
@@ -87,7 +86,7 @@ export class GroupRegistry {
   adjust (name: string, settings: Partial<GroupSettings<unknown>>): void {
     const group = this.#node.groups.get(name)
     group?.configure({ ...group.settings, ...settings })
-    this.onAnnouncement()
+    this.#onAnnouncement()
   }
 
   /** Whether a store keeps a group's values in another format than raw bytes. A group without a format gets that. */
@@ -98,11 +97,11 @@ export class GroupRegistry {
 
   /** @param isOnlyNamed - the group is created by name alone, and may get its options later */
   #create<V> (name: string, settings: GroupSettings<V>, isOnlyNamed: boolean): CacheGroup<V> {
-    const { groups, memory, cluster, monitor, folder, log } = this.#node
+    const { groups, memory, cluster, monitor, folder, clock, random, log } = this.#node
     const group = new CacheGroup(name, settings, cluster.core.peersOf(name), {
       cluster: this.#node.settings.cluster,
-      clock: systemClock,
-      random: Math.random,
+      clock,
+      random,
       log,
       observer: monitor.metrics,
       memory,
@@ -114,7 +113,7 @@ export class GroupRegistry {
     groups.set(name, group as CacheGroup<unknown>)
     cluster.begin(name, settings.source)
     group.adoptTtl()
-    this.compareSettings()
+    this.#compareSettings()
     folder?.restore(name)
     return group
   }
@@ -135,7 +134,7 @@ export class GroupRegistry {
     group.reconfigure(replacesAll ? settings : { ...group.settings, ...Object.fromEntries(given) })
     cluster.reconfigured(name, isFirst ? settings.source : undefined)
     if (isFirst && group.format !== format) folder?.restore(name)
-    this.compareSettings()
+    this.#compareSettings()
   }
 
   #handleOf<V> (group: CacheGroup<V>): GroupHandle<V> {

@@ -6,6 +6,7 @@ import {
 } from '@libp2p/interface'
 import { TypedEventEmitter } from 'main-event'
 import { createHash } from 'node:crypto'
+import { EventEmitter } from 'node:events'
 import { uptime } from 'node:os'
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
@@ -48,6 +49,7 @@ import type {
 } from '../base/types/groupcache.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import type { NodeEvents } from '../cluster/node-context.js'
 
 /** Share of the available memory that a store uses for values. It does nothing else, so it gets more than others. */
 const STORE_SHARE = 1 / 2
@@ -95,12 +97,10 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     end: () => this.#end()
   })
 
-  /** Does no I/O. @param mayJoin - see RosterInit @throws InvalidParametersError when an option is wrong */
+  /** Does no I/O. @param mayJoin - see NodeContext @throws InvalidParametersError when an option is wrong */
   constructor (components: GroupcacheComponents, init: GroupcacheInit = {}, mayJoin?: (id: string) => boolean) {
     super()
     const settings = this.#settings = settingsOf(init)
-    const log = components.logger.forComponent('groupcache')
-    const groups = this.#groups
     this.#components = components
     this.peerId = components.peerId
     this.name = settings.name ?? components.peerId.toString()
@@ -109,57 +109,55 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const available = availableMemory()
     const memory = this.#memory =
       new NodeMemory(settings.maxBytes ?? (settings.store ? Math.floor(available * STORE_SHARE) : undefined), available)
-    const monitor = this.#monitor = new Monitor({
-      cache: this,
-      settings,
-      groups,
-      memory,
-      cluster: () => this.#cluster,
-      metrics: components.metrics,
-      log
-    })
     this[serviceDependencies] =
       settings.membership === 'manual' ? ['@libp2p/identify'] : ['@libp2p/identify', '@libp2p/pubsub']
-    const application = init.cluster === undefined ? thisApplication() : undefined
-    const cluster = this.#cluster = new Cluster({
+    const node = {
       components,
       settings,
-      application,
+      memory,
+      mayJoin,
+      application: init.cluster === undefined ? thisApplication() : undefined,
       displayName: this.displayName,
-      onGroups: () => { this.#registry.onAnnouncement() },
+      groups: this.#groups,
+      events: new EventEmitter<NodeEvents>(),
       clock: systemClock,
       random: Math.random,
-      log,
-      groups,
-      observer: monitor.metrics,
-      warn: deduplicated(monitor.log.warn, MAX_NETWORK_WARNINGS),
-      mayJoin,
-      onMember: (kind, member) => {
-        this.#folder?.onMember(member.peerId.toString(), kind, member.weight)
+      log: components.logger.forComponent('groupcache')
+    }
+    const monitor = this.#monitor =
+      new Monitor({ ...node, cache: this, cluster: () => this.#cluster, metrics: components.metrics })
+    const cluster = this.#cluster =
+      new Cluster({ ...node, observer: monitor.metrics, warn: deduplicated(monitor.log.warn, MAX_NETWORK_WARNINGS) })
+    monitor.handleRequests(cluster.core)
+    if (settings.folder !== undefined) this.#folder = this.#openFolder(settings.folder, node.application)
+    this.#registry = new GroupRegistry({ ...node, cluster, monitor, folder: this.#folder })
+    this.#readiness = new Readiness(cluster.core, systemClock)
+    this.#sources = this.#createSources(components, settings, cluster)
+    this.#report(node.events, monitor)
+  }
+
+  /** Reports the node's events to the monitor, to the application, and to the callers of `ready`. */
+  #report (events: EventEmitter<NodeEvents>, monitor: Monitor): void {
+    events
+      .on('member', (kind, member) => {
         monitor.onMember(kind, member)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
-        this.#readiness.recheck()
-      },
-      onNameChecked: () => { this.#readiness.recheck() },
-      onHandOver: progress => {
-        monitor.metrics?.handOver(progress)
-        this.safeDispatchEvent('handover:progress', { detail: progress })
-      },
-      onRing: () => {
-        this.#folder?.onRing(this.members)
+      })
+      .on('ring', () => {
         monitor.onRing()
-        this.#registry.compareSettings()
         this.#warnIfNoOwners()
         this.safeDispatchEvent('ring:change', { detail: { members: this.members } })
-        this.#readiness.recheck()
-      }
-    })
-    monitor.handleRequests(cluster.core)
-    if (settings.folder !== undefined) this.#folder = this.#openFolder(settings.folder, application)
-    this.#registry = new GroupRegistry({ settings, groups, memory, cluster, monitor, folder: this.#folder, log })
-    this.#readiness = new Readiness(cluster.core, systemClock)
+      })
+      .on('handOver', progress => {
+        monitor.metrics?.handOver(progress)
+        this.safeDispatchEvent('handover:progress', { detail: progress })
+      })
+    for (const event of ['member', 'ring', 'nameChecked'] as const) events.on(event, this.#readiness.recheck)
+  }
+
+  #createSources (components: GroupcacheComponents, settings: Settings, cluster: Cluster): Sources {
     const { follow } = this.#readiness.search
-    this.#sources = new Sources({
+    return new Sources({
       discovery: settings.discovery,
       context: {
         cluster: this.cluster,
@@ -184,16 +182,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   #openFolder (folder: string, application: string | undefined): SavedValues {
     // caches that stay apart in the network get separate subfolders
     const own = createHash('sha256').update(JSON.stringify([this.cluster, application])).digest('hex').slice(0, 16)
-    return valuesOfMember({
-      self: this.peerId.toString(),
-      core: this.#cluster.core,
-      groups: this.#groups,
+    return valuesOfMember(this.#cluster.core, {
       storage: diskStorage(resolve(folder, own)),
       keys: folderKeysOf(this.#components.upgrader),
       hasSearched: () => this.#readiness.search.isOver,
-      awaitsCodec: group => this.#groups.get(group)?.isOnlyNamed === true,
       moment: () => ({ time: Date.now(), uptime: 1_000 * uptime(), boot: thisMachine() }),
-      clock: systemClock,
       warn: message => { this.#monitor.log.warn('GROUPCACHE_FOLDER', `folder ${show(folder)}: ${message}`) }
     })
   }

@@ -8,30 +8,14 @@ import { untilAborted } from '../util/abort-signal.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS } from '../util/constants.js'
 import { Concurrency } from '../util/concurrency.js'
 import { putLast, shared } from '../util/limits.js'
+import { isPresent, type MemberRecord } from '../membership/member-record.js'
+import { ManualMembership } from './manual-membership.js'
+import { refusalOf } from './refusal.js'
+import { SharedAddresses } from './shared-addresses.js'
 import type { Member, SignalOptions } from '../base/types/group.js'
-import type { Dialler } from '../rpc/dialler.js'
 import type { TableExchange } from '../rpc/table-exchange.js'
-import type { Network } from '../rpc/network.js'
-import type { MemberRecord } from '../membership/member-record.js'
-import type { View } from './view.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
-
-export interface AdmissionInit {
-  cluster: string
-  view: View
-  dialler: Dialler
-  exchange: TableExchange
-  network: Network
-  ownAddresses: () => Multiaddr[]
-  /** Why a peer cannot be a member, by its own record; undefined = it can. */
-  refusal: (record: MemberRecord) => string | undefined
-  /** A peer was reached and belongs to the cluster. */
-  admit: (record: MemberRecord, byUser: boolean) => void
-  /** Removes a member from this node's ring. */
-  expel: (id: string) => void
-  /** A member, or this node, has answered at an address that is not its own. Another may answer there next time. */
-  onForeignAddress: (address: Multiaddr, id: string) => void
-}
+import type { ClusterContext } from './context.js'
 
 interface AdmissionOptions extends SignalOptions {
   /** False for a peer that discovery has found. @default true */
@@ -41,7 +25,9 @@ interface AdmissionOptions extends SignalOptions {
 }
 
 export class Admission {
-  readonly #init: AdmissionInit
+  readonly sharedAddresses: SharedAddresses
+  readonly #node: ClusterContext
+  readonly #exchange: TableExchange
   /** Dials in flight, by address, so that a peer that is found several times at once is dialled once. */
   readonly #inFlight = new Map<string, Promise<PeerId>>()
   /**
@@ -57,24 +43,27 @@ export class Admission {
   /** That count at each peer's last removal, for at most MAX_MEMBERS peers. */
   readonly #removedAt = new Map<string, number>()
 
-  constructor (init: AdmissionInit) {
-    this.#init = init
+  constructor (node: ClusterContext, exchange: TableExchange) {
+    this.#node = node
+    this.#exchange = exchange
+    this.sharedAddresses = new SharedAddresses({
+      ...node,
+      // another peer than before may answer, or this node
+      dial: async address => {
+        this.#checkOpen()
+        return this.#dialOnce(address, { byUser: false })
+      }
+    })
   }
 
   /** See Groupcache.addPeer. */
   async add (peer: string | Multiaddr, options: AdmissionOptions = {}): Promise<PeerId> {
-    const { self } = this.#init.view
+    const { self } = this.#node.view
     const address = parseAddress(peer)
     this.#checkOpen()
     const peerId = this.idOf(address) === self ? undefined : await this.#dialOnce(address, options)
     if (peerId !== undefined && peerId.toString() !== self) return peerId
     throw new InvalidParametersError(`peer: expected another node, got this node's own address ${address.toString()}`)
-  }
-
-  /** Dials an address to see which peer answers now, even if one has answered before. It may be this node. */
-  async redial (address: Multiaddr): Promise<PeerId> {
-    this.#checkOpen()
-    return this.#dialOnce(address, { byUser: false })
   }
 
   /**
@@ -83,7 +72,7 @@ export class Admission {
    * @param keep - for a list from discovery: ids of members that stay, listed or not. Its peers join as they answer
    */
   async replace (peers: Iterable<string | Multiaddr>, keep?: ReadonlySet<string>): Promise<void> {
-    const { view, expel } = this.#init
+    const { view } = this.#node
     if (peers === null || typeof peers !== 'object' || !(Symbol.iterator in peers)) {
       refuse('peers', 'an iterable of multiaddrs', peers)
     }
@@ -111,7 +100,7 @@ export class Admission {
         }
       })))
       if (view.isOpen) for (const admit of deferred) admit()
-      for (const id of before) if (!listed.has(id) && keep?.has(id) !== true) expel(id)
+      for (const id of before) if (!listed.has(id) && keep?.has(id) !== true) this.#expel(id)
       const failures = Object.values(errors)
       if (failures.length === 0) return
       const reasons = failures.map(messageOf).join('; ')
@@ -121,12 +110,12 @@ export class Admission {
 
   /** See Groupcache.removePeer. */
   remove (peer: string | PeerId | Multiaddr): void {
-    const { view, expel } = this.#init
+    const { view } = this.#node
     const id = this.idOf(peer)
     if (id === view.self) throw new InvalidParametersError('peer: expected another node, got this one; use stop()')
     if (id === undefined) return
     putLast(this.#removedAt, id, ++this.#removals, MAX_MEMBERS)
-    expel(id)
+    this.#expel(id)
   }
 
   /** Marks a peer's addresses as uncertain: it may come back elsewhere, and another peer may take its address. */
@@ -141,7 +130,7 @@ export class Admission {
    * @throws InvalidParametersError if `peer` is neither a peer id nor an address
    */
   idOf (peer: string | PeerId | Multiaddr): string | undefined {
-    const { view, ownAddresses } = this.#init
+    const { view, components } = this.#node
     if (isPeerId(peer)) return peer.toString()
     if (typeof peer === 'string' && !/[/:]/.test(peer)) {
       return String(
@@ -151,8 +140,9 @@ export class Admission {
     const address = parseAddress(peer)
     const text = address.toString()
     const isAt = (candidate: Multiaddr): boolean => candidate.toString().startsWith(`${text}/p2p/`)
-    return peerIdIn(address) ?? this.#answeredAt.get(text)?.id ??
-      (ownAddresses().some(isAt) ? view.self : view.members.find(each => each.multiaddrs.some(isAt))?.peerId.toString())
+    return peerIdIn(address) ?? this.#answeredAt.get(text)?.id ?? (components.addressManager.getAddresses().some(isAt)
+      ? view.self
+      : view.members.find(each => each.multiaddrs.some(isAt))?.peerId.toString())
   }
 
   #dialOnce (address: Multiaddr, options: AdmissionOptions): Promise<PeerId> {
@@ -163,7 +153,7 @@ export class Admission {
 
   /** Connects, exchanges tables, and admits the peer. @returns its id, which may be this node's */
   async #dial (address: Multiaddr, { signal, byUser = true, deferred }: AdmissionOptions): Promise<PeerId> {
-    const { view, dialler, exchange, network, admit, ownAddresses } = this.#init
+    const { view, dialler, network } = this.#node
     const removals = this.#removals
     const remember = (id: string): void => {
       putLast(this.#answeredAt, address.toString(), { id, isCurrent: true }, MAX_MEMBERS)
@@ -176,14 +166,14 @@ export class Admission {
       this.#checkOpen()
       const { remotePeer } = connection
       if (remotePeer.toString() === view.self) return remotePeer
-      const record = await exchange.swap(remotePeer, signal)
-      refusal = this.#init.refusal(record)
+      const record = await this.#exchange.swap(remotePeer, signal)
+      refusal = refusalOf(this.#node, record)
       if (refusal !== undefined) throw new Error(refusal)
       await untilAborted(signal, network.peer(remotePeer).connect())
       const isRemoved = (): boolean => (this.#removedAt.get(record.id) ?? 0) > removals
       if (isRemoved()) throw new Error('it was removed meanwhile')
-      if (deferred === undefined) admit(record, byUser)
-      else deferred.push(() => { if (!isRemoved()) admit(record, byUser) })
+      if (deferred === undefined) this.#admit(record, byUser)
+      else deferred.push(() => { if (!isRemoved()) this.#admit(record, byUser) })
       this.#checkAddress(address, connection.remoteAddr, record.id, record.addresses)
       remember(record.id)
       return remotePeer
@@ -194,7 +184,7 @@ export class Admission {
       if (isSelfDial(err)) {
         // in manual mode lists are applied again and again; a DNS name may lead to another peer next time
         if (!isName(address)) remember(view.self)
-        this.#checkAddress(address, address, view.self, ownAddresses())
+        this.#checkAddress(address, address, view.self, this.#node.components.addressManager.getAddresses())
         return view.peerId(view.self)
       }
       const failure = new PeerUnreachableError(address.toString(), refusal ?? this.#explain(err, connection), err)
@@ -210,6 +200,27 @@ export class Admission {
     }
   }
 
+  /** Puts a peer that this node has reached on the ring. */
+  #admit (record: MemberRecord, byUser: boolean): void {
+    const { roster } = this.#node
+    const membership = this.#node.membership()
+    if (byUser) roster.include(record.id)
+    if (roster.isExcluded(record.id)) return
+    if (membership instanceof ManualMembership) membership.add(record)
+    const known = membership.get?.(record.id)
+    if (isPresent(known)) roster.apply({ kind: 'join', member: known })
+  }
+
+  /** Removes a member from this node's ring. */
+  #expel (id: string): void {
+    const { network, roster } = this.#node
+    const membership = this.#node.membership()
+    network.peer(id).endStreams(new PeerUnreachableError(id, 'it was removed'))
+    roster.exclude(id)
+    if (membership instanceof ManualMembership) membership.remove(id)
+    else roster.drop(id, 'leave')
+  }
+
   /**
    * Reports an address without a peer id at which a peer has answered that does not list it.
    *
@@ -219,26 +230,28 @@ export class Admission {
   #checkAddress (address: Multiaddr, resolved: Multiaddr, id: string, listed: ReadonlyArray<string | Multiaddr>): void {
     const bare = resolved.toString().replace(/\/p2p\/[^/]+$/, '')
     const isListed = listed.map(String).some(own => own === bare || own.startsWith(`${bare}/p2p/`))
-    if (peerIdIn(address) === undefined && !isListed) this.#init.onForeignAddress(address, id)
+    // with manual membership, a list of addresses says who the members are
+    if (this.#node.settings.membership === 'manual') return
+    if (peerIdIn(address) === undefined && !isListed) this.sharedAddresses.note(address, id)
   }
 
   /** Whether a dial would reveal nothing new about a member that is named by this address. */
   #isKnownAt (address: Multiaddr, { self, peerId, multiaddrs }: Member): boolean {
     if (self) return true
-    if (this.#init.dialler.isConnected(peerId)) return this.#answeredAt.get(address.toString())?.isCurrent !== false
+    if (this.#node.dialler.isConnected(peerId)) return this.#answeredAt.get(address.toString())?.isCurrent !== false
     // it is known to listen there, and is dialled when it is needed
     return peerIdIn(address) !== undefined && multiaddrs.some(known => known.equals(address))
   }
 
   #checkOpen (): void {
-    if (!this.#init.view.isOpen) throw notStarted()
+    if (!this.#node.view.isOpen) throw notStarted()
   }
 
   #explain (err: unknown, connection: Connection | undefined): string {
-    const { cluster, view } = this.#init
+    const { settings, view } = this.#node
     const name = err instanceof Error ? err.name : ''
     if (name === 'UnsupportedProtocolError') {
-      return `it is not a member of cluster "${cluster}", or runs an incompatible version`
+      return `it is not a member of cluster "${settings.cluster}", or runs an incompatible version`
     }
     if (name === 'TimeoutError') return 'it did not answer in time'
     if (connection === undefined || connection.status === 'open') return messageOf(err)

@@ -6,35 +6,34 @@ import { ConnectionLostError, ProtocolViolationError } from '../base/errors.js'
 import { hangUp, limitConnection } from '../transport/yamux.js'
 import { consumeAtOnce } from '../transport/lists.js'
 import { limitUpgrades } from '../transport/early-limits.js'
-import type { GroupcacheComponents } from '../base/types/groupcache.js'
-import type { Network } from '../rpc/network.js'
 import type { Connection } from '@libp2p/interface'
+import type { ClusterContext } from './context.js'
+
+type GuardContext = Pick<ClusterContext, 'components' | 'network'>
 
 export class ConnectionGuard {
-  readonly #components: GroupcacheComponents
-  readonly #network: Pick<Network, 'peer'>
+  readonly #node: GuardContext
   /**
    * Connections that have their limits already. The limits outlast a stop of this service alone, and a restart must not
    * apply them twice.
    */
   readonly #limited = new WeakSet<Connection>()
 
-  constructor (components: GroupcacheComponents, network: Pick<Network, 'peer'>) {
-    this.#components = components
-    this.#network = network
+  constructor (node: GuardContext) {
+    this.#node = node
     // must happen before any connection opens
-    limitUpgrades(components.upgrader)
+    limitUpgrades(node.components.upgrader)
     consumeAtOnce()
   }
 
   start (): void {
-    const { events, connectionManager } = this.#components
+    const { events, connectionManager } = this.#node.components
     events.addEventListener('connection:open', this.#onOpen)
     for (const connection of connectionManager.getConnections()) this.#check(connection, false)
   }
 
   stop (): void {
-    this.#components.events.removeEventListener('connection:open', this.#onOpen)
+    this.#node.components.events.removeEventListener('connection:open', this.#onOpen)
   }
 
   readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
@@ -45,10 +44,10 @@ export class ConnectionGuard {
   }
 
   #check (connection: Connection, isNew: boolean): void {
-    const { connectionManager, registrar } = this.#components
+    const { connectionManager, registrar } = this.#node.components
     const { remotePeer } = connection
     // the peer is looked up each time: the network may drop its state while the connection lasts
-    const onExcess = (err: Error): void => { this.#network.peer(remotePeer).logViolation(err) }
+    const onExcess = (err: Error): void => { this.#node.network.peer(remotePeer).logViolation(err) }
     const others = connectionManager
       .getConnections(remotePeer)
       .filter(other => other !== connection && other.status === 'open')

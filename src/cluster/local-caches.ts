@@ -5,6 +5,7 @@
 import { show } from '../base/errors.js'
 import { ofProcess } from '../util/of-process.js'
 import { warnOnce } from '../util/warnings.js'
+import type { View } from './view.js'
 
 /** By peer id. Other versions of this package in the process read `loaders` and call `onChange`, so these stay. */
 const running = ofProcess('caches', () => new Map<string, Pick<LocalCaches, 'loaders' | 'onChange'>>())
@@ -12,29 +13,26 @@ const running = ofProcess('caches', () => new Map<string, Pick<LocalCaches, 'loa
 export class LocalCaches {
   /** The source text of each of this cache's loaders, by group name. */
   readonly loaders = new Map<string, string>()
-  readonly #id: string
-  readonly #onConflict: () => void
+  readonly #view: View
 
-  /** @param onConflict - another cache has one of this cache's groups, and loads it in another way */
-  constructor (id: string, onConflict: () => void) {
-    this.#id = id
-    this.#onConflict = onConflict
+  constructor (view: View) {
+    this.#view = view
   }
 
   start (): void {
-    running.set(this.#id, this)
+    running.set(this.#view.self, this)
     for (const group of this.loaders.keys()) notifyAll(group)
   }
 
   stop (): void {
-    running.delete(this.#id)
+    running.delete(this.#view.self)
   }
 
   /** @param load - undefined without a loader: a cache that only sets and removes conflicts with no other */
   setLoader (group: string, load: ((...args: never[]) => unknown) | undefined): void {
     if (load === undefined) this.loaders.delete(group)
     else this.loaders.set(group, Function.prototype.toString.call(load))
-    if (running.has(this.#id)) notifyAll(group)
+    if (running.has(this.#view.self)) notifyAll(group)
   }
 
   /** Whether a member is a cache of this process with a different loader for the group. */
@@ -51,7 +49,7 @@ export class LocalCaches {
       `two caches in this process have different loaders for the group ${show(group)}, and do not share its values: ` +
         'give each cache its own `cluster` name, or both the same one if they should share their values'
     )
-    this.#onConflict()
+    this.#view.groupsChanged()
   }
 }
 

@@ -1,9 +1,11 @@
 // Manual membership: the members are this node and the peers that the user or discovery names.
 
 import { isDeepStrictEqual } from 'node:util'
-import { every, type Clock } from '../util/clock.js'
+import { every } from '../util/clock.js'
 import { describedBy, type MemberRecord } from '../membership/member-record.js'
-import type { MemberChange } from '../membership/member-states.js'
+import type { Network } from '../rpc/network.js'
+import type { NodeContext } from './node-context.js'
+import type { Roster } from './roster.js'
 
 /**
  * Nothing probes manual members, so they are pinged at this interval in milliseconds. That finds a silently lost
@@ -12,28 +14,27 @@ import type { MemberChange } from '../membership/member-states.js'
 const PING_INTERVAL = 5_000
 const PING_TIMEOUT = 4_000
 
-interface ManualMembershipInit {
-  clock: Clock
-  ping: (id: string, timeout: number) => unknown
-  onChange: (change: MemberChange) => void
+interface ManualContext extends Pick<NodeContext, 'self' | 'clock'> {
+  readonly roster: Pick<Roster, 'apply' | 'view'>
+  readonly network: Pick<Network, 'ping'>
 }
 
 export class ManualMembership {
   self: MemberRecord
-  readonly #init: ManualMembershipInit
+  readonly #node: ManualContext
   readonly #members = new Map<string, MemberRecord>()
   #stopPinging: (() => void) | undefined
 
-  constructor (self: MemberRecord, init: ManualMembershipInit) {
-    this.self = self
-    this.#init = init
+  constructor (node: ManualContext) {
+    this.self = node.self
+    this.#node = node
   }
 
   start (addresses: readonly string[]): void {
-    const { clock, ping } = this.#init
+    const { clock, roster, network } = this.#node
     this.self = { ...this.self, addresses }
     this.#stopPinging = every(clock, PING_INTERVAL, () => {
-      for (const id of this.#members.keys()) ping(id, PING_TIMEOUT)
+      for (const id of roster.view.others()) void network.ping(id, PING_TIMEOUT)
     })
   }
 
@@ -45,7 +46,7 @@ export class ManualMembership {
   readdress (addresses: readonly string[]): void {
     if (isDeepStrictEqual(addresses, this.self.addresses)) return
     this.self = { ...this.self, addresses }
-    this.#init.onChange({ kind: 'update', member: this.self })
+    this.#node.roster.apply({ kind: 'update', member: this.self })
   }
 
   /** What this node sends in a table exchange. */
@@ -64,13 +65,13 @@ export class ManualMembership {
     const member = describedBy(rest, received)
     const kind = this.#members.has(member.id) ? 'update' : 'join'
     this.#members.set(member.id, member)
-    this.#init.onChange({ kind, member })
+    this.#node.roster.apply({ kind, member })
   }
 
   remove (id: string): void {
     const record = this.#members.get(id)
     if (record === undefined) return
     this.#members.delete(id)
-    this.#init.onChange({ kind: 'leave', member: { ...record, state: 'left' } })
+    this.#node.roster.apply({ kind: 'leave', member: { ...record, state: 'left' } })
   }
 }

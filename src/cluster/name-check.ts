@@ -4,21 +4,11 @@
 
 import { NameTakenError } from '../base/errors.js'
 import { warnOnce } from '../util/warnings.js'
-import type { Clock, Timer } from '../util/clock.js'
-import type { View } from './view.js'
-import type { Logger } from '@libp2p/interface'
+import { PING } from '../rpc/messages/cluster.js'
+import type { Timer } from '../util/clock.js'
+import type { CoreContext } from './context.js'
 
-export interface NameCheckInit {
-  self: string
-  name: string
-  view: View
-  /** Resolves when a member answers, rejects when it does not. */
-  ping: (id: string) => Promise<void>
-  /** Called when a check has ended. Its result may differ from the last one. */
-  onAnswer: (taken: NameTakenError | undefined) => void
-  clock: Clock
-  log: Logger
-}
+type NameCheckContext = Pick<CoreContext, 'self' | 'view' | 'network' | 'events' | 'clock' | 'log'>
 
 /** Milliseconds until a holder of the name that did not answer, but is still a member, is pinged again. */
 const RETRY_DELAY = 1_000
@@ -26,13 +16,13 @@ const RETRY_DELAY = 1_000
 export class NameCheck {
   /** Why this node is not on the ring; undefined = no other holder of its name has answered. */
   taken: NameTakenError | undefined
-  readonly #init: NameCheckInit
+  readonly #node: NameCheckContext
   /** The id of the holder that is being pinged. */
   #pinged: string | undefined
   #timer: Timer | undefined
 
-  constructor (init: NameCheckInit) {
-    this.#init = init
+  constructor (node: NameCheckContext) {
+    this.#node = node
   }
 
   /** A ping is in flight that decides whether this node keeps its name. */
@@ -43,19 +33,19 @@ export class NameCheck {
   /** Discards the result, and any check that is pending. */
   clear (): void {
     this.#pinged = this.taken = undefined
-    this.#init.clock.clearTimeout(this.#timer)
+    this.#node.clock.clearTimeout(this.#timer)
   }
 
   /** Call at each change of the members. */
   check (): void {
-    const { self, name, view, ping, onAnswer, clock, log } = this.#init
+    const { self: { id, name }, view, network, events, clock, log } = this.#node
     const holder = view.holder(name)
     clock.clearTimeout(this.#timer)
     // a node that is about to leave has weight 0, and has given up its name
-    if (holder === undefined || holder === self || view.get(self)?.weight === 0) {
+    if (holder === undefined || holder === id || view.get(id)?.weight === 0) {
       const wasOpen = this.isPending || this.taken !== undefined
       this.clear()
-      if (wasOpen) onAnswer(undefined)
+      if (wasOpen) events.emit('nameChecked')
       return
     }
     if (this.#pinged === holder || this.taken?.peerId.toString() === holder) return
@@ -72,8 +62,9 @@ export class NameCheck {
         // that this node owns nothing shows nowhere else
         warnOnce('GROUPCACHE_NAME_TAKEN', taken.message)
       }
-      onAnswer(taken)
+      events.emit('nameChecked')
     }
-    ping(holder).then(() => { settle(new NameTakenError({ name, peerId: view.peerId(holder) })) }, () => { settle() })
+    network.peer(holder).call(PING, undefined)
+      .then(() => { settle(new NameTakenError({ name, peerId: view.peerId(holder) })) }, () => { settle() })
   }
 }

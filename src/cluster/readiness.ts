@@ -18,7 +18,7 @@ export class Readiness {
 
   constructor (node: Observed, clock: Clock) {
     this.#node = node
-    this.search = new Search(clock, () => { this.recheck() })
+    this.search = new Search(clock, this.recheck)
   }
 
   /**
@@ -58,7 +58,7 @@ export class Readiness {
    * Checks the waiters once the running code has finished: a member table adds one member after the other, and the last
    * one may have this node's name.
    */
-  recheck (): void {
+  readonly recheck = (): void => {
     if (this.#isCheckScheduled || this.#waiters.size === 0) return
     this.#isCheckScheduled = true
     rightAfter(() => {

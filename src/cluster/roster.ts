@@ -3,47 +3,39 @@
 
 import { rightAfter } from '../util/clock.js'
 import { MAX_MEMBERS } from '../util/constants.js'
-import { View, type ViewInit } from './view.js'
+import { View } from './view.js'
 import { dropOldest } from '../util/limits.js'
-import type { Member } from '../base/types/group.js'
-import type { MemberRecord } from '../membership/member-record.js'
 import type { MemberChange } from '../membership/member-states.js'
+import type { NodeContext } from './node-context.js'
 
-export interface RosterInit extends Omit<ViewInit, 'onGroupsChanged'> {
-  self: MemberRecord
-  /** @param hasEnded - see {@link MemberChange.hasEnded} */
-  onMember: (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean) => void
-  onRing: () => void
-  /**
-   * A member has left or died. Called after the ring has changed, and also if it has not: a member that stops cleanly
-   * owns no keys by then.
-   */
-  onGone?: (id: string) => void
-  /** A member has announced a change of its groups, or has gone with them. */
-  onGroups?: (() => void) | undefined
-  /** Whether a peer may be a member at all. @default everybody */
-  mayJoin?: ((id: string) => boolean) | undefined
-}
+type RosterContext = Omit<NodeContext, 'clock' | 'random' | 'log'>
 
 /** More than anybody removes by hand. */
 const MAX_EXCLUDED = 10 * MAX_MEMBERS
 
 export class Roster {
   readonly view: View
-  readonly #init: RosterInit
+  /** Peers of other applications or of old releases; see refusal.ts. At most MAX_MEMBERS. */
+  readonly refused = new Set<string>()
+  readonly #node: RosterContext
   /** Members that the user removed, whatever the others say. */
   readonly #excluded = new Set<string>()
   #isRingChanging = false
 
-  constructor (init: RosterInit) {
-    this.#init = init
-    this.view = new View(init.self.id, { ...init, onGroupsChanged: () => { this.#ringChanged() } })
-    this.view.put(init.self)
+  constructor (node: RosterContext) {
+    const { self, mayReplace } = this.#node = node
+    this.view = new View(self.id, {
+      ...node,
+      mayBeOffRing: self.weight === 0 || mayReplace,
+      onGroupsChanged: () => { this.#ringChanged() }
+    })
+    this.view.put(self)
   }
 
   isExcluded (id: string): boolean {
+    const { self, mayJoin } = this.#node
     // an `allow` list need not name the node that has it
-    return id !== this.#init.self.id && (this.#excluded.has(id) || this.#init.mayJoin?.(id) === false)
+    return id !== self.id && (this.#excluded.has(id) || this.refused.has(id) || mayJoin?.(id) === false)
   }
 
   exclude (id: string): void {
@@ -68,8 +60,8 @@ export class Roster {
     const isNew = !this.view.has(record.id)
     const put = this.view.put(record)
     if (put === undefined) return
-    if (isNew) this.#init.onMember('join', put.member)
-    if (put.groupsChanged) this.#init.onGroups?.()
+    if (isNew) this.#node.events.emit('member', 'join', put.member)
+    if (put.groupsChanged) this.#node.events.emit('groups')
     // a member of weight 0 may stay only for a moment, and owns no keys of its groups
     if (put.ringChanged || (put.groupsChanged && !isNew && record.weight > 0)) this.#ringChanged()
   }
@@ -77,11 +69,11 @@ export class Roster {
   drop (id: string, kind: 'leave' | 'fail', hasEnded?: boolean): void {
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
-    this.#init.onMember(kind, removed.member, hasEnded)
-    this.#init.onGroups?.()
+    this.#node.events.emit('member', kind, removed.member, hasEnded)
+    this.#node.events.emit('groups')
     // a member that says goodbye may have given up its keys already
     if (removed.ringChanged) this.#ringChanged()
-    rightAfter(() => { if (!this.view.has(id)) this.#init.onGone?.(id) })
+    rightAfter(() => { if (!this.view.has(id)) this.#node.events.emit('gone', id) })
   }
 
   /**
@@ -93,7 +85,7 @@ export class Roster {
     this.#isRingChanging = true
     rightAfter(() => {
       this.#isRingChanging = false
-      this.#init.onRing()
+      this.#node.events.emit('ring')
     })
   }
 }

@@ -3,9 +3,10 @@
 // pairs would stay two clusters.
 
 import { Timers } from '../util/timers.js'
-import type { Clock } from '../util/clock.js'
+import { hostAndPort } from '../transport/addresses.js'
 import type { View } from './view.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import type { ClusterContext } from './context.js'
 
 /** The first and the longest delay before an address is dialled again, in milliseconds. It doubles each time. */
 const FIRST_DELAY = 500
@@ -22,28 +23,24 @@ interface SharedAddress {
   failures: number
 }
 
-interface SharedAddressesInit {
-  dial: (address: Multiaddr) => Promise<unknown>
-  view: Pick<View, 'isOpen' | 'has'>
-  /** Called once for each address that proves to be shared. */
-  onShared: (address: Multiaddr, members: readonly string[]) => void
-  clock: Clock
-  random: () => number
+interface RedialContext extends Pick<ClusterContext, 'clock' | 'random' | 'warn'> {
+  readonly view: Pick<View, 'isOpen' | 'has' | 'nameOf'>
+  readonly dial: (address: Multiaddr) => Promise<unknown>
 }
 
 export class SharedAddresses {
-  readonly #init: SharedAddressesInit
+  readonly #node: RedialContext
   readonly #timers: Timers
   readonly #entries = new Map<string, SharedAddress>()
 
-  constructor (init: SharedAddressesInit) {
-    this.#init = init
-    this.#timers = new Timers(init.clock)
+  constructor (node: RedialContext) {
+    this.#node = node
+    this.#timers = new Timers(node.clock)
   }
 
   /** A member, or this node, has answered at an address that it does not list as its own. */
   note (address: Multiaddr, id: string): void {
-    const { view, onShared } = this.#init
+    const { view, warn } = this.#node
     const text = address.toString()
     if (!this.#entries.has(text) && this.#entries.size >= MAX_TRACKED) return
     const entry = this.#entries.get(text) ?? { answered: new Set(), delay: FIRST_DELAY, failures: 0 }
@@ -53,7 +50,15 @@ export class SharedAddresses {
     if (answered.size < 2) {
       // a restarted process has a new id, and must not count as a second member
       for (const other of answered) if (!view.has(other)) answered.delete(other)
-      if (answered.add(id).size === 2) onShared(address, [...answered])
+      if (answered.add(id).size === 2) {
+        warn(
+          'GROUPCACHE_SHARED_ADDRESS',
+          `${hostAndPort(address)} leads to several members, such as ${[...answered].map(view.nameOf).join(' and ')},` +
+            ' so they find each other only by chance: discover members by their own addresses, in Kubernetes with a ' +
+            'headless service (`clusterIP: None`), in Docker Swarm with `tasks.NAME`',
+          hostAndPort(address)
+        )
+      }
     }
     this.#schedule(address, entry)
   }
@@ -64,7 +69,7 @@ export class SharedAddresses {
   }
 
   #schedule (address: Multiaddr, entry: SharedAddress): void {
-    const { random, dial, view } = this.#init
+    const { random, dial, view } = this.#node
     if (this.#timers.has(entry)) return
     this.#timers.after(entry.delay * (0.75 + random() / 2), () => {
       // if the dial reaches a member or this node, note() schedules the next one

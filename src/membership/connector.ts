@@ -1,31 +1,32 @@
 // Keeps this node connected to all members, and decides what a failed dial means. rpc/dial-queue.ts paces the dials.
 
 import type { MembershipContext } from './context.js'
+import type { Detector } from './detector.js'
+import type { MemberStates } from './member-states.js'
+import type { MemberTable } from './member-table.js'
 
 /** Milliseconds between dials to a member whose connection was lost. */
 const REDIAL_DELAY = 250
 /** Mean milliseconds between dials to a member that could not be reached, but that nobody has declared dead. */
 const RETRY_DELAY = 5_000
 
-interface ConnectorInit extends MembershipContext {
-  isMember: (id: string) => boolean
-  /** The member's host refuses connections, and no other member reaches it: its process is gone. */
-  onDead: (id: string) => void
-  /** The member cannot be reached from here. */
-  onUnreachable: (id: string) => void
+interface ConnectorContext extends MembershipContext {
+  table: Pick<MemberTable, 'isMember'>
+  states: Pick<MemberStates, 'declareDead'>
+  detector: Pick<Detector, 'probe'>
 }
 
 /** Lasts from a start of the membership to its stop. */
 export class Connector {
-  readonly #init: ConnectorInit
+  readonly #context: ConnectorContext
   /** Members that are being dialled: each once, however often it comes and goes. */
   readonly #connecting = new Set<string>()
   /** The same for members whose connection was lost. Their dials do not wait for the long delay of an earlier one. */
   readonly #reconnecting = new Set<string>()
   #isRunning = true
 
-  constructor (init: ConnectorInit) {
-    this.#init = init
+  constructor (context: ConnectorContext) {
+    this.#context = context
   }
 
   /** Connects to a member that this node has heard of. */
@@ -44,15 +45,19 @@ export class Connector {
 
   /** Dials until the member is connected, by either side, or is declared dead. @param delay - default: RETRY_DELAY */
   async #keepDialling (id: string, dialling: Set<string>, delay?: number): Promise<void> {
-    const { transport, timers, random, isMember, onDead, onUnreachable } = this.#init
-    const isWanted = (): boolean => this.#isRunning && isMember(id) && !transport.isConnected(id)
+    const { transport, timers, random, table, states, detector } = this.#context
+    const isWanted = (): boolean => this.#isRunning && table.isMember(id) && !transport.isConnected(id)
     if (dialling.has(id)) return
     dialling.add(id)
     while (isWanted()) {
       const outcome = await transport.connect(id)
       const report = outcome === 'connected' ? 'heard' : await transport.unreached(id)
       // the member may have dialled this node while this node's own dial was still waiting for an answer
-      if (isWanted()) (outcome === 'refused' && report === 'silent' ? onDead : onUnreachable)(id)
+      if (isWanted()) {
+        // if its host refuses connections and no other member reaches it, its process is gone
+        if (outcome === 'refused' && report === 'silent') states.declareDead(id, true)
+        else void detector.probe(id)
+      }
       // if others reach the member, a firewall is in the way, and that lasts
       const ms = delay === undefined || report === 'heard' ? RETRY_DELAY * (0.5 + random()) : delay
       if (isWanted()) await timers.sleep(ms)

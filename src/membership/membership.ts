@@ -91,12 +91,7 @@ export class Membership {
   start (addresses: readonly string[]): void {
     const context = this.#context
     const { timers, timing, clock, random, self: { groups: _groups, ...initial } } = context
-    this.#connector = new Connector({
-      ...context,
-      isMember: this.#table.isMember,
-      onDead: id => { this.#states.declareDead(id, true) },
-      onUnreachable: id => { void this.#detector.probe(id) }
-    })
+    this.#connector = new Connector({ ...context, table: this.#table, states: this.#states, detector: this.#detector })
     // after this node has left, the others accept only a higher incarnation
     this.#hasChanged = this.self.state === 'left'
     const incarnation = this.self.incarnation + Number(this.#hasChanged)

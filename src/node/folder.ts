@@ -4,30 +4,23 @@
 import { RecordReader } from '../store/records.js'
 import { SavedValues, type SavedValuesInit } from '../transfer/folder/saved-values.js'
 import type { RingCore } from './ring-core.js'
-import type { CacheGroup } from '../group/cache-group.js'
 
 /** Bytes of the values that are copied out of a group's memory at a time. */
 const BATCH_BYTES = 64 * 1024
 
-interface ValuesOfMemberInit extends Pick<
-  SavedValuesInit,
-  'self' | 'storage' | 'keys' | 'moment' | 'clock' | 'warn'
-> {
-  core: RingCore
-  groups: ReadonlyMap<string, CacheGroup<unknown>>
+interface MemberFolder extends Pick<SavedValuesInit, 'storage' | 'keys' | 'moment' | 'warn'> {
   /** Whether this process has looked for other members wherever it can. */
   hasSearched: () => boolean
-  /** Whether a group was only asked for by name, and may still be given its codec. */
-  awaitsCodec: (group: string) => boolean
 }
 
-export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...init }: ValuesOfMemberInit): SavedValues {
-  const { view, network, coherence } = core
-  return new SavedValues({
-    ...init,
+export function valuesOfMember (core: RingCore, { hasSearched, ...folder }: MemberFolder): SavedValues {
+  const { view, network, coherence, context: { groups, events, clock } } = core
+  const saved = new SavedValues({
+    ...folder,
+    self: view.self,
+    clock,
     groups,
     * valuesOf (group) {
-      const { clock } = init
       const snapshot = groups.get(group)?.memory.snapshot(clock.now(), role => role === 'owned' || role === 'moving')
       for (let batch; (batch = snapshot?.next(clock.now(), BATCH_BYTES)) !== undefined;) {
         for (const record = new RecordReader(batch.bytes); record.next();) {
@@ -42,11 +35,11 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
     hear: (id, elapsed) => coherence.catchUp.pullForSaved(id, elapsed),
     holdSince: elapsed => { coherence.catchUp.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
-    isOwn: (key, group) => view.ringOf(group).owner(key) === init.self,
+    isOwn: (key, group) => view.ringOf(group).owner(key) === view.self,
     mayTake: () => coherence.mayTakeOver(),
     take: (name, format, values, { heard, since }) => {
       const group = core.transfers.group(name)
-      const now = init.clock.now()
+      const now = clock.now()
       const current = values.filter(({ key, tags }) => coherence.catchUp.emptiedAt < since &&
         coherence.log.isCurrent(name, key, tags, since, ticket => heard.has(ticket)))
       // a codec without a format counts as the right one if it can decode a value
@@ -56,7 +49,12 @@ export function valuesOfMember ({ core, groups, hasSearched, awaitsCodec, ...ini
         group.memory.put(value.key, value, now, 'owned')
         group.takenOver++
       }
-      return current.length === 0 || readable.length > 0 || awaitsCodec(name)
+      // a group that was only asked for by name may still be given its codec
+      return current.length === 0 || readable.length > 0 || groups.get(name)?.isOnlyNamed === true
     }
   })
+  events
+    .on('member', (kind, { peerId, weight }) => { saved.onMember(peerId.toString(), kind, weight) })
+    .on('ring', () => { saved.onRing(view.members) })
+  return saved
 }

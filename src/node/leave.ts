@@ -2,17 +2,11 @@
 // process that has just started. Then the member announces that it owns nothing any more, and hands over what is left
 // while it goes on answering. Then it says goodbye.
 
-import { within, type Clock } from '../util/clock.js'
+import { within } from '../util/clock.js'
 import { LEAVE_TIMEOUT } from '../util/constants.js'
 import type { Membership } from '../membership/membership.js'
 import type { RingCore } from './ring-core.js'
 import type { HandOverLimits } from '../transfer/hand-over.js'
-
-interface Departing {
-  membership: Membership
-  core: RingCore
-  clock: Clock
-}
 
 /**
  * The replacement's share of the hand-over's time: if the replacement hangs, the rest is left to send the other members
@@ -23,10 +17,8 @@ const REPLACEMENT_SHARE = 3 / 4
 /**
  * Resolves when the others have what this member had, or the time is up. Gets are answered all the while, and after it.
  */
-export async function handOver (
-  { membership, core: { succession, transfers }, clock }: Departing,
-  limits: HandOverLimits
-): Promise<void> {
+export async function handOver (core: RingCore, membership: Membership, limits: HandOverLimits): Promise<void> {
+  const { succession, transfers, context: { clock } } = core
   const end = clock.now() + limits.timeout
   const replacement = await within(clock, LEAVE_TIMEOUT, succession.findReplacement(), () => undefined)
   if (replacement !== undefined && limits.timeout > 0) {
@@ -45,7 +37,7 @@ export async function handOver (
  * of another owner. Otherwise: 1. it says goodbye; 2. an owner loses their connection, and takes that for its end; 3.
  * the owner removes a key, and waits for no lease; 4. this member, which has noticed nothing, answers with its copy.
  */
-export async function sayGoodbye ({ membership, core, clock }: Departing): Promise<void> {
+export async function sayGoodbye (core: RingCore, membership: Membership): Promise<void> {
   core.coherence.fence.leasedFrom = Infinity
-  await within(clock, LEAVE_TIMEOUT, membership.leave(), () => {})
+  await within(core.context.clock, LEAVE_TIMEOUT, membership.leave(), () => {})
 }

@@ -5,21 +5,19 @@ import { Coherence } from '../invalidation/coherence.js'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../base/errors.js'
 import { Answerers } from '../rpc/answerers.js'
 import { Network, type NetworkInit } from '../rpc/network.js'
-import { PING, PROBE, type Probed } from '../rpc/messages/cluster.js'
+import { PROBE, type Probed } from '../rpc/messages/cluster.js'
 import { areClientOnly } from '../membership/member-record.js'
 import { handleReads } from '../group/handlers.js'
-import { NameCheck, type NameCheckInit } from '../cluster/name-check.js'
-import { Roster, type RosterInit } from '../cluster/roster.js'
-import { Succession, type SuccessionInit } from '../transfer/succession.js'
+import { NameCheck } from '../cluster/name-check.js'
+import { Roster } from '../cluster/roster.js'
+import { Succession } from '../transfer/succession.js'
 import { Transfers } from '../transfer/transfers.js'
 import { LEASE } from '../util/constants.js'
 import type { Member } from '../base/types/group.js'
-import type { HandOverProgress } from '../base/types/groupcache.js'
 import type { View } from '../cluster/view.js'
-import type { Membership } from '../membership/membership.js'
 import type { Peers } from '../group/peers.js'
-import type { Clock } from '../util/clock.js'
 import type { CacheGroup } from '../group/cache-group.js'
+import type { CoreContext } from '../cluster/context.js'
 
 /**
  * The most milliseconds that a probe dials a former member. If its address has vanished, the asker must hear "gone"
@@ -27,107 +25,78 @@ import type { CacheGroup } from '../group/cache-group.js'
  */
 const FORMER_MEMBER_TIMEOUT = 200
 
-export interface RingCoreInit extends RosterInit {
-  clock: Clock
-  groups: ReadonlyMap<string, CacheGroup<unknown>>
-  /** From 0 to 1, as Math.random. */
-  random: () => number
+/** How a node reaches the others: by libp2p, or in the simulation. */
+interface CoreTransport extends Pick<
+  NetworkInit,
+  'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'observer' | 'onApart' | 'onSilent'
+> {
   /** Milliseconds that a member has to answer when another one wants to know whether it does. */
   probeTimeout: number
-  observer?: NetworkInit['observer']
-  network: Pick<
-    NetworkInit,
-    'protocols' | 'relayProtocol' | 'timeout' | 'dialler' | 'registrar' | 'log' | 'onApart' | 'onSilent' | 'nameOf'
-  >
-  /** See {@link SuccessionInit.take}. @default this node has its own ring position from the start */
-  takePosition?: SuccessionInit['take'] | undefined
-  /** With manual membership there are no candidates, and no changes to announce. */
-  membership: () => Pick<Membership, 'self' | 'all'> & Partial<Pick<Membership, 'get' | 'candidates' | 'take'>>
-  onHandOver: (progress: HandOverProgress) => void
-  onNameChecked: NameCheckInit['onAnswer']
 }
 
 /** A sample of this many members shows whether most members are slow. */
 const MAX_WITNESSES = 9
 
 export class RingCore {
+  readonly context: CoreContext
   readonly roster: Roster
   readonly view: View
   readonly coherence: Coherence
   readonly network: Network
   /** Each part of a node registers the handlers of its own requests here. */
-  readonly answerers: Answerers
+  readonly answerers: Answerers = new Answerers(request => {
+    const group = this.#group(request.group)
+    this.view.askedBy(request.peer, request.group)
+    return group.serve(request)
+  })
+
   readonly transfers: Transfers
   readonly names: NameCheck
   readonly succession: Succession
-  readonly #init: RingCoreInit
   /** The ring of all members when its last change was reported. */
   #ring: View['ring']
 
-  constructor (init: RingCoreInit) {
-    this.#init = init
-    const { self: { id: self }, clock, random, groups, network: { log } } = init
-    this.roster = new Roster({
-      ...init,
-      mayBeOffRing: init.self.weight === 0 || init.takePosition !== undefined,
-      onMember: (kind, member, hasEnded) => { this.#onMember(kind, member, hasEnded) },
-      onRing: () => { this.#onRing() },
-      onGone: id => {
-        // the member may hold claims even if it owned no keys
-        for (const { claims } of groups.values()) claims.endOfAbsent()
-        this.transfers.onGone(id)
-      }
-    })
-    const view = this.view = this.roster.view
-    this.#ring = view.ring
-    const answerers = this.answerers = new Answerers(request => {
-      const group = this.#group(request.group)
-      view.askedBy(request.peer, request.group)
-      return group.serve(request)
-    })
-    this.network = new Network({
-      ...init.network,
+  constructor (node: Omit<CoreContext, 'roster' | 'view' | 'network'>, transport: CoreTransport) {
+    const { self, groups, membership, clock, random, log } = node
+    const roster = this.roster = new Roster(node)
+    const view = this.view = roster.view
+    const network: Network = this.network = new Network({
+      ...transport,
       clock,
       random,
+      log,
+      nameOf: view.nameOf,
       // a member that this node cannot connect to can neither relay, nor say whether it hears another one
-      others: () => view.others().filter(id => !areClientOnly(init.membership().self, init.membership().get?.(id))),
-      witnesses: () => view.ring.owners(0, MAX_WITNESSES).flatMap(id => id === self ? [] : this.network.peer(id)),
-      isWelcome: id => !this.roster.isExcluded(id),
-      isLegacy: id => init.membership().all().find(record => record.id === id)?.protocol === undefined,
-      observer: init.observer,
-      answers: answerers,
+      others: () => view.others().filter(id => !areClientOnly(membership().self, membership().get?.(id))),
+      witnesses: () => view.ring.owners(0, MAX_WITNESSES).flatMap(id => id === self.id ? [] : network.peer(id)),
+      isWelcome: id => !roster.isExcluded(id),
+      isLegacy: id => membership().all().find(record => record.id === id)?.protocol === undefined,
+      answers: this.answerers,
       onPeer: id => this.coherence.catchUp.with(id)
     })
-    const parts = { view, network: this.network, clock, random, log }
+    const context = this.context = { ...node, roster, view, network }
     this.coherence = new Coherence({
-      ...parts,
-      groups,
+      ...context,
       onStandstill: () => { this.transfers.ringChanged(true) },
-      isClientOnly: id => (id === self ? init.self : view.get(id))?.weight === 0,
-      candidates: () => init.membership().candidates ?? [],
-      lacksLease: id => init.membership().get?.(id)?.lease === 'none',
+      isClientOnly: id => (id === self.id ? self : view.get(id))?.weight === 0,
+      candidates: () => membership().candidates ?? [],
+      lacksLease: id => membership().get?.(id)?.lease === 'none',
       ownedLately: (keys, group) => this.transfers.ownedLately(keys, group)
     })
     this.transfers = new Transfers({
-      ...parts,
+      ...context,
       coherence: this.coherence,
       isPredecessor: id => this.succession.isPredecessor(id),
-      hasLeft: id => !view.has(id) && !this.roster.isExcluded(id)
-    }, groups, init.onHandOver)
-    this.succession = new Succession({
-      ...parts,
-      self: init.self,
-      isFlexible: init.takePosition !== undefined,
-      take: init.takePosition ?? (async () => {})
-    })
-    const ping = (id: string): Promise<void> => this.network.peer(id).call(PING, undefined)
-    this.names = new NameCheck({ self, name: init.self.name, view, ping, onAnswer: init.onNameChecked, clock, log })
+      hasLeft: id => !view.has(id) && !roster.isExcluded(id)
+    }, groups)
+    this.succession = new Succession(context)
+    this.names = new NameCheck(context)
+    this.#ring = view.ring
 
-    answerers.on(PROBE, (_peer, member) => this.#probe(member))
-    this.coherence.handleRequests(answerers)
-    handleReads(answerers, name => this.#group(name))
-    this.transfers.handleRequests(answerers)
-    this.succession.handleRequests(answerers)
+    node.events.on('member', this.#onMember).on('ring', this.#onRing).on('gone', this.#onGone)
+    this.answerers.on(PROBE, (_peer, member) => this.#probe(member, transport))
+    handleReads(this.answerers, this.#group)
+    for (const part of [this.coherence, this.transfers, this.succession]) part.handleRequests(this.answerers)
   }
 
   /**
@@ -168,11 +137,11 @@ export class RingCore {
    * an owner elsewhere. A lease that it takes again counts only after the removals that did not wait for it have ended.
    */
   async updateLease (): Promise<void> {
-    const { self, groups, clock } = this.#init
+    const { self, groups, clock } = this.context
     const { fence } = this.coherence
     // the application may create more groups in this tick
     await Promise.resolve()
-    const membership = this.#init.membership()
+    const membership = this.context.membership()
     const keepsNothing =
       self.weight === 0 &&
       groups.size > 0 &&
@@ -204,7 +173,7 @@ export class RingCore {
    *
    * @param hasEnded - its process has ended, so gets need not wait until the others have declared it dead too
    */
-  #onMember (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded = false): void {
+  readonly #onMember = (kind: 'join' | 'leave' | 'fail', member: Member, hasEnded = false): void => {
     const peer = this.network.peer(member.peerId)
     const { id } = peer
     this.names.check()
@@ -222,7 +191,6 @@ export class RingCore {
       this.coherence.onLost(id)
     }
     this.succession.membersChanged(kind)
-    this.#init.onMember(kind, member)
   }
 
   /** The others had declared this node dead. */
@@ -231,13 +199,18 @@ export class RingCore {
     this.transfers.ringChanged(true)
   }
 
-  #onRing (): void {
+  readonly #onRing = (): void => {
     this.names.check()
     this.coherence.onRingChange(this.view.ring.lostSince(this.#ring))
     this.#ring = this.view.ring
     this.transfers.ringChanged()
     void this.updateLease()
-    this.#init.onRing()
+  }
+
+  readonly #onGone = (id: string): void => {
+    // the member may hold claims even if it owned no keys
+    for (const { claims } of this.context.groups.values()) claims.endOfAbsent()
+    this.transfers.onGone(id)
   }
 
   /**
@@ -246,8 +219,7 @@ export class RingCore {
    * would take it for dead, and finish a removal without it. This node misses a process that takes longer than
    * FORMER_MEMBER_TIMEOUT to connect.
    */
-  async #probe (id: string): Promise<Probed> {
-    const { network: { dialler }, probeTimeout } = this.#init
+  async #probe (id: string, { dialler, probeTimeout }: CoreTransport): Promise<Probed> {
     if (this.view.has(id)) return this.network.hears(id, probeTimeout)
     if (!this.network.hasMet(id) || this.roster.isExcluded(id)) return 'gone'
     const heard = await this.network.hears(id, Math.min(probeTimeout, FORMER_MEMBER_TIMEOUT))
@@ -255,8 +227,8 @@ export class RingCore {
     return dialler.isConnected(this.network.peer(id).peerId) ? heard : 'gone'
   }
 
-  #group (name: string): CacheGroup<unknown> {
-    const group = this.#init.groups.get(name)
+  readonly #group = (name: string): CacheGroup<unknown> => {
+    const group = this.context.groups.get(name)
     if (group === undefined) throw new GroupNotFoundError(name)
     return group
   }

@@ -1,19 +1,16 @@
 // What the parts of a transfer use of their node.
 
-import type { Logger } from '@libp2p/interface'
 import type { Coherence } from '../invalidation/coherence.js'
 import type { GroupContext, TransferGroup } from './transfer-group.js'
+import type { NodeContext } from '../cluster/node-context.js'
 
-export interface TransferContext extends GroupContext {
+export interface TransferContext extends GroupContext, Pick<NodeContext, 'events' | 'random' | 'log'> {
   readonly groups: () => TransferGroup[]
   /** A store creates each group that is looked up. */
   readonly groupNamed: (name: string) => TransferGroup | undefined
   readonly coherence: Coherence
   /** Whether this node is about to replace a member, and so keeps replicas of all its values. */
   readonly isPredecessor: (id: string) => boolean
-  /** From 0 to 1, as Math.random. */
-  readonly random: () => number
-  readonly log: Logger
 }
 
 /** A whole number above 0 that an earlier process under the same peer id is unlikely to have used. */

@@ -39,17 +39,15 @@ interface Progress extends Record<'offered' | 'taken' | 'bytes', number> {
 export class HandOver {
   readonly #context: TransferContext
   readonly #sender: Sender
-  readonly #onProgress: (progress: HandOverProgress) => void
   #run: Progress | undefined
   /** The member that has been sent this member's own values, and is to take its keys. */
   replacement: string | undefined
   /** Ends the present round of a stop, so that the values are selected again. */
   #replan = (): void => {}
 
-  constructor (context: TransferContext, sender: Sender, onProgress: (progress: HandOverProgress) => void) {
+  constructor (context: TransferContext, sender: Sender) {
     this.#context = context
     this.#sender = sender
-    this.#onProgress = onProgress
   }
 
   stop (): void {
@@ -150,7 +148,7 @@ export class HandOver {
   }
 
   #report ({ reason, offered, taken, bytes }: Progress, isDone: boolean): void {
-    this.#onProgress({ reason, offered, taken, bytes, isDone })
+    this.#context.events.emit('handOver', { reason, offered, taken, bytes, isDone })
   }
 
   /** Sends the values that wait for new owners, or else all own values to `replacement`. */

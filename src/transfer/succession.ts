@@ -8,30 +8,18 @@
 // Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or a
 // member dies, the newcomer takes a position of its own.
 
-import { within, type Clock, type Timer } from '../util/clock.js'
+import { within, type Timer } from '../util/clock.js'
 import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
 import { ESTABLISHED, NOMINATE, SUCCEED, type ClusterAge } from '../rpc/messages/transfer.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { Answerers } from '../rpc/answerers.js'
-import type { Network } from '../rpc/network.js'
 import type { Message } from '../rpc/messages/message.js'
-import type { View } from '../cluster/view.js'
-import type { Logger } from '@libp2p/interface'
+import type { CoreContext } from '../cluster/context.js'
 
 /** What decides which keys a member owns. */
 export type RingPosition = Pick<MemberRecord, 'name' | 'weight'>
 
-export interface SuccessionInit {
-  self: Pick<MemberRecord, 'id' | 'app'> & RingPosition
-  /** This node may take another member's position, since the user gave it no name. */
-  isFlexible: boolean
-  view: View
-  network: Network
-  /** Resolves when the other members know that this node has a position. */
-  take: (position: RingPosition) => Promise<void>
-  clock: Clock
-  log: Logger
-}
+type SuccessionContext = Pick<CoreContext, 'self' | 'mayReplace' | 'view' | 'network' | 'membership' | 'clock' | 'log'>
 
 /** Processes that start together do so within this time. */
 const TOGETHER = 10_000
@@ -55,7 +43,7 @@ const ANSWER_TIMEOUT = 500
 const MAX_ASKED = 32
 
 export class Succession {
-  readonly #init: SuccessionInit
+  readonly #node: SuccessionContext
   /** 'alone': this node has met nobody yet. 'leaves': it is about to stop, and takes no position any more. */
   #state: 'alone' | 'waits' | 'positioned' | 'leaves' = 'positioned'
   #position: RingPosition
@@ -71,13 +59,13 @@ export class Succession {
   #predecessor: string | undefined
   #timer: Timer | undefined
 
-  constructor (init: SuccessionInit) {
-    this.#init = init
-    this.#position = init.self
+  constructor (node: SuccessionContext) {
+    this.#node = node
+    this.#position = node.self
   }
 
   handleRequests (answerers: Answerers): void {
-    const { view } = this.#init
+    const { view } = this.#node
     answerers
       .on(ESTABLISHED, (_peer, application) => this.ageFor(application))
       .on(NOMINATE, (peer, weight) => view.has(peer) && this.nominate(peer, weight))
@@ -85,10 +73,10 @@ export class Succession {
   }
 
   start (): void {
-    const { isFlexible, clock, self } = this.#init
+    const { mayReplace, clock, self } = this.#node
     this.#startedAt = clock.now()
     this.#position = self
-    this.#state = isFlexible ? 'alone' : 'positioned'
+    this.#state = mayReplace ? 'alone' : 'positioned'
     this.#hasFoundOne = false
     this.#meeting = Promise.resolve()
     this.#predecessor = undefined
@@ -118,14 +106,14 @@ export class Succession {
    */
   async meet (id: string): Promise<void> {
     // a member that knows the address may come before this node takes part
-    if (this.#init.isFlexible && this.#startedAt === Infinity) await this.#started.promise
+    if (this.#node.mayReplace && this.#startedAt === Infinity) await this.#started.promise
     if (this.#state !== 'alone') return
     this.#meeting = this.#meeting.then(() => this.#state === 'alone' ? this.#ask(id) : undefined)
     await this.#meeting
   }
 
   async #ask (id: string): Promise<void> {
-    const { network, log, self, take } = this.#init
+    const { network, log, self, membership } = this.#node
     const age = this.isEstablished
       ? 'new'
       : await network
@@ -140,19 +128,19 @@ export class Succession {
     if (age === 'new') return
     this.#hasFoundOne = true
     this.#wait()
-    await take({ name: self.name, weight: 0 })
+    await membership().take?.({ name: self.name, weight: 0 })
   }
 
   /** Whether a process of an application may wait for a position if it joins now. */
   ageFor (application: string): ClusterAge {
-    const { app = '' } = this.#init.self
+    const { app = '' } = this.#node.self
     if (app !== '' && application !== '' && app !== application) return 'other'
     return this.isEstablished ? 'old' : 'new'
   }
 
   /** Whether a process that joins now may wait for a position. */
   get isEstablished (): boolean {
-    const isOld = this.#hasFoundOne || this.#init.clock.now() - this.#startedAt >= TOGETHER
+    const isOld = this.#hasFoundOne || this.#node.clock.now() - this.#startedAt >= TOGETHER
     // a node that calls the cluster established does not wait for a position itself
     if (isOld && this.#state === 'alone') this.#state = 'positioned'
     return isOld
@@ -171,7 +159,7 @@ export class Succession {
   }
 
   #isFor (member: string, weight: number): boolean {
-    return this.#state === 'waits' && (this.#predecessor ?? member) === member && weight === this.#init.self.weight
+    return this.#state === 'waits' && (this.#predecessor ?? member) === member && weight === this.#node.self.weight
   }
 
   /** A member is about to stop. @returns whether this node takes its position */
@@ -197,7 +185,7 @@ export class Succession {
    * @param replacement - see {@link findReplacement}
    */
   async handOn (replacement: string | undefined): Promise<string | undefined> {
-    const { clock, network } = this.#init
+    const { clock, network } = this.#node
     if (replacement === undefined) {
       return within(clock, LEAVE_TIMEOUT, this.#first(SUCCEED, this.#position, this.#waiting), () => undefined)
     }
@@ -206,8 +194,8 @@ export class Succession {
   }
 
   get #waiting (): string[] {
-    const { isFlexible, view, self } = this.#init
-    if (!isFlexible || !this.#hasPosition) return []
+    const { mayReplace, view, self } = this.#node
+    if (!mayReplace || !this.#hasPosition) return []
     return view.members
       .flatMap(({ weight, peerId }) => (weight === 0 && peerId.toString() !== self.id ? peerId.toString() : []))
       .slice(0, MAX_ASKED)
@@ -220,7 +208,7 @@ export class Succession {
     ids: readonly string[],
     timeout = ids.length === 1 ? LEAVE_TIMEOUT : ANSWER_TIMEOUT
   ): Promise<string | undefined> {
-    const { network, log } = this.#init
+    const { network, log } = this.#node
     for (const id of ids) {
       try {
         if (await network.peer(id).call(message, question, { timeout })) return id
@@ -236,11 +224,11 @@ export class Succession {
    * not wait for its position.
    */
   membersChanged (how: 'join' | 'leave' | 'fail'): void {
-    const { view } = this.#init
+    const { view } = this.#node
     // the predecessor may join again, and then its replicas follow the usual placement
     if (this.#predecessor !== undefined && !view.has(this.#predecessor)) this.#predecessor = undefined
     if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && view.ownerCount === 0))) {
-      void this.#take(this.#init.self)
+      void this.#take(this.#node.self)
     } else if (this.#state === 'positioned' && this.#timer === undefined && !this.#isOnRing) {
       // a process that had this position is there again
       this.#takeOwnAfter(HANDED_OVER)
@@ -248,7 +236,7 @@ export class Succession {
   }
 
   get #isOnRing (): boolean {
-    const { view, self } = this.#init
+    const { view, self } = this.#node
     return this.#position.name === self.name || view.holder(this.#position.name) === self.id
   }
 
@@ -258,17 +246,17 @@ export class Succession {
    */
   #wait (): void {
     this.#stopTimer()
-    this.#timer = this.#init.clock.setTimeout(() => {
-      this.#takeOwnAfter(this.#init.view.ownerCount > 0 ? PATIENCE - HANDED_OVER : 0)
+    this.#timer = this.#node.clock.setTimeout(() => {
+      this.#takeOwnAfter(this.#node.view.ownerCount > 0 ? PATIENCE - HANDED_OVER : 0)
     }, HANDED_OVER)
   }
 
   /** After `ms`, this node takes a position of its own if it has none by then. */
   #takeOwnAfter (ms: number): void {
     this.#stopTimer()
-    this.#timer = this.#init.clock.setTimeout(() => {
+    this.#timer = this.#node.clock.setTimeout(() => {
       this.#timer = undefined
-      if (this.#state === 'waits' || !this.#isOnRing) void this.#take(this.#init.self)
+      if (this.#state === 'waits' || !this.#isOnRing) void this.#take(this.#node.self)
     }, ms)
   }
 
@@ -276,11 +264,11 @@ export class Succession {
     this.#stopTimer()
     this.#state = 'positioned'
     this.#position = { name, weight }
-    await this.#init.take(this.#position)
+    await this.#node.membership().take?.(this.#position)
   }
 
   #stopTimer (): void {
-    this.#init.clock.clearTimeout(this.#timer)
+    this.#node.clock.clearTimeout(this.#timer)
     this.#timer = undefined
   }
 }

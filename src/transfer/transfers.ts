@@ -17,7 +17,6 @@ import { Replication } from './replication.js'
 import { Sender } from './sender.js'
 import { TransferGroup } from './transfer-group.js'
 import { Timers } from '../util/timers.js'
-import type { HandOverProgress } from '../base/types/groupcache.js'
 import type { GroupParts, TransferHooks } from '../group/peers.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { TransferContext } from './context.js'
@@ -40,11 +39,7 @@ export class Transfers {
   #changedAt = -Infinity
   readonly #timers: Timers
 
-  constructor (
-    node: Omit<TransferContext, 'groups' | 'groupNamed'>,
-    groups: ReadonlyMap<string, GroupParts>,
-    onProgress: (progress: HandOverProgress) => void
-  ) {
+  constructor (node: Omit<TransferContext, 'groups' | 'groupNamed'>, groups: ReadonlyMap<string, GroupParts>) {
     const context = this.#context = {
       ...node,
       groups: () => [...groups.values()].flatMap(group => this.#groups.get(group) ?? []),
@@ -59,7 +54,7 @@ export class Transfers {
       this.handOver.unmarkSent(id)
     })
     this.#replication = new Replication(context, this.#sender)
-    this.handOver = new HandOver(context, this.#sender, onProgress)
+    this.handOver = new HandOver(context, this.#sender)
   }
 
   /** Returns what the read path of a new group calls. */

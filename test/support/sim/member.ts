@@ -10,6 +10,7 @@ import { groupSettings } from '../../../src/group/settings.js'
 import { encodeGroups } from '../../../src/cluster/group-terms.js'
 import { valuesOfMember } from '../../../src/node/folder.js'
 import { peerIdOf } from './sim-transport.js'
+import { EventEmitter } from 'node:events'
 import type { GroupOptions } from '../../../src/base/types/group.js'
 import type { HandOverProgress, Timing } from '../../../src/base/types/groupcache.js'
 import type { SavedValues } from '../../../src/transfer/folder/saved-values.js'
@@ -17,6 +18,7 @@ import type { MemberRecord } from '../../../src/membership/member-record.js'
 import type { SimMachine } from './sim-machine.js'
 import type { SimNode } from './sim-node.js'
 import type { Logger } from '@libp2p/interface'
+import type { NodeEvents } from '../../../src/cluster/node-context.js'
 
 export interface MemberInit {
   self: MemberRecord
@@ -46,32 +48,15 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   const { clock, random, transport, network } = process
   const { self, timing, machine, log } = init
   const groups = new Map<string, CacheGroup<unknown>>()
-  const core: RingCore = new RingCore({
-    self,
-    clock,
-    random,
+  const events = new EventEmitter<NodeEvents>()
+  const node = { self, groups, events, clock, random, log, mayReplace: init.mayReplace }
+  const core: RingCore = new RingCore({ ...node, membership: () => membership }, {
+    protocols: ['/rpc/1.4.0'],
+    relayProtocol: '/relay/1.2.0',
+    timeout: init.rpcTimeout,
     probeTimeout: timing.probeTimeout / 2,
-    groups,
-    onMember: (kind, { peerId, weight }) => {
-      folder?.onMember(peerId.toString(), kind, weight)
-      init.onMember(kind, peerId.toString())
-    },
-    onRing: () => {
-      folder?.onRing(core.view.members)
-      network.disturbed()
-    },
-    takePosition: init.mayReplace ? place => membership.take(place) : undefined,
-    membership: () => membership,
-    onNameChecked: () => {},
-    onHandOver: init.onHandOver,
-    network: {
-      protocols: ['/rpc/1.4.0'],
-      relayProtocol: '/relay/1.2.0',
-      timeout: init.rpcTimeout,
-      dialler: transport,
-      registrar: transport,
-      log
-    }
+    dialler: transport,
+    registrar: transport
   })
   const membership: Membership = new Membership({
     self,
@@ -85,18 +70,17 @@ export function createMember (process: SimNode, init: MemberInit): Member {
       if (change.kind === 'fail') transport.abort(peerIdOf(change.member.id), new Error('it does not answer any more'))
     }
   })
-  const folder: SavedValues | undefined = machine && valuesOfMember({
-    self: self.id,
-    core,
-    groups,
+  const folder: SavedValues | undefined = machine && valuesOfMember(core, {
     storage: machine.storageOf(clock, random, () => process.isGone),
     keys: [],
     hasSearched: init.hasSearched,
-    awaitsCodec: () => false,
     moment: () => machine.moment(),
-    clock,
     warn: init.warn
   })
+  events
+    .on('member', (kind, { peerId }) => { init.onMember(kind, peerId.toString()) })
+    .on('ring', () => { network.disturbed() })
+    .on('handOver', init.onHandOver)
   const addGroup: Member['addGroup'] = (name, options) => {
     const host = { cluster: '', clock, random, log, usage: new Usage() }
     const cacheGroup = new CacheGroup(name, groupSettings(options), core.peersOf(name), host)

@@ -204,12 +204,12 @@ export class SimNode implements Host {
 
   /** The first step of {@link leave}: sends the values to their next owners. */
   handOver (timeout = HAND_OVER_TIMEOUT): Promise<void> {
-    return handOver(this, { timeout, maxBytes: Infinity })
+    return handOver(this.core, this.membership, { timeout, maxBytes: Infinity })
   }
 
   /** The second step of {@link leave}: announces that the member leaves. The process goes on running. */
   sayGoodbye (): Promise<void> {
-    return sayGoodbye(this)
+    return sayGoodbye(this.core, this.membership)
   }
 
   async leave (): Promise<void> {

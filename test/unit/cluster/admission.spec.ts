@@ -2,8 +2,7 @@ import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
 import { Admission } from '../../../src/cluster/admission.js'
 import { settled } from '../../support/fake-clock.js'
-import { A, B, C, record, viewOf } from './view-fixture.js'
-import type { AdmissionInit } from '../../../src/cluster/admission.js'
+import { A, B, C, record, rosterOf } from './view-fixture.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
@@ -11,34 +10,30 @@ interface Start { admission: Admission, connecting: PromiseWithResolvers<void>, 
 
 /** The port of an address says who is there. The members are A, this node, and those that were admitted and not expelled. */
 function start (): Start {
-  const view = viewOf(A)
+  const roster = rosterOf()
+  const { view } = roster
   view.isOpen = true
   const connecting = Promise.withResolvers<void>()
   const [admitted, expelled]: [string[], string[]] = [[], []]
-  const init: Pick<AdmissionInit, 'cluster' | 'view' | 'ownAddresses' | 'onForeignAddress' | 'refusal' | 'admit' | 'expel'> = {
-    cluster: 'c',
-    view,
-    ownAddresses: () => [],
-    onForeignAddress: () => {},
-    refusal: () => undefined,
-    admit: ({ id }) => {
-      admitted.push(id)
-      view.put(record(id))
-    },
-    expel: id => {
-      expelled.push(id)
-      view.remove(id)
-    }
-  }
   const ports: string[] = [A, B, C]
   const connected = new Set(ports)
   const idAt = (address: Multiaddr): string => ports[Number(address.getComponents()[1]?.value)] as string
-  const network = {
-    dialler: { connect: async (address: Multiaddr) => ({ remotePeer: peerIdFromString(idAt(address)), remoteAddr: address }), isConnected: (peer: PeerId) => connected.has(peer.toString()) },
-    exchange: { swap: async (peer: PeerId) => record(peer.toString()) },
-    network: { peer: () => ({ connect: () => connecting.promise }) }
+  const get = (id: string): object => {
+    admitted.push(id)
+    return record(id)
   }
-  return { admission: new Admission({ ...init, ...network } as unknown as AdmissionInit), connecting, admitted, expelled, ports, connected }
+  const node = {
+    self: record(A),
+    roster,
+    view,
+    settings: { membership: 'manual' },
+    components: { addressManager: { getAddresses: () => [] } },
+    membership: () => ({ get }),
+    dialler: { connect: async (address: Multiaddr) => ({ remotePeer: peerIdFromString(idAt(address)), remoteAddr: address }), isConnected: (peer: PeerId) => connected.has(peer.toString()) },
+    network: { peer: (id: string) => ({ connect: () => connecting.promise, endStreams: () => expelled.push(id) }) }
+  }
+  const exchange = { swap: async (peer: PeerId) => record(peer.toString(), { lease: 'held' }) }
+  return { admission: new Admission(node as never, exchange as never), connecting, admitted, expelled, ports, connected }
 }
 const TO_B = '/ip4/127.0.0.1/tcp/1'
 const TO_C = '/ip4/127.0.0.1/tcp/2'

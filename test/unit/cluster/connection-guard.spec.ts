@@ -7,8 +7,6 @@ import { Uint8ArrayList } from 'uint8arraylist'
 import { ConnectionGuard } from '../../../src/cluster/connection-guard.js'
 import { hangUp } from '../../../src/transport/yamux.js'
 import { TimerWatch } from '../../support/timers.js'
-import type { GroupcacheComponents } from '../../../src/index.js'
-import type { Peer } from '../../../src/rpc/peer.js'
 import type { Connection, Libp2pEvents } from '@libp2p/interface'
 
 const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
@@ -16,12 +14,13 @@ const PEER = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt3
 /** Of a node with these connections, that refuses nobody. */
 function guardOf (...connections: Connection[]): { guard: ConnectionGuard, events: TypedEventEmitter<Libp2pEvents> } {
   const events = new TypedEventEmitter<Libp2pEvents>()
-  const guard = new ConnectionGuard({
+  const components = {
     connectionManager: { getConnections: () => connections },
     events,
     registrar: { getProtocols: () => [] },
     upgrader: {}
-  } as unknown as GroupcacheComponents, { peer: () => ({ logViolation: () => {} }) as unknown as Peer })
+  }
+  const guard = new ConnectionGuard({ components, network: { peer: () => ({ logViolation: () => {} }) } } as never)
   return { guard, events }
 }
 

@@ -3,7 +3,9 @@ import { NameCheck } from '../../../src/cluster/name-check.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { A, B, C, record, viewOf } from './view-fixture.js'
+import { EventEmitter } from 'node:events'
 import type { View } from '../../../src/cluster/view.js'
+import type { NodeEvents } from '../../../src/cluster/node-context.js'
 
 const KEYS = Array.from({ length: 100 }, (_, i) => `k${i}`)
 const ownersIn = (view: View): Set<string | undefined> => new Set(KEYS.map(key => view.owner(key)))
@@ -59,7 +61,10 @@ function later (): Checked {
     return answer.promise
   }
   const clock = new FakeClock()
-  const check = new NameCheck({ self: B, clock, name: 'n', view, ping, onAnswer: taken => { answers.push(taken?.message) }, log: fakeLog() })
+  const network = { peer: (id: string) => ({ call: () => ping(id) }) } as never
+  const events = new EventEmitter<NodeEvents>()
+  const check = new NameCheck({ self: record(B, { name: 'n' }), clock, view, network, events, log: fakeLog() })
+  events.on('nameChecked', () => answers.push(check.taken?.message))
   return { clock, view, check, pinged, answers, answer }
 }
 

@@ -15,8 +15,8 @@ function start (answers: string[], members = new Set(['a', 'b', 'self'])): { clo
   const shared: SharedAddresses = new SharedAddresses({
     clock,
     random: seeded(2),
-    view: { isOpen: true, has: id => members.has(id) },
-    onShared: (address, ids) => { told.push(`${address.toString()} ${ids.join()}`) },
+    view: { isOpen: true, has: id => members.has(id), nameOf: String },
+    warn: (_code, message) => { told.push(message.replace(/, so .*/, '')) },
     dial: async address => {
       dials.push(clock.now())
       const answer = answers.length > 1 ? answers.shift() : answers[0]
@@ -34,7 +34,7 @@ describe('an address at which a member answers without listing it', () => {
     shared.note(ADDRESS, 'self')
     await clock.advance(10_000)
     expect(dials.length).to.be.within(4, 5)
-    expect(told).to.deep.equal(['/ip4/10.0.0.1/tcp/4001 self,b'])
+    expect(told).to.deep.equal(['10.0.0.1:4001 leads to several members, such as self and b'])
     await clock.advance(600_000)
     expect(dials.length).to.be.within(12, 18)
     shared.stop()

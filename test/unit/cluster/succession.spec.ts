@@ -6,7 +6,7 @@ import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { A, B, C, D, record, viewOf } from './view-fixture.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'
-import type { RingPosition, SuccessionInit } from '../../../src/transfer/succession.js'
+import type { RingPosition } from '../../../src/transfer/succession.js'
 import type { View } from '../../../src/cluster/view.js'
 import type { ClusterAge } from '../../../src/rpc/messages/transfer.js'
 
@@ -16,7 +16,7 @@ interface Fixture { succession: Succession, clock: FakeClock, view: View, taken:
 const unnamed = (id: string, rest: Partial<MemberRecord> = {}): MemberRecord => record(id, { name: id, app: 'shop', ...rest })
 
 /** Node A, whose peers answer with `answer`, and to whether there is an old cluster with `age`. */
-function start (answer: (question: string) => boolean, isFlexible = true, age = (_id: string): ClusterAge => answer('established') ? 'old' : 'new'): Fixture {
+function start (answer: (question: string) => boolean, mayReplace = true, age = (_id: string): ClusterAge => answer('established') ? 'old' : 'new'): Fixture {
   const clock = new FakeClock()
   const view = viewOf(A)
   const taken: RingPosition[] = []
@@ -28,15 +28,16 @@ function start (answer: (question: string) => boolean, isFlexible = true, age = 
       return name === 'established' ? age(id) : answer(name)
     }
   })
+  const take = async (position: RingPosition): Promise<void> => {
+    taken.push(position)
+    view.put(unnamed(A, { ...position, since: 9, incarnation: taken.length }))
+  }
   const succession = new Succession({
     self: unnamed(A),
-    isFlexible,
+    mayReplace,
     view,
-    network: { peer } as unknown as SuccessionInit['network'],
-    take: async position => {
-      taken.push(position)
-      view.put(unnamed(A, { ...position, since: 9, incarnation: taken.length }))
-    },
+    network: { peer } as never,
+    membership: () => ({ take }) as never,
     clock,
     log: fakeLog()
   })

@@ -1,7 +1,10 @@
 // Views of clusters with members of any names, for the specs beside this file.
 
 import { View } from '../../../src/cluster/view.js'
+import { EventEmitter } from 'node:events'
+import { Roster } from '../../../src/cluster/roster.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'
+import type { NodeContext } from '../../../src/cluster/node-context.js'
 
 /** Ids in their order, so that ties are known. */
 export const [A, B, C, D] = [
@@ -19,4 +22,9 @@ export function viewOf (self: string, ...others: string[]): View {
   const view = new View(self)
   for (const id of [self, ...others]) view.put(record(id))
   return view
+}
+
+/** The roster of A. */
+export function rosterOf (rest: Partial<NodeContext> = {}): Roster {
+  return new Roster({ self: record(A), groups: new Map(), events: new EventEmitter(), mayReplace: false, ...rest })
 }

@@ -27,9 +27,9 @@ function start (): Started {
   const started: Omit<Started, 'connector'> = { clock, members: new Map(), connected: new Set(), dialled: [], said: [], outcome: { next: 'connected' }, report: { now: 'silent' } }
   const { members, connected, dialled, said, outcome, report } = started
   const connector = new Connector({
-    isMember: id => isPresent(members.get(id)),
-    onDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) },
-    onUnreachable: id => { said.push(`unreachable ${id}`) },
+    table: { isMember: id => isPresent(members.get(id)) },
+    states: { declareDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) } },
+    detector: { probe: async id => { said.push(`unreachable ${id}`) } },
     ...contextOf(clock, seeded(9), {
       connect: async id => {
         dialled.push([id, clock.now()])

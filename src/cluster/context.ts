@@ -1,0 +1,44 @@
+// What the parts of a node share once its roster and its network exist. Each part picks the fields that it uses.
+
+import type { GroupcacheComponents, Timing } from '../base/types/groupcache.js'
+import type { Membership } from '../membership/membership.js'
+import type { Dialler } from '../rpc/dialler.js'
+import type { Network } from '../rpc/network.js'
+import type { Warn } from '../util/warnings.js'
+import type { ManualMembership } from './manual-membership.js'
+import type { NodeContext } from './node-context.js'
+import type { Roster } from './roster.js'
+import type { View } from './view.js'
+
+/** What only gossip offers: manual membership has no candidates, and announces no changes. */
+type GossipOnly = Partial<Pick<Membership, 'get' | 'candidates' | 'take'>>
+
+/** For the parts that also run in the simulation. */
+export interface CoreContext extends NodeContext {
+  readonly roster: Roster
+  readonly view: View
+  readonly network: Network
+  /** A function, because the membership is built last. */
+  readonly membership: () => Membership | (ManualMembership & GossipOnly)
+}
+
+/** For the parts that touch libp2p. */
+export interface ClusterContext extends CoreContext {
+  readonly components: GroupcacheComponents
+  readonly registrar: GroupcacheComponents['registrar']
+  readonly dialler: Dialler
+  /** The options of the node; see api/settings.ts. */
+  readonly settings: {
+    cluster: string
+    name: string | undefined
+    weight: number
+    zone: string | undefined
+    store: boolean
+    membership: 'manual' | Timing
+    rpc: { timeout: number }
+  }
+  /** The `name` option, or else host and pid. */
+  readonly displayName: string
+  /** Writes a network problem to the operator's log, once for each subject. */
+  readonly warn: Warn
+}

@@ -1,0 +1,46 @@
+// What all parts of a node share from the start. context.ts adds the parts that are built from it.
+
+import type { EventEmitter } from 'node:events'
+import type { Member } from '../base/types/group.js'
+import type { HandOverProgress } from '../base/types/groupcache.js'
+import type { CacheGroup } from '../group/cache-group.js'
+import type { MemberRecord } from '../membership/member-record.js'
+import type { Clock } from '../util/clock.js'
+import type { OwnGroups } from './group-ring.js'
+import type { Logger } from '@libp2p/interface'
+
+/**
+ * How a part reports to the layers above it. Listeners run at once, in the order in which their parts were built. So
+ * removals and transfers have adapted to a change before the application hears of it.
+ */
+export interface NodeEvents {
+  /** For `hasEnded`, see MemberChange. */
+  member: [kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean | undefined]
+  /** The ring of some group has changed. Emitted once for all changes of a tick. */
+  ring: []
+  /**
+   * A member has left or died. Emitted after the ring has changed, and also if it has not: a member that stops
+   * gracefully owns no keys by then.
+   */
+  gone: [id: string]
+  /** A member has announced a change of its groups, or has gone with them. */
+  groups: []
+  /** A check of this node's name has ended; see name-check.ts. */
+  nameChecked: []
+  handOver: [progress: HandOverProgress]
+}
+
+export interface NodeContext extends OwnGroups {
+  /** This node's record as it starts. The membership has the current one. */
+  readonly self: MemberRecord
+  readonly groups: ReadonlyMap<string, CacheGroup<unknown>>
+  readonly events: EventEmitter<NodeEvents>
+  readonly clock: Clock
+  /** From 0 to 1, as Math.random. */
+  readonly random: () => number
+  readonly log: Logger
+  /** Whether this node may take the ring position of a member that stops. */
+  readonly mayReplace: boolean
+  /** Whether a peer may be a member at all. @default every peer may */
+  readonly mayJoin?: ((id: string) => boolean) | undefined
+}

@@ -1,0 +1,70 @@
+// Runs the membership over libp2p: records travel by gossipsub and by table exchanges, and probes are requests.
+
+import { PeerUnreachableError } from '../base/errors.js'
+import { refusalOf } from '../cluster/refusal.js'
+import { Membership } from '../membership/membership.js'
+import { NewsTopic, newsTopicOf } from '../rpc/news-topic.js'
+import { GossipLinks } from '../transport/gossip-links.js'
+import type { Timing } from '../base/types/groupcache.js'
+import type { ClusterContext } from '../cluster/context.js'
+import type { TableExchange } from '../rpc/table-exchange.js'
+import type { RingCore } from './ring-core.js'
+
+export class Gossip extends Membership {
+  readonly #news: NewsTopic
+  readonly #links: GossipLinks
+
+  constructor (node: ClusterContext, core: RingCore, exchange: TableExchange, timing: Timing) {
+    const { roster, view, network, dialler, log } = node
+    super({
+      ...node,
+      timing,
+      transport: {
+        publish: record => { if (core.succession.mayBeAnnounced) this.#news.publish(record) },
+        exchange: async id => {
+          try {
+            await exchange.swap(view.peerId(id))
+          } catch (err) {
+            log('table exchange with %s failed - %e', id, err)
+            throw err
+          }
+        },
+        connect: id => dialler.tryConnect(view.peerId(id)),
+        isConnected: id => dialler.isConnected(view.peerId(id)),
+        isCrowded: () => dialler.isCrowded,
+        unreached: id => network.reach.unreached(id),
+        ping: (id, timeout) => network.ping(id, timeout),
+        pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)
+      },
+      onDeclaredDead: () => { core.onDeclaredDead() },
+      onChange: change => {
+        const { id } = change.member
+        roster.apply(change)
+        // the connection is useless now, and would be mistaken for a live one if the member came back
+        if (change.kind === 'fail') dialler.abort(view.peerId(id), new PeerUnreachableError(id, 'it no longer answers'))
+      }
+    })
+    this.#news = new NewsTopic({
+      pubsub: node.components.pubsub,
+      topic: newsTopicOf(node.settings.cluster),
+      log,
+      onNews: (author, record) => {
+        const isRefused = record.id === author ? refusalOf(node, record) !== undefined : roster.refused.has(author)
+        if (!isRefused) this.hear(author, record)
+      }
+    })
+    this.#links = new GossipLinks(node)
+  }
+
+  override start (addresses: readonly string[]): void {
+    this.#news.start()
+    this.#links.start()
+    super.start(addresses)
+  }
+
+  override stop (): void {
+    super.stop()
+    this.#news.stop()
+    this.#links.stop()
+  }
+}

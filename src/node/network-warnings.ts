@@ -1,0 +1,32 @@
+// Tells the operator of faults in the network between this node and another member.
+
+import type { ClusterContext } from '../cluster/context.js'
+
+export function warnOfLostPackets (node: ClusterContext, id: string): void {
+  node.warn(
+    'GROUPCACHE_LARGE_PACKETS_LOST',
+    `large packets between ${node.displayName} and ${describe(node, id)} are lost, though small ones arrive: check ` +
+      'the MTU of your overlay network or VPN. Until it is fixed, each loads the values of the other itself',
+    node.view.nameOf(id)
+  )
+}
+
+/** This node cannot reach a member, though `via` can. */
+export function warnOfRelay (node: ClusterContext, id: string, via: string): void {
+  const { view, warn, displayName } = node
+  const relay = view.nameOf(via)
+  // this node is not meant to reach a peer that listens nowhere, or that is not a member here
+  if ((view.get(id)?.multiaddrs.length ?? 0) === 0) return
+  warn(
+    'GROUPCACHE_MEMBERS_APART',
+    `${displayName} cannot reach ${describe(node, id)}, though ${relay} can: check the firewalls, proxies and ` +
+      `routes between the two. Until then, ${relay} relays their requests`,
+    view.nameOf(id)
+  )
+}
+
+/** A member's name, and the address at which it was dialled. */
+function describe ({ view, dialler }: ClusterContext, id: string): string {
+  const address = dialler.triedAt(view.peerId(id))
+  return view.nameOf(id) + (address === undefined ? '' : ` at ${address}`)
+}
