@@ -359,8 +359,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   async #join (): Promise<void> {
     this.#isLeaving = false
     this.#monitor.start()
-    // 1. join() waits until the node listens; 2. the node cannot listen, and is stopped; 3. discovery must not start
-    //    any more
+    // 1. join() waits until the node listens.
+    // 2. The node cannot listen, and is stopped.
+    // 3. join() returns. Discovery would start, and nothing would stop it.
     if (!await this.#cluster.join()) return
     await this.#sources.start()
     this.#readiness.search.begin(this.#settings.discovery.length > 0)

@@ -45,7 +45,9 @@ export class Lifecycle {
 
   async #listen (): Promise<void> {
     await this.#ending
-    // 1. the service is being stopped; 2. it is started meanwhile; 3. it is stopped again
+    // 1. The service is being stopped.
+    // 2. It is started, and that start waits above.
+    // 3. It is stopped again, so it must not begin to listen.
     if (this.#phase !== 'listening') return
     this.#listening = this.#steps.listen()
     await this.#listening

@@ -79,8 +79,10 @@ export async function endServer (server: NonNullable<StopOptions['server']>, tim
 
 /**
  * Resolves when the process has read its pending input, or has stayed too busy for that. Node counts a connection as
- * idle until it has read the request: 1. the process is busy with a hand-over;
- * 2. a request comes; 3. idle connections are closed, and the request fails.
+ * idle until it has read the request:
+ * 1. The process is busy with a hand-over.
+ * 2. A request arrives.
+ * 3. Idle connections are closed, and the request fails.
  */
 async function caughtUp (): Promise<void> {
   const end = performance.now() + LAST_USE

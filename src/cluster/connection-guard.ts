@@ -37,8 +37,9 @@ export class ConnectionGuard {
   }
 
   readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
-    // 1. the choice of the multiplexer and what follows it come at once; 2. that cannot be decrypted; 3. the
-    //    multiplexer never hears of it
+    // 1. The choice of the multiplexer arrives together with further bytes.
+    // 2. Those cannot be decrypted, so the connection closes.
+    // 3. The multiplexer never hears of that, and would keep running.
     if (connection.status !== 'open') hangUp(connection, new ConnectionLostError('it closed as it opened'))
     else this.#check(connection, true)
   }

@@ -133,9 +133,10 @@ export class GroupRing {
    */
   loaders (asker?: string): readonly string[] {
     const view = this.#view
-    // 1. this node hears that B loads the group, and owns a key now; 2. B has not heard that this node does not, and
-    // asks it for the value. If B loaded that for this node, B would not keep it, and would load it again as the owner.
-    // So this node answers that it has nothing, from which B learns who the owner is
+    // 1. This node hears that B loads the group, so that B owns the key now.
+    // 2. B has not heard that this node has no loader, and asks it for the value.
+    // 3. If B loaded the value for this node, B would not keep it, and would load it again as the owner.
+    // So this node answers that it has nothing, from which B learns who the owner is.
     if (!this.current.has(view.self)) return []
     const isStore = view.own.isStore === true
     const mayLoad = (id: string): boolean => asker !== undefined && ((isStore && id === asker) || this.#isAwaited(id))

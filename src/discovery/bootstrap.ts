@@ -68,7 +68,7 @@ export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: B
 
     /**
      * Connects to the peer at a seed, and to all addresses of its name: the first may be silent, or of another cluster.
-     * Or: 1. a name leads to all members of a service; 2. each member that dials it reaches one, perhaps itself.
+     * And if the name leads to all members of a service, a single dial reaches only one, perhaps this node itself.
      *
      * @returns a peer that answered
      */

@@ -185,7 +185,7 @@ export class Claimant<V> {
   }
 
   /**
-   * Starts the flight in which callers of this node make a value. It lands with NOTHING if somebody else has made it.
+   * Starts the flight in which callers of this node make a value. Its result is NOTHING if somebody else has made it.
    * @param isAlone - the value is for callers of this node only, and not kept
    */
   #start (key: string, maker: Maker<V>, isAlone = false): Flight {

@@ -1,8 +1,10 @@
 // The owner's side of claims. A claim lets a caller make a value itself: once for the whole cluster, as if the owner of
 // the key had loaded it. See claimant.ts for the caller's side.
 //
-//   claimant ── CLAIM ──► owner: 1. begins a flight of the key   2. whoever else claims it waits for that flight
-//   claimant makes the value ── SETTLE ──► owner: 3. stores it, unless it was removed since 1.   4. the flight lands
+// 1. The claimant sends CLAIM, and the owner begins a flight of the key.
+// 2. Whoever else claims the key waits for that flight.
+// 3. The claimant makes the value, and sends it with SETTLE.
+// 4. The owner stores the value, unless the key was removed since step 1. The flight completes.
 //
 // A claimant that fails, leaves the ring, or takes longer than loadTimeout ends the flight without a value; so does a
 // removal, and a claimant that stalls while others wait, unless its claim is a lock. Then the next waiting claimant

@@ -8,7 +8,7 @@ import type { Grant } from '../rpc/messages/read.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Content } from '../store/types.js'
 
-/** The encoded value that a flight lands with. */
+/** The encoded value that a flight completes with. */
 export interface FlightResult extends Content {
   /** The loader set a ttl of 0 ms: the value must not be kept, not even as a fallback for a failed load. */
   isUncacheable?: boolean

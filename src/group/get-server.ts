@@ -115,9 +115,11 @@ export class GetServer<V> {
     if (owner === undefined) return 'load'
     counts.peerGets++
     try {
-      // 1. we have no loader, and the asker takes us for the owner; 2. we have heard who owns the key; 3. the owner
-      // takes us for the owner as well. After a 'get' it asks us, learns that it is the owner, and keeps what it
-      // loads; after a 'forwarded' it would load in our place, and load again later
+      // 1. This member has no loader, and the asker takes it for the owner.
+      // 2. This member has heard who owns the key, and asks there.
+      // 3. The owner takes this member for the owner as well.
+      // After a 'get', the owner asks back, learns that it is the owner, and keeps what it loads. After a 'forwarded',
+      // it would load in this member's place, and load again later.
       const ask = isAgain || ring.loadedUnder(key) !== undefined ? 'get' : 'forwarded'
       const value = await peers.network.peer(owner).fetch(name, key, askFor(ask, cachedOnly), { caller })
       if (value === undefined && group.hasLoader && !cachedOnly) throw withoutLoader(group, owner)

@@ -22,7 +22,7 @@ import type { GroupCounts, GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
 /**
- * Milliseconds until the others have also given up a member that this node has given up: each judges for itself, within
+ * Milliseconds until the others have also declared a member dead after this node: each judges for itself, within
  * half a second of the others.
  */
 const VERDICTS_WITHIN = 600
@@ -170,7 +170,7 @@ export class GroupReader<V> {
     return request
   }
 
-  /** Lands a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
+  /** Completes a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
   #answered (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
     const { group } = this
     if (value === undefined || group.hasExpired(value)) {
@@ -188,8 +188,10 @@ export class GroupReader<V> {
     if (value.format !== encoder.format && !encoder.acceptFormat(value.format)) {
       return { flight, err: new Error(`${member} writes values of this group in another format`), isFinal: true }
     }
-    // check the owner again, or else: 1. the ring changes; 2. the previous owner answers, and has not heard of that;
-    // 3. the new owner removes the value, and waits for no lease of the previous owner
+    // Check the owner again. Otherwise:
+    // 1. The ring changes.
+    // 2. The previous owner has not heard of that, and answers.
+    // 3. The new owner removes the value, and waits for no lease of the previous owner. The copy is stale.
     const isKept = value.mayKeep && hot !== false && (hot.promote === 'always' || value.isPopular) &&
       flight.mayKeep(tags) && group.ring.owner(key) === member
     let id, decoded
@@ -252,8 +254,10 @@ export class GroupReader<V> {
       this.#failOver(read, failures)
       return
     }
-    // wait, or else: 1. this node gives the owner up; 2. the successor, which has not yet, loads a fallback value;
-    // 3. the successor gives the owner up too, and loads again as the owner
+    // Wait a moment. Otherwise:
+    // 1. This node declares the owner dead.
+    // 2. The successor has not done so yet, and loads a fallback value.
+    // 3. The successor declares the owner dead too, and loads the value a second time.
     const timer = clock.setTimeout(() => { this.#failOver(read, failures) }, VERDICTS_WITHIN)
     let waiting = failures.length
     for (const { flight } of failures) flight.whenAborted(() => { if (--waiting === 0) clock.clearTimeout(timer) })

@@ -64,8 +64,10 @@ export class GroupState<V> {
   readonly gets = new Flights((key, since) => this.#mayJoinStrayed(key, since))
   /**
    * The loads in this process. They wait for no member's get, so a request of another member can join them safely. If
-   * it joined {@link gets} instead: 1. A asks B for k, B being the owner in A's view; 2. B asks A, the owner in its
-   * own; 3. A joins its get of step 1, and both hang.
+   * it joined {@link gets} instead:
+   * 1. A asks B for a key, because B is the owner in A's view.
+   * 2. B asks A, the owner in its own view.
+   * 3. A joins its get of step 1, and both hang.
    */
   readonly loads = new Flights((key, since) => this.#mayJoinStrayed(key, since))
   declare readonly transfer: TransferHooks
@@ -228,7 +230,7 @@ export class GroupState<V> {
     return this.peers.fence.isOpen(now) ? undefined : this.peers.fence.resync()
   }
 
-  /** Lands a flight if its value has come into memory meanwhile. @returns whether the flight still needs a value */
+  /** Completes a flight if its value has come into memory meanwhile. @returns whether the flight still needs a value */
   isMissing (flight: Flight, now: number): boolean {
     const held = this.memory.peek(flight.key, now, 'fresh')
     if (held !== undefined) flight.settle(held)
@@ -258,11 +260,12 @@ export class GroupState<V> {
   }
 
   /**
-   * An answer of the owner counts only as long as there is contact with the owner. But 1. the owner cannot be reached
-   * from here, and the value is loaded in its place; 2. the key is removed, and this member, which does not
-   * acknowledge, is waited out; 3. a get begins here: it must not be answered with the result of that load. So a get
-   * joins such a flight in its first moment, and later only if this member would have been notified of a removal. A
-   * member without a lease is not waited for, and never joins.
+   * An answer of the owner counts only while there is contact with the owner. A load in its place has no such limit:
+   * 1. The owner cannot be reached from here, and the value is loaded in its place.
+   * 2. The key is removed. This member does not acknowledge, so the removal completes when its lease ends.
+   * 3. A get begins here. If it joined that load, it would return the removed value.
+   * So a get joins such a flight in its first moment, and later only if this member would have been notified of a
+   * removal. A member without a lease is not waited for, and never joins.
    */
   #mayJoinStrayed (key: string, strayedAt: number): boolean {
     const { self, fence, network } = this.peers

@@ -97,9 +97,12 @@ export class Loads<V> {
   }
 
   /**
-   * A load goes on if its key went to another member, but its result is not kept: 1. the load begins; 2. the key goes
-   * to another member, is loaded and removed there; 3. the key comes back. A value loaded in place of an owner that
-   * still is the owner is kept: when two members die together, the ring changes for one of them first.
+   * A load goes on if its key went to another member, but its result is not kept. Otherwise:
+   * 1. The load begins.
+   * 2. The key goes to another member, and is loaded and removed there.
+   * 3. The key comes back, and the load stores the removed value.
+   * A value loaded in place of an owner that still is the owner is kept: when two members die together, the ring
+   * changes for one of them first.
    */
   onRingChange (): void {
     const { loads, ring, peers } = this.#group
@@ -198,8 +201,9 @@ export class Loads<V> {
       else if (value !== undefined && !this.#group.hasExpired(value)) this.finish(load, value)
       else if (flight.inPlaceOf === undefined || flight.inPlaceOf === ring.owner(flight.key)) this.#run(load)
       else {
-        // 1. the others are asked whether a replica counts; 2. its owner is given up, one of many on a machine; 3. the
-        // replica is this member's own now, or waits for the next owner
+        // 1. The others are asked whether a replica counts.
+        // 2. Its owner is declared dead, as one of many on a machine.
+        // 3. The replica is this member's own now, or waits for the next owner. So look for it again.
         this.#noteOwner(flight)
         moved.push(load)
       }

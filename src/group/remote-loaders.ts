@@ -1,9 +1,9 @@
 // Has another member load a value. This member owns the key but has no loader; the other member has a loader, and may
 // own no keys at all.
 //
-//   asker ── GET ──► owner: 1. begins a load
-//                    owner ── GET 'load' ──► the asker, or another member that loads: 2. calls its loader
-//                    owner: 3. keeps the value, and answers all who wait
+// 1. The owner gets a request for the key, and begins a load.
+// 2. It sends GET 'load' to the asker, or to another member that loads, which calls its loader.
+// 3. The owner keeps the value, and answers all who wait.
 //
 // The second step never joins a load that is under way there: the key may have been removed since that load began, and
 // that member may be the last to hear of the removal.

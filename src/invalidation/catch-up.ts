@@ -93,9 +93,10 @@ export class CatchUp {
   }
 
   /**
-   * Whether this node has caught up with each member. Until then it takes nothing over: 1. a key is set; 2. this node
-   * joins, and gets the new value from the owner; 3. another member reports that set as a missed removal, and this node
-   * drops the value.
+   * Whether this node has caught up with each member. Until then it takes nothing over. Otherwise:
+   * 1. A key is set.
+   * 2. This node joins, and gets the new value from the owner.
+   * 3. Another member reports that set as a missed removal, and this node drops the value.
    */
   get isComplete (): boolean {
     return this.#ports.view.others().every(id => this.#caughtUp.has(id))
@@ -283,8 +284,11 @@ export class CatchUp {
 
   /**
    * Whether a peer belongs to the cluster that this node joined, and so has notified the members whose values this node
-   * takes over. Any other peer is asked for all that it remembers: 1. A and B are apart; 2. B removes a key; 3. this
-   * node starts next to A, and takes over what A still has; 4. it meets B.
+   * takes over. Any other peer is asked for all that it remembers. Otherwise:
+   * 1. A and B are partitioned.
+   * 2. B removes a key.
+   * 3. This node starts next to A, and takes over what A still has.
+   * 4. It meets B, asks only for the removals since its own start, and keeps the removed value.
    */
   #isInitial (id: string): boolean {
     return this.#ports.clock.now() < (this.#firstMetAt ?? Infinity) + JOIN_TIME || this.#initialMembers.has(id)

@@ -36,9 +36,11 @@ export class Coherence {
   constructor (ports: Ports) {
     this.#ports = ports
     const { clock } = ports
-    // The log does not age for a while after a freeze: 1. this process logs a removal, and is frozen for an hour; 2. it
-    // wakes, logs another removal, and drops the first; 3. a member asks what it missed in that hour and some seconds
-    // before; 4. this process cannot say, and that member drops everything.
+    // The log does not age for a while after a freeze. Otherwise:
+    // 1. This process logs a removal, and is frozen for an hour.
+    // 2. It wakes, logs another removal, and drops the first.
+    // 3. A member asks what it missed in that hour and some seconds before.
+    // 4. This process cannot say, and that member drops everything.
     this.log = new RemovalLog(clock, () =>
       this.fence.isOpen(clock.now()) && clock.now() >= this.resync.wokenAt + REMOVALS_KEPT_FOR)
     this.notifier = new Notifier(ports)

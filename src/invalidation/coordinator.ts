@@ -1,6 +1,8 @@
 // A member's part in removals: as the owner it notifies the others, as one of the others it invalidates its copy.
 //
-//   remover ── REMOVE ──► owner: 1. invalidates   2. INVALIDATE ──► everybody else   3. all have acknowledged ──► DONE
+// 1. The remover sends REMOVE, and the owner invalidates.
+// 2. The owner sends INVALIDATE to all other members.
+// 3. When all have acknowledged, the owner answers, and the removal is complete.
 //
 // The owner invalidates first: from then on it answers with values whose load began after the removal, so a member that
 // invalidates later cannot get the old value back. Members need not agree on the owner: before a member acknowledges,
@@ -58,8 +60,10 @@ export class Coordinator {
   }
 
   /**
-   * Logs the removals in progress as later than the ring change: 1. this member invalidates a key; 2. it becomes the
-   * key's owner, and asks the previous owner for the value; 3. only then does the previous owner invalidate it.
+   * Logs the removals in progress as later than the ring change. Otherwise:
+   * 1. This member invalidates a key.
+   * 2. It becomes the key's owner, and takes the value over from the previous owner.
+   * 3. Only then does the previous owner invalidate it. The removed value stays here.
    */
   onRingChange (): void {
     for (const { announced } of this.#inProgress.values()) this.#removals.touch(announced)
@@ -255,8 +259,9 @@ export class Coordinator {
         this.#removals.setDigest(ticket, digest)
       }
       this.#removals.touch(announced)
-      // 1. this member invalidates, and notifies B; 2. B is the owner, and gives it a copy before it has heard; 3. B
-      // notifies everybody but this member
+      // 1. This member invalidates, and notifies B.
+      // 2. B is the owner, and gives it a copy before the notification arrives.
+      // 3. B notifies everybody but this member, so that copy would stay.
       if ([...this.#ownersOf(removal)].some(id => id !== view.self && id !== from)) {
         groups.get(removal.group)?.invalidateCopies(removal)
       }
@@ -280,9 +285,10 @@ export class Coordinator {
   }
 
   /**
-   * Returns the members that this member has to notify when `from` notifies it. They include newcomers: 1. a newcomer
-   * has loaded a key while it was alone; 2. it meets this member; 3. the key's owner, which has not heard of the
-   * newcomer, removes the key.
+   * Returns the members that this member has to notify when `from` notifies it. They include newcomers. Otherwise:
+   * 1. A newcomer has loaded a key while it was alone.
+   * 2. It meets this member.
+   * 3. The key's owner has not heard of the newcomer, and removes the key. The newcomer keeps its value.
    *
    * @returns the newcomers, and the owners on this member's ring; 'all' if others may have copies from this member: it
    * owns some of the keys, or did until a moment ago
@@ -323,9 +329,10 @@ export function removalOf ({ group, key }: NewValue): Removal {
 }
 
 /**
- * Ends the streams to peers that are not notified of a removal: 1. B has this node on its ring, but is not on this
- * node's ring; 2. a key is removed, and B is not notified; 3. B joins this node's ring, and assumes that it was
- * notified of every removal.
+ * Ends the streams to peers that are not notified of a removal. Otherwise:
+ * 1. B has this node on its ring, but is not on this node's ring.
+ * 2. A key is removed, and B is not notified.
+ * 3. B joins this node's ring, assumes that it was notified of every removal, and keeps the value.
  */
 export function endUnnotifiedStreams (
   { view, network }: Pick<Ports, 'view' | 'network'>, notifiesHolders: boolean

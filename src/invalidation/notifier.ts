@@ -117,10 +117,11 @@ export class Notifier {
   }
 
   /**
-   * Returns when the peer's copies expire by themselves, including copies that this node does not know of: 1. the owner
-   * grants a lease; 2. the owner dies, and this node owns the key; 3. the holder, in contact with the dead owner until
-   * then, is cut off from this node. Its copy lives for one lease after step 2. The lost owner itself holds no such
-   * copies.
+   * Returns when the peer's copies expire by themselves, including copies that this node does not know of:
+   * 1. The owner grants a lease.
+   * 2. The owner dies, and this node owns the key.
+   * 3. The holder is cut off from this node. Its copy lives for one lease after step 2.
+   * The lost owner itself holds no such copies.
    */
   #leaseEnd (id: string): number {
     const changedAt = this.#lost === id ? this.#otherChangeAt : this.#ringChangedAt

@@ -109,9 +109,10 @@ export class Resync {
   }
 
   /**
-   * 1. This process is starved of CPU: its event loop turns, but it answers the others too late; 2. they declare it
-   * dead, and remove values that it still holds; 3. it hears of that, and refutes it. From just before that, it answers
-   * nothing from memory until it knows what it missed.
+   * Answers nothing from memory until this process knows what it missed. Otherwise:
+   * 1. It is starved of CPU: its event loop turns, but it answers the others too late.
+   * 2. They declare it dead, and remove values that it still holds.
+   * 3. It refutes its death, and serves those values.
    */
   onDeclaredDead (): void {
     if (this.#ports.view.isOpen) this.fence.suspendFor(() => this.#askAll(id => this.#catchUp.with(id)))
@@ -184,9 +185,10 @@ export class Resync {
   }
 
   /**
-   * Pings a member for REJOIN_TIME: 1. the member declares this process dead while it is frozen; 2. this process wakes,
-   * and asks what it missed; 3. a key is removed before that member has it on its ring again. The pings get this
-   * process notified, like any peer that was in contact within the last lease.
+   * Pings a member for REJOIN_TIME, because a peer that was in contact within the last lease is notified. Otherwise:
+   * 1. The member declares this process dead while it is frozen.
+   * 2. This process wakes, and asks what it missed.
+   * 3. A key is removed before that member has it on its ring again. This process keeps the value.
    */
   async #keepPinging (id: string): Promise<void> {
     const { network, clock } = this.#ports

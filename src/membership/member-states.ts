@@ -77,8 +77,10 @@ export class MemberStates {
   /** Applies a record that comes from the member itself. @returns whether that member was unknown */
   applyOwn (record: MemberRecord): boolean {
     const { table, clock } = this.#init
-    // this node knows nobody yet, or any more. A client-only member is no second sponsor: 1. a store declares two
-    // serverless functions dead, which are frozen; 2. one wakes an hour later; 3. its table has the other one as alive
+    // This node knows nobody yet, or any more. A client-only member is no second sponsor. Otherwise:
+    // 1. A store declares two frozen serverless functions dead.
+    // 2. One wakes an hour later.
+    // 3. Its table lists the other one as alive, and the store believes that.
     if (isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) {
       this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
     }
@@ -131,8 +133,9 @@ export class MemberStates {
   }
 
   /**
-   * Fills in a member's metadata. 1. A peer relays the member's record, and leaves the metadata out; 2. the member
-   * sends it itself, at the same incarnation.
+   * Fills in a member's metadata. Otherwise:
+   * 1. A peer relays the member's record, and leaves the metadata out.
+   * 2. The member sends its whole record, which is ignored because it has the same incarnation.
    */
   #complete (known: MemberRecord, own: MemberRecord): void {
     const { table, onChange } = this.#init
@@ -152,8 +155,8 @@ export class MemberStates {
     // the peer may just have lost sight of the member, so a death counts as a suspicion, which a live member refutes
     if (isPresent(known) && !isPresent(record)) record = { ...record, state: 'suspect' }
     if (known !== undefined && !supersedes(record, known)) {
-      // 1. two members declare each other dead before they have met; 2. both are healthy. Neither redials the other,
-      //    nor hears that it is considered dead
+      // 1. Two healthy members declare each other dead before they have met.
+      // 2. Neither redials the other, nor hears that it is considered dead. They would stay apart.
       if (known.state === 'dead' && isPresent(record) && !table.hasMet(id)) candidates.add(record)
       return false
     }

@@ -134,9 +134,11 @@ export class Reachability {
   }
 
   /**
-   * Whether this node has met no member yet, and so has nobody to ask. 1. A newcomer connects to A; 2. A relays gossip
-   * about B before its own table arrives; 3. a firewall refuses between the newcomer and B;
-   * 4. the newcomer would take B for dead, and finish a removal of B's key alone.
+   * Whether this node has met no member yet, and so has nobody to ask:
+   * 1. A newcomer connects to A.
+   * 2. A relays gossip about B before its own table arrives.
+   * 3. A firewall refuses connections between the newcomer and B.
+   * 4. The newcomer would take B for dead, and finish a removal of B's key alone.
    */
   isKnownOnlyByGossip (id: string): boolean {
     const { others, hasMet = () => true } = this.#init
@@ -144,9 +146,10 @@ export class Reachability {
   }
 
   /**
-   * Whether one of the members that refuse this node may be healthy, and reach the member that the others do not. 1.
-   * Firewalls refuse between A and C, A and D, and B and D; 2. A asks about D: B is refused, too, and C, which reaches
-   * D, refuses A; 3. B reaches C.
+   * Whether one of the members that refuse this node may be healthy, and reach the member that the others do not:
+   * 1. Firewalls refuse connections between A and C, A and D, and B and D.
+   * 2. A asks about D. B is refused too, and C, which reaches D, refuses A.
+   * 3. B reaches C. So C is alive, and A must not take D for dead.
    */
   async mayBeThere (refused: readonly string[], answered: readonly string[]): Promise<boolean> {
     if (refused.length > MAX_REFUSED) return false
@@ -173,8 +176,10 @@ export class Reachability {
     const heard = await transport.pingBy(via, id, PROBE_TIMEOUT)
     if (heard === 'answers') return 'heard'
     if (heard === 'gone') return 'silent'
-    // 1. a firewall refuses between this node and the member; 2. what `via` sends it is lost; 3. it is healthy, and is
-    //    notified of no removal
+    // Silence does not prove a death:
+    // 1. A firewall refuses connections between this node and a healthy member.
+    // 2. What `via` sends that member is lost.
+    // 3. The member would be taken for dead, and be notified of no removal.
     if (heard === 'silent') return 'unknown'
     // `via` may just have died as well
     return await connect() ?? 'unknown'

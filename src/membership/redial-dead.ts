@@ -11,9 +11,10 @@ const MAX_BACKOFF = 8
 /**
  * Dials one random dead member per `redialInterval`, until the timers are cleared.
  *
- * It backs off from a member whose host refuses. Otherwise: 1. a process dies, and another one starts at its address;
- * 2. all members of that host keep dialling the dead one; 3. the new one counts these as failed attempts, and lets
- * nobody of that host in.
+ * It backs off from a member whose host refuses. Otherwise:
+ * 1. A process dies, and another one starts at its address.
+ * 2. All members of that host keep dialling the dead one.
+ * 3. The new one counts these as failed attempts, and lets nobody of that host in.
  */
 export function redialDead ({ transport, timers, random, timing }: MembershipContext, dead: () => string[]): void {
   /** By member: the round until which it is skipped, and for how many rounds it was skipped last. */

@@ -34,8 +34,11 @@ export async function handOver (core: RingCore, membership: Membership, limits: 
 
 /**
  * Resolves when the others know that this member leaves, or after LEAVE_TIMEOUT. From now on it answers with no value
- * of another owner. Otherwise: 1. it says goodbye; 2. an owner loses their connection, and takes that for its end; 3.
- * the owner removes a key, and waits for no lease; 4. this member, which has noticed nothing, answers with its copy.
+ * of another owner. Otherwise:
+ * 1. It says goodbye.
+ * 2. An owner loses their connection, and takes that for its end.
+ * 3. The owner removes a key, and waits for no lease.
+ * 4. This member has noticed nothing, and answers with its stale copy.
  */
 export async function sayGoodbye (core: RingCore, membership: Membership): Promise<void> {
   core.coherence.fence.leasedFrom = Infinity

@@ -165,8 +165,10 @@ export class RingCore {
   }
 
   /**
-   * Ends the streams of a lost member, which is notified of no removals from now on. If they stayed open: 1. it is cut
-   * off, and declared dead; 2. a key is removed; 3. it is back before anybody has noticed that a stream was dead.
+   * Ends the streams of a lost member, which is notified of no removals from now on. If they stayed open:
+   * 1. It is cut off, and declared dead.
+   * 2. A key is removed.
+   * 3. It is back before any stream has ended, so it does not catch up, and keeps the value.
    *
    * A member that leaves may be asked once more, because it loads what it was asked for. A get that waits for a member
    * that was declared dead goes elsewhere.
@@ -214,10 +216,11 @@ export class RingCore {
   }
 
   /**
-   * Probes a member on behalf of another one that cannot hear it. A former member is tried as well: 1. it leaves, and
-   * starts again with its id and address; 2. the asker has heard of neither, and a firewall refuses it; 3. the asker
-   * would take it for dead, and finish a removal without it. This node misses a process that takes longer than
-   * FORMER_MEMBER_TIMEOUT to connect.
+   * Probes a member on behalf of another one that cannot hear it. A former member is tried as well. Otherwise:
+   * 1. It leaves, and starts again with its id and address.
+   * 2. The asker has heard of neither, and a firewall refuses it.
+   * 3. The asker takes it for dead, and finishes a removal without it.
+   * This node misses a process that takes longer than FORMER_MEMBER_TIMEOUT to connect.
    */
   async #probe (id: string, { dialler, probeTimeout }: CoreTransport): Promise<Probed> {
     if (this.view.has(id)) return this.network.hears(id, probeTimeout)

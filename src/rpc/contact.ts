@@ -8,8 +8,10 @@
 //    since a lapsed lease is never revived. The new lease is provisional: nothing is kept under it until an
 //    answer comes and proves it.
 // 2. When the lease has lapsed while requests are open, contact was lost, and their answers are worthless:
-//      1. we ask for a key; 2. the peer sends the value, which is held up; 3. the key is removed, and the
-//      peer, which has not heard us for LEASE, does not wait for us; 4. the value arrives.
+//      1. This node asks for a key.
+//      2. The peer sends the value, which is held up.
+//      3. The key is removed. The peer has not heard this node for LEASE, and does not wait for it.
+//      4. The removed value arrives.
 //    So all open requests are sent again on a new stream. (An answer that comes after LEASE of silence, but
 //    within the timeout, is such a case.)
 // 3. While copies are held under the lease, or requests are open, a ping renews it in time.

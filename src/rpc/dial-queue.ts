@@ -1,4 +1,4 @@
-// The queue in which every dial waits. A handshake costs each end some milliseconds, and is given up after
+// The queue in which every dial waits. A handshake costs each end some milliseconds, and times out after
 // CONNECT_TIMEOUT. When many members start at once and lack CPU time, all handshakes would share it, none would end in
 // time, and all would begin again, forever. So a process whose event loop is late makes few at a time.
 

@@ -86,9 +86,12 @@ export class Dialler {
 
   /**
    * Opens a stream to a peer, with the first of the protocols that the peer knows. Tries the next connection when the
-   * chosen one turns out to be closing: 1. both sides had dialled, and have two; 2. the peer cuts them; 3. this node
-   * opens a stream before it knows that either is lost. Other failures, except those in FINAL, are retried once. A
-   * connection on which nobody answers for `timeout` is cut: the process behind it is frozen, or gone.
+   * chosen one turns out to be closing:
+   * 1. Both sides have dialled, and have two connections.
+   * 2. The peer cuts them.
+   * 3. This node opens a stream before it knows that, and fails on both.
+   * Other failures, except those in FINAL, are retried once. A connection on which nobody answers for `timeout` is cut:
+   * the process behind it is frozen, or gone.
    */
   async openStream (
     peer: PeerId,
@@ -227,8 +230,8 @@ const ADDRESS_TIMEOUT = 1_000
 
 /**
  * Dials the addresses of a peer until one of them answers, or `signal` aborts. libp2p would wait longer for the first
- * address than the whole dial may take, so one dead address would make two members give each other up. A live address
- * may be slow, too, so one that timed out is tried again.
+ * address than the whole dial may take, so one dead address would make two members declare each other dead. A live
+ * address may be slow, too, so one that timed out is tried again.
  *
  * @param isGone - whether a failure at an address says that the peer is nowhere else either
  * @throws AggregateError when all addresses have failed
@@ -259,7 +262,7 @@ async function oneAfterTheOther (
   throw new AggregateError(failures, 'no address of the peer answers')
 }
 
-/** Name of the error from a connection that still counts as open, although its muxer has given up. */
+/** Name of the error from a connection that still counts as open, although its muxer has closed. */
 const CLOSING = 'ConnectionClosedError'
 /** Names of errors that a stream would fail with on another connection as well. */
 const FINAL = new Set(['AbortError', 'TimeoutError', 'UnsupportedProtocolError'])

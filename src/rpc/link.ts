@@ -60,7 +60,7 @@ export class Link {
   #state: State | undefined
   /** Streams that were opened lately. */
   readonly #opened = new LeakyCount(OPENINGS.perSecond)
-  /** Set while a peer that was given up is tried all the same. */
+  /** Set while a peer that is marked unreachable is tried all the same. */
   #reaching: Promise<Requester> | undefined
   /** How often this node has found that a connection to the peer works. */
   #connections = 0
@@ -111,9 +111,12 @@ export class Link {
   }
 
   /**
-   * Like {@link requester}, but also tries a peer that was given up. Retries once if the host refuses, since the
-   * refusal may predate this call: 1. a process has died, and this node dials it; 2. it restarts, and loads a value; 3.
-   * the value is removed, and the process has to be notified; 4. the refusal arrives.
+   * Like {@link requester}, but also tries a peer that is marked unreachable. Retries once if the host refuses, since
+   * the refusal may predate this call:
+   * 1. A process has died, and this node dials it.
+   * 2. It restarts, and loads a value.
+   * 3. The value is removed, and the process has to be notified.
+   * 4. The refusal of step 1 arrives. The process would count as gone, and keep the value.
    */
   async reach (): Promise<Requester> {
     try {
@@ -125,8 +128,8 @@ export class Link {
   }
 
   /**
-   * While this tries a peer that was given up, gets to it still fail at once: their callers are better served by
-   * another member than by waiting.
+   * While this tries a peer that is marked unreachable, gets to it still fail at once: their callers are better served
+   * by another member than by waiting.
    */
   #reach (): Promise<Requester> {
     if (this.#state?.name !== 'failed' || this.#state.hasEnded) return this.requester()
@@ -209,8 +212,10 @@ export class Link {
     const since = this.#settings.clock.now()
     const connections = this.#connections
     let route = await this.#openStream(isWanted)
-    // 1. the peer has no open port, and is not connected yet; 2. this node looks for a relay to it; 3. the peer
-    //    connects; 4. the relay is found
+    // 1. The peer has no open port, and is not connected yet.
+    // 2. This node looks for a relay to it.
+    // 3. The peer connects.
+    // 4. The relay is found, and would be used despite the direct connection.
     if (route.via !== undefined && connections !== this.#connections && isWanted()) {
       route.stream.abort(new ConnectionLostError('there is a connection to the peer by now'))
       route = await this.#openStream(isWanted)

@@ -118,9 +118,10 @@ export class Network {
 
   /**
    * Whether a peer answers within `timeout` milliseconds on the stream for requests, which is the one that matters. A
-   * peer that this node has given up for a while is pinged all the same: 1. several members cut it off, for a removal
-   * that it did not acknowledge; 2. it is healthy, and connected; 3. if none of them asked it, all would take it for
-   * silent, and the first word of its death would be believed.
+   * peer that is marked unreachable is pinged all the same. Otherwise:
+   * 1. Several members cut it off, for a removal that it did not acknowledge.
+   * 2. It is healthy and connected, but none of them asks it.
+   * 3. All take it for silent, and believe the first report of its death.
    */
   ping (id: string, timeout: number): Promise<boolean> {
     return this.peer(id).call(PING, undefined, { timeout, evenIfGivenUp: true }).then(() => true, () => false)

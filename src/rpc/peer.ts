@@ -30,7 +30,7 @@ export class LargePacketsLostError extends PeerUnreachableError {}
 interface CallOptions {
   /** Milliseconds after which the request rejects with AbortError. @default for as long as the peer is there */
   timeout?: number | undefined
-  /** Asks the peer even if it was given up. @default as the kind of request says */
+  /** Asks the peer even if it is marked unreachable. @default as the kind of request says */
   evenIfGivenUp?: true | undefined
 }
 
@@ -288,8 +288,10 @@ export class Peer {
   /**
    * The time up to which this node has certainly received all that the peer announced; undefined = never, or too
    * long ago to know. Answers to our own requests count only while the peer has a stream to us, because when that opens
-   * we ask what we have missed. Otherwise: 1. we were apart, and missed a removal;
-   * 2. a ping of ours is answered; 3. the peer opens its stream. What we have missed is from before 2.
+   * we ask what we have missed. Otherwise:
+   * 1. The two are partitioned, and this node misses a removal.
+   * 2. The peer answers a ping.
+   * 3. The peer opens its stream. This node asks only for the removals since step 2, and keeps the value.
    */
   get lastContact (): number | undefined {
     const inboundAt = this.#activeAt
@@ -414,9 +416,10 @@ export class Peer {
    * stream. The connection stays: a peer that is only slow would have to make a new one, which costs both sides more
    * than the work that it was slow at.
    *
-   * @param since - {@link Clock.now}: if all streams are newer, nothing ends. 1. A removal cannot be sent to a member
-   * that is cut off; 2. that member is back, and both open streams; 3. the removal of 1. times out. If the new streams
-   * ended as well, a steady flow of removals would keep a merely busy member apart forever
+   * @param since - {@link Clock.now}: if all streams are newer, nothing ends. Otherwise:
+   * 1. A removal cannot be sent to a member that is cut off.
+   * 2. That member is back, and both open streams.
+   * 3. The removal times out, and ends the new streams. A steady flow of removals keeps the member apart forever.
    */
   avoid (reason: Error, since = Infinity): void {
     if (this.openSince > since) return

@@ -12,7 +12,7 @@ export const INDEX_BITS = 14
 
 /**
  * How long a peer may be silent before a get goes elsewhere; see watchdog.ts. 'briefly' if the get has already waited
- * for another member in vain; undefined = until the peer is given up.
+ * for another member in vain; undefined = until the peer is marked unreachable.
  */
 export type SilenceLimit = 'briefly' | 'long' | undefined
 
@@ -32,7 +32,7 @@ export abstract class PendingRequest {
   /** The limits that apply to it, and its name in metrics. */
   abstract readonly kind: Pick<Message<never, unknown>, 'name' | 'quota' | 'isUrgent' | 'isSince14'>
   waits: SilenceLimit
-  /** Whether a peer that was given up is asked all the same. */
+  /** Whether a peer that is marked unreachable is asked all the same. */
   reachesGivenUp = false
   /** Whether the question or the answer may need large packets. */
   abstract readonly mayBeLarge: boolean

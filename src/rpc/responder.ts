@@ -67,8 +67,10 @@ export class Responder implements ReplyStream, OutboxOwner {
   activeAt = -Infinity
   /**
    * {@link Clock.now} when the peer last asked what it has missed, ready or not; −Infinity = never. The peer counts on
-   * being notified of all later removals: 1. it was frozen, and given up here; 2. it asks what it missed, and answers
-   * from memory again; 3. something is removed before it is a member again.
+   * being notified of all later removals:
+   * 1. It is frozen, and is declared dead here.
+   * 2. It asks what it missed, and answers from memory again.
+   * 3. A key is removed before it is a member again. Unless it is notified, it serves the removed value.
    */
   caughtUpAt = -Infinity
   /** No answer reaches the peer any more. */
@@ -310,8 +312,10 @@ export class Responder implements ReplyStream, OutboxOwner {
    * Notes that the peer asks what it has missed.
    *
    * @returns milliseconds without contact: the peer's figure or, on a newly opened stream, this node's own if that is
-   * larger. 1. A machine is suspended, its clocks with it; 2. others give it up, and remove what it has; 3. it wakes,
-   * and takes an hour for a moment.
+   * larger. Otherwise:
+   * 1. A machine is suspended, and its clocks with it.
+   * 2. The others declare it dead, and remove values that it has.
+   * 3. It wakes, takes an hour for a moment, and does not hear of those removals.
    */
   #catchUp (elapsed: number): number {
     const now = this.caughtUpAt = this.#settings.clock.now()

@@ -67,8 +67,9 @@ export class StreamOpener {
     const id = peer.toString()
     const search = { isOver: false }
     const wantedUntil = clock.now() + 2 * timeout
-    // 1. the dial waits for its turn; 2. one stream after the other is given up, or relayed; 3. all of them open at
-    //    once, and the peer refuses this node for that
+    // 1. The dial waits for its turn.
+    // 2. One attempt to open a stream after the other times out, or is relayed.
+    // 3. The dial succeeds. All those streams would open at once, and the peer would refuse this node for that.
     const onConnected = (): void => { if (search.isOver || clock.now() > wantedUntil) throw new TooLateError() }
     const direct = dialler.openStream(peer, protocols, { timeout, onConnected }).then((stream): Route => ({ stream }))
     let isSlow = false

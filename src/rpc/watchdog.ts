@@ -94,7 +94,7 @@ export class Watchdog {
     const { contact, pending } = watched
     this.#timeoutTimer = undefined
     if (pending === 0 && !contact.isNeeded(now)) return
-    // this process stood still: the peer's answers may be in the buffers, to be read after this timer
+    // this process stalled: the peer's answers may be in the buffers, to be read after this timer
     if (late > this.#interval) this.quietSince = now
     const quiet = now - this.quietSince
     if (pending > 0 && quiet >= this.#timeout) {
@@ -103,7 +103,7 @@ export class Watchdog {
     }
     this.#timeoutTimer = this.#schedule(this.#checkTimeout, now, this.#interval)
     // with the lease lapsed and a ping open, its answer, or the timeout, decides between a slow peer and one
-    // that is gone. With no ping open, this process stood still: sending a ping detects that contact is lost.
+    // that is gone. With no ping open, this process stalled: sending a ping detects that contact is lost.
     if ((!contact.isLost(now) || !watched.isPinged) && contact.isPingDue(now)) watched.ping()
   }
 
@@ -123,7 +123,7 @@ export class Watchdog {
       if (this.#isLong || quiet < LONG_SILENCE) return
       this.#isLong = true
     } else if (late >= SILENCE_CHECK || this.#pingedAt <= this.quietSince) {
-      // if this process stood still, the answer to an earlier ping may be waiting to be read
+      // if this process stalled, the answer to an earlier ping may be waiting to be read
       this.#pingedAt = now
       watched.ping()
       return

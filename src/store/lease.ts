@@ -206,8 +206,10 @@ export class MovingLease extends NewOwnerLease {
   readonly #wereOwned: boolean
 
   /**
-   * @param wereOwned - this member owned the values until now. Others are not served before contact: 1. this member is
-   * cut off from their last owner; 2. the key moves on; 3. that owner has waited out its lease, and finishes a removal
+   * @param wereOwned - this member owned the values until now. Other values are not served before contact. Otherwise:
+   * 1. This member is cut off from their last owner.
+   * 2. The key moves on.
+   * 3. That owner has waited out the lease, and finishes a removal. This member serves the removed value.
    */
   constructor (owner: string, change: Change, wereOwned: boolean) {
     super(owner, change)
@@ -234,9 +236,11 @@ export class MovingLease extends NewOwnerLease {
   /**
    * If a key returns to this member, it keeps the value only if it was notified of all removals meanwhile: another
    * member may have loaded and removed it. The value is also dropped if the last owner may have removed it unnoticed:
-   * 1. B owns the key; 2. it is removed, and B cannot notify this member; 3. C owns it, and would take the old value
-   * over from here. If B has died, as one of many on a machine, the other members know what it removed, and the value
-   * stays unless they report its removal.
+   * 1. B owns the key.
+   * 2. The key is removed, and B cannot notify this member.
+   * 3. C owns it, and would take the removed value over from here.
+   * If B has died, as one of many on a machine, the other members know what it removed, and the value stays unless they
+   * report its removal.
    */
   override fate (owner: string, change: Change, now: number): Fate {
     const { ring } = change
@@ -253,10 +257,11 @@ export class MovingLease extends NewOwnerLease {
  * which may not have heard of the change. So this member needs contact with both, or with the new owner alone once the
  * previous one has left.
  *
- * This also holds for an owner that was killed, although contact with it ends before the ring changes: 1. the owner
- * dies; 2. it is off the ring while it would still have had to wait for this member, so it has finished no removal
- * unnoticed; 3. the new owner, which this member is in contact with by then, notifies it of later removals. Otherwise
- * all members would fetch all their hot keys of that owner again at once.
+ * This also holds for an owner that was killed, although contact with it ends before the ring changes:
+ * 1. The owner dies.
+ * 2. It is off the ring before this member's lease ends, so it has finished no removal unnoticed.
+ * 3. The new owner is in contact with this member by then, and notifies it of later removals.
+ * So the copies stay. Otherwise all members would fetch all their hot keys of that owner again at once.
  */
 class TransferredLease extends NewOwnerLease {
   /** The contacts with the previous owners. */

@@ -293,8 +293,10 @@ export class PreviousValues {
   }
 
   /**
-   * Whether a new owner may have a value whatever its lease: that member checks its own removals. But 1. the key goes
-   * to B; 2. B removes it, and cannot notify this member; 3. C owns it, and asks here.
+   * Whether a new owner may have a value whatever its lease: that member checks its own removals. The exception:
+   * 1. The key goes to B.
+   * 2. B removes it, and cannot notify this member.
+   * 3. C owns it, asks here, and would get the removed value.
    */
   #mayHandTo (owner: string, key: string, now: number): boolean {
     const lease = this.#group.memory.describe(key, now, 'forOwner')?.lease

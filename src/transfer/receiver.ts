@@ -70,8 +70,10 @@ export class Receiver {
     if (check === undefined) return DEFERRED
     const group = id === 0 ? undefined : groupNamed(name)
     if (id !== 0 && group === undefined) throw new GroupNotFoundError(name)
-    // Replicas are taken whatever `copies` is here. Otherwise: 1. the owner hears of `copies: 2` first; 2. this member
-    // declines its replicas; 3. it hears of the setting too, and nobody offers them again
+    // Replicas are taken whatever `copies` is here. Otherwise:
+    // 1. The owner hears of `copies: 2` first.
+    // 2. This member declines its replicas.
+    // 3. It hears of the setting too, and nobody offers them again.
     const isReplica = role === 'replica'
     if (!isReplica) group?.sources.add(from, clock.now(), true)
     await untilFenceOpen(this.#context)
@@ -87,8 +89,9 @@ export class Receiver {
     const held = isReplica ? await this.#leases.renew(from, contact as Lease) : undefined
     const now = clock.now()
     const epoch = held?.epoch ?? 0
-    // 1. the values are read; 2. their keys go to another member, which removes them without notifying this one; 3. the
-    // keys come back
+    // 1. The values are read.
+    // 2. Their keys go to another member, which removes them without notifying this one.
+    // 3. The keys come back, and the removed values would be stored.
     const isUnchanged = ring === owners.current && lapses === fence.lapses && fence.isOpen(now)
     if (group === undefined || !isUnchanged || check !== this.checks.get(from) || (isReplica && held === undefined)) {
       return { ...DEFERRED, epoch }

@@ -2,8 +2,15 @@
 // that this member knows of. A member applies a removal when it hears of it, so what it holds afterwards is newer.
 // Removals that this member hears of later reach the value like any other.
 //
-//   1. A sends a value; 2. the key is removed, and B is notified; 3. the value arrives at B.
-//   1. B acknowledges a removal; 2. it owns the key now; 3. A, which has not been notified yet, sends the value.
+// A removal may overtake a value:
+// 1. A sends a value.
+// 2. The key is removed, and B is notified.
+// 3. The value arrives at B, which refuses it.
+//
+// Or it may reach the sender last:
+// 1. B acknowledges a removal.
+// 2. B becomes the key's owner.
+// 3. A has not been notified yet, and sends the value. B refuses it.
 //
 // Each PULL names the removals that the sender has not confirmed yet, and the answer says which of them it lacks. Those
 // are in doubt, and so are all that this member has heard of since it asked. Usually none is, and no value needs a

@@ -2,25 +2,32 @@
 //
 // Why a replica never brings back a removed value:
 //
-// (a) A removal is in progress when the owner dies. 1. The owner drops the value; 2. it dies before it has notified the
-//     holder. The removal is not complete: its caller finds the owner gone and asks the successor, which notifies all
-//     others, the holder too.
+// (a) A removal is in progress when the owner dies.
+//     1. The owner drops the value.
+//     2. It dies before it has notified the holder, so the removal is not complete.
+//     3. The caller finds the owner gone and asks the successor, which notifies all others, the holder too.
 // (b) A replica crosses a removal. The holder refuses it; see removal-check.ts.
-// (c) The holder is cut off. 1. The owner removes the value, and cannot notify the holder; 2. it waits until the
-//     holder's lease has ended; 3. the owner dies. So a replica counts for no longer than that lease. If there is
-//     contact again before 3., the holder asks the owner what was removed meanwhile. Otherwise it asks all other
-//     members after 3., since a member that made or acknowledged a removal knows of it, and answers nothing from memory
-//     meanwhile. A silent member may be dead as well; if it is not, the holder asks it before answering its requests.
+// (c) The holder is cut off.
+//     1. The owner removes the value, and cannot notify the holder.
+//     2. It waits until the holder's lease has ended.
+//     3. The owner dies, and the replica is stale.
+//     So a replica counts for no longer than that lease. If there is contact again before step 3, the holder asks the
+//     owner what was removed meanwhile. Otherwise it asks all other members after step 3, since a member that made or
+//     acknowledged a removal knows of it, and answers nothing from memory meanwhile. A silent member may be dead as
+//     well; if it is not, the holder asks it before answering its requests.
 // (d) The owner is frozen, and is declared dead when the lease has ended, or nearly: as in (c). When it wakes, it
 //     resyncs before it sends anything.
 // (e) A member joins and becomes the holder or the owner. The previous holder keeps its replicas until the ring has
 //     been stable for a minute: if the owner dies before the values have moved, the new owner finds them there.
-// (f) A machine dies with many members, which are found dead one after the other. 1. The owner is off the ring, and the
-//     next in line, which is dead as well, owns the key; 2. that one is off the ring too. It might have been alive in
-//     between, and have removed the value: the holder asks all others, as in (c).
+// (f) A machine dies with many members, which are found dead one after the other.
+//     1. The owner is off the ring. The next in line, which is dead as well, owns the key.
+//     2. That one is off the ring too.
+//     It might have been alive in between, and have removed the value: the holder asks all others, as in (c).
 // (g) The owner is silent, and not declared dead yet. A get wants the replica, whose lease may have ended: the holder
-//     asks all others, as in (c), and needs at least one answer. Otherwise: 1. there are only these two members; 2. the
-//     owner waits out the lease and completes a removal; 3. nobody reports it, because there is nobody.
+//     asks all others, as in (c), and needs at least one answer. Otherwise:
+//     1. There are only these two members.
+//     2. The owner waits out the lease, and completes a removal.
+//     3. Nobody is there to report it, and the holder serves the removed value.
 
 import { ReplicaLease, type Lease } from '../store/lease.js'
 import { within } from '../util/clock.js'
@@ -109,9 +116,11 @@ export class ReplicaLeases {
   }
 
   /**
-   * Ends the lease for a member's replicas, such as one that had given up its keys before it left. Otherwise: 1. its
-   * lease stays; 2. an hour later an owner falls silent; 3. the others are asked what was removed since the older of
-   * the two leases ended, which nobody remembers; 4. that owner's replicas are dropped.
+   * Ends the lease for a member's replicas, such as one that had handed over its keys before it left. Otherwise:
+   * 1. Its lease stays.
+   * 2. An hour later an owner falls silent.
+   * 3. The others are asked what was removed since the older of the two leases ended, which nobody remembers.
+   * 4. That owner's replicas are dropped.
    */
   end (owner: string): void {
     const held = this.#held.get(owner)

@@ -32,7 +32,7 @@ const PATIENCE = 60_000
 const HANDED_OVER = 5_000
 /**
  * Time limit for the one member whose answer decides: the first that a newcomer meets, and the replacement. In a deploy
- * processes stand still for half a second and more, and without that answer all members would move their values twice.
+ * processes stall for half a second and more, and without that answer all members would move their values twice.
  */
 const DECIDING_TIMEOUT = MAX_STANDSTILL
 /** Time limit for each of several members without a position: some may be frozen, as serverless functions are. */
@@ -93,8 +93,9 @@ export class Succession {
   }
 
   /**
-   * Whether this node may publish its record yet. If it did so too early: 1. it is announced with a position; 2. it
-   * turns out that it has none; 3. values have gone back and forth.
+   * Whether this node may publish its record yet. If it did so too early:
+   * 1. It is announced with a ring position, and values move to it.
+   * 2. It turns out to have none, and the values move back.
    */
   get mayBeAnnounced (): boolean {
     return this.#state !== 'alone'
@@ -166,8 +167,9 @@ export class Succession {
   async succeed (from: string, position: RingPosition): Promise<boolean> {
     if (!this.#isFor(from, position.weight)) return false
     await this.#take(position)
-    // 1. this node takes the position; 2. it begins to stop, or has stopped, and gives the position up; 3. the timer
-    //    would put it on the ring again
+    // 1. This node takes the position.
+    // 2. It begins to stop, or has stopped, and gives the position up.
+    // 3. The timer would put it on the ring again.
     if (this.#state !== 'leaves' && this.#startedAt !== Infinity) this.#takeOwnAfter(HANDED_OVER)
     return true
   }

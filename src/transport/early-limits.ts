@@ -86,7 +86,7 @@ export function limitNegotiation (stream: MessageStream, { isHandled, onExcess }
 
 /**
  * What is relied on of `libp2p` 3, besides the public interface: each of these methods negotiates a protocol on the
- * connection that it is given. Beside each is the public method that lists its choices.
+ * connection that it is given. Next to each is the public method that lists its choices.
  */
 const NEGOTIATIONS = [
   ['_encryptInbound', 'getConnectionEncrypters'],

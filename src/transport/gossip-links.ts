@@ -22,10 +22,11 @@ interface GossipLinksInit {
 }
 
 /**
- * 1. Two members have dialled each other, and have two connections; 2. the one that gossip goes over ends; 3. gossipsub
- * takes the peer for gone, and opens streams on new connections only. No news would pass between the two any more, as
- * long as the other connection lasts. So this class announces the remaining connection to gossipsub as if it were new,
- * which changes nothing if gossipsub still has its streams.
+ * Announces a remaining connection to gossipsub as if it were new, which changes nothing if gossipsub still has its
+ * streams. Otherwise:
+ * 1. Two members have dialled each other, and have two connections.
+ * 2. The one that carries their gossip ends.
+ * 3. gossipsub takes the peer for gone, and opens streams on new connections only. No gossip passes between the two.
  */
 export class GossipLinks {
   readonly #init: GossipLinksInit
@@ -55,9 +56,10 @@ export class GossipLinks {
   }
 
   /**
-   * 1. Six hours pass without a new stream to a connected peer, and libp2p forgets which protocols it has; 2. the peer
-   * goes; 3. gossipsub, which is notified by protocol, never hears of that, and keeps it in the mesh. So this method
-   * refreshes the records of connected peers.
+   * Refreshes the records of connected peers. Otherwise:
+   * 1. Six hours pass without a new stream to a connected peer, and libp2p drops the list of its protocols.
+   * 2. The peer disconnects.
+   * 3. gossipsub is notified by protocol, so it never hears of that, and keeps the peer in its mesh.
    */
   async #keepRecords (): Promise<void> {
     const {

@@ -58,7 +58,8 @@ function joining (connection: MessageStream): MessageStream {
  * of the close.
  */
 function withOwnDecoder (secured: SecuredConnection): SecuredConnection {
-  // 1. the end of the handshake and what follows it come at once; 2. that cannot be decrypted
+  // 1. The end of the handshake arrives together with further bytes.
+  // 2. Those cannot be decrypted. The connection closes, though the handshake reports success.
   if (secured.connection.status !== 'open') throw new StreamStateError('the connection closed as its handshake ended')
   replaceDecoder(secured.connection)
   return secured

@@ -19,7 +19,7 @@ const MIN_SECRET_BYTES = 8
  */
 const STRETCHING = { N: 2 ** 15, r: 8, p: 3, maxmem: 64 * 1024 * 1024 } as const
 const KEY_BYTES = 32
-/** The id only tells the few secrets in use apart. The prologue keeps strangers out. */
+/** The id only tells the few secrets in use apart. The prologue keeps unauthenticated peers out. */
 const ID_BYTES = 8
 
 /** A stretched secret. It opens the cluster as well as the secret does, so it is never shown either. */

@@ -28,8 +28,8 @@ export type Probed = typeof PROBED[number]
 const PROBED = ['gone', 'answers', 'silent'] as const
 
 /**
- * Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that was given up
- * is asked too.
+ * Asks a peer to ping another member, by its id. The answer is not about the peer itself, so a peer that is marked
+ * unreachable is asked too.
  */
 export const PROBE: Message<string, Probed> = {
   name: 'probe',

@@ -1,9 +1,10 @@
 // How a kind of request between members is declared, written and read. The other files of this folder declare the kinds
 // of each area. Only GET, with CANCEL and TRACE, is in wire/frames.ts instead: each of its keys is answered separately.
 //
-// To add a kind: 1. declare it; 2. answer it: `answerers.on(KIND, …)`, next to the other handlers of its area;
-// 3. ask: `peer.call(KIND, question)`. A member of version 0.2 ends the stream when it gets an unknown kind, so set
-// `isSince14`.
+// To add a kind:
+// 1. Declare it. A member of version 0.2 ends the stream when it gets an unknown kind, so set `isSince14`.
+// 2. Answer it with `answerers.on(KIND, …)`, next to the other handlers of its area.
+// 3. Send it with `peer.call(KIND, question)`.
 
 import { ProtocolViolationError } from '../../base/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
@@ -41,7 +42,7 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   readonly quota?: 'requests' | 'removals'
   /** Sent at once, however many requests wait for the peer: its answer may show whether they wait in vain. */
   readonly isUrgent?: true
-  /** Sent also to a peer that was given up, for it may be back. */
+  /** Sent also to a peer that is marked unreachable, for it may be back. */
   readonly reachesGivenUp?: true
   /** Waits, as a GET does, until this node has asked the peer for missed removals: the answer has values. */
   readonly awaitsCatchUp?: true

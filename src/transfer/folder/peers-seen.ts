@@ -15,9 +15,11 @@ export interface PeersSeenInit {
 }
 
 /**
- * The name of a file that says that the cluster has members elsewhere. 1. A process here meets one that has another
- * folder, and ends; 2. the next one here is alone for a moment, and stops; 3. the other one removes a value, and stops;
- * 4. a third one starts here, and nobody notifies it.
+ * The name of a file that says that the cluster has members elsewhere. Without it:
+ * 1. A process here meets one that has another folder, and ends.
+ * 2. The next one here is alone for a moment, and stops.
+ * 3. The other one removes a value, and stops.
+ * 4. A third one starts here. Nobody notifies it, and it restores the removed value.
  */
 const STRANGERS = 'strangers'
 
@@ -31,7 +33,7 @@ export class PeersSeen {
   readonly #met = new Map<string, true>()
   /** A member that does not share the folder. While no process runs here, it may start, remove a value, and stop. */
   #stranger: string | undefined
-  /** An earlier process has met a stranger, and this one has not run long enough to know that there is none now. */
+  /** An earlier process met a member without this folder, and this one has not run long enough to rule one out. */
   fearsStrangers = false
   /**
    * Members that have had weight 0 since they joined, such as scripts; at most MAX_MEMBERS. Once they are gone they
@@ -101,7 +103,7 @@ export class PeersSeen {
   }
 
   /**
-   * Deletes the file {@link STRANGERS}, unless this process has met a stranger. To be called when it has run long
+   * Deletes the file {@link STRANGERS}, unless this process has met such a member. Call it when it has run long
    * enough to have met any.
    */
   async settle (): Promise<void> {

@@ -2,10 +2,15 @@
 // a marker when it starts. When it stops gracefully, it replaces the marker with a shutdown record, which says what it
 // knew of the other members and of removals. Pure rules.
 //
-//   1. A and B stop; 2. C starts, takes the values of A over, removes one, and is killed; 3. D starts. A's values may
-//      be stale: only C knew.
-//   1. A stops, and B keeps running; 2. B removes a key, and stops; 3. both start again. B's removals show which of A's
-//      values are stale.
+// After a crash:
+// 1. A and B stop.
+// 2. C starts, takes the values of A over, removes one, and is killed.
+// 3. D starts. It cannot use A's values, because only C knew which are stale.
+//
+// After graceful stops:
+// 1. A stops, and B keeps running.
+// 2. B removes a key, and stops.
+// 3. Both start again. B's removals show which of A's values are stale.
 
 import { MISSED_MARGIN } from '../../util/constants.js'
 import { EVERY_GROUP, concerns, type Announced, type Ticket } from '../../rpc/wire/removal.js'
@@ -127,7 +132,8 @@ export class Judge {
 
   /** Another process is running, or was killed. */
   ofUnended (other: Run): Doubt {
-    // 1. a process removes a value, and is killed; 2. the next one has its id, and knows nothing of that
+    // 1. A process removes a value, and is killed.
+    // 2. The next one has its id, but knows nothing of that removal. So its report does not count.
     if (this.#init.runs.some(({ id, began }) => id === other.id && began > other.began)) return 'unknown'
     return this.#init.hasReported(other.id) ? undefined : 'unreported'
   }
@@ -154,8 +160,10 @@ export class Judge {
 }
 
 /**
- * 1. A network is split; 2. A starts on one side, and never hears of B on the other; 3. B removes a value that A has;
- *    4. both stop.
+ * 1. A network is partitioned.
+ * 2. A starts on one side, and never hears of B on the other.
+ * 3. B removes a value that A has.
+ * 4. Both stop, and A saves the removed value.
  *
  * @returns when a process began that ran at the same time as another one and never met it; undefined = it met that one,
  * or they ran at different times
@@ -215,14 +223,17 @@ export class Removed {
 }
 
 /**
- * A process has missed no removal of another one whose goodbye it heard. That is not every one that ended before it: 1.
- * a firewall refuses between the two, and the only member that reaches both leaves; 2. each takes the other for dead,
- * and removes something; 3. both stop.
+ * A process has missed no removal of another one whose goodbye it heard. That is not every one that ended before it:
+ * 1. A firewall refuses connections between the two, and the only member that reaches both leaves.
+ * 2. Each takes the other for dead, and removes something.
+ * 3. Both stop, and each has missed the other's removal.
  */
 function mayHaveMissed (run: EndedRun, { by, ago }: KnownRemoval): boolean {
-  // however old the removal is, and though that costs valid values: 1. B removes a key while A is apart; 2. C starts,
-  // and takes the value over from A, which leaves;
-  // 3. C stops before B has notified it of the removal; 4. B stops
+  // This holds however old the removal is, though that costs valid values. Otherwise:
+  // 1. B removes a key while A is cut off.
+  // 2. C starts, and takes the value over from A, which leaves.
+  // 3. C stops before B has notified it of the removal.
+  // 4. B stops. The next process restores the removed value that C has saved.
   if (by.ended >= run.ended || run.others.includes(by.id) || lostBefore(run, by) !== undefined) return true
   const unmet = unmetSince(run, by)
   // not what was removed before it began: under PM2 a process starts while another one writes, whose last clear() may

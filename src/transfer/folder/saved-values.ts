@@ -117,8 +117,10 @@ export class SavedValues {
   }
 
   /**
-   * If the marker cannot be written, this deletes the values of earlier processes. Otherwise: 1. the disk is full; 2.
-   * this process removes a value, and ends without a trace; 3. the next one finds the old value.
+   * If the marker cannot be written, this deletes the values of earlier processes. Otherwise:
+   * 1. The disk is full.
+   * 2. This process removes a value, and ends without a trace.
+   * 3. The next one restores the removed value.
    */
   async #mark (): Promise<void> {
     try {
@@ -275,8 +277,9 @@ export class SavedValues {
         }
         const ended = runs.flatMap(run => records.get(nameOfRun(run)) ?? [])
         let valid = await this.#validOf(runs, ended, reported)
-        // 1. a process removes a value, and is killed; 2. the next one has its id, and reports what it knows; 3. its
-        //    marker shows that it is another one
+        // 1. A process removes a value, and is killed.
+        // 2. The next one has its id, and reports what it knows.
+        // 3. Its marker shows that it is another process, so the runs must be judged again.
         if ((await this.#otherRuns()).some(run => !runs.some(known => nameOfRun(known) === nameOfRun(run)))) {
           valid = undefined
         }
