@@ -1,6 +1,6 @@
 // Creates, reconfigures and closes the groups of a node.
 
-import { TermsWatch } from '../cluster/terms-watch.js'
+import { warnOfDifferences } from '../cluster/terms-watch.js'
 import { storeSettings, type Groups } from '../cluster/store-groups.js'
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { Usage } from '../usage/usage.js'
@@ -10,6 +10,7 @@ import { HTTP_SERVER_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from '../base/errors.js'
 import { GroupHandle } from './group-handle.js'
 import { nameOption } from '../base/validation.js'
+import { deduplicated, warn } from '../util/warnings.js'
 import type { Cluster } from '../node/cluster.js'
 import type { Monitor } from '../observability/monitor.js'
 import type { NodeMemory } from '../store/node-memory.js'
@@ -33,7 +34,7 @@ interface NodeParts extends Pick<NodeContext, 'events' | 'clock' | 'random' | 'l
 
 export class GroupRegistry {
   readonly #node: NodeParts
-  readonly #terms = new TermsWatch()
+  readonly #warnOnce = deduplicated(warn)
 
   constructor (node: NodeParts) {
     const { settings, groups, cluster: { view } } = node
@@ -64,7 +65,7 @@ export class GroupRegistry {
   readonly #compareSettings = (): void => {
     const { settings, groups, cluster } = this.#node
     // a store copies the settings of its groups from the others, so there is nothing to compare
-    if (!settings.store) this.#terms.check(cluster.view, groups)
+    if (!settings.store) warnOfDifferences(cluster.view, groups, this.#warnOnce)
   }
 
   /** The groups that other members announce have changed. A store adopts their settings. */

@@ -36,7 +36,9 @@ import { GroupRegistry } from './group-registry.js'
 import { Lifecycle } from './lifecycle.js'
 import { memoize } from './memoize.js'
 import { settingsOf, type Settings } from './settings.js'
-import { booleanOption, numberOption, objectOption, optionsObject, signalOption, tagOption } from '../base/validation.js'
+import {
+  booleanOption, numberOption, objectOption, optionsObject, signalOption, tagOption
+} from '../base/validation.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { SavedValues } from '../transfer/folder/saved-values.js'
 import type { Group, GroupOptions, SignalOptions, Member } from '../base/types/group.js'

@@ -7,13 +7,13 @@ import { Search } from '../discovery/search.js'
 import type { NameCheck } from './name-check.js'
 import type { View } from './view.js'
 
-type Waiter = PromiseWithResolvers<void> & { readonly isDone: () => boolean }
+type ReadyWaiter = PromiseWithResolvers<void> & { readonly isDone: () => boolean }
 interface Observed { view: Pick<View, 'size'>, names: Pick<NameCheck, 'taken' | 'isPending'> }
 
 export class Readiness {
   readonly search: Search
   readonly #node: Observed
-  readonly #waiters = new Set<Waiter>()
+  readonly #waiters = new Set<ReadyWaiter>()
   #isCheckScheduled = false
 
   constructor (node: Observed, clock: Clock) {

@@ -1,30 +1,27 @@
 // Warns once for each group whose settings differ between members.
 
 import { show } from '../base/errors.js'
-import { warn } from '../util/warnings.js'
 import { announcedFormat } from './group-terms.js'
 import type { GroupTerms } from '../group/peers.js'
 import type { View } from './view.js'
+import type { Warn } from '../util/warnings.js'
 
-export class TermsWatch {
-  readonly #warned = new Set<string>()
-
-  /** To be called when a member announces a change, and when this node begins a group or changes its settings. */
-  check (view: View, groups: ReadonlyMap<string, { readonly terms: GroupTerms }>): void {
-    for (const [group, { terms }] of groups) {
-      for (const id of view.others()) {
-        if (this.#warned.has(group)) break
-        const there = view.ringOf(group).termsOf(id)
-        const found = there === undefined ? [] : differences(terms, there)
-        if (found.length === 0) continue
-        this.#warned.add(group)
-        warn(
-          'GROUPCACHE_SETTINGS_DIFFER',
-          `group ${show(group)} has other settings at member ${JSON.stringify(view.get(id)?.displayName)}` +
-          `, so results depend on which process owns a key: ${found.join('; ')}. ` +
-          'Give the group the same settings everywhere'
-        )
-      }
+/** @param warnOnce - gets the group as its subject */
+export function warnOfDifferences (
+  view: View, groups: ReadonlyMap<string, { readonly terms: GroupTerms }>, warnOnce: Warn
+): void {
+  for (const [group, { terms }] of groups) {
+    for (const id of view.others()) {
+      const there = view.ringOf(group).termsOf(id)
+      const found = there === undefined ? [] : differences(terms, there)
+      if (found.length === 0) continue
+      warnOnce(
+        'GROUPCACHE_SETTINGS_DIFFER',
+        `group ${show(group)} has other settings at member ${JSON.stringify(view.nameOf(id))}, so results depend on ` +
+          `which process owns a key: ${found.join('; ')}. Give the group the same settings everywhere`,
+        group
+      )
+      break
     }
   }
 }

@@ -56,7 +56,7 @@ export class Loads<V> {
    * Joins the load of a key, or starts it. The value is stored as owned, or as a fallback if another member owns it.
    * @param caller - stops waiting when it is aborted
    */
-  load (key: string, caller: Abortable, callback: OnResult, reason: LoadReason = NO_REASON): void {
+  load (key: string, caller: Abortable, callback: OnResult, reason: LoadReason): void {
     const flight = this.#group.loads.joinable(key) ?? this.#start(key, reason)
     if (flight.claim === undefined || this.#canLoad) flight.onAsked?.(reason.asker)
     if (reason.isCachedOnly !== true) flight.needsLoader = true

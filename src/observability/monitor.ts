@@ -2,7 +2,6 @@
 
 import { rootCauseOf, show } from '../base/errors.js'
 import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
-import { systemClock } from '../util/clock.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
 import { NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
@@ -26,14 +25,10 @@ export class Monitor {
   #isLeaving = false
 
   constructor (node: Monitored) {
-    const { settings, metrics } = node
+    const { settings, metrics, clock } = node
     this.#node = node
-    this.log = new OperatorLog({ ...settings, clock: systemClock })
-    this.figures = new NodeFigures({
-      ...node,
-      clock: systemClock,
-      onSample: groups => { this.log.groups(groups) }
-    })
+    this.log = new OperatorLog({ ...settings, clock })
+    this.figures = new NodeFigures(node, this.log)
     this.metrics = metrics && new NodeMetrics(metrics, this.figures, node)
   }
 

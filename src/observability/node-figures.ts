@@ -16,8 +16,9 @@ import type { Cluster } from '../node/cluster.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Figures, FiguresQuestion, GroupFigures, PastFigures } from '../rpc/wire/figures.js'
 import type { NodeMemory } from '../store/node-memory.js'
-import type { Clock } from '../util/clock.js'
-import type { Logger, Metrics } from '@libp2p/interface'
+import type { Metrics } from '@libp2p/interface'
+import type { NodeContext } from '../cluster/node-context.js'
+import type { OperatorLog } from './operator-log.js'
 
 /** A timer that is this many milliseconds late means that the process stalled. */
 const STALL = 1_000
@@ -43,21 +44,13 @@ const RUNTIME =
       ? `Deno ${process.versions.deno}`
       : `Node.js ${process.versions.node}`
 
-export interface Monitored {
+export interface Monitored extends Pick<NodeContext, 'groups' | 'clock' | 'log'> {
   cache: Pick<Groupcache, 'members' | 'safeDispatchEvent'>
   settings: { cluster: string, weight: number, log: GroupcacheLog | false | undefined }
-  groups: ReadonlyMap<string, CacheGroup<unknown>>
   memory: NodeMemory
   /** A function, because the cluster is built after its monitor. */
   cluster: () => Cluster
   metrics: Metrics | undefined
-  log: Logger
-}
-
-interface NodeFiguresInit extends Monitored {
-  clock: Clock
-  /** Called every few seconds with the figures of each group. */
-  onSample: (groups: readonly GroupReport[]) => void
 }
 
 type GroupReport = GroupStats & GroupFigures & RecentlyServed
@@ -69,7 +62,8 @@ export class NodeFigures {
   readonly day = new Day()
   /** Where this member's HTTP server listens. */
   httpAddress = ''
-  readonly #init: NodeFiguresInit
+  readonly #node: Monitored
+  readonly #log: OperatorLog
   readonly #timers: Timers
   readonly #startedAt: number
   readonly #recent = new WeakMap<CacheGroup<unknown>, Recent>()
@@ -86,11 +80,12 @@ export class NodeFigures {
   readonly #delays = new Float64Array(TICKS)
   #rss = 0
 
-  constructor (init: NodeFiguresInit) {
-    this.#init = init
-    this.#timers = new Timers(init.clock)
-    this.#startedAt = this.#sampledAt = init.clock.now()
-    this.events = new MemberEvents(init.clock)
+  constructor (node: Monitored, log: OperatorLog) {
+    this.#log = log
+    this.#node = node
+    this.#timers = new Timers(node.clock)
+    this.#startedAt = this.#sampledAt = node.clock.now()
+    this.events = new MemberEvents(node.clock)
   }
 
   start (): void {
@@ -107,7 +102,7 @@ export class NodeFigures {
 
   /** Answers a member whose live page is open. */
   report ({ past, news = false, day = false, keys }: FiguresQuestion): Figures {
-    const { groups, memory, cluster, clock } = this.#init
+    const { groups, memory, cluster, clock } = this.#node
     const { usage, events } = this
     const now = clock.now()
     this.#watchedUntil = now + WATCHED_FOR
@@ -157,7 +152,7 @@ export class NodeFigures {
 
   /** The figures of each of the application's groups. @param isSample - they become a baseline of the recent counts */
   groups (isSample = false): GroupReport[] {
-    const now = this.#init.clock.now()
+    const now = this.#node.clock.now()
     return this.#cached.map(group => {
       const figures = figuresOf(group)
       const recent = this.#recent.get(group) ?? new Recent(this.#sampledAt)
@@ -170,7 +165,7 @@ export class NodeFigures {
 
   /** The application's groups, without those by which HTTP servers talk to each other. */
   get #cached (): Array<CacheGroup<unknown>> {
-    return [...this.#init.groups.values()].filter(({ name }) => !HTTP_SERVER_GROUPS.includes(name))
+    return [...this.#node.groups.values()].filter(({ name }) => !HTTP_SERVER_GROUPS.includes(name))
   }
 
   /**
@@ -178,18 +173,18 @@ export class NodeFigures {
    * @param due - when a timer should have fired
    */
   #checkStall (due: number): void {
-    const { clock, groups } = this.#init
+    const { clock, groups } = this.#node
     if (clock.now() - due < STALL) return
     for (const group of groups.values()) group.times.flow.restartWait(clock.now())
   }
 
   /** Runs every SAMPLE_INTERVAL. @param count - of the samples since the start */
   #sample (count: number): void {
-    const { clock, memory, onSample } = this.#init
+    const { clock, memory } = this.#node
     const { waits } = this.usage
     const groups = this.groups(true)
     const at = this.#sampledAt = clock.now()
-    onSample(groups)
+    this.#log.groups(groups)
     if (this.#slow.push(waits.slow) > RECENT_SAMPLES) this.#slow.shift()
     if (count % SAMPLES_PER_RECORD === 0) {
       const record = { ...totalOf({ groups }), cached: memory.bytes, waits: waits.counts(), at }
@@ -209,7 +204,7 @@ export class NodeFigures {
 
   /** Samples the event loop's delay and the hottest keys, until no page has asked for WATCHED_FOR. */
   #watch (): void {
-    const { clock } = this.#init
+    const { clock } = this.#node
     const due = this.#tickDue = clock.now() + TICK
     if (this.#ticks++ % TICKS === 0) this.usage.watch()
     this.#timers.after(TICK, () => {
