@@ -29,7 +29,7 @@ const CLIENT_PATIENCE = 300
  */
 type Testimony = 'witness' | 'frozen' | 'absent'
 
-type Ask = (id: string, timeout: number) => Promise<CaughtUp>
+type AskMember = (id: string, timeout: number) => Promise<CaughtUp>
 
 export class Resync {
   readonly fence: ReadFence
@@ -140,7 +140,7 @@ export class Resync {
    *
    * @param since - when this process froze. If it did not, every member that answers is a witness
    */
-  async #askAll (ask: Ask, since = Infinity): Promise<void> {
+  async #askAll (ask: AskMember, since = Infinity): Promise<void> {
     const testimonies = await Promise.all(this.#ports.view.others().map(async (id): Promise<Testimony> => {
       const outcome = await this.#insist(id, ask)
       if (outcome === 'absent' || outcome.witnessSince > since) return 'absent'
@@ -157,7 +157,7 @@ export class Resync {
    * 2. The other declares it dead, and cuts their connections.
    * 3. It wakes, and the first questions are lost with those connections.
    */
-  async #insist (id: string, ask: Ask): Promise<CaughtUp | 'absent'> {
+  async #insist (id: string, ask: AskMember): Promise<CaughtUp | 'absent'> {
     const { clock, network, log } = this.#ports
     const end = clock.now() + CATCH_UP_TIMEOUT
     for (let ms = RETRY_PAUSE.first; ; ms = Math.min(2 * ms, RETRY_PAUSE.max)) {

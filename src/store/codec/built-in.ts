@@ -7,10 +7,10 @@ import { ofProcess } from '../../util/of-process.js'
 import { isPlain, minBytes } from './plain.js'
 import { SizeBudget } from './size-budget.js'
 import type { Codec } from '../../base/types/group.js'
-import type { Report } from './kinds.js'
+import type { ReportLoss } from './kinds.js'
 
 /** Like `encode`, but reports how instances of classes were converted, and throws once the budget is exceeded. */
-type Encode<V> = (value: V, report: Report, budget: SizeBudget) => Uint8Array
+type Encode<V> = (value: V, report: ReportLoss, budget: SizeBudget) => Uint8Array
 type Decode<V> = (bytes: Uint8Array) => V
 
 interface Traits {
@@ -56,7 +56,7 @@ export function formatOf<V> (codec: Codec<V>): string {
   return traitsOf(codec)?.format ?? codec.format ?? ''
 }
 
-export function encodeWith<V> (codec: Codec<V>, value: V, report: Report, budget: SizeBudget): Uint8Array {
+export function encodeWith<V> (codec: Codec<V>, value: V, report: ReportLoss, budget: SizeBudget): Uint8Array {
   const encode = traitsOf(codec)?.encode as Encode<V> | undefined
   return encode === undefined ? codec.encode(value) : encode(value, report, budget)
 }

@@ -15,7 +15,7 @@ import { MAX_DEPTH, VIEWS, WHOLE, isPlainList, isPlainText, minBytes } from './p
 import type { SizeBudget } from './size-budget.js'
 
 /** Receives a note on how an instance of a class was converted. */
-export type Report = (what: string) => void
+export type ReportLoss = (what: string) => void
 
 const ERRORS = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError]
 /** Marks a function or symbol inside an instance of a class: it is skipped. */
@@ -43,7 +43,7 @@ addExtension({
  * @throws TypeError that names a part that holds no data, and where it is
  * @throws RangeError as soon as the budget is exceeded
  */
-export function toPlain (value: unknown, classes: Classes, budget: SizeBudget, report: Report): unknown {
+export function toPlain (value: unknown, classes: Classes, budget: SizeBudget, report: ReportLoss): unknown {
   budget.bytes = 0
   return new Writer(classes, budget, report).write(value)
 }
@@ -62,7 +62,7 @@ const VISITS_PER_OBJECT = 10
 class Writer {
   readonly #classes: Classes
   readonly #budget: SizeBudget
-  readonly #report: Report
+  readonly #report: ReportLoss
   #circularReferences = 0
   #deepVisits = 0
   readonly #deepObjects = new Set<object>()
@@ -77,7 +77,7 @@ class Writer {
    */
   #instances = 0
 
-  constructor (classes: Classes, budget: SizeBudget, report: Report) {
+  constructor (classes: Classes, budget: SizeBudget, report: ReportLoss) {
     this.#classes = classes
     this.#budget = budget
     this.#report = report

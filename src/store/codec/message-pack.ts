@@ -4,7 +4,7 @@ import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr/pack'
 import { hash32 } from '../../ring/hash-ring.js'
 import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { builtIn } from './built-in.js'
-import { fromPlain, toPlain, type Report } from './kinds.js'
+import { fromPlain, toPlain, type ReportLoss } from './kinds.js'
 import { isPlain, isPlainlyRead } from './plain.js'
 import type { SizeBudget } from './size-budget.js'
 import type { Classes } from './classes.js'
@@ -37,7 +37,7 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
   const unpackr = new Unpackr(options)
   // a process that only reads needs no encoder
   let packr: Packr | undefined
-  const encode = (value: V, report: Report, budget: SizeBudget): Uint8Array => {
+  const encode = (value: V, report: ReportLoss, budget: SizeBudget): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
     const plain = isPlain(value, budget) ? value : toPlain(value, classes, budget, report)
