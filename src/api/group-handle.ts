@@ -148,8 +148,10 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     const { clock } = group
     const begunAt = clock.now()
-    // ask for the age first. Else: 1. a stale value is answered; 2. the owner renews it; 3. the owner reports the age
-    // of the new value
+    // Ask for the age first. Otherwise:
+    // 1. The get returns a stale value.
+    // 2. The owner reloads it.
+    // 3. The owner reports the age of the new value, so the stale one seems young.
     const before = group.mayAnswerStale ? ageOf(group, key) : undefined
     const report: GetReport = {}
     const value = await this.#getReported(key, options, report)

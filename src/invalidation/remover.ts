@@ -303,8 +303,10 @@ export class Remover {
   async #notifyRest (owner: string, answer: Promise<number>, announced: Announced): Promise<void> {
     const { view } = this.#ports
     const digest = await answer
-    // as the owner, this node has notified everybody, unless it has no digest: 1. the owner notifies this node; 2. it
-    // dies before it has notified another member; 3. this node owns the key, and has notified nobody
+    // As the owner, this node has notified everybody, unless it has no digest:
+    // 1. The owner notifies this node.
+    // 2. It dies before it has notified another member.
+    // 3. This node owns the key, and has notified nobody. It does so below.
     if (owner === view.self && digest !== NO_DIGEST) return
     const members = view.others()
     const applying = this.#applyHere(announced)
