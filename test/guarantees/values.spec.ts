@@ -148,7 +148,7 @@ describe('values:', () => {
     const rows = Array.from({ length: 20_000 }, () => row([]))
     for (const codec of [messagePack(), json()]) {
       const { b } = await cluster.group<unknown>({ codec, maxValueBytes: 50_000 })
-      for (const value of [graph, rows, [new Map(), graph], [new Map(), rows]]) {
+      for (const value of [graph, rows, [new Map(), graph], [new Map(), rows], { toJSON: () => graph }]) {
         reads = 0
         expect(await rejection(b.set(key, value))).to.be.instanceOf(ValueTooLargeError)
         expect(reads).to.be.below(3_000)

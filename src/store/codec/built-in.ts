@@ -4,7 +4,7 @@ import { markAsUntransferable } from 'node:worker_threads'
 import { DEFAULT_FORMAT, MAX_PACKED_BYTES } from '../../util/constants.js'
 import { show } from '../../base/errors.js'
 import { ofProcess } from '../../util/of-process.js'
-import { isPlain, minBytes } from './plain.js'
+import { measureJson } from './json-size.js'
 import { SizeBudget } from './size-budget.js'
 import type { Codec } from '../../base/types/group.js'
 import type { ReportLoss } from './kinds.js'
@@ -113,15 +113,8 @@ export function bytes (): Codec<Uint8Array> {
 export function json<V> (): Codec<V> {
   return builtIn('json', {
     encode (value, _report, budget) {
-      const count = (name: string, part: unknown): unknown => {
-        // the indexes of an array are not written
-        if (part !== undefined) budget.spend(minBytes(part) + (isNaN(Number(name)) ? name.length : 0))
-        return part
-      }
-      // a replacer makes JSON.stringify several times slower, so plain data is measured beforehand
-      const replacer = isPlain(value, budget) ? undefined : count
-      budget.bytes = 0
-      const text = JSON.stringify(value, replacer) as string | undefined
+      measureJson(value, budget)
+      const text = JSON.stringify(value) as string | undefined
       if (text === undefined) throw new TypeError(`JSON has no form for ${typeof value}`)
       // MessagePack writes the numbers 48 to 57 as the byte of a digit: a member that reads it would take 5 for 53
       return Buffer.from(text.length === 1 ? `${text} ` : text)

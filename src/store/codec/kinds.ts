@@ -147,8 +147,9 @@ class Writer {
   }
 
   #unlisted (value: { toJSON?: unknown }): unknown {
-    const hasKind = types.isMap(value) || types.isSet(value) || isError(value)
-    if (typeof value.toJSON !== 'function' || hasKind) return this.#within(value)
+    if (typeof value.toJSON !== 'function' || types.isMap(value) || types.isSet(value) || isError(value)) {
+      return this.#within(value)
+    }
     this.#note(value, 'the result of its toJSON()')
     const json = (value.toJSON as (key: string) => unknown)(this.#path.at(-1)?.replace(/^\.|^\[|\]$/g, '') ?? '')
     if (json === value) throw this.#refusal('has a toJSON() that returns the object itself')
@@ -164,6 +165,8 @@ class Writer {
 
   /** Writes an object that has no parts to visit, such as a Date; undefined = it is not such an object. */
   #whole (value: object): unknown {
+    // each check below is a call into Node.js
+    if (Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype) return undefined
     if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) this.#budget.spend(value.byteLength)
     if (ArrayBuffer.isView(value)) return this.#view(value)
     if (types.isDate(value)) return this.#as('Date', value, new Date(value.getTime()))
@@ -206,7 +209,7 @@ class Writer {
 
   #list (parts: readonly unknown[]): unknown[] {
     // map() would call the constructor of a subclass
-    return Array.from(parts, (part, index) => {
+    return [...parts].map((part, index) => {
       const written = this.#part(`[${index}]`, part)
       return written === LEFT_OUT ? null : written
     })

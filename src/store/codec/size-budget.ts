@@ -12,7 +12,7 @@ export class SizeBudget {
   /** A lower bound of the encoded size so far. */
   bytes = 0
   readonly #limit: number
-  readonly #largeParts = new Map<object, { bytes: number, written: unknown }>()
+  #largeParts: Map<object, { bytes: number, written: unknown }> | undefined
 
   constructor (limit = DEFAULT_LIMIT) {
     this.#limit = limit
@@ -37,12 +37,12 @@ export class SizeBudget {
   /** Call this after walking a part. @param before - {@link bytes} when that walk began */
   remember (part: object, written: unknown, before: number): void {
     const bytes = this.bytes - before
-    if (bytes >= LARGE_PART_BYTES) this.#largeParts.set(part, { bytes, written })
+    if (bytes >= LARGE_PART_BYTES) (this.#largeParts ??= new Map()).set(part, { bytes, written })
   }
 
   /** Counts a remembered part again. @returns its written form, or undefined if the part has to be walked */
   reuse (part: object): unknown {
-    const known = this.#largeParts.size === 0 ? undefined : this.#largeParts.get(part)
+    const known = this.#largeParts?.get(part)
     if (known !== undefined) this.spend(known.bytes)
     return known?.written
   }
