@@ -10,13 +10,17 @@ import type { Parsed, Shell } from './command.js'
  */
 const ASSIGNMENT =
   /^\s*(?:export\s+)?([\w.-]+)[\t\p{Zs}]*=[\t\p{Zs}]*(?:(["'`])((?:(?!\2)[^])*)\2(?=\s*(?:#|$))|([^#\r\n]*))/gmu
-/**
- * What an env file has and a generated password lacks, though it may contain `=`: the word `export`, a name in capitals
- * with an underscore, a name that ends with a word for a secret, or a quoted value.
- */
+/** What an env file has and a generated password lacks, though it may contain `=`. */
 const ENV_FILE = [
-  /^\s*(?:export\s.*=|[A-Z][A-Z\d]+(?:_[A-Z\d]{2,})+\s*=|\w+\s*=\s*(["']).*\1$)/m,
-  /^\s*(?:\w*(?:secret|token|password)|(?:\w+_)?key)\s*=/im
+  // the word `export`, a blank next to `=`, or a quoted value
+  /^\s*(?:export\s.*=|\w+(?: +=|= +\S|=(["']).*\1(?:\s|$)))/m,
+  // a name such as K8S_AUTH, cache_auth or CACHEAUTH
+  /^\s*(?:[A-Z][A-Z\d]+(?:_[A-Z\d]{2,})+|[a-z]{3,}(?:_[a-z]{3,})+)\s*=/m,
+  /^[A-Z]{6,}=(?!=)/,
+  // a name that ends with a word for a secret
+  /^\s*(?:\w*(?:secret|token|pass(?:word|phrase)?)|(?:\w+_)?(?:key|psk))\s*=/im,
+  // a word, and a value in hex, base64 or words: a generator that uses `=` uses other symbols too
+  /^(?:[A-Z]?[a-z]{3}|[A-Z]{3})\w*=[\w.+/-]{12,}=*(?:\s|$)/
 ]
 const OWN_VARIABLE = /GROUPCACHE_(?:SECRET|TOKEN)/i
 

@@ -115,6 +115,7 @@ describe('groupcache serve', () => {
       'SENTRY_DSN= \nGROUPCACHE_SECRET=the-real-secret\nNOTE="two\nGROUPCACHE_SECRET=lines"',
       '# ours\r\nCACHE_SECRET=the-real-secret\r\n  # until May\r\n',
       'GROUPCACHE_SECRET=the-real-secret # until May',
+      'cachepw=the-real-secret', 'clusterKey=the-real-secret # ours', 'pw = the-real-secret',
       'export K8S_SECRET = \'the-real-secret\'',
       'A=\n  # GROUPCACHE_SECRET=old\nGROUPCACHE_SECRET="the-real-secret"\nGROUPCACHE_TOKEN=the-real-token'
     ]
@@ -126,7 +127,7 @@ describe('groupcache serve', () => {
 
   it('refuses a secret file that is a template which was not filled in', async () => {
     const templates = [
-      'GROUPCACHE_SECRET=', 'GROUPCACHE_SECRET=""', 'export cache_secret=\n', 'CACHE_SECRET= # fill in',
+      'GROUPCACHE_SECRET=', 'GROUPCACHE_SECRET=""', 'export cache_secret=\n', 'CACHE_SECRET= # fill in', 'cache_auth=',
       '# put the secret here', '#GROUPCACHE_SECRET=commented-out', 'GROUPCACHE_SECRET= \nOTHER=something-else'
     ]
     for (const file of templates) {
