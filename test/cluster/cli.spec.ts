@@ -108,6 +108,7 @@ describe('the command line', () => {
       [`status -u ${closed.url}`, 2, 'cannot be reached: ECONNREFUSED'],
       [`clear users -u ${other.url}`, 2, 'is not the HTTP server of a groupcache member'],
       [`check -u ${await streaming(['failed', 'broken'])}`, 2, 'has no figures: broken'],
+      [`top -u ${await streaming(['failed', 'broken'])}`, 1, 'has no figures: broken'],
       [`status -u ${url.replace('//', `//joe:${TOKEN}@`)}`, 2, 'without a user or password'],
       [`status -u redis://joe:${TOKEN}@127.0.0.1`, 2, 'got "redis://…@127.0.0.1"'],
       ['remove --tag t', 2, 'a token is needed', ''],
@@ -149,7 +150,7 @@ describe('the command line', () => {
   it('gives up on a stream of events that stays silent', async () => {
     const shell = { env: {}, signal: new AbortController().signal } as Shell
     const client = await clientOf({ flags: { url: await streaming() }, args: [] }, shell)
-    expect((await rejection(client.snapshots(50).next())).message).to.include('no response within 0.05 s')
+    expect((await rejection(client.snapshots(50, 2).next())).message).to.include('no response within 0.05 s')
   })
 
   it('top draws ten steady minutes as a flat line', async () => {

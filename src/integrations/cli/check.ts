@@ -24,7 +24,7 @@ export const check: Command = {
   async run (parsed, shell) {
     const client = await clientOf(parsed, shell)
     let snapshots = 0
-    for await (const { name, displayName, cluster, members, whole: { verdict } } of client.snapshots(TIMEOUT)) {
+    for await (const { name, displayName, cluster, members, whole: { verdict } } of client.snapshots(TIMEOUT, 2)) {
       if (++snapshots < MAX_SNAPSHOTS && members.some(isUndecided)) continue
       const states = members.map(({ name, state, findings }) => ({ name, state, findings }))
       const heading = `${verdict.title}: cluster ${escaped(cluster)}, seen by ${escaped(displayName)}`

@@ -66,8 +66,11 @@ export class Client {
   /**
    * Yields a snapshot of the cluster each second, until the command is interrupted.
    * @param timeout - for the whole stream
+   * @param exitCode - for a member that has no figures
    */
-  async * snapshots (timeout: number, onHistory?: (history: HistoryColumns) => void): AsyncGenerator<ClusterSnapshot> {
+  async * snapshots (
+    timeout: number, exitCode: CliError['exitCode'], onHistory?: (history: HistoryColumns) => void
+  ): AsyncGenerator<ClusterSnapshot> {
     const signal = this.#signalFor(timeout)
     const response = await this.request('v1/cluster', { signal }, timeout)
     let ending = new CliError(`${this.url} has closed the connection`, 1)
@@ -76,7 +79,7 @@ export class Client {
         if (event === 'look') yield data as ClusterSnapshot
         if (event === 'history') onHistory?.(data as HistoryColumns)
         if (event === 'failed') {
-          ending = new CliError(`${this.url} has no figures: ${String(data)}`)
+          ending = new CliError(`${this.url} has no figures: ${String(data)}`, exitCode)
           break
         }
       }

@@ -46,7 +46,7 @@ export const top: Command = {
     }, 1_000)
     const stopKeys = shell.onKey?.(key => { if (key === 'q') quitting.abort() })
     try {
-      for await (const snapshot of client.snapshots(Infinity, history => { samples = samplesOf(history) })) {
+      for await (const snapshot of client.snapshots(Infinity, 1, history => { samples = samplesOf(history) })) {
         samples = withSample(samples, snapshot.whole)
         const text = json === true ? JSON.stringify(snapshot) : screenOf(snapshot, samples, shell.rows?.())
         last = { snapshot, text, at: performance.now() }
