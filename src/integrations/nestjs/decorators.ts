@@ -2,8 +2,8 @@
 
 /* eslint-disable @typescript-eslint/no-explicit-any -- a decorator's options cannot infer types from its method */
 
+import { InvalidParametersError } from '@libp2p/interface'
 import { Inject, Optional } from '@nestjs/common'
-import { refuse } from '../../base/validation.js'
 import { CACHED_METHODS, GROUPCACHE, METHOD_CACHE, MethodCache, cachedMethodsOf } from './method-cache.js'
 import type { MemoizeOptions } from '../../index.js'
 import type { Method, Provider } from './method-cache.js'
@@ -40,7 +40,9 @@ export function RemovesTags (tags: readonly string[] | ((...args: any[]) => read
   return (prototype, _property, descriptor) => {
     wrap(prototype, descriptor, async ({ cache }, self, args, method) => {
       const removed = typeof tags === 'function' ? tags(...args) : tags
-      if (!Array.isArray(removed)) refuse('@RemovesTags', 'an array of tags', typeof removed)
+      if (!Array.isArray(removed)) {
+        throw new InvalidParametersError(`@RemovesTags: expected an array of tags, got ${typeof removed}`)
+      }
       const result = await method.apply(self, args)
       await Promise.all(removed.map((tag: string) => cache.removeByTag(tag)))
       return result
@@ -55,7 +57,7 @@ function wrap (
   withCache: (methods: MethodCache, self: Provider, args: unknown[], method: Method) => unknown
 ): void {
   if (typeof descriptor?.value !== 'function' || typeof prototype !== 'object') {
-    refuse('decorator', 'a method that is not static', prototype)
+    throw new InvalidParametersError('decorator: expected an instance method, got a static method or a property')
   }
   const method = descriptor.value as Method
   // a proxy keeps the method's name and length
