@@ -5,8 +5,8 @@ import { isSignal } from '../base/validation.js'
 import { isPlainList } from '../store/codec/plain.js'
 import { firstOf } from '../util/abort-signal.js'
 
-/** Finds the use of a private field in the source of a class, also after TypeScript, Babel, SWC or esbuild. */
-const PRIVATE_FIELD = /\.#|_class_?private_?field|__private/i
+/** Finds private data in the source of a class: a field, also after TypeScript, Babel, SWC or esbuild; or a WeakMap. */
+const PRIVATE_FIELD = /\.#|_class_?private_?field|__private|\.get\(this\)/i
 
 type Class = (new () => unknown) & { prototype: object }
 

@@ -5,7 +5,8 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { UnknownArgumentsError, show } from '../base/errors.js'
-import { functionOption, objectOption, oneOf, refuse, tagsOption } from '../base/validation.js'
+import { functionOption, oneOf, optionsObject, refuse, tagsOption } from '../base/validation.js'
+import { GROUP_OPTIONS, type MemoizedFunction } from '../group/settings.js'
 import { warnOnce } from '../util/warnings.js'
 import { GroupHandle } from './group-handle.js'
 import { copyOf, signalOf } from './memoize-arguments.js'
@@ -13,8 +14,9 @@ import { KeyEncoder, decodeArguments, shortened } from './memoize-key.js'
 import type { GroupOptions, LoadContext } from '../base/types/group.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
 import type { Maker } from '../group/claimant.js'
-import type { MemoizedFunction } from '../group/settings.js'
 import type { GroupRegistry } from './group-registry.js'
+
+const OPTIONS = ['key', 'tags', 'errors', ...GROUP_OPTIONS] as Array<keyof MemoizeOptions<unknown[], unknown>>
 
 /** See Groupcache.memoize. */
 export function memoize<V> (
@@ -24,7 +26,7 @@ export function memoize<V> (
   options: MemoizeOptions<unknown[], V> = {}
 ): Memoized<unknown[], V> {
   functionOption('fn', fn)
-  const { tags, ttl, key: customKey, errors: errorsOption, ...rest } = objectOption('options', options)
+  const { tags, ttl, key: customKey, errors: errorsOption, ...rest } = optionsObject('options', options, OPTIONS)
   for (const loader of ['load', 'loadMany'] as const) {
     if ((rest as GroupOptions<V>)[loader] !== undefined) {
       refuse('options', 'no loader, because the memoized function is the loader', loader)

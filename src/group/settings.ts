@@ -57,7 +57,7 @@ export interface GroupSettings<V> {
   copies: 1 | 2
 }
 
-const KNOWN: ReadonlyArray<keyof GroupOptions<unknown>> = [
+export const GROUP_OPTIONS: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'load',
   'loadMany',
   'maxBatch',
@@ -84,7 +84,7 @@ const KNOWN: ReadonlyArray<keyof GroupOptions<unknown>> = [
  * @throws InvalidParametersError naming the option, what was expected and what came
  */
 export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false): GroupSettings<V> {
-  const known = optionsObject<GroupOptions<V>>('group options', options, KNOWN)
+  const known = optionsObject<GroupOptions<V>>('group options', options, GROUP_OPTIONS)
   if (known.load !== undefined && known.loadMany !== undefined) {
     throw new InvalidParametersError('loadMany: expected one loader, got load and loadMany')
   }

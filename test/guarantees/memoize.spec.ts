@@ -149,6 +149,7 @@ describe('a memoized function', () => {
       [{ where: [{ name () {} }] }, / at where\.0\.name: .*got a function/],
       [{ price: { [Symbol('gt')]: 5 } }, / at price: .*got a symbol/],
       [new (class Money { unit = 'USD'; #cents = 1; get cents (): number { return this.#cents } })(), /of Money/],
+      [new (class Price { unit = 'USD'; cents (): unknown { return new WeakMap().get(this) } })(), /of Price/],
       [new WeakMap(), /got an instance of WeakMap/],
       [Object.create({ inherited: 1 }), /got an instance of Object/],
       [[new (class Id { id = 1 })(), new (class Id { id = 1; check (): void {} })()], /a second class/],
@@ -301,7 +302,7 @@ describe('a memoized function', () => {
     expect(() => cache.memoize(fn as never, fn)).to.throw(/^group name: expected/)
     expect(() => cache.memoize('fn', fn, { load: fn } as never)).to.throw(/expected no loader.*got "load"/)
     expect(() => cache.memoize('fn', fn, { tags: 'tag' as never })).to.throw(/^tags: expected an array/)
-    expect(() => cache.memoize('fn', fn, { tll: 1 } as never)).to.throw(/got "tll"/)
+    expect(() => cache.memoize('fn', fn, { tag: [] } as never)).to.throw(/did you mean `tags`.*got "tag"/)
     const first = cache.memoize('fn', fn)
     expect(() => cache.memoize('fn', fn)).to.throw().with.property('name', 'DuplicateGroupError')
     cache.memoize('fn', () => 'new', { replace: true })
