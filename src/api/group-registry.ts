@@ -151,6 +151,7 @@ export class GroupRegistry {
         if (!group.isOnlyNamed || group.makesValues) return
         group.makesValues = true
         cluster.announceGroups()
+        this.#compareSettings()
       }
     })
   }

@@ -37,7 +37,10 @@ function differences (own: GroupTerms, other: GroupTerms): string[] {
   const found = compared
     .filter(name => own[name] !== other[name])
     .map(name => `${name} is ${own[name]} here and ${other[name]} there`)
-  if (announcedFormat(own.format) !== other.format) {
+  // a script that names a group only to remove from it needs neither its codec nor its classes. Loaders own the keys
+  const isScript = (own.hasLoader || other.hasLoader) &&
+    [own, other].some(({ isOnlyNamed, makesValues }) => isOnlyNamed === true && makesValues !== true)
+  if (!isScript && announcedFormat(own.format) !== other.format) {
     found.push(`codec writes ${show(own.format)} here and another format there`)
   }
   return found

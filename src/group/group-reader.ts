@@ -186,7 +186,7 @@ export class GroupReader<V> {
     const { bytes, ttl, tags, loadTime } = value
     if (loadTime !== undefined) group.times.took(loadTime)
     if (value.format !== encoder.format && !encoder.acceptFormat(value.format)) {
-      return { flight, err: new Error(`${member} writes values of this group in another format`), isFinal: true }
+      return { flight, err: new Error(`${member} has another \`codec\` or other \`classes\``), isFinal: true }
     }
     // Check the owner again. Otherwise:
     // 1. The ring changes.
@@ -359,7 +359,7 @@ export class GroupReader<V> {
       if (earlier !== undefined && ring.loadedUnder(key) !== undefined) {
         if (isLoadFailure(earlier)) throw earlier
         const { peerId, displayName } = this.group.member(ring.owner(key) ?? peers.self)
-        throw new OwnerUnreachableError({ group: name, key, peerId, displayName, cause: earlier })
+        throw new OwnerUnreachableError({ ...this.group.subject(key), peerId, displayName, cause: earlier })
       }
       if (flight.isCounted) counts.misses++
       flight.settle(NOTHING)

@@ -131,7 +131,7 @@ export class GroupState<V> {
 
   /** How an error names a key. */
   subject (key: string): KeyErrorInit {
-    return { group: this.name, key, isPrivate: this.isMemoized }
+    return { group: this.name, key, isPrivate: this.isMemoized || this.ring.memoized !== undefined }
   }
 
   /** Whether a value may be answered after its ttl. */

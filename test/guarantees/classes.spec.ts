@@ -7,6 +7,8 @@ import assert from 'node:assert/strict'
 import { CodecError, json } from '../../src/index.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { sleep } from '../support/virtual-time.js'
+import { warningsOf } from '../support/warnings.js'
 
 class User {
   passwordHash = 'hash'
@@ -56,6 +58,20 @@ describe('the option classes', () => {
         assert.deepEqual([await a.get(key), await b.get(key)], [new User(), new User().toJSON()])
       }
     }
+  })
+
+  it('is not needed to remove values, and a get without it names the option but no arguments', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const warnings = await warningsOf('GROUPCACHE_SETTINGS_DIFFER', async () => {
+      const user = cluster.member('a').memoize('user', (_name: string) => new User(), { classes: [User, Posts] })
+      const group = cluster.member('b').group('user')
+      await sleep(2_000)
+      await user('hunter')
+      expect((await rejection(group.get('"hunter"'))).message).to.include('`classes`').and.not.include('hunter')
+      await group.remove('"hunter"')
+      expect(user.group.peek('"hunter"')).to.equal(undefined)
+    })
+    expect(warnings).to.deep.equal([])
   })
 
   it('refuses an instance whose private fields would be lost', async () => {
