@@ -1,5 +1,6 @@
 // The rows, errors and loggers of real libraries, through a cluster of two members.
 
+import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { Binary, Decimal128, Long, ObjectId, UUID } from 'bson'
 import { expect } from 'chai'
 import { Decimal } from 'decimal.js'
@@ -12,6 +13,7 @@ import { leaveOut } from '../../support/leave-out.js'
 import { startPrivateMariadb } from '../../support/private-mariadb.js'
 import { rejection } from '../../support/thrown.js'
 import { until } from '../../support/until.js'
+import type { Registry } from 'prom-client'
 
 interface Mysql {
   createConnection (options: object): {
@@ -33,7 +35,7 @@ async function cached<T> (load: () => T | Promise<T>): Promise<T> {
 }
 
 describe('the cache', () => {
-  const { require } = usePackages('mysql@2', 'mysql2@3', '@hapi/boom@10', 'pino@10')
+  const { require } = usePackages('mysql@2', 'mysql2@3', '@hapi/boom@10', 'pino@10', '@prometheus-io/client@0')
   afterEach(stopClusters)
 
   it('keeps the whole result of a query by pg', async function () {
@@ -69,6 +71,14 @@ describe('the cache', () => {
     const boom = require<{ notFound (): Error & { output: object } }>('@hapi/boom').notFound()
     const err = await rejection(cached(() => { throw boom }))
     expect(err).to.deep.include({ isBoom: true, output: boom.output, statusCode: 404 })
+  })
+
+  it('reports its metrics to the registry of @prometheus-io/client, with the options of the manual', async () => {
+    const { register } = require<{ register: Registry }>('@prometheus-io/client')
+    const options = { registry: register, preserveExistingMetrics: true, collectDefaultMetrics: false }
+    const cluster = await testCluster(1, { member: () => ({ metrics: prometheusMetrics(options) }) })
+    await cluster.group('g', { load: String })[0]?.get('k')
+    expect(await register.metrics()).to.match(/^groupcache_gets_total\S* 1$/m).and.match(/^groupcache_\w+_bucket/m)
   })
 
   it('gives pino the fields of an event as well as a sentence', async () => {
