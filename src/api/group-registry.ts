@@ -159,14 +159,12 @@ export class GroupRegistry {
 
 /**
  * Whether two memoized functions come from one module that was evaluated twice. Next.js bundles a module once for pages
- * and once for routes, and minifies each copy in its own way, so there only the number of parameters can be compared.
+ * and once for routes, and minifies each copy in its own way, so only the number of parameters can be compared.
+ * Elsewhere, even the same text proves nothing: two closures may read from different databases.
  */
 function isSecondCopy<V> (first: MemoizedFunction<V> | undefined, second: MemoizedFunction<V> | undefined): boolean {
   if (first === undefined || second === undefined || first.source === second.source) return false
   // `next start` sets the first variable, and the server of a standalone build the second
   const isNext = (process.env.NEXT_RUNTIME ?? process.env.__NEXT_PRIVATE_STANDALONE_CONFIG) !== undefined
-  if (isNext) return first.source.length === second.source.length
-  const text = String(first.source)
-  // all bound functions have the same text
-  return text === String(second.source) && !text.includes('[native code]')
+  return isNext && first.source.length === second.source.length
 }

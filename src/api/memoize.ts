@@ -43,7 +43,11 @@ export function memoize<V> (
       // the function may change its arguments, and `tags` and `ttl` need those of the call
       const value = await fn.apply(self, copyOf(args))
       setTags(typeof tags === 'function' ? tags(value, ...args) : fixedTags)
-      if (typeof ttl === 'function') setTtl(ttl(value, ...args))
+      if (typeof ttl === 'function') {
+        // `expiresAt - Date.now()` is negative for a result that has expired already
+        const duration = ttl(value, ...args)
+        setTtl(typeof duration === 'number' ? Math.max(0, duration) : duration)
+      }
       return value
     }
   }

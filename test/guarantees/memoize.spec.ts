@@ -223,10 +223,10 @@ describe('a memoized function', () => {
   it('keeps each result, even undefined, for as long as the function `ttl` says', async () => {
     const { a, b, runs, cluster } = await memoized(() => undefined, { ttl: (_value, ttl) => ttl as string })
     for (const fn of [a, b, a]) {
-      for (const ttl of [0, '1m', '1h']) await fn(ttl)
+      for (const ttl of [0, -1, '1m', '1h']) await fn(ttl)
       cluster.age(40_000)
     }
-    expect(runs.flat()).to.deep.equal([0, '1m', '1h', 0, 0, '1m'])
+    expect(runs.flat()).to.deep.equal([0, -1, '1m', '1h', 0, -1, 0, -1, '1m'])
   })
 
   it('is removed by a worker that writes the key by hand, or the worker learns why not', async () => {
@@ -268,12 +268,18 @@ describe('a memoized function', () => {
     expect(codes).to.deep.equal(['GROUPCACHE_MAP_ARGUMENTS'])
   })
 
-  it('may be defined by a module that is evaluated twice', async () => {
+  it('may be defined twice only under Next.js, which bundles a module for pages and for routes', async () => {
     const cache = (await startCluster(['a'])).member('a')
     const evaluate = (copy: string): AnyMemoized => cache.memoize('fn', () => copy)
-    const [page, route] = [evaluate('page'), evaluate('route')]
-    expect([await page(1), await route(1), await route(2)]).to.deep.equal(['page', 'page', 'route'])
-    expect(() => cache.memoize('fn', () => 'other')).to.throw().with.property('name', 'DuplicateGroupError')
+    const page = evaluate('page')
+    expect(() => evaluate('route')).to.throw().with.property('name', 'DuplicateGroupError')
+    process.env.NEXT_RUNTIME = 'nodejs'
+    try {
+      const route = evaluate('route')
+      expect([await page(1), await route(1), await route(2)]).to.deep.equal(['page', 'page', 'route'])
+    } finally {
+      delete process.env.NEXT_RUNTIME
+    }
   })
 
   it('tags each result by its value and its original arguments', async () => {
