@@ -8,12 +8,9 @@ import {
   serviceCapabilities, StreamStateError, type ConnectionEncrypter, type MessageStream, type SecureConnectionOptions,
   type SecuredConnection
 } from '@libp2p/interface'
-import { asCrypto, defaultCrypto } from '@libp2p/noise/crypto'
-import { createHmac, getCiphers } from 'node:crypto'
 import { hasMembers, warnUnpatched } from './internals.js'
 import { NoiseMessages } from './noise-messages.js'
 import type { Uint8ArrayList } from 'uint8arraylist'
-import type { ICryptoInterface } from '@libp2p/noise'
 
 /** The largest Noise message, with its length. Longer data holds several messages, and is not worth copying. */
 const MAX_JOINED_BYTES = 2 + 65_535
@@ -80,21 +77,4 @@ export function replaceDecoder (connection: MessageStream): boolean {
   decoder.decode(connection.decoder.buffer.subarray())
   Object.assign(connection, { decoder })
   return true
-}
-
-/** Noise's option `crypto`. Its default encrypts long messages with a cipher that Bun and Node.js in FIPS mode lack. */
-export function noiseCrypto (): ICryptoInterface {
-  return { ...defaultCrypto, ...!getCiphers().includes('chacha20-poly1305') && asCrypto, getHKDF }
-}
-
-/**
- * HKDF as in §4.3 of the Noise specification. The default hashes in JavaScript, which a new process has not compiled.
- */
-function getHKDF (chainingKey: Uint8Array, input: Uint8Array): [Uint8Array, Uint8Array, Uint8Array] {
-  const key = createHmac('sha256', chainingKey).update(input).digest()
-  const output = (previous: Uint8Array | string, counter: number): Uint8Array =>
-    createHmac('sha256', key).update(previous).update(Uint8Array.of(counter)).digest()
-  const first = output('', 1)
-  const second = output(first, 2)
-  return [first, second, output(second, 3)]
 }

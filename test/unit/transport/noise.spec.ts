@@ -1,8 +1,8 @@
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect } from 'chai'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { LeanEncrypter, noiseCrypto, replaceDecoder } from '../../../src/transport/lean-encrypter.js'
-import { ChaCha20Poly1305 } from '../../../src/transport/without-webassembly.js'
+import { LeanEncrypter, replaceDecoder } from '../../../src/transport/lean-encrypter.js'
+import { noiseCrypto } from '../../../src/transport/noise-crypto.js'
 import { NoiseMessages } from '../../../src/transport/noise-messages.js'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { defaultLogger } from '@libp2p/logger'
@@ -175,16 +175,19 @@ describe('the key derivation of a handshake', () => {
   })
 })
 
-describe("the bundle's cipher for short messages", () => {
-  it("agrees with Noise's at every length, and refuses a changed message", () => {
-    const [cipher, key, nonce] = [new ChaCha20Poly1305(), bytes(32, 2), bytes(12, 1)]
-    for (let length = 0; length < 1_200; length++) {
+describe('the cipher for short messages', () => {
+  it("agrees with Noise's at every length, and refuses a changed or truncated message", () => {
+    const { chaCha20Poly1305Encrypt: seal, chaCha20Poly1305Decrypt: open } = noiseCrypto()
+    const [key, nonce] = [bytes(32, 2), bytes(12, 1)]
+    for (let length = 0; length < 600; length++) {
       const [plain, associated] = [Buffer.alloc(length, 'text'), bytes(length % 33, 3)]
       const sealed = Buffer.from(pureJsCrypto.chaCha20Poly1305Encrypt(plain, nonce, associated, key).subarray())
-      expect(cipher.seal(key, nonce, plain, associated)).to.deep.equal(sealed)
-      expect(cipher.open(key, nonce, sealed, associated)).to.deep.equal(plain)
-      sealed[0] = sealed.readUInt8(0) ^ 1
-      expect(cipher.open(key, nonce, sealed, associated)).to.equal(null)
+      expect(seal(plain, nonce, associated, key)).to.deep.equal(sealed)
+      expect(open(sealed, nonce, associated, key)).to.deep.equal(plain)
+      const changed = sealed.map((byte, i) => i === 7 * length % sealed.length ? byte ^ 1 : byte)
+      for (const forged of [changed, sealed.subarray(0, length)]) {
+        expect(() => open(forged, nonce, associated, key)).to.throw(/Invalid|authenticate/)
+      }
     }
   })
 })

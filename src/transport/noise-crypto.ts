@@ -1,0 +1,105 @@
+// Noise's option `crypto`: the standard algorithms, each from the fastest source that needs no WebAssembly.
+
+import { defaultCrypto, nodeCrypto } from '@libp2p/noise/crypto'
+import { streamXOR } from '@stablelib/chacha'
+import { DIGEST_LENGTH as TAG_BYTES, Poly1305, equal } from '@stablelib/poly1305'
+import { createHmac, createPrivateKey, createPublicKey, diffieHellman, getCiphers } from 'node:crypto'
+import type { ICryptoInterface } from '@libp2p/noise'
+import type { Uint8ArrayList } from 'uint8arraylist'
+
+type Bytes = Uint8Array | Uint8ArrayList
+
+/** Node's cipher is faster for each byte, but takes as long to set up as JavaScript does for this many bytes. */
+const NATIVE_FROM = 512
+const COUNTER_BYTES = 4
+const ZEROS = Buffer.alloc(32)
+/** By the length of what they pad to a multiple of 16 bytes. */
+const PADDINGS = Array.from({ length: 16 }, (_, length) => Buffer.alloc(-length & 15))
+
+// All messages share these buffers. The library's own ChaCha20-Poly1305 spends a third of its time allocating them.
+const counterAndNonce = Buffer.alloc(16)
+const oneTimeKey = Buffer.alloc(32)
+const lengths = Buffer.alloc(16)
+const tag = Buffer.alloc(TAG_BYTES)
+
+export function noiseCrypto (): ICryptoInterface {
+  // Bun, Electron and Node.js in FIPS mode lack the cipher
+  const nativeFrom = getCiphers().includes('chacha20-poly1305') ? NATIVE_FROM : Infinity
+  return {
+    ...defaultCrypto,
+    getHKDF,
+    generateX25519KeyPair,
+    generateX25519SharedKey,
+    chaCha20Poly1305Encrypt: (plain, nonce, associated, key) => plain.length < nativeFrom
+      ? seal(joined(plain), nonce, associated, key)
+      : nodeCrypto.chaCha20Poly1305Encrypt(plain, nonce, associated, key),
+    chaCha20Poly1305Decrypt: (sealed, nonce, associated, key) => sealed.length < nativeFrom
+      ? open(joined(sealed), nonce, associated, key)
+      : nodeCrypto.chaCha20Poly1305Decrypt(sealed, nonce, associated, key)
+  }
+}
+
+/** Combines the library's ChaCha20 and Poly1305 as in §2.8 of RFC 8439. */
+function seal (plain: Uint8Array, nonce: Uint8Array, associated: Uint8Array, key: Uint8Array): Uint8Array {
+  const mac = beginMessage(key, nonce)
+  const sealed = streamXOR(key, counterAndNonce, plain, Buffer.allocUnsafe(plain.length + TAG_BYTES), COUNTER_BYTES)
+  sealed.set(tagOf(mac, associated, sealed.subarray(0, plain.length)), plain.length)
+  return sealed
+}
+
+/** The reverse of {@link seal}. @throws Error if the message is not authentic */
+function open (sealed: Uint8Array, nonce: Uint8Array, associated: Uint8Array, key: Uint8Array): Uint8Array {
+  const encrypted = sealed.subarray(0, -TAG_BYTES)
+  if (!equal(tagOf(beginMessage(key, nonce), associated, encrypted), sealed.subarray(-TAG_BYTES))) {
+    throw new Error('Invalid chacha20poly1305 decryption')
+  }
+  return streamXOR(key, counterAndNonce, encrypted, Buffer.allocUnsafe(encrypted.length), COUNTER_BYTES)
+}
+
+/** Keys an authenticator with block 0 of the key stream, and leaves the counter at block 1. */
+function beginMessage (key: Uint8Array, nonce: Uint8Array): Poly1305 {
+  counterAndNonce.writeUInt32LE(0)
+  counterAndNonce.set(nonce, COUNTER_BYTES)
+  return new Poly1305(streamXOR(key, counterAndNonce, ZEROS, oneTimeKey, COUNTER_BYTES))
+}
+
+/** @returns a buffer that the next call overwrites */
+function tagOf (mac: Poly1305, associated: Uint8Array, encrypted: Uint8Array): Uint8Array {
+  lengths.writeUInt32LE(associated.length)
+  lengths.writeUInt32LE(encrypted.length, 8)
+  for (const part of [associated, encrypted, lengths]) mac.update(part).update(PADDINGS[part.length % 16] as Buffer)
+  mac.finish(tag)
+  return tag
+}
+
+function joined (bytes: Bytes): Uint8Array {
+  return bytes instanceof Uint8Array ? bytes : bytes.subarray()
+}
+
+/** The private key ends with the public one, because a JWK needs both. Noise does not look into it. */
+function generateX25519KeyPair (): ReturnType<ICryptoInterface['generateX25519KeyPair']> {
+  const { privateKey, publicKey } = defaultCrypto.generateX25519KeyPair()
+  return { privateKey: Buffer.concat([privateKey, publicKey]), publicKey }
+}
+
+/** The default imports the keys as DER, which takes OpenSSL 3 several times as long as the key agreement. */
+function generateX25519SharedKey (own: Bytes, remote: Bytes): Uint8Array {
+  const keyAt = (bytes: Bytes, at: number): string => Buffer.from(bytes.subarray(at, at + 32)).toString('base64url')
+  const curve = { kty: 'OKP', crv: 'X25519' }
+  return diffieHellman({
+    privateKey: createPrivateKey({ format: 'jwk', key: { ...curve, d: keyAt(own, 0), x: keyAt(own, 32) } }),
+    publicKey: createPublicKey({ format: 'jwk', key: { ...curve, x: keyAt(remote, 0) } })
+  })
+}
+
+/**
+ * HKDF as in §4.3 of the Noise specification. The default hashes in JavaScript, which a new process has not compiled.
+ */
+function getHKDF (chainingKey: Uint8Array, input: Uint8Array): [Uint8Array, Uint8Array, Uint8Array] {
+  const key = createHmac('sha256', chainingKey).update(input).digest()
+  const output = (previous: Uint8Array | string, counter: number): Uint8Array =>
+    createHmac('sha256', key).update(previous).update(Uint8Array.of(counter)).digest()
+  const first = output('', 1)
+  const second = output(first, 2)
+  return [first, second, output(second, 3)]
+}
