@@ -60,7 +60,7 @@ export class PendingGet extends PendingRequest {
     this.#keys = keys.slice()
     this.#ask = ask
     this.#receiver = receiver
-    this.#states = new Array<number>(keys.length).fill(WANTED)
+    this.#states = keys.map(() => WANTED)
     if (RPC.start.hasSubscribers) begin(RPC, this.#trace = traceOf(peer, group, this.#keys, ask))
   }
 

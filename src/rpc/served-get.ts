@@ -60,7 +60,7 @@ export class ServedGet {
     this.#carrier = carrier
     for (const { length } of keys) this.#bytes += KEY_OVERHEAD + length
     const refusal = stream.quotas.requests.admit(keys.length, this.#bytes)
-    this.#isOpen = new Array<boolean>(keys.length).fill(refusal === undefined)
+    this.#isOpen = keys.map(() => refusal === undefined)
     this.open = refusal === undefined ? keys.length : 0
     if (refusal !== undefined) for (const index of keys.keys()) stream.outbox.frames.failed((id + index) >>> 0, refusal)
   }

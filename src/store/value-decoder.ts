@@ -44,7 +44,10 @@ export class ValueDecoder<V> {
     // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that
     // loaded the value
     const plain = Buffer.isBuffer(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
-    return new DecodedValue(this.#codec.decode(plain), this.#clone, plain).read()
+    const value = this.#codec.decode(plain)
+    // primitives and bytes are neither frozen nor copied
+    if (typeof value !== 'object' || ArrayBuffer.isView(value)) return value
+    return new DecodedValue(value, this.#clone, plain).read()
   }
 
   /**

@@ -9,6 +9,7 @@
 
 import { Uint8ArrayList } from 'uint8arraylist'
 import { MIN_RELEASED_BYTES, release } from '../store/release.js'
+import { bufferOf } from '../util/bytes.js'
 import { NoiseMessages } from './noise-messages.js'
 import { hasMembers, warnUnpatched, type Members } from './internals.js'
 import { shareReadBuffer } from './shared-read-buffer.js'
@@ -202,7 +203,7 @@ export class FastPath {
       for (const message of noise.decoder.decode(bytes)) {
         const plain = this.#decrypt(message)
         // our decoder has made a buffer for a message that came in several reads
-        if (message instanceof Uint8Array && message.buffer !== bytes.buffer) {
+        if (message.length >= MIN_RELEASED_BYTES && message instanceof Uint8Array && message.buffer !== bytes.buffer) {
           release(message)
         }
         // the previous message may have ended or paused the connection
@@ -238,7 +239,7 @@ export class FastPath {
    */
   #takeFrames (plain: Uint8Array): void {
     const muxer = this.#muxer
-    const bytes = Buffer.from(plain.buffer, plain.byteOffset, plain.length)
+    const bytes = bufferOf(plain)
     let at = 0
     try {
       while (bytes.length - at >= HEADER_BYTES && muxer.decoder.buffer.length === 0 && bytes.readUInt32BE(at) === 0) {

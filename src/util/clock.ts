@@ -51,8 +51,12 @@ export function untilNextRound (clock: Clock): Promise<void> {
   return new Promise(resolve => { inNextRound(clock, resolve) })
 }
 
-/** Runs a task when the present one has ended, before anything else. */
-export const rightAfter: (task: () => void) => void = queueMicrotask
+const RESOLVED = Promise.resolve()
+
+/** Runs a task when the present one has ended. Node's `queueMicrotask` would make an AsyncResource for each task. */
+export function rightAfter (task: () => void): void {
+  void RESOLVED.then(task)
+}
 
 /**
  * Call this from a promise callback: the task runs when no promise callback is left. Promises that settle together

@@ -7,6 +7,7 @@
 // The JSON has the headers by name, and notes under ''. Forms 1 and 2 are read alike: a folder may hold both.
 
 import { isUtf8 } from 'node:buffer'
+import { bufferOf } from '../../util/bytes.js'
 import { isEndToEnd, isFieldValue, type Fields } from './headers.js'
 
 export interface Times {
@@ -142,11 +143,6 @@ export function envelopeTimes (bytes: Uint8Array): Times {
     return ms
   }
   return { fresh: timeAt(FRESH), staleWhileRevalidate: timeAt(WHILE_REVALIDATE), staleIfError: timeAt(IF_ERROR) }
-}
-
-/** A Buffer over the same memory. */
-export function bufferOf (bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 /** A body as text, or in base64 if it is not UTF-8. */

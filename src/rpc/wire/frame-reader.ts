@@ -1,5 +1,6 @@
 // Finds the frames in a stream of bytes that is cut anywhere.
 
+import { bufferOf } from '../../util/bytes.js'
 import { MAX_ALL_INCOMING_BYTES } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../base/errors.js'
 import { ByteBudget } from './byte-budget.js'
@@ -52,7 +53,7 @@ export class FrameReader {
       const at = this.#at
       if (at === chunk.length) {
         const next = this.#queue.shift()
-        this.#chunk = next === undefined ? NOTHING : Buffer.from(next.buffer, next.byteOffset, next.length)
+        this.#chunk = next === undefined ? NOTHING : bufferOf(next)
         this.#at = 0
         if (next === undefined) return undefined
         continue

@@ -1,6 +1,7 @@
 // The codecs `bytes` and `json`, and how the codecs that come with groupcache are recognised.
 
 import { markAsUntransferable } from 'node:worker_threads'
+import { bufferOf } from '../../util/bytes.js'
 import { DEFAULT_FORMAT, MAX_PACKED_BYTES } from '../../util/constants.js'
 import { show } from '../../base/errors.js'
 import { ofProcess } from '../../util/of-process.js'
@@ -90,10 +91,13 @@ export function bytes (): Codec<Uint8Array> {
       return new Uint8Array(value)
     },
     decode (encoded) {
-      const { buffer, length } = encoded
+      const { length } = encoded
       // a view would keep its whole buffer alive. Bytes that (nearly) fill theirs are a cached value, or arrived alone
       // behind a frame's head
-      if (length >= buffer.byteLength * (length > MAX_PACKED_BYTES ? WHOLE_FROM : 1)) return encoded
+      const isWhole = length > MAX_PACKED_BYTES
+        ? length >= encoded.buffer.byteLength * WHOLE_FROM
+        : encoded.byteOffset === 0 && length === encoded.buffer.byteLength
+      if (isWhole) return encoded
       if (length > MAX_POOLED_BYTES) return new Uint8Array(encoded)
       if (used + length >= POOL_BYTES) {
         // transferring one value to another thread would empty all the others
@@ -119,6 +123,6 @@ export function json<V> (): Codec<V> {
       // MessagePack writes the numbers 48 to 57 as the byte of a digit: a member that reads it would take 5 for 53
       return Buffer.from(text.length === 1 ? `${text} ` : text)
     },
-    decode: bytes => JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString()) as V
+    decode: bytes => JSON.parse(bufferOf(bytes).toString()) as V
   })
 }

@@ -11,6 +11,7 @@ import { types } from 'node:util'
 import {
   hasHiddenState, isModel, nameOf, rebuild, stateOf, withClass, type Classes, type ListedClass
 } from './classes.js'
+import { bufferOf } from '../../util/bytes.js'
 import { MAX_DEPTH, VIEWS, WHOLE, isPlainList, isPlainText, minBytes } from './plain.js'
 import type { SizeBudget } from './size-budget.js'
 
@@ -448,7 +449,7 @@ function foreign (): TypeError {
 
 function bytesOf (value: unknown): Buffer {
   if (!(value instanceof Uint8Array)) throw foreign()
-  return Buffer.from(value.buffer, value.byteOffset, value.byteLength)
+  return bufferOf(value)
 }
 
 /** Rebuilds a typed array that msgpackr does not know, if this version of Node.js has it. */

@@ -10,6 +10,7 @@
 
 import { Packr } from 'msgpackr/pack'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
+import { bufferOf } from '../../util/bytes.js'
 import { unpackExactly } from '../../store/codec/byte-order-mark.js'
 import { MAX_VALUE_BYTES } from '../../util/constants.js'
 import { release } from '../../store/release.js'
@@ -224,7 +225,7 @@ class Records {
   /** @returns the bytes of the records that are whole now */
   add (part: Uint8Array): Buffer[] {
     let records: Buffer[] = []
-    let rest = Buffer.from(part.buffer, part.byteOffset, part.length)
+    let rest = bufferOf(part)
     // only the record that began in an earlier part is copied: first its length, then all of it
     while (this.#bytes > 0 && rest.length > 0) {
       const piece = rest.subarray(0, this.#needed - this.#bytes)
