@@ -6,6 +6,7 @@
 // 2. The key is removed, which that member does at once.
 // 3. The set is retried, and brings the removed value back.
 
+import { addTo } from '../util/limits.js'
 import { namesOf, type Removal } from '../rpc/wire/removal.js'
 
 export type Write =
@@ -29,9 +30,24 @@ interface Phase {
 export class WriteOrder {
   /** The latest phase of each subject that is being written. */
   readonly #latest = new Map<string, Phase>()
+  /** Removals in progress by their result, which a batch shares. They need no phases until a set is called. */
+  readonly #unordered = new Map<Promise<void>, Set<Removal>>()
 
   /** Calls `send` when it is the write's turn, in this tick if it conflicts with no other. */
-  async run (write: Write, send: () => Promise<void>): Promise<void> {
+  run (write: Write, send: () => Promise<void>): Promise<void> {
+    if (write.kind === 'set' || this.#latest.size > 0) return this.#inTurn(write, send)
+    const done = send()
+    if (!this.#unordered.has(done)) whenSettled(done, () => { this.#unordered.delete(done) })
+    addTo(this.#unordered, done, write)
+    return done
+  }
+
+  async #inTurn (write: Write, send: () => Promise<void>): Promise<void> {
+    for (const [done, removals] of this.#unordered) {
+      const entered = [...removals].flatMap(removal => this.#enter(removal, 'removals'))
+      whenSettled(done, () => { this.#leave(entered) })
+      this.#unordered.delete(done)
+    }
     const phases = write.kind === 'set'
       ? [
           ...this.#enter({ ...write, kind: 'keys' }, 'exclusive'),
@@ -43,7 +59,7 @@ export class WriteOrder {
       for (const { turn } of phases) if (turn !== undefined) await turn.promise
       await send()
     } finally {
-      for (const phase of phases) this.#leave(phase)
+      this.#leave(phases)
     }
   }
 
@@ -63,9 +79,15 @@ export class WriteOrder {
     })
   }
 
-  #leave (phase: Phase): void {
-    if (--phase.writes > 0) return
-    if (phase.next === undefined) this.#latest.delete(phase.subject)
-    else phase.next.turn?.resolve()
+  #leave (phases: readonly Phase[]): void {
+    for (const phase of phases) {
+      if (--phase.writes > 0) continue
+      if (phase.next === undefined) this.#latest.delete(phase.subject)
+      else phase.next.turn?.resolve()
+    }
   }
+}
+
+function whenSettled (promise: Promise<void>, callback: () => void): void {
+  promise.then(callback, callback)
 }
