@@ -290,6 +290,8 @@ export class GroupReader<V> {
       if (!group.isMissing(flight, now)) continue
       if (next === undefined || next === group.peers.self) this.#loadHere(flight, err)
       else {
+        // as in #hedge. If the owner is gone, its successor notifies this member, and so hears of a removal first
+        if (!isOwner && !isGone(err)) flight.isDetached = true
         const inPlace = isHedge(flight) ? 'hedged' : 'forwarded'
         addRead(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : inPlace, turn + 1, flight)
       }

@@ -52,6 +52,13 @@ export class ReadFence {
     return now < this.#until
   }
 
+  /** Notes that this process is running, so that a later freeze counts from now. @returns whether the fence is open */
+  renew (): boolean {
+    const now = this.#init.clock.now()
+    if (this.isOpen(now)) this.#until = now + MAX_STANDSTILL
+    return this.isOpen(now)
+  }
+
   /**
    * Catches up on missed removals, unless that is in progress already. Resolves when the fence is open again, also if
    * something else has suspended it meanwhile.
@@ -92,10 +99,7 @@ export class ReadFence {
   }
 
   readonly #tick = (): void => {
-    const { clock } = this.#init
-    const now = clock.now()
-    if (this.isOpen(now)) this.#until = now + MAX_STANDSTILL
-    else void this.resync()
-    this.#timer = clock.setTimeout(this.#tick, MAX_STANDSTILL / 4)
+    if (!this.renew()) void this.resync()
+    this.#timer = this.#init.clock.setTimeout(this.#tick, MAX_STANDSTILL / 4)
   }
 }

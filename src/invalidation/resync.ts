@@ -24,10 +24,11 @@ const CLIENT_PATIENCE = 300
  * What a member contributes to a resync.
  *
  * - `witness`: it knows all removals of the time in question.
- * - `frozen`: it knows those that it took part in, but was away itself.
+ * - `partial`: it hides none of its own removals, but may lack those of others. It was frozen too, or dead all the
+ *   time, or has no lease, so that no owner has waited for it.
  * - `absent`: it does not answer, has restarted, or has lost track, so only a witness can report its removals.
  */
-type Testimony = 'witness' | 'frozen' | 'absent'
+type Testimony = 'witness' | 'partial' | 'absent'
 
 type AskMember = (id: string, timeout: number) => Promise<CaughtUp>
 
@@ -42,7 +43,7 @@ export class Resync {
   /** The members that this process keeps pinging after a freeze, and until when. */
   readonly #pingUntil = new Map<string, number>()
   #startedAt = 0
-  /** When a member last joined, and when one was last lost. */
+  /** When a member last joined, and when one was last lost while the fence was closed. */
   #joinedAt = -Infinity
   #lostAt = -Infinity
   /** How many resyncs after a freeze are in progress. */
@@ -90,7 +91,7 @@ export class Resync {
 
   /** A member has left the ring. */
   onLost (id: string): void {
-    this.#lostAt = this.#ports.clock.now()
+    if (!this.fence.renew()) this.#lostAt = this.#ports.clock.now()
     putLast(this.#lost, id, true, MAX_MEMBERS)
   }
 
@@ -98,6 +99,8 @@ export class Resync {
   onJoin (id: string): void {
     const { view, network, clock, lacksLease, isClientOnly } = this.#ports
     this.#joinedAt = clock.now()
+    // if a freeze follows, the member must not seem to have restarted during it
+    this.fence.renew()
     if (!this.#lost.delete(id) || !view.isOpen) return
     network.peer(id).reached()
     // a member without a lease has completed no removal without an owner, and may be frozen again already
@@ -141,12 +144,16 @@ export class Resync {
    * @param since - when this process froze. If it did not, every member that answers is a witness
    */
   async #askAll (ask: AskMember, since = Infinity): Promise<void> {
-    const testimonies = await Promise.all(this.#ports.view.others().map(async (id): Promise<Testimony> => {
+    const { view, network, lacksLease, isClientOnly } = this.#ports
+    const isOnlyOwner = this.#lostAt < since && view.others().every(id => isClientOnly(id))
+    const testimonies = await Promise.all(view.others().map(async (id): Promise<Testimony> => {
       const outcome = await this.#insist(id, ask)
+      // no removal completes without this process within MAX_STANDSTILL
+      if (since < Infinity && network.peer(id).goneSince < since + MAX_STANDSTILL / 2) return 'partial'
       if (outcome === 'absent' || outcome.witnessSince > since) return 'absent'
-      return outcome.isResyncing ? 'frozen' : 'witness'
+      return outcome.isResyncing || (lacksLease(id) && !isOnlyOwner) ? 'partial' : 'witness'
     }))
-    if (!this.#ports.view.isOpen) return
+    if (!view.isOpen) return
     const needsWitness = testimonies.includes('absent') || this.#lostAt >= since
     if (needsWitness && !testimonies.includes('witness')) this.#catchUp.dropAll()
   }

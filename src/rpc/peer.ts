@@ -84,6 +84,7 @@ export class Peer {
   #triedAt = -Infinity
   /** Whether the peer's host refused that attempt. */
   #wasRefused = false
+  #goneAt = Infinity
   /** Set from the peer's goodbye until a moment after it has {@link ended}, which resolves it. */
   #leaving: PromiseWithResolvers<void> | undefined
   /** Until this time, the peer is asked for nothing that may be large; 0 = no restriction. */
@@ -305,9 +306,15 @@ export class Peer {
     return this.#wasRefused && this.#triedAt >= (this.lastContact ?? -Infinity)
   }
 
+  /** {@link Clock.now} from which {@link isGone} has been true. */
+  get goneSince (): number {
+    return this.isGone ? this.#goneAt : Infinity
+  }
+
   /** Records the outcome of an attempt, unless the peer was reached, or tried again, after that attempt began. */
   #tried (since: number, isRefused: boolean): void {
     if (since < this.#triedAt) return
+    if (!this.isGone) this.#goneAt = this.#now
     this.#triedAt = since
     this.#wasRefused = isRefused
   }

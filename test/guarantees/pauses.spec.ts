@@ -44,6 +44,23 @@ describe('a process that was paused', () => {
     expect(a.peek(key)).to.equal('v2')
   })
 
+  it('keeps its values if a member joined, left or was found dead just before the pause', async () => {
+    const cluster = await startCluster<'a' | 'b' | 'c'>(['a'], MANUAL)
+    const { a } = await cluster.group({ load: new CountingOrigin().load })
+    const key = cluster.key('a', 'b', 'c')
+    await a.get(key)
+    for (const change of [
+      () => cluster.add('b'),
+      () => cluster.kill('b').then(() => a.get(cluster.key('b'))),
+      () => cluster.setRing(['a'], 'a')
+    ]) {
+      await sleep(100)
+      await change()
+      cluster.stall(MAX_STANDSTILL)
+      expect(await a.get(key), String(change)).to.equal('v1')
+    }
+  })
+
   it('needs no resync after a short pause, and has missed nothing when it is alone', async () => {
     const cluster = await startCluster(['a'])
     const { a } = await cluster.group({ load: new CountingOrigin().load })

@@ -22,6 +22,35 @@ describe('when faults overlap', () => {
     })
   }
 
+  guarantee('a frozen store serves no removed value if only a client that keeps nothing was awake', async world => {
+    const [frozen, remover, client] = [world.process(), world.process(), world.process(undefined, { isClient: true })]
+    await world.start(frozen, remover, client)
+    await frozen.get(world.keys)
+    const wake = frozen.freeze()
+    await world.wait(SETTLED)
+    world.hold(remover, client)
+    await remover.remove(world.keys)
+    remover.crash()
+    wake()
+    await frozen.expectCurrent(world.keys)
+  })
+
+  guarantee('a get that fails over during a removal passes no removed value on to later gets', async world => {
+    const [owner, caller, successor] = await world.cluster(3)
+    const keys = owner.ownKeys
+    const endLoads = world.database.holdLoads()
+    caller.failGetsAt(owner)
+    void caller.get(keys)
+    await world.wait(MOMENT)
+    const notify = world.hold(owner, successor)
+    const removal = owner.remove(keys)
+    await world.wait(MOMENT)
+    void caller.get(keys)
+    await world.wait(MOMENT).then(notify)
+    await removal
+    await Promise.all([caller.expectCurrent(keys), world.wait(MOMENT).then(endLoads)])
+  })
+
   guarantee('a finished removal of a tag from every group spares newer values when a member joins', async world => {
     const [a, b, c] = await world.cluster(3)
     await a.removeByTagEverywhere()

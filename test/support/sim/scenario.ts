@@ -2,6 +2,7 @@
 // A script is ordinary async code. Virtual time passes whenever it awaits something.
 
 import { TIMINGS } from '../../../src/membership/timings.js'
+import { PendingGet } from '../../../src/rpc/pending-get.js'
 import { seeded } from '../seeds.js'
 import { rejection } from '../thrown.js'
 import { Database, TAG } from './database.js'
@@ -98,8 +99,8 @@ export class World {
   // ---- processes ----
 
   /** Returns a process that has not started. With a machine, it keeps its values in that machine's folder. */
-  process (machine?: SimMachine): Process {
-    const process = new Process(this, this.#processes.length, machine)
+  process (machine?: SimMachine, { isClient = false } = {}): Process {
+    const process = new Process(this, this.#processes.length, machine, isClient)
     this.#processes.push(process)
     return process
   }
@@ -170,15 +171,17 @@ export class Process {
   readonly #name: string
   readonly #world: World
   readonly #machine: SimMachine | undefined
+  readonly #isClient: boolean
   #node: SimNode
   /** The last of the derived groups, if the scenario has any. */
   #derived: Group<Versioned> | undefined
 
-  constructor (world: World, index: number, machine: SimMachine | undefined) {
+  constructor (world: World, index: number, machine: SimMachine | undefined, isClient: boolean) {
     this.id = IDS[index] as string
     this.#name = `n${index}`
     this.#world = world
     this.#machine = machine
+    this.#isClient = isClient
     this.#node = this.#newNode()
     world.trace.name(this.id, this.#name)
   }
@@ -227,6 +230,15 @@ export class Process {
       if (message !== kind) return call(message, ...rest)
       peer.call = call
       return new Promise(() => {})
+    }
+  }
+
+  /** Its gets at another process fail from now on, while other requests arrive. */
+  failGetsAt (other: Process): void {
+    this.#node.core.network.peer(other.id).get = (...args) => {
+      const request = new PendingGet(other.id, ...args)
+      queueMicrotask(() => { request.fail(new Error('the stream broke')) })
+      return request
     }
   }
 
@@ -346,7 +358,8 @@ export class Process {
       id: this.id,
       name: this.#name,
       origin: database,
-      options,
+      options: this.#isClient ? { ...options, hot: false } : options,
+      isClient: this.#isClient,
       makers,
       rpcTimeout: 10_000,
       timing: TIMINGS[timing],
