@@ -28,7 +28,7 @@ describe('a store', () => {
 
   /** Opens the first group of the test at `b`, and lets the store hear of it. */
   async function openAtB (options?: object): Promise<Group<string>> {
-    const group = cluster.member('b').group<string>('g1', options as never) as Group<string>
+    const group = cluster.member('b').group<string>('g1', options) as Group<string>
     await sleep(1_000)
     return group
   }

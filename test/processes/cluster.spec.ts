@@ -4,8 +4,8 @@ import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { systemClock } from '../../src/util/clock.js'
 import { until } from '../support/until.js'
-import { WorkerProcess, endWorkers, startWorkers } from '../support/worker-process.js'
-import type { WorkerOptions } from '../support/worker-process.js'
+import { endWorkers, startWorkers } from '../support/worker-process.js'
+import type { WorkerOptions, WorkerProcess } from '../support/worker-process.js'
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `key-${i}`)
 /** Milliseconds after which a member is forgotten that is only silent. */

@@ -10,8 +10,8 @@ import { createInterface } from 'node:readline'
 import { pathToFileURL } from 'node:url'
 import { program } from '../support/program.js'
 import { until } from '../support/until.js'
-import { endWorkers, startWorkers, WorkerProcess } from '../support/worker-process.js'
-import type { WorkerOptions } from '../support/worker-process.js'
+import { endWorkers, startWorkers } from '../support/worker-process.js'
+import type { WorkerOptions, WorkerProcess } from '../support/worker-process.js'
 import type { Readable } from 'node:stream'
 
 const KEYS = Array.from({ length: 20_000 }, (_, i) => `key ${i}`)
