@@ -89,7 +89,8 @@ export class ClusterMonitor {
       await this.#poll()
       await pause(systemClock, interval)
     }
-    for (let next = systemClock.now(), last = next; !this.isStopped; next = Math.max(next + SECOND, systemClock.now())) {
+    let last = systemClock.now()
+    for (let next = last; !this.isStopped; next = Math.max(next + SECOND, systemClock.now())) {
       await this.#poll()
       const elapsed = systemClock.now() - last
       last += elapsed
