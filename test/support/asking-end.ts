@@ -8,7 +8,7 @@ import type { Value } from '../../src/rpc/wire/ask.js'
 
 /** Milliseconds that the peer may be silent. */
 export const TIMEOUT = 1_000
-export const PEER = '12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg'
+const PEER = '12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg'
 
 export interface AskingEnd {
   stream: FakeStream

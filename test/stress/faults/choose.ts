@@ -8,7 +8,7 @@ export interface Source { file: string, content: string, places: readonly Place[
 export const folderOf = (file: string): string => /^(?:integrations\/[^/]+|[^/]+)(?=\/)/.exec(file)?.[0] ?? '.'
 
 /** How many of `count` each folder gets: its part of the lines, and the largest remainders get what is left. */
-export function quotas (sources: readonly Source[], count: number): Map<string, number> {
+function quotas (sources: readonly Source[], count: number): Map<string, number> {
   const lines = new Map<string, number>()
   for (const { file, content, places } of sources) {
     if (places.length > 0) lines.set(folderOf(file), (lines.get(folderOf(file)) ?? 0) + content.split('\n').length)

@@ -69,7 +69,7 @@ export function cut (bytes: Uint8Array, random: Random): Uint8Array[] {
 }
 
 /** Good, mutated, or noise: most of it has to get past the first look to find anything. */
-export function hostile (random: Random, valid: () => Uint8Array): Uint8Array {
+function hostile (random: Random, valid: () => Uint8Array): Uint8Array {
   return random.way<Uint8Array>(
     [3, valid],
     [6, () => mutated(valid(), random, random.chance(0.3) ? valid() : undefined)],

@@ -46,14 +46,14 @@ export function binned (points: readonly Point[], count: number, pick: Pick): Po
   })
 }
 
-export function leastSquares (points: readonly Point[]): number {
+function leastSquares (points: readonly Point[]): number {
   const at = mean(points.map(({ at }) => at))
   const value = mean(points.map(({ value }) => value))
   const over = points.reduce((sum, point) => sum + (point.at - at) * (point.value - value), 0)
   return over / points.reduce((sum, point) => sum + (point.at - at) ** 2, 0)
 }
 
-export function theilSen (points: readonly Point[]): number {
+function theilSen (points: readonly Point[]): number {
   const slopes = new Float64Array(points.length * (points.length - 1) / 2)
   let count = 0
   for (const [i, a] of points.entries()) {

@@ -30,7 +30,7 @@ const HEAP_SHARE = 0.05
 /** A handle more may be a request that is under way at the end. */
 const COUNT = { unit: '', pick: 'min', share: 0, least: 3, isOfMembers: true } as const
 
-export const WATCHED: readonly Watched[] = [
+const WATCHED: readonly Watched[] = [
   { quantity: 'rss', name: 'resident set', pick: 'median', ...MEMORY },
   { quantity: 'heap', name: 'heap retained, least', pick: 'min', ...MEMORY, share: HEAP_SHARE },
   { quantity: 'external', name: 'external, least', pick: 'min', ...MEMORY },
@@ -70,7 +70,7 @@ export function findings (samples: readonly Sample[], warmUp: number, seed: numb
 const CERTAIN = 4
 
 /** Growth is what the noise does not explain, and what is of any size. */
-export function isGrowth ({ theilSen, error, level, hours }: Trend, { share, least }: { share: number, least: number }): boolean {
+function isGrowth ({ theilSen, error, level, hours }: Trend, { share, least }: { share: number, least: number }): boolean {
   return theilSen > CERTAIN * error && theilSen > share * level && theilSen * hours >= least
 }
 

@@ -22,7 +22,7 @@ export interface Fault extends Period {
 /** Milliseconds after a fault within which each value is at two members again. */
 const REPAIRED_AFTER = 2_000
 
-export function overlap (a: Period, b: Period, margin = 0): boolean {
+function overlap (a: Period, b: Period, margin = 0): boolean {
   return a.begin <= b.end + margin && b.begin <= a.end + margin
 }
 

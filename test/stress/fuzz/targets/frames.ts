@@ -17,7 +17,7 @@ const ALLOCATED_PER_PIECE = 512
 /** Once the first part of a long frame has come. */
 const ALLOCATED_FOR_LONG = 2 * 1024 * 1024
 
-export function framesTarget (name: string, what: string, weight: number, write: (random: Random) => Uint8Array[]): Target<Uint8Array[]> {
+function framesTarget (name: string, what: string, weight: number, write: (random: Random) => Uint8Array[]): Target<Uint8Array[]> {
   return {
     name,
     what,
