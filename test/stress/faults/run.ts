@@ -42,10 +42,6 @@ const WIDER: Record<string, RegExp> = {
   transfer: /^simulation\/coherence\./,
   group: /^simulation\/(coherence|frozen-owner)\./,
   membership: /^simulation\/membership\./,
-  observability: /^cluster\/metrics\./,
-  'integrations/opentelemetry': /^cluster\/traces\./,
-  'integrations/keyv': /^cluster\/keyv/,
-  'integrations/next': /^cluster\/next/,
   'integrations/http-server': /^cluster\/http-server/,
   'integrations/testing': /^cluster\/testing\./
 }

@@ -68,15 +68,6 @@ export function cut (bytes: Uint8Array, random: Random): Uint8Array[] {
   return pieces
 }
 
-/** Good, mutated, or noise: most of it has to get past the first look to find anything. */
-function hostile (random: Random, valid: () => Uint8Array): Uint8Array {
-  return random.way<Uint8Array>(
-    [3, valid],
-    [6, () => mutated(valid(), random, random.chance(0.3) ? valid() : undefined)],
-    [1, () => random.bytes(random.size(300))]
-  )
-}
-
 /** Items repeated, left out, and out of their order. */
 export function shuffled<T> (items: readonly T[], random: Random): T[] {
   const result = items.flatMap(item => random.chance(0.1) ? [] : random.chance(0.1) ? [item, item] : [item])
