@@ -57,7 +57,7 @@ describe('dns() against a DNS server', () => {
     await until(() => server.questions > before + 6 * nodes, { what: 'a few more questions' })
   }
 
-  it('SRV records make a cluster, each with its own port; no failure shrinks it; and it grows when the server is well again', async () => {
+  it('forms a cluster from SRV records, keeps it through DNS failures, and grows it after recovery', async () => {
     const nodes = await Promise.all(['a', 'b', 'c'].map(name => startListed(name)))
     await allSee(nodes)
     const joins: string[] = []
@@ -83,7 +83,7 @@ describe('dns() against a DNS server', () => {
     expect(losses).to.deep.equal([])
   })
 
-  it('A records make a cluster, one port for all; the own address among them is nobody', async () => {
+  it('forms a cluster from A records and one port, and ignores the address of the node itself', async () => {
     const port = await freePort()
     const nodes: StandaloneGroupcache[] = []
     for (const address of ['127.0.0.1', '127.0.0.2', '127.0.0.3']) {
@@ -102,7 +102,7 @@ describe('dns() against a DNS server', () => {
     }
   })
 
-  it('members that are connected are not dialled again', async () => {
+  it('does not redial connected members', async () => {
     const nodes = await Promise.all(['a', 'b'].map(name => startListed(name)))
     await allSee(nodes)
     let opened = 0
@@ -113,7 +113,7 @@ describe('dns() against a DNS server', () => {
     expect(opened).to.equal(0)
   })
 
-  it('a member that was restarted, with another id at the same address, is found again', async () => {
+  it('finds a member that has restarted at the same address with a new id', async () => {
     const listen = [`/ip4/127.0.0.1/tcp/${await freePort()}`]
     for (const membership of ['gossip', 'manual'] as const) {
       server.records = []
@@ -127,7 +127,7 @@ describe('dns() against a DNS server', () => {
     }
   })
 
-  it('in manual mode who answers at the addresses are the peers: who is listed no more goes, and nobody when the server fails', async () => {
+  it('makes manual membership follow the records, and removes no peer while the server fails', async () => {
     const [b] = await Promise.all(['b', 'a', 'c'].map(name => startListed(name, { membership: 'manual', discovery: [] }))) as [StandaloneGroupcache]
     const node = await startListed('node', { membership: 'manual' })
     await node.ready({ members: 4, signal: AbortSignal.timeout(60_000) })
@@ -145,7 +145,7 @@ describe('dns() against a DNS server', () => {
     await until(() => namesOf(node).join() === 'a,b,c,node', { what: 'b back' })
   })
 
-  it('three records of five are enough with gossip, and by TCP manual membership has them all, as for Consul', async () => {
+  it('finds all members despite partial UDP answers, by gossip or by DNS over TCP', async () => {
     server.mostOverUdp = 3
     const names = ['a', 'b', 'c', 'd', 'e']
     const nodes = await Promise.all(names.map(name => startListed(name)))
@@ -163,14 +163,14 @@ describe('dns() against a DNS server', () => {
     }
   })
 
-  it("a name that the system knows is found without a resolver of one's own", async () => {
+  it("uses the system resolver by default", async () => {
     const seed = await startNode({ name: 'seed' })
     const node = await startNode({ name: 'node', discovery: [dns({ hostname: 'localhost', port: portOf(seed), interval: 100 })] })
     await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
     expect(namesOf(node)).to.deep.equal(['node', 'seed'])
   })
 
-  it('a node that announces another address than it listens on does not take itself for a peer', async () => {
+  it('does not make a node its own peer if its announced and listen addresses differ', async () => {
     const node = await startListed('node', { listen: ['/ip4/0.0.0.0/tcp/0'], announce: ['/ip4/192.0.2.1/tcp/4001'] })
     server.records = [{ type: 'SRV', name: SERVICE, data: { target: `node.${NAME}`, port: listenPort(node), priority: 0, weight: 0 } }]
     const own = Object.values(networkInterfaces()).flat().flatMap(entry => entry?.family === 'IPv4' ? [entry.address] : [])

@@ -39,7 +39,7 @@ describe('an HTTP server in front of an origin', () => {
     expect(origin.asked).to.have.length(1)
   })
 
-  it('says what is left of an answer that has been in other caches', async () => {
+  it('subtracts the Age of an upstream response from its ttl', async () => {
     const { get } = await start({ 'cache-control': 'max-age=600', age: '280' })
     for (const at of [0, 1]) {
       const { headers } = await get(at)
@@ -48,7 +48,7 @@ describe('an HTTP server in front of an origin', () => {
     }
   })
 
-  it('is asked for the path and the query that a key is, where that is wanted, else for one segment', async () => {
+  it('expands {+key} to a path and a query, and {key} to one path segment', async () => {
     const origin = await HttpOrigin.start((request, response) => { response.end(request.url) })
     const [door] = await openServers(1, { groups: { paths: { origin: `${origin.url}/{group}/{+key}` }, items: { origin: `${origin.url}/{group}/{key}` } } })
     const asked = async (path: string): Promise<string> => (await fetch(`${door?.url}/v1/${path}`)).text()
@@ -62,13 +62,13 @@ describe('an HTTP server in front of an origin', () => {
     for (const key of ['a/../../b', 'a/%2e%2E/b', '.%2e', '%2e/b']) expect((await fetch(`${door?.url}/v1/paths:key?key=${encodeURIComponent(key)}`)).status, key).to.equal(502)
   })
 
-  it('fetches what may not be kept each time', async () => {
+  it('fetches a no-store response for every request', async () => {
     const { origin, get } = await start({ 'cache-control': 'no-store' })
     expect([await (await get(0)).text(), await (await get(1)).text()]).to.deep.equal(['answer 1', 'answer 2'])
     expect(origin.asked).to.have.length(2)
   })
 
-  it('passes a 404 on, and keeps it for as long as it says', async () => {
+  it('forwards a 404, and caches it if it has a max-age', async () => {
     const { origin, get } = await start({ 'cache-control': 'max-age=60' }, 404)
     for (const at of [0, 1]) expect((await get(at)).status).to.equal(404)
     expect(origin.asked).to.have.length(1)
@@ -94,7 +94,7 @@ describe('an HTTP server in front of an origin', () => {
     }
   })
 
-  it('passes on whatever the origin sends ahead of its answer', async () => {
+  it('forwards 1xx responses, even with malformed Link headers', async () => {
     const links = [
       '</a.css>; rel=preload; as=style, </b.js>; rel=preload; as=script',
       '</a>; title="one, two"; imagesrcset="a 1x, b 2x"',
@@ -116,7 +116,7 @@ describe('an HTTP server in front of an origin', () => {
     }
   })
 
-  it('passes on odd statuses, and bytes in headers, and keeps none that it could not answer with', async () => {
+  it('forwards unusual statuses and non-ASCII header bytes, and maps status 999 to 599', async () => {
     const origin = await HttpOrigin.start(({ url }, response) => {
       response.socket?.end(`HTTP/1.1 ${url?.slice(1)} Odd\r\nCache-Control: max-age=60\r\nX-Text: \xfc\r\nContent-Length: 2\r\nConnection: close\r\n\r\nno`, 'latin1')
     })

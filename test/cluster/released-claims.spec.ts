@@ -8,13 +8,13 @@ import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 
-describe('beside a member of the released version', function () {
+describe('in a cluster with a member of the last release,', function () {
   this.timeout(300_000)
   let released: StandaloneGroupcache | undefined
   before(function () { if (!hasReleased()) this.skip() })
   afterEach(() => Promise.all([stopNodes(), released?.stop()]))
 
-  it('values are made, claimed, expired, aged and listed, whoever owns their keys', async () => {
+  it('getOrSet, claim, set, expire, getEntry and keys work whichever release owns the key', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery: [bootstrap(node.multiaddrs.map(String))], listen: ['/ip4/127.0.0.1/tcp/0'] })
@@ -61,7 +61,7 @@ describe('beside a member of the released version', function () {
     }
   })
 
-  it('a store keeps what it loads, and gives it what others have loaded', async () => {
+  it('a store shares values between both releases, so that each key is loaded once', async () => {
     const cluster = randomUUID()
     const store = await startNode({ cluster, name: 'store', store: true })
     const discovery = [bootstrap(store.multiaddrs.map(String))]
@@ -81,7 +81,7 @@ describe('beside a member of the released version', function () {
     expect(new Set(loads.slice(keys.length))).to.deep.equal(new Set(keys))
   })
 
-  it('what it wrote with another codec is not misread, and with the same one it is not loaded once more', async () => {
+  it('a value from the old member is reloaded if the codecs differ, and reused if they match', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     const { createGroupcache, bytes: releasedBytes } = await importReleased()
@@ -101,7 +101,7 @@ describe('beside a member of the released version', function () {
     }
   })
 
-  it('an instance of Next.js tells it of a revalidation', async () => {
+  it('a Next.js instance notifies the old member of a revalidation', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery: [bootstrap(node.multiaddrs.map(String))], listen: ['/ip4/127.0.0.1/tcp/0'] })

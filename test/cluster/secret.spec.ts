@@ -47,7 +47,7 @@ function encryptersOf (libp2p: Libp2p): string[] {
 describe('a cluster with a secret', () => {
   afterEach(stopNodes)
 
-  it('is joined by who has it, as text or as bytes; Noise bound to it is the only encrypter', async () => {
+  it('admits nodes that have the secret as a string or bytes, and offers only Noise bound to it', async () => {
     const [a] = await startCluster(2, { secret: SECRET })
     const third = await startNode({ name: 'third', secret: Buffer.from(SECRET), discovery: [bootstrap([addressOf(a as StandaloneGroupcache)])] })
     await third.ready({ members: 3, signal: AbortSignal.timeout(60_000) })
@@ -57,7 +57,7 @@ describe('a cluster with a secret', () => {
     expect(encryptersOf((await startNode()).libp2p)).to.deep.equal(['/noise'])
   })
 
-  it('refuses who knows the public id of its secret, but not the secret', async () => {
+  it('refuses a peer that knows the public id of the secret, but not the secret', async () => {
     const [node] = await startManual(1, { secret: SECRET }) as [StandaloneGroupcache]
     const { id, prologue } = await stretch(Buffer.from(SECRET), node.cluster)
     const outcomeWith = async (encrypter: (components: NoiseComponents) => ConnectionEncrypter): Promise<string> => {
@@ -76,7 +76,7 @@ describe('a cluster with a secret', () => {
     expect(await outcomeWith(plain)).to.equal('EncryptionFailedError')
   })
 
-  it('[long] stays well under two hundred refused attempts at a time when some send nonsense or nothing', async function () {
+  it('[long] keeps serving through 200 refused joins, and silent or malformed connections', async function () {
     this.timeout(300_000)
     const nodes = await startCluster(3, { secret: SECRET })
     const gets = new SteadyGets(nodes)
@@ -105,7 +105,7 @@ describe('a cluster with a secret', () => {
     }
   })
 
-  it('shows neither the secret nor what it has become', async () => {
+  it('exposes neither the secret nor the derived key in objects, statistics or errors', async () => {
     const node = await startNode({ secret: SECRET })
     const stranger = await startNode()
     const { prologue } = await stretch(Buffer.from(SECRET), node.cluster)
@@ -123,7 +123,7 @@ describe('a cluster with a secret', () => {
   })
 })
 
-describe('a cluster with a secret, its members at work, refuses', () => {
+describe('a busy cluster with a secret refuses a peer', () => {
   let nodes: StandaloneGroupcache[]
   let gets: SteadyGets
   let stranger: StandaloneGroupcache | undefined
@@ -136,14 +136,14 @@ describe('a cluster with a secret, its members at work, refuses', () => {
   after(stopNodes)
 
   const strangers: Array<[who: string, options: GroupcacheOptions]> = [
-    ['who has no secret', {}],
-    ['who has another secret', { secret: 'what somebody guessed' }],
-    ['who has a list of other secrets', { secret: ['what somebody guessed', 'and what else'] }],
-    ['who has the secret, in another cluster', { secret: SECRET, cluster: 'elsewhere' }]
+    ['that has no secret', {}],
+    ['that has another secret', { secret: 'what somebody guessed' }],
+    ['that has a list of other secrets', { secret: ['what somebody guessed', 'and what else'] }],
+    ['that has the secret, in another cluster', { secret: SECRET, cluster: 'elsewhere' }]
   ]
   for (const [who, options] of strangers) {
     for (const membership of ['gossip', 'manual'] as const) {
-      it(`${membership === 'gossip' ? '' : '[long] '}${who}, in ${membership} mode, promptly and saying what to check`, async () => {
+      it(`${membership === 'gossip' ? '' : '[long] '}${who}, in ${membership} mode, with a clear error`, async () => {
         const other = stranger = await startNode({ name: 'stranger', membership, ...options })
         const [a] = nodes as [StandaloneGroupcache]
         for (const address of [addressOf(a), addressOf(a).replace(/\/p2p\/.*/, '')]) {
@@ -162,13 +162,13 @@ describe('a cluster with a secret, its members at work, refuses', () => {
     }
   }
 
-  it('and no get suffers from that', async () => { await gets.end() })
+  it('without failing any get', async () => { await gets.end() })
 })
 
-describe('a secret that is being replaced', () => {
+describe('secret rotation', () => {
   afterEach(stopNodes)
 
-  it('[long] lets any two nodes connect that have one in common', async () => {
+  it('[long] lets two nodes connect exactly if they have a secret in common', async () => {
     const lists = [['the old secret'], ['the new secret', 'the old secret'], ['the old secret', 'the new secret'], ['the new secret']]
     const nodes: StandaloneGroupcache[] = []
     for (const [i, secret] of lists.entries()) nodes.push(await startNode({ name: `n${i}`, secret, membership: 'manual' }))
@@ -182,7 +182,7 @@ describe('a secret that is being replaced', () => {
     }
   })
 
-  it('[long] in the order of docs/security.md costs no get', async function () {
+  it('[long] fails no get if it follows the steps in docs/security.md', async function () {
     this.timeout(300_000)
     let secret: string | string[] = 'the old secret'
     const nodes = await startCluster(3, { secret })
@@ -209,7 +209,7 @@ describe('a secret that is being replaced', () => {
 describe('clusters without a secret', () => {
   afterEach(stopNodes)
 
-  it('refuse each other promptly by name', async () => {
+  it('refuse each other promptly if their names differ', async () => {
     const [a, b] = await Promise.all([startNode({ cluster: 'a' }), startNode({ cluster: 'b' })])
     const err = await refusal(b.addPeer(addressOf(a)))
     expect(err.name).to.equal('PeerUnreachableError')
@@ -226,7 +226,7 @@ describe('clusterSecurity', () => {
     for (const libp2p of running.splice(0)) await libp2p.stop()
   })
 
-  it("makes an application's own libp2p node a member, and keeps strangers from it", async () => {
+  it("makes an application's own libp2p node a member, and refuses peers without the secret", async () => {
     const [member] = await startManual(1, { name: 'member', secret: SECRET, cluster: 'shop' }) as [StandaloneGroupcache]
     const libp2p = await createLibp2p({
       ...await clusterSecurity({ cluster: 'shop', secret: SECRET }),

@@ -28,7 +28,7 @@ describe('Prometheus', () => {
   after(() => { if (folder !== undefined) rmSync(folder, { recursive: true }) })
   afterEach(stopNodes)
 
-  it('has nothing to say against our metrics', async () => {
+  it('finds no lint problem in the exported metrics', async () => {
     const registry = new Registry()
     const node = await startNode({ metrics: prometheusMetrics({ registry, collectDefaultMetrics: false }) })
     await node.group('users', { load: key => key }).get('1')
@@ -38,7 +38,7 @@ describe('Prometheus', () => {
     for (const metric of ours) expect(metric.split('\n')[0]).to.match(/^# HELP \w+ [A-Z].* .*\.$/)
   })
 
-  it('counts each member once, however many workers of node:cluster tell of it', async () => {
+  it('counts each member once, however many node:cluster workers report it', async () => {
     const registry = new Registry()
     await startNode({ name: 'a', metrics: prometheusMetrics({ registry, collectDefaultMetrics: false }) })
     const told = await registry.getMetricsAsJSON()
@@ -46,11 +46,11 @@ describe('Prometheus', () => {
     expect(all).to.include('groupcache_members{state="alive"} 1\n').and.include('groupcache_cluster_info{cluster="default"} 1\n')
   })
 
-  it('finds our rules right', () => {
+  it('accepts the alerting rules', () => {
     expect(promtool(['check', 'rules', RULES])).to.include('SUCCESS')
   })
 
-  it('gives one alert for one trouble, and none for a deploy or a full cache', () => {
+  it('fires one alert per incident, and none for a deploy or a full cache', () => {
     /** Samples of a counter, one a minute: so much more in each, but for some minutes. */
     const counter = (perMinute: number, exceptions: ReadonlyArray<readonly [from: number, to: number, perMinute: number]> = []): string => {
       let sum = 0

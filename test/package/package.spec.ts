@@ -82,7 +82,7 @@ describe('the package', function () {
     const HERE = { listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [], log: false }
     ${code}`)
 
-  it('lets members with each kind of key meet', async () => {
+  it('connects members with every type of private key', async () => {
     expect(await runCode(`
       import { generateKeyPair } from '@libp2p/crypto/keys'
       const nodes = []
@@ -118,7 +118,7 @@ describe('the package', function () {
       console.log('stopped')`)).to.equal('stopped\n')
   })
 
-  it('has a long key that begins with a byte order mark after a restart', async () => {
+  it('restores a long key that begins with a byte order mark after a restart', async () => {
     expect(await runCode(`
       for (const life of ['first', 'second']) {
         const cache = await createGroupcache({ ...HERE, folder: ${JSON.stringify(join(folder, 'values'))} })
@@ -158,7 +158,7 @@ describe('the package', function () {
       console.log('stopped')`)).to.equal('stopped\n')
   })
 
-  it("patches the lists of an application's own libp2p", async () => {
+  it("patches Uint8ArrayList in an application's own libp2p", async () => {
     expect(await runCode(`
       import { identify } from '@libp2p/identify'
       import { noise } from '@libp2p/noise'
@@ -211,7 +211,7 @@ describe('the package', function () {
     }
   })
 
-  it('does not load what only the side door, metrics or tests need', async () => {
+  it('does not load dependencies that only the HTTP server, metrics or tests need', async () => {
     const core = await bundle("export * from 'groupcache'", 'cjs')
     expect([...core.packages]).to.include.members(['libp2p', 'msgpackr'])
     for (const name of ['hono', '@hono/node-server', 'prom-client', '@libp2p/prometheus-metrics', '@opentelemetry/api']) expect([...core.packages]).to.not.include(name)

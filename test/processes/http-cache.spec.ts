@@ -49,7 +49,7 @@ describe('groupcache serve in front of an origin', function () {
     pages.set(`/${path}`, (_request, response) => { response.writeHead(status, headers).end(body) })
   }
 
-  it('passes on all headers, from the origin and from memory, and those of the connection never', async () => {
+  it('forwards all headers except hop-by-hop ones, on a miss and on a hit', async () => {
     const headers = { 'cache-control': 'max-age=60', link: '</next>; rel=next', 'x-total-count': '7', 'access-control-allow-origin': '*', 'set-cookie': ['a=1', 'b=2'], vary: 'Origin', 'x-frame-options': 'SAMEORIGIN', connection: 'x-hop', 'x-hop': '1' }
     serves('headers', headers)
     for (const how of ['fwd=miss', 'hit']) {
@@ -62,7 +62,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(asked).to.deep.equal(['/headers'])
   })
 
-  it('keeps what gives no hint for long enough that a rush on it does not reach the origin', async () => {
+  it('briefly caches a response without freshness headers, so that a burst reaches the origin once', async () => {
     // a Date has whole seconds, and so may make an answer a second old
     pages.set('/no-hint', (_request, response) => { Object.assign(response, { sendDate: false }).end('no-hint') })
     const rush = await Promise.all(Array.from({ length: 10 }, () => get('no-hint')))
@@ -70,7 +70,7 @@ describe('groupcache serve in front of an origin', function () {
     await until(async () => (await get('no-hint')).headers['cache-status']?.includes('hit') === false)
   })
 
-  it('keeps connections to the origin, also when nothing has changed there', async () => {
+  it('reuses connections to the origin, also after a 304', async () => {
     const ports = new Set<number | undefined>()
     pages.set('/unchanged', ({ headers, socket }, response) => {
       ports.add(socket.remotePort)
@@ -81,7 +81,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(ports.size).to.be.at.most(2)
   })
 
-  it('keeps no cookie for others unless Cache-Control shares the answer, also where it comes with a confirmation', async () => {
+  it('does not share a Set-Cookie, even from a 304, unless Cache-Control allows it', async () => {
     let id = 0
     const tomorrow = new Date(Date.now() + 86_400_000).toUTCString()
     const modified = 'Mon, 01 Jan 2024 00:00:00 GMT'
@@ -104,7 +104,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(seen.size).to.equal(6)
   })
 
-  it('drops also what the answer to a change leads to', async () => {
+  it('invalidates the Location of a response to a POST', async () => {
     let state = 'open'
     pages.set('/orders/5', (_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60' }).end(state) })
     pages.set('/orders/5/cancel', (_request, response) => {
@@ -116,7 +116,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(String((await get('orders/5')).body)).to.equal('cancelled')
   })
 
-  it('gives nobody a compressed answer who did not ask for one, also where the origin does not say that it depends on that', async () => {
+  it('serves a compressed response only to clients that accept it, even if the origin omits Vary', async () => {
     pages.set('/gzip', ({ headers }, response) => {
       const isGzip = headers['accept-encoding']?.includes('gzip') === true
       response.writeHead(200, { 'cache-control': 'max-age=60', ...(isGzip ? { 'content-encoding': 'gzip' } : {}) }).end(isGzip ? gzipSync('text') : 'text')
@@ -126,7 +126,7 @@ describe('groupcache serve in front of an origin', function () {
     expect((await get('gzip', { 'accept-encoding': 'gzip' })).headers['cache-status']).to.match(/^groupcache; hit/)
   })
 
-  it('leaves an encoded body as it is, and keeps one for each encoding and language that is asked for', async () => {
+  it('leaves an encoded body unchanged, and caches one variant per encoding and language', async () => {
     pages.set('/encoded', ({ headers }, response) => {
       const text = `in ${headers['accept-language'] ?? 'no language'}`
       const isGzip = headers['accept-encoding']?.includes('gzip') === true
@@ -141,7 +141,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(asked).to.have.length(3)
   })
 
-  it('asks the origin for itself where an answer may not be shared, also with those who wait at the same time', async () => {
+  it('fetches a private response separately for each client, even for concurrent requests', async () => {
     let count = 0
     pages.set('/private', ({ headers }, response) => {
       count++
@@ -154,7 +154,7 @@ describe('groupcache serve in front of an origin', function () {
     expect([String((await get('silent', { authorization: 'Basic a' })).body), String((await get('silent', { cookie: 'a=5' })).body)]).to.deep.equal(['nobody', 'a=5'])
   })
 
-  it('lets redirects of the origin lead to its own paths', async () => {
+  it('rewrites redirects within the origin to its own paths', async () => {
     serves('old', { location: '/new/page?a=b%26c#top' }, '', 302)
     serves('away', { location: 'https://other.example/' }, '', 302)
     serves('items/1', { location: '2' }, '', 301)
@@ -166,7 +166,7 @@ describe('groupcache serve in front of an origin', function () {
     expect((await get('1', {}, { group: 'items' })).headers.location).to.equal('/v1/items/2')
   })
 
-  it('takes a query as it is typed', async () => {
+  it('forwards a query string unchanged', async () => {
     pages.set('/search', ({ url }, response) => response.writeHead(200, { 'cache-control': 'max-age=60' }).end(url))
     expect(String((await get('search?q=a%26b&c=%C3%BC')).body)).to.equal('/search?q=a%26b&c=%C3%BC')
     expect((await get('search%3Fq=a%2526b&c=%25C3%25BC')).headers['cache-status']).to.include('hit')
@@ -185,7 +185,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(asked).to.have.length(1)
   })
 
-  it('keeps the whole that a player asks for as a part from 0 on', async () => {
+  it('caches the whole body when a client requests the range bytes=0-', async () => {
     pages.set('/film', ({ headers }, response) => {
       if (headers.range === undefined) response.writeHead(200, { 'cache-control': 'max-age=60', 'content-length': 10 }).end('0123456789')
       else response.writeHead(206, { 'cache-control': 'max-age=60', 'content-range': 'bytes 0-9/10' }).end('0123456789')
@@ -198,7 +198,7 @@ describe('groupcache serve in front of an origin', function () {
     expect([String((await get('film', { range: 'bytes=4-6' })).body), asked]).to.deep.equal(['456', ['/film']])
   })
 
-  it('tells the origin who asks, through what, and for which host, and clients how it got an answer', async () => {
+  it('sends Via and X-Forwarded-* to the origin, and Via and Cache-Status to clients', async () => {
     const told = async (headers: Record<string, string> = {}): Promise<Array<string | undefined>> => {
       const got = JSON.parse(String((await get('told', headers)).body)) as Record<string, string>
       return ['via', 'x-forwarded-for', 'x-forwarded-proto', 'x-forwarded-host'].map(name => got[name])
@@ -222,7 +222,7 @@ describe('groupcache serve in front of an origin', function () {
     expect((await get('told', {}, { method: 'POST' })).headers['cache-status']).to.match(/^groupcache; fwd=method/)
   })
 
-  it('says in which version of HTTP the origin has answered', async () => {
+  it('reports the HTTP version of the origin in Via', async () => {
     // as python3 -m http.server does
     pages.set('/old', ({ socket }) => { socket.end('HTTP/1.0 200 OK\r\nCache-Control: max-age=60\r\n\r\nold') })
     for (const how of ['fwd=miss', 'hit']) {
@@ -232,7 +232,7 @@ describe('groupcache serve in front of an origin', function () {
     }
   })
 
-  it('lets redirects lead to its own paths also where the origin goes by the host that it was told', async () => {
+  it('rewrites redirects that the origin builds from X-Forwarded-Host', async () => {
     pages.set('/moved', ({ headers }, response) => response.writeHead(302, { location: `http://${String(headers['x-forwarded-host'])}/new?a=b` }).end())
     expect((await get('moved')).headers.location).to.equal('/v1/default/new%3Fa=b')
     pages.set('/slashes', ({ headers }, response) => response.writeHead(302, { location: `http://${String(headers['x-forwarded-host'])}//a/b` }).end())
@@ -240,7 +240,7 @@ describe('groupcache serve in front of an origin', function () {
     expect((await get('moved', { 'x-forwarded-host': 'shop.example' })).headers.location).to.equal('http://shop.example/new?a=b')
   })
 
-  it('takes no part of a body for the whole', async () => {
+  it('does not serve a partial response as the whole body', async () => {
     pages.set('/part', ({ headers }, response) => {
       if (headers.range === undefined) response.writeHead(200, { 'cache-control': 'max-age=60' }).end('whole')
       else response.writeHead(206, { 'cache-control': 'max-age=60', 'content-range': 'bytes 0-1/5' }).end('wh')
@@ -248,7 +248,7 @@ describe('groupcache serve in front of an origin', function () {
     expect([await get('part', { range: 'bytes=0-1' }), await get('part')].map(({ status, body }) => `${status} ${String(body)}`)).to.deep.equal(['206 wh', '200 whole'])
   })
 
-  it('passes on what is for the origin alone, and invalidates what that changes', async () => {
+  it('forwards OPTIONS and unsafe methods, and invalidates the target of an unsafe one', async () => {
     let text = 'old'
     pages.set('/thing', (request, response) => {
       if (request.method === 'GET') response.writeHead(200, { 'cache-control': 'max-age=60' }).end(text)
@@ -276,14 +276,14 @@ describe('groupcache serve in front of an origin', function () {
     }
   })
 
-  it('says how old an answer is by its Date, its Age, and the time that it took', async () => {
+  it('computes Age from the Date and Age headers of the origin', async () => {
     serves('dated', { 'cache-control': 'max-age=600', date: new Date(Date.now() - 100_000).toUTCString() })
     serves('aged', { 'cache-control': 'max-age=600', age: '50' })
     expect(Number((await get('dated')).headers.age)).to.be.within(100, 105)
     expect(Number((await get('aged')).headers.age)).to.be.within(50, 55)
   })
 
-  it('passes on what the origin answers when it fails', async () => {
+  it('forwards 5xx responses with their headers and body', async () => {
     for (const status of [500, 503, 599]) {
       serves(`failing/${status}`, { 'retry-after': '7' }, 'sorry', status)
       const got = await get(`failing/${status}`)
@@ -291,7 +291,7 @@ describe('groupcache serve in front of an origin', function () {
     }
   })
 
-  it('passes on what is larger than it keeps, and what takes long, as it comes', async () => {
+  it('streams a slow response that is too large to cache', async () => {
     const part = Buffer.alloc(1024 * 1024, 'x')
     let isRead = false
     pages.set('/large', (_request, response) => {
@@ -307,7 +307,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(length).to.equal(3 * part.length + 5)
   })
 
-  it('does not take a body for whole that the origin broke off', async () => {
+  it('aborts and does not cache a response that the origin has truncated', async () => {
     pages.set('/broken', (_request, response) => {
       response.writeHead(200, { 'cache-control': 'max-age=60' }).write('first')
       void delay(50).then(() => response.destroy())
@@ -316,7 +316,7 @@ describe('groupcache serve in front of an origin', function () {
     expect(asked).to.have.length(2)
   })
 
-  it('stands in front of another one', async () => {
+  it('can use another groupcache server as its origin', async () => {
     serves('chained', { 'cache-control': 'max-age=60' }, 'from behind')
     const front = await serve('front', [], ['--cluster', 'front', '--origin', `${member.url}/v1/default/{+key}`])
     const response = await fetch(`${front.url}/v1/default/chained`)

@@ -57,7 +57,7 @@ describe('three hosts on a LAN', function () {
     for (const survivor of survivors) expect(await survivor.call('get', 'key-after')).to.match(/^key-after from /)
   })
 
-  it('let a script end that calls unref()', async () => {
+  it('let a script exit after it calls unref()', async () => {
     const [host, other] = hosts as [Host, Host]
     const cluster = randomUUID()
     const worker = new WorkerProcess(host.namespace, host.namespace)

@@ -54,7 +54,7 @@ describe('the live page in a browser', function () {
     await shows('#member', 'KiB cached')
   })
 
-  it('finds a long key by as much of it as a table shows', async () => {
+  it('finds a long key by the truncated form that a table shows', async () => {
     await put('k'.repeat(300), 'x'.repeat(9_000))
     await press('#largest', 'kkk')
     await shows('#found li', 'k'.repeat(300))

@@ -9,7 +9,7 @@ import type { WorkerProcess } from '../support/worker-process.js'
 describe('traces over two processes', () => {
   afterEach(endWorkers)
 
-  it('lead from the get over the request to the load at the owner, and what the loader traces is part of it', async () => {
+  it('link the get, the request, the load at the owner and the spans of the loader', async () => {
     const [asker, owner] = await startWorkers(2, { discovery: 'host', cluster: `traces-${process.pid}`, isSteady: true }) as [WorkerProcess, WorkerProcess]
     await Promise.all([asker.call('trace'), owner.call('trace')])
     const key = await keyOf(owner, asker)

@@ -14,39 +14,39 @@ async function expectWell (seed: number, options: SimulateOptions = {}): Promise
   throw new Error(`SEED=${seed} ${failure}\n${JSON.stringify(plan)}\n${trace.slice(-SHOWN).join('\n')}`)
 }
 
-describe('nodes in virtual time, with everything that befalls them', () => {
-  it('are the same run for the same seed', async () => {
+describe('simulated clusters under random faults', () => {
+  it('produce the same run for the same seed', async () => {
     const [once, again, traced] = [await simulate(1), await simulate(1), await simulate(1, { isTraced: true })]
     expect({ hash: again.hash, events: again.events, counts: again.counts, sum: again.sum }).to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts, sum: once.sum })
     expect(traced.hash, 'with the trace switched on').to.equal(once.hash)
     expect((await simulate(2)).hash).to.not.equal(once.hash)
   })
 
-  it(ONE === undefined ? `keep what they promise in ${COUNT} runs` : `keep what they promise in run ${ONE}`, async function () {
+  it(ONE === undefined ? `stay coherent in ${COUNT} runs` : `stay coherent in run ${ONE}`, async function () {
     this.timeout(0)
     if (ONE !== undefined) await expectWell(ONE)
     else for (let seed = 0; seed < COUNT; seed++) await expectWell(seed)
   })
 
-  it('keep it where loaders are at members that own nothing', async function () {
+  it('stay coherent if the loaders are at client-only members', async function () {
     this.timeout(0)
     if (ONE !== undefined) await expectWell(ONE, { makers: 'others' })
     else for (let seed = 0; seed < COUNT / 5; seed++) await expectWell(seed, { makers: 'others' })
   })
 
-  it('keep it with second copies, too, and lose nothing when one of them dies', async function () {
+  it('stay coherent with replicas, and lose no value when one member dies', async function () {
     this.timeout(0)
     if (ONE !== undefined) await expectWell(ONE, { kind: 'crashes' })
     else for (let seed = 0; seed < COUNT / 5; seed++) await expectWell(seed, { kind: 'crashes' })
   })
 
-  it('keep it when a firewall comes between one of them and all others, and goes for one after the other', async function () {
+  it('stay coherent if a firewall isolates one member, and then reopens peer by peer', async function () {
     this.timeout(0)
     if (ONE !== undefined) await expectWell(ONE, { kind: 'islands' })
     else for (let seed = 0; seed < COUNT / 10; seed++) await expectWell(seed, { kind: 'islands' })
   })
 
-  it('keep it when all of them stop and start again, with a folder for their values', async function () {
+  it('stay coherent through a full restart with values saved in a folder', async function () {
     this.timeout(0)
     if (ONE !== undefined) await expectWell(ONE, { kind: 'restarts' })
     else for (let seed = 0; seed < COUNT / 10; seed++) await expectWell(seed, { kind: 'restarts' })

@@ -31,7 +31,7 @@ describe('the systemd unit of the examples', function () {
     needPrograms(this, 'systemd-analyze')
   })
 
-  it('is what systemd accepts', async () => {
+  it('is accepted by systemd', async () => {
     expect(await complaints(unit)).to.equal('')
   })
 

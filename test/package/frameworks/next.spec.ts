@@ -101,7 +101,7 @@ for (const [version, isCached] of SITES) {
       return await (site as NextSite).start()
     }
 
-    it('render a page once that nobody has seen, and that both are asked for at once', async () => {
+    it('render an uncached page once if both get a request for it at the same time', async () => {
       for (const id of THINGS) {
         const [one, other] = await Promise.all([seen(a, `thing/${id}`), seen(b, `thing/${id}`)])
         expect(one).to.match(/^Rendered by process \d+ at /).and.to.equal(other)
@@ -120,7 +120,7 @@ for (const [version, isCached] of SITES) {
       if (!isCached) expect(await response.text()).to.equal('at the edge')
     })
 
-    it('do not wait for a page that cannot be rendered at the other', async () => {
+    it('do not wait for a page that failed to render at the other instance', async () => {
       await site?.mark('down', true)
       const times: number[] = []
       for (const { url } of [a, b]) {
@@ -156,13 +156,13 @@ for (const [version, isCached] of SITES) {
     }
 
     if (isCached) {
-      it('run a function once that many requests want at both, and once more when it is old', async () => { await runOnce(site as NextSite, [a, b]) })
+      it('run a cached function once per expiry', async () => { await runOnce(site as NextSite, [a, b]) })
     } else {
       it('do not wait for a fetch that was answered with 404 at the other', async () => {
         for (const answer of await atBoth(THINGS.map(id => `/status?of=${a.url}/absent/${id}`))) expect(answer).to.deep.equal([200, '404'])
       })
 
-      it('do not show an old page again when it could not be rendered anew at one of them, and was at the other [long]', async () => {
+      it('never revert to a stale page if one fails to re-render it after the other succeeded [long]', async () => {
         const old = await seen(a, 'hanging')
         await site?.mark(`hangs for ${a.pid}`, true)
         await until(async () => await seen(a, 'hanging') === old && await site?.runs('hanging') === 1, { timeout: 30_000 })
@@ -177,14 +177,14 @@ for (const [version, isCached] of SITES) {
       })
     }
 
-    it('show a page anew when its time is over, both the same', async () => {
+    it('both serve a re-rendered page after it has expired', async () => {
       const old = await seen(a, 'timed')
       await until(async () => await seen(a, 'timed') !== old, { timeout: 30_000 })
       const [one, other] = await Promise.all([seen(a, 'timed'), seen(b, 'timed')])
       expect([one, other]).to.not.include(old)
     })
 
-    it('show a page anew at once when either is told to', async () => {
+    it('both serve the new page at once after either revalidates it', async () => {
       for (const instance of [a, b]) {
         const old = await seen(b)
         expect(await seen(a)).to.equal(old)
@@ -194,7 +194,7 @@ for (const [version, isCached] of SITES) {
       }
     })
 
-    it('render nothing anew in a rolling restart', async () => {
+    it('re-render no page in a rolling restart', async () => {
       const all = async (): Promise<string[]> => {
         const texts: string[] = []
         for (const path of ['', ...THINGS.map(id => `thing/${id}`)]) texts.push(...await Promise.all([seen(a, path), seen(b, path)]))
@@ -206,7 +206,7 @@ for (const [version, isCached] of SITES) {
       expect(await all()).to.deep.equal(before)
     })
 
-    it('show nothing old after either is killed', async () => {
+    it('serve no stale page after either is killed', async () => {
       const shown = new Set([await seen(a)])
       await renderAnew(a)
       a = await restarted(a, 'SIGKILL')
@@ -228,7 +228,7 @@ describe('two instances of a site of Next.js 16.1 with "use cache"', function ()
   })
   after(() => site?.remove())
 
-  it('run a function once that many requests want at both, once more when it is old, and not again when one of them ends', async () => {
+  it('run a cached function once per expiry, and not again when one instance stops', async () => {
     if (site === undefined) return
     const [a, b] = await Promise.all([site.start(), site.start()])
     await runOnce(site, [a, b])

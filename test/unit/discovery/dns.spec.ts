@@ -49,7 +49,7 @@ function start (zone: Zone, init: Partial<DnsInit> = {}): Setup {
 }
 
 describe('dns()', () => {
-  it('finds a member at every A and AAAA record, in an order of its own', async () => {
+  it('finds a member at every A and AAAA record, and sorts the addresses', async () => {
     const { replaced, clock } = start({ [`A ${NAME}`]: ['10.0.0.9', '10.0.0.8'], [`AAAA ${NAME}`]: ['fd00::2'] })
     await clock.advance(0)
     expect(replaced).to.deep.equal([['/ip4/10.0.0.8/tcp/4001', '/ip4/10.0.0.9/tcp/4001', '/ip6/fd00::2/tcp/4001']])
@@ -66,19 +66,19 @@ describe('dns()', () => {
     expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.1/tcp/3', '/ip4/10.0.0.2/tcp/2', '/ip4/10.0.0.7/tcp/4', '/ip6/fd00::2/tcp/2']])
   })
 
-  it('takes the port it was given before that of an SRV record', async () => {
+  it('prefers the configured port to that of an SRV record', async () => {
     const { replaced, clock } = start({ [`SRV ${SERVICE}`]: [{ name: 'a', port: 80 }], 'A a': ['10.0.0.1'] }, { hostname: SERVICE, port: 4001 })
     await clock.advance(0)
     expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/4001']])
   })
 
-  it('takes an IP address as it is', async () => {
+  it('uses an IP address without a query', async () => {
     const { replaced, clock, resolver } = start({}, { hostname: 'fd00::7' })
     await clock.advance(0)
     expect([replaced, resolver.asked]).to.deep.equal([[['/ip6/fd00::7/tcp/4001']], []])
   })
 
-  it('asks the system for what the name servers do not know, or do not answer', async () => {
+  it('falls back to the system resolver if the name servers fail or do not know the name', async () => {
     for (const failure of ['ENOTFOUND', 'ENODATA', 'ESERVFAIL', 'ECONNREFUSED', 'ETIMEOUT']) {
       const { replaced, clock, log } = start({ [`A ${NAME}`]: failure, [`AAAA ${NAME}`]: failure, [`lookup ${NAME}`]: [{ address: '10.0.0.1', family: 4 }, { address: 'fd00::1', family: 6 }] })
       await clock.advance(0)
@@ -87,7 +87,7 @@ describe('dns()', () => {
     }
   })
 
-  it('does not ask the system when the name servers know an address, nor when it was given a resolver that has no lookup', async () => {
+  it('skips the system resolver if the name servers know the name, or a custom resolver lacks lookup', async () => {
     const { clock, resolver } = start({ [`A ${NAME}`]: ['10.0.0.1'] })
     await clock.advance(0)
     expect(resolver.asked).to.have.members([`A ${NAME}`, `AAAA ${NAME}`])
@@ -147,7 +147,7 @@ describe('dns()', () => {
     })
   }
 
-  it('keeps what one query was answered last when it is not answered, and the other one is', async () => {
+  it('keeps the last AAAA records if that query fails while the A query succeeds', async () => {
     const { replaced, clock, zone } = start({ [`A ${NAME}`]: ['10.0.0.1'], [`AAAA ${NAME}`]: ['fd00::1'] })
     await clock.advance(0)
     zone[`AAAA ${NAME}`] = 'ESERVFAIL'
@@ -160,7 +160,7 @@ describe('dns()', () => {
     expect(replaced.at(-1)).to.deep.equal(['/ip4/10.0.0.2/tcp/4001'])
   })
 
-  it('keeps the targets of a service whose SRV records, or whose addresses, are not answered', async () => {
+  it('keeps the known SRV targets if the SRV query or an address query fails', async () => {
     const zone: Zone = { [`SRV ${SERVICE}`]: [{ name: 'a', port: 1 }, { name: 'b', port: 1 }], 'A a': ['10.0.0.1'], 'A b': ['10.0.0.2'] }
     const { replaced, clock } = start(zone, { hostname: SERVICE })
     await clock.advance(0)
@@ -172,7 +172,7 @@ describe('dns()', () => {
     expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.2/tcp/1', '/ip4/10.0.0.3/tcp/1']])
   })
 
-  it('keeps a target that the system knew, when the system says that it does not exist: it says so as well when it cannot ask', async () => {
+  it('keeps an SRV target that the system resolver no longer finds, until its record is removed', async () => {
     const zone: Zone = { [`SRV ${SERVICE}`]: [{ name: 'a', port: 1 }, { name: 'b', port: 1 }], 'A a': ['10.0.0.1'], 'lookup b': [{ address: '10.0.0.2' }] }
     const { replaced, clock } = start(zone, { hostname: SERVICE })
     await clock.advance(0)
@@ -184,7 +184,7 @@ describe('dns()', () => {
     expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.1/tcp/1']])
   })
 
-  it('leaves out SRV malformed records, and uses the others', async () => {
+  it('skips malformed SRV records, and uses the others', async () => {
     const records = [null, 5, 'x', {}, { name: 'a' }, { name: '', port: 1 }, { name: '.', port: 1 }, { name: 'a', port: 0 }, { name: 'a', port: 65_536 }, { name: 'a', port: 1.5 }, { name: 'a', port: '1' }, { name: 'a', port: 1 }]
     const { replaced, clock } = start({ [`SRV ${SERVICE}`]: records, 'A a': ['10.0.0.1'] }, { hostname: SERVICE })
     await clock.advance(0)
@@ -249,7 +249,7 @@ describe('dns()', () => {
     expect(replaced[0]).to.deep.equal(['/ip4/10.0.0.1/tcp/1'])
   })
 
-  it('ends with stop: no timer, and a late answer is not used', async () => {
+  it('leaves no timer when it stops, and ignores a late answer', async () => {
     const answer = Promise.withResolvers<string[]>()
     const { replaced, clock, source } = start({ [`A ${NAME}`]: answer.promise })
     await settled()
@@ -259,7 +259,7 @@ describe('dns()', () => {
     expect([replaced, clock.timers]).to.deep.equal([[], 0])
   })
 
-  it('keeps what it knows of one node from another', async () => {
+  it('shares no state between two nodes that use the same source', async () => {
     const zone: Zone = { [`A ${NAME}`]: ['10.0.0.1'] }
     const clock = new FakeClock()
     const discovery = dns({ hostname: NAME, port: 1, resolver: fakeResolver(zone), clock })
@@ -274,22 +274,22 @@ describe('dns()', () => {
 
   describe('options', () => {
     for (const hostname of ['cache', 'cache.', 'cache_1.internal', 'CACHE.example', 'a-b.c', '10.0.0.1', '::1', `${'a'.repeat(63)}.b`, 'tasks.cache']) {
-      it(`takes the hostname ${hostname.slice(0, 20)}`, () => { expect(() => dns({ hostname, port: 1 })).to.not.throw() })
+      it(`accept hostname ${hostname.slice(0, 20)}`, () => { expect(() => dns({ hostname, port: 1 })).to.not.throw() })
     }
 
     for (const hostname of [undefined, null, 5, {}, '', '.', ' ', 'a b', 'a..b', '.a', '-a', 'a-', 'a/b', 'a:80', 'http://a', 'a'.repeat(64), `${'a.'.repeat(127)}a`, 'ключ', '_groupcache', '_groupcache._tcp', '_groupcache.cache.local', '/ip4/10.0.0.1']) {
-      it(`refuses the hostname ${JSON.stringify(hostname)?.slice(0, 20)}`, () => {
+      it(`refuse the hostname ${JSON.stringify(hostname)?.slice(0, 20)}`, () => {
         expect(() => dns({ hostname: hostname as string, port: 1 })).to.throw(InvalidParametersError, /^dns hostname: expected a DNS name such as .+, got /)
       })
     }
 
     for (const port of [null, 0, -1, 65_536, 1.5, NaN, '4001', {}]) {
-      it(`refuses the port ${JSON.stringify(port)}, for a service as well`, () => {
+      it(`refuse the port ${JSON.stringify(port)}, even for an SRV name`, () => {
         for (const hostname of [NAME, SERVICE]) expect(() => dns({ hostname, port: port as number })).to.throw(InvalidParametersError, /^dns port: expected a whole number from 1 to 65535, got /)
       })
     }
 
-    it('need a port, but for a service', () => {
+    it('require a port, except for an SRV name', () => {
       expect(() => dns({ hostname: NAME })).to.throw(InvalidParametersError, /^dns port: expected a whole number from 1 to 65535, got undefined$/)
       expect(() => dns({ hostname: SERVICE })).to.not.throw()
     })

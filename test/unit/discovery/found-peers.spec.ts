@@ -40,7 +40,7 @@ describe('peers that were found', () => {
     expect(dialled).to.deep.equal([])
   })
 
-  it('are tried at each of their addresses, sixteen at most, until one answers; that none does is logged', async () => {
+  it('are dialled at up to sixteen addresses until one answers, and logged if none does', async () => {
     const address = (i: number): string => `/ip4/10.0.0.${i}/tcp/1/p2p/${HIGHER}`
     const some = setUp(text => { if (!text.includes('10.0.0.2/')) throw new Error('refused') })
     some.found(...[0, 1, 2, 3].map(address))

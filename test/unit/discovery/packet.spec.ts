@@ -15,7 +15,7 @@ function record (type: number, data: ArrayLike<number>): number[] {
 }
 
 describe('a packet of multicast DNS', () => {
-  it('has the names and texts that were put into it; records of other types are left out', () => {
+  it('is decoded to its questions and its PTR and TXT records, without other record types', () => {
     const answers: Answer[] = [
       { type: 'PTR', name: TAG, data: NAME },
       { type: 'A', name: 'a.local', data: '10.0.0.1' },
@@ -32,21 +32,21 @@ describe('a packet of multicast DNS', () => {
     expect(readPacket(encode({ type: 'query', questions: [{ type: 'PTR', name: TAG }] }))).to.deep.include({ type: 'query', questions: [{ name: TAG }] })
   })
 
-  it('may have names that go on elsewhere', () => {
+  it('may use name compression', () => {
     const label = [1, 0x61, 0]
     const packet = readPacket(packetOf([2, 1, 0, 0], label, [0, 12, 0, 1], [1, 0x62, 0xc0, 12], [0, 12, 0, 1], record(12, [1, 0x63, 0xc0, 19])))
     expect(packet.questions.map(({ name }) => name)).to.deep.equal(['a', 'b.a'])
     expect(packet.answers.map(({ data }) => data)).to.deep.equal(['c.b.a'])
   })
 
-  it('is refused when it has less than it says', () => {
+  it('is refused if it is truncated', () => {
     const whole = encode({ type: 'response', questions: [{ type: 'PTR', name: TAG }], answers: [{ type: 'PTR', name: TAG, data: NAME }, { type: 'TXT', name: NAME, data: 'text' }] })
     for (let length = 0; length < whole.length; length++) expect(() => readPacket(whole.subarray(0, length)), `${length} bytes`).to.throw(RangeError)
     expect(() => readPacket(endlessRecord(65_535))).to.throw(RangeError, 'a packet of 1400 bytes with a part that ends at 65558')
     for (const counts of [[65_535, 0, 0, 0], [0, 65_535, 0, 0], [0, 0, 65_535, 0], [0, 0, 0, 65_535]] as const) expect(() => readPacket(packetOf(counts))).to.throw(RangeError)
   })
 
-  it('is refused when there is more to read than any node sends', () => {
+  it('is refused if it expands to more than MAX_PACKET_PARTS labels and strings', () => {
     const circle = packetOf([1, 0, 0, 0], [0xc0, 12])
     const texts = packetOf([0, 1, 0, 0], record(16, new Uint8Array(MAX_PACKET_PARTS)))
     const longName = [...Array.from({ length: 127 }, () => [1, 0x61]).flat(), 0, 0, 12, 0, 1]
@@ -54,7 +54,7 @@ describe('a packet of multicast DNS', () => {
     for (const packet of [circle, texts, sameName]) expect(() => readPacket(packet)).to.throw(RangeError, `a packet of more than ${MAX_PACKET_PARTS} labels and texts`)
   })
 
-  it('has room for as many addresses of a host as a datagram', () => {
+  it('is accepted with as many addresses as fit into a datagram', () => {
     const address: Answer = { type: 'TXT', name: NAME, data: 'dnsaddr=/ip4/10.0.0.1/tcp/1/p2p/12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg' }
     const most = Math.floor(MAX_DATAGRAM / encode({ type: 'response', answers: [address] }).length)
     const answers: Answer[] = [{ type: 'PTR', name: TAG, data: NAME }, ...Array.from({ length: most }, () => address)]

@@ -26,7 +26,7 @@ describe('pull()', () => {
     expect(replaced).to.have.length(6)
   })
 
-  it('takes the lines of a file from Windows', async () => {
+  it('accepts addresses with Windows line endings', async () => {
     const { replaced, clock } = start(() => `\ufeff${SEED}\r\n /ip4/10.0.0.8/tcp/4001 \r\n`.split('\n'))
     await clock.advance(0)
     expect(replaced).to.deep.equal([[SEED, '/ip4/10.0.0.8/tcp/4001']])
@@ -57,7 +57,7 @@ describe('pull()', () => {
     })
   }
 
-  it('passes on the known state when its function fails, so that a lost peer is found again, and logs when that is over', async () => {
+  it('repeats the last known list while its function fails, and logs the recovery', async () => {
     const answers: PullFunction[] = [() => [SEED], () => { throw new Error('no registry') }, () => [], () => { throw new Error('no registry') }, () => ['/ip4/10.0.0.9/tcp/1']]
     const { replaced, clock, log } = start(options => (answers.shift() as PullFunction)(options))
     await clock.advance(4_000)

@@ -2,8 +2,8 @@ import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { serviceTag } from '../../../src/discovery/multicast-source.js'
 
-describe('the name that nodes look for each other under', () => {
-  it('is a valid DNS name, its own for each cluster, and always the same', () => {
+describe('the mDNS service tag', () => {
+  it('is a valid DNS name that is deterministic and differs between clusters', () => {
     fc.assert(fc.property(fc.string({ unit: 'binary' }), fc.string({ unit: 'binary' }), (a, b) => {
       for (const label of serviceTag(a).split('.')) expect(label).to.match(/^_?[a-z0-9](?:[a-z0-9-]{0,60}[a-z0-9])?$/)
       expect(serviceTag(a).endsWith('._udp.local')).to.equal(true)

@@ -173,7 +173,7 @@ describe('the discovery sources of a node', () => {
       expect(dialled).to.have.length(2)
     })
 
-    it('have the good addresses of a list dialled, and what is wrong logged once', async () => {
+    it('have the valid addresses of a list dialled, and invalid ones logged once', async () => {
       const source = idle()
       const { sources, dialled, log } = setUp([source.discovery])
       await sources.start()
@@ -183,7 +183,7 @@ describe('the discovery sources of a node', () => {
       expect(log.errors).to.have.length(1)
     })
 
-    it('have a thousand addresses of huge lists dialled each, sixteen at a time in all', async () => {
+    it('have at most a thousand addresses dialled each, and sixteen at a time in total', async () => {
       const [one, two] = [idle(), idle()]
       let [underWay, most] = [0, 0]
       const { sources, dialled, log } = setUp([one.discovery, two.discovery], {
@@ -214,7 +214,7 @@ describe('the discovery sources of a node', () => {
   })
 
   describe('in manual mode', () => {
-    it('add up: the list of one does not replace that of another', async () => {
+    it('have their lists merged, so that one does not replace another', async () => {
       const [one, two] = [idle(), idle()]
       const { sources, sets } = setUp([one.discovery, two.discovery], { isManual: true })
       await sources.start()
@@ -269,7 +269,7 @@ describe('the discovery sources of a node', () => {
       await Promise.all(all)
     })
 
-    it('go on when a peer cannot be reached: it is logged once, and again when it is over', async () => {
+    it('continue if a peer is unreachable, and log the failure and the recovery once each', async () => {
       const source = idle()
       let isAway = true
       const { sources, log } = setUp([source.discovery], { isManual: true, replace: () => { if (isAway) throw new AggregateError([new Error('refused')], '1 of 2 peers could not be added') } })

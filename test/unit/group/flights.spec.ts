@@ -3,7 +3,7 @@ import { Flights, NOTHING, separately } from '../../../src/group/flights.js'
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { rejection } from '../../support/thrown.js'
 
-describe('a table of flights', () => {
+describe('the single-flight table', () => {
   let flights: Flights
   let mayJoinStrayed: boolean
   beforeEach(() => {
@@ -11,7 +11,7 @@ describe('a table of flights', () => {
     flights = new Flights(() => mayJoinStrayed)
   })
 
-  it('gives all waiters the one outcome, in the same tick, and then forgets the flight', () => {
+  it('gives all waiters the same outcome in the same tick, and then deletes the flight', () => {
     const flight = flights.start('k')
     const outcomes: unknown[] = []
     for (let i = 0; i < 3; i++) flights.joinable('k')?.join((result, err) => outcomes.push(result ?? err))
@@ -21,7 +21,7 @@ describe('a table of flights', () => {
     expect([outcomes, flights.waiting, flights.all()]).to.deep.equal([[NOTHING, NOTHING, NOTHING], 0, []])
   })
 
-  it('keeps no result of a flight that is over, since removals no longer reach it', () => {
+  it('forbids caching the result of a settled flight, because removals no longer reach it', () => {
     const flight = flights.start('k')
     flight.settle(undefined, new Error('a cycle'))
     expect(flight.mayKeep([])).to.equal(false)
@@ -45,14 +45,14 @@ describe('a table of flights', () => {
     expect(all.map(({ name }) => flights.joinable(name))).to.deep.equal([undefined, undefined, all[2]])
   })
 
-  it('lets nobody join after a tag was removed, and keeps a result unless it has that tag', () => {
+  it('admits no new waiter after a tag is removed, and lets only results without that tag be cached', () => {
     const flight = flights.start('k')
     flights.detach({ kind: 'tag', group: 'g', tag: 'red' })
     expect([flights.joinable('k'), flight.isUntouched]).to.deep.equal([undefined, false])
     expect([flight.mayKeep(['blue']), flight.mayKeep(['blue', 'red'])]).to.deep.equal([true, false])
   })
 
-  it('detaches a flight that has strayed from the owner for too long', () => {
+  it('detaches a flight that has used a source other than the owner for too long', () => {
     const flight = Object.assign(flights.start('k'), { strayedAt: 0 })
     expect(flights.joinable('k')).to.equal(flight)
     mayJoinStrayed = false

@@ -18,15 +18,15 @@ function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & { groups: { 
   return { clock, network, groups: { g: group, other }, learnt, catchUp: new CatchUp(ports, log, { apply }) }
 }
 
-describe('catching up with a member', () => {
-  it('drops everything when it cannot say', async () => {
+describe('a node that catches up on missed removals', () => {
+  it('drops all its values if the peer cannot list the removals', async () => {
     const { network, groups, catchUp } = start()
     network.onCatchUp = async () => 'all'
     await catchUp.after('b', 5)
     expect([groups.g.done, groups.other.done]).to.deep.equal([['invalidate all'], ['invalidate all']])
   })
 
-  it('ends the leases it granted when it drops everything, and has missed nothing then: there is no end to it otherwise', async () => {
+  it('revokes its leases when it drops all values, and next asks only for the time since then', async () => {
     const { clock, network, catchUp } = start()
     network.contacts.set('b', 0)
     clock.jump(1_000)
@@ -37,7 +37,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up b 1000', 'revoke', 'catch-up b 10'])
   })
 
-  it('asks for the time since its last contact, or since there was anything to miss', async () => {
+  it('asks for the time since its last contact with the peer, or else since its own start', async () => {
     const { clock, network, catchUp } = start()
     clock.jump(1_000)
     catchUp.start()
@@ -48,7 +48,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up b 500', 'catch-up b 200'])
   })
 
-  it('asks for the time before its start as well, where it has values from then', async () => {
+  it('also asks for the time before its start if it holds values from then', async () => {
     const { clock, network, catchUp } = start()
     clock.jump(60_000)
     catchUp.start()
@@ -57,7 +57,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up b 20000'])
   })
 
-  it('asks a member that it did not meet at its start for the whole log: what it took over since may have been removed there before', async () => {
+  it('asks for the whole removal log of a member that it did not meet at its start', async () => {
     const { clock, network, catchUp } = start()
     clock.jump(1_000)
     catchUp.start()
@@ -69,7 +69,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal([`catch-up b ${2 * LEASE}`, `catch-up c ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
   })
 
-  it('drops its values where that peer remembers too little, and then asks it for the time since its own start', async () => {
+  it('drops its values if a new peer has too short a log, then asks for the time since its start', async () => {
     const { clock, network, catchUp } = start()
     const answers = ['all' as const]
     network.onCatchUp = async () => answers.pop() ?? []
@@ -82,7 +82,7 @@ describe('catching up with a member', () => {
     expect(catchUp.emptiedAt).to.equal(100)
   })
 
-  it('asks for all the time without contact although it has dropped everything meanwhile: what it took over since may be older', async () => {
+  it('asks for the whole time without contact, even if it has dropped all values meanwhile', async () => {
     const { clock, network, catchUp } = start()
     network.contacts.set('b', 0)
     clock.jump(1_000)
@@ -92,7 +92,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['revoke', 'catch-up b 1010'])
   })
 
-  it('asks nobody for the time before it started, also when it starts again', async () => {
+  it('does not ask for the time before its restart, even if the last contact is older', async () => {
     const { clock, network, catchUp } = start()
     network.contacts.set('b', 0)
     clock.jump(1_000_000)
@@ -103,7 +103,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up b 7'])
   })
 
-  it('asks all others only for the time since it dropped everything when one of them could not say', async () => {
+  it('asks other peers only for the time since an incomplete log made it drop all values', async () => {
     const { clock, network, catchUp } = start()
     clock.jump(1_000)
     network.onCatchUp = async () => 'all'
@@ -114,7 +114,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.deep.equal(['catch-up b 1000', 'revoke', 'catch-up c 10'])
   })
 
-  it('asks once at a time, however many wait, and again afterwards', async () => {
+  it('shares one request per peer among concurrent callers, and sends a new one afterwards', async () => {
     const { network, catchUp } = start()
     const answer = Promise.withResolvers<[]>()
     network.onCatchUp = () => answer.promise
@@ -126,7 +126,7 @@ describe('catching up with a member', () => {
     expect(network.done).to.have.length(3)
   })
 
-  it('fails when it does not answer in time, or at all; it may be asked again then', async () => {
+  it('gets an error if the request times out or fails, and can retry it', async () => {
     const { clock, network, learnt, catchUp } = start()
     network.onCatchUp = () => new Promise(() => {})
     const late = rejection(catchUp.with('b'))

@@ -12,7 +12,7 @@ import type { FakeNetwork } from './fake-network.js'
 
 const FROZEN = 10_000
 
-describe('a process that wants to take values over', () => {
+describe('a process that must catch up before it accepts a hand-over', () => {
   /** b refuses at once to say what was missed, until `from`. */
   const begin = (from: number) => {
     const { clock, network, coherence } = fixture(['b', 'me'])
@@ -25,14 +25,14 @@ describe('a process that wants to take values over', () => {
     return { clock, network, coherence, mayTake: coherence.mayTakeOver() }
   }
 
-  it('lets its event loop turn between two questions to a member that cannot be asked', async () => {
+  it('backs off between requests to an unreachable member', async () => {
     const { clock, network, coherence, mayTake } = begin(500)
     await clock.advance(600)
     expect([await mayTake, network.done.length]).to.deep.equal([true, 4])
     coherence.stop()
   })
 
-  it('gives up after a lease', async () => {
+  it('gives up on an unreachable member after one lease', async () => {
     const { clock, coherence, mayTake } = begin(Infinity)
     await clock.advance(LEASE)
     expect(await mayTake).to.equal(false)
@@ -40,7 +40,7 @@ describe('a process that wants to take values over', () => {
   })
 })
 
-describe('a process that wakes', () => {
+describe('a process that resumes after a freeze', () => {
   /** b cannot be asked before `from` milliseconds have passed; c can. */
   const wake = async (from: number, isGone = false) => {
     const { clock, network, group, coherence } = fixture(['b', 'c', 'me'])
@@ -55,7 +55,7 @@ describe('a process that wakes', () => {
     return { clock, network, group, coherence, isBack: () => coherence.fence.isOpen(clock.now()), asked: (id: string) => network.done.filter(what => what.startsWith(`catch-up ${id} `)) }
   }
 
-  it('goes on asking one that has cut their connections, for what it missed by then, and has dropped nothing', async () => {
+  it('retries the catch-up with a member that has disconnected it, and drops only removed keys', async () => {
     const { clock, group, isBack, asked, coherence } = await wake(700)
     expect([isBack(), asked('c').length]).to.deep.equal([false, 1])
     await clock.advance(700)
@@ -69,7 +69,7 @@ describe('a process that wakes', () => {
     coherence.stop()
   })
 
-  it('relies on a witness when a member cannot be asked, and goes on asking that member', async () => {
+  it('relies on the log of another member while one is unreachable, and keeps retrying that one', async () => {
     const { clock, group, network, isBack, asked, coherence } = await wake(CATCH_UP_TIMEOUT + 1_000)
     await clock.advance(CATCH_UP_TIMEOUT)
     expect(isBack()).to.equal(true)
@@ -85,13 +85,13 @@ describe('a process that wakes', () => {
     coherence.stop()
   })
 
-  it('asks nobody twice who is gone', async () => {
+  it('does not retry the catch-up with a member that is gone', async () => {
     const { isBack, asked, coherence } = await wake(Infinity, true)
     expect([isBack(), asked('b').length]).to.deep.equal([true, 1])
     coherence.stop()
   })
 
-  describe('and finds nobody who could say what it missed', () => {
+  describe('and finds no member to catch up with', () => {
     /** @param end - what becomes of b, the only other member, while this process is frozen, or before */
     const wakeAlone = async (end: (clock: FakeClock, network: FakeNetwork, coherence: Coherence) => Promise<void>): Promise<string[]> => {
       const { clock, network, group, coherence } = fixture(['b', 'me'])
@@ -108,14 +108,14 @@ describe('a process that wakes', () => {
       coherence.onLost('b')
     }
 
-    it('drops everything: others may have come, and removed what it has, before the last one ended that it knew', async () => {
+    it('drops all its values, because members that it never met may have removed them', async () => {
       expect(await wakeAlone(async (clock, network) => {
         network.gone.add('b')
         await clock.sleep(FROZEN)
       })).to.include('invalidate all')
     })
 
-    it('does so when the goodbye of the last one is the first that it hears', async () => {
+    it('drops all its values if it first learns that the last other member has left', async () => {
       expect(await wakeAlone(async (clock, network, coherence) => {
         const asleep = clock.sleep(FROZEN)
         sayGoodbye(network, coherence)
@@ -123,7 +123,7 @@ describe('a process that wakes', () => {
       })).to.include('invalidate all')
     })
 
-    it('keeps everything when it was alone before', async () => {
+    it('keeps its values if it was already alone before the freeze', async () => {
       expect(await wakeAlone(async (clock, network, coherence) => {
         sayGoodbye(network, coherence)
         await clock.advance(MAX_STANDSTILL)
@@ -132,7 +132,7 @@ describe('a process that wakes', () => {
     })
   })
 
-  it('stays in contact with those that may have declared it dead, so that they notify it of removals until it is a member again', async () => {
+  it('pings the members while it rejoins, so that they keep notifying it of removals', async () => {
     const { clock, network, coherence } = await wake(0)
     const pings = (): number => network.done.filter(what => what === 'ping b').length
     for (let passed = LEASE / 2; passed <= REJOIN_TIME; passed += LEASE / 2) {
@@ -144,7 +144,7 @@ describe('a process that wakes', () => {
     coherence.stop()
   })
 
-  it('does so once, however often it was frozen', async () => {
+  it('does not ping more often after a second freeze', async () => {
     const { clock, network, coherence } = await wake(0)
     await clock.sleep(FROZEN)
     await clock.advance(LEASE)
@@ -154,7 +154,7 @@ describe('a process that wakes', () => {
     coherence.stop()
   })
 
-  it('does not when one is no member any more, or the node stops', async () => {
+  it('stops pinging a peer that is no longer a member, and all peers when it stops', async () => {
     const { clock, network, coherence } = await wake(0)
     network.ring = ['b', 'me']
     await clock.advance(LEASE)
@@ -167,8 +167,8 @@ describe('a process that wakes', () => {
   })
 })
 
-describe('a removal in progress when the node stops', () => {
-  it('is rejected: a node without members has nobody to notify, which must not count as success', async () => {
+describe('a removal', () => {
+  it('rejects with a NotStartedError if the node stops before it completes', async () => {
     const { network, coherence } = fixture(['b', 'me'])
     network.onRemove = () => new Promise(() => {})
     coherence.start()
@@ -180,7 +180,7 @@ describe('a removal in progress when the node stops', () => {
     expect((await rejection(coherence.remover.remove(keys('k')))).name).to.equal('NotStartedError')
   })
 
-  it('[long] leaves nothing behind once it is done, although the node runs on', async () => {
+  it('[long] retains no memory after it has completed', async () => {
     const { clock, group, coherence } = fixture(['me'])
     coherence.start()
     const remove = async (count: number): Promise<void> => {

@@ -16,8 +16,8 @@ const mayBeRemoved = (log: RemovalLog, key: string, since: number): boolean => !
 
 const newValue: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
 
-describe('an owner that is asked to remove', () => {
-  it('invalidates first, then notifies everybody, and answers with the digest of those that have acknowledged, itself included', async () => {
+describe('a member that is asked to coordinate a removal', () => {
+  it('invalidates, notifies all members, and returns a digest of itself and those that acknowledged', async () => {
     const { clock, network, group, log, coordinator } = start('me', 'b', 'c')
     network.onNotify = id => {
       expect(group.done).to.deep.equal(['invalidate k'])
@@ -31,14 +31,14 @@ describe('an owner that is asked to remove', () => {
     expect(log.has(7)).to.equal(true)
   })
 
-  it('invalidates its copies once more where the key has gone to a member that had not heard yet', async () => {
+  it('invalidates its local copies again if the key has moved to another owner meanwhile', async () => {
     const { network, group, coordinator } = start('me', 'b')
     network.onNotify = async () => { network.owner = () => 'b' }
     await coordinator.remove(7, keys('k'), 'owner')
     expect(group.done).to.deep.equal(['invalidate k', 'invalidate copies k'])
   })
 
-  it('does so once when it is asked twice: the answer is the same', async () => {
+  it('executes a duplicate request only once, and gives both the same answer', async () => {
     const { network, group, coordinator } = start('me', 'b')
     const both = [coordinator.remove(7, keys('k'), 'owner'), coordinator.remove(7, keys('k'), 'owner')]
     expect(new Set(await Promise.all(both))).to.deep.equal(new Set([digestOf(['me', 'b'])]))
@@ -47,7 +47,7 @@ describe('an owner that is asked to remove', () => {
     expect(group.done).to.have.length(2)
   })
 
-  it('but is not the owner in its own view forwards the removal once, and cannot say who was notified', async () => {
+  it('forwards it at most one hop if it is not the owner, and then returns no digest', async () => {
     const { network, coordinator } = start('b', 'me')
     expect(await coordinator.remove(7, keys('k', 'l'), 'owner')).to.equal(0)
     expect(network.done).to.have.members(['notify b 7', 'remove b forwarded k,l'])
@@ -56,7 +56,7 @@ describe('an owner that is asked to remove', () => {
     expect(network.done, 'forwarded to it: never forwarded again').to.deep.equal(['notify b 8'])
   })
 
-  it('may be asked again when it failed', async () => {
+  it('accepts a retry after a failure', async () => {
     const { network, coordinator } = start('b', 'me')
     network.onRemove = async () => { throw new Error('no stream') }
     await rejection(coordinator.remove(7, keys('k'), 'owner'))
@@ -64,7 +64,7 @@ describe('an owner that is asked to remove', () => {
     expect(await coordinator.remove(7, keys('k'), 'owner')).to.equal(0)
   })
 
-  it('knows from the beginning to the end that what others had may have been removed', async () => {
+  it('logs the removal as active both when it begins and when it completes', async () => {
     const { clock, network, log, coordinator } = start('me', 'b')
     const acknowledged = Promise.withResolvers<void>()
     network.onNotify = () => acknowledged.promise
@@ -78,15 +78,15 @@ describe('an owner that is asked to remove', () => {
     expect(mayBeRemoved(log, 'k', clock.now())).to.equal(true)
   })
 
-  it('removes in a group that it does not have, too: others may have it', async () => {
+  it('notifies the other members even if it does not have the group', async () => {
     const { network, coordinator } = start('me', 'b')
     expect(await coordinator.remove(7, { kind: 'all', group: 'unknown' }, 'owner')).to.equal(digestOf(['me', 'b']))
     expect(network.done).to.deep.equal(['notify b 7'])
   })
 })
 
-describe('an owner that is asked to set', () => {
-  it('invalidates, stores, notifies everybody, and keeps the value when it is itself notified of that', async () => {
+describe('a member that is asked to coordinate a set', () => {
+  it('invalidates, stores and notifies, and keeps the value if the notification comes back to it', async () => {
     const { network, group, coordinator } = start('me', 'b')
     network.onNotify = async () => {
       await settled()
@@ -96,13 +96,13 @@ describe('an owner that is asked to set', () => {
     expect(group.done).to.deep.equal(['invalidate k', 'store k', 'invalidate copies k'])
   })
 
-  it('stores once when it is asked twice', async () => {
+  it('stores the value only once for a duplicate request', async () => {
     const { group, coordinator } = start('me', 'b')
     await Promise.all([coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all'), coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all')])
     expect(group.done).to.deep.equal(['invalidate k', 'store k'])
   })
 
-  it('but is not, in its own view, passes it on, once', async () => {
+  it('forwards it at most one hop if it is not the owner', async () => {
     const { network, group, coordinator } = start('b', 'me')
     expect(await coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all')).to.equal(0)
     expect([network.done, group.done]).to.deep.equal([['set b forwarded k'], []])
@@ -110,7 +110,7 @@ describe('an owner that is asked to set', () => {
     expect(group.done).to.deep.equal(['invalidate k', 'store k', 'invalidate copies k'])
   })
 
-  it('stores the value although it was notified of the removal before: by an owner that has gone since', async () => {
+  it('stores the value even if a previous owner has already notified it of that set', async () => {
     const { group, coordinator } = start('me', 'b')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     await coordinator.onNotified('b', { ticket: 8, removal: keys('another') })
@@ -119,7 +119,7 @@ describe('an owner that is asked to set', () => {
   })
 
   for (const [what, removal] of [['key', keys('k')], ['tag', { kind: 'tag', group: 'g', tag: 't' }], ['group', { kind: 'all', group: 'g' }]] as const) {
-    it(`stores nothing when its ${what} has been removed since it was notified: another owner had stored it`, async () => {
+    it(`does not store a retried value whose ${what} was removed after the first attempt`, async () => {
       const { network, group, coordinator } = start('me', 'b')
       await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
       await coordinator.onNotified('b', { ticket: 8, removal })
@@ -128,7 +128,7 @@ describe('an owner that is asked to set', () => {
     })
   }
 
-  it('says so when it does not have the group', async () => {
+  it('rejects with a GroupNotFoundError if it does not have the group', async () => {
     const { coordinator } = start('me')
     expect(await rejection(coordinator.set({ ticket: 7, newValue: { ...newValue, group: 'unknown' }, hop: 'owner' }, 'all'))).to.be.instanceOf(GroupNotFoundError)
   })
@@ -141,7 +141,7 @@ describe('a member that is notified of a removal', () => {
     expect([group.done, network.done]).to.deep.equal([['invalidate k'], []])
   })
 
-  it('ends its streams to those who are not notified, before it acknowledges, once for each removal', async () => {
+  it('closes its streams to unnotified peers before it acknowledges, once per removal', async () => {
     const { network, coordinator, missed } = start('b', 'me', 'c')
     network.strangers.add('x')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
@@ -153,7 +153,7 @@ describe('a member that is notified of a removal', () => {
     expect(network.done).to.deep.equal(['part with x', 'part with x'])
   })
 
-  it('late passes it on to the owner, unless the owner reported it, and, as the owner, to those who have copies from it', () => {
+  it('by a catch-up forwards it to the owner or successor, or to the lease holders if it is the owner', () => {
     const { network, missed } = start('b', 'me', 'c')
     missed.apply([{ ticket: 7, removal: keys('k') }], 'c')
     missed.apply([{ ticket: 8, removal: keys('k') }], 'b')
@@ -185,7 +185,7 @@ describe('a member that is notified of a removal', () => {
     expect(network.done).to.deep.equal(['notify c 7'])
   })
 
-  it('knows until all it has to notify have acknowledged that what they had may have been removed', async () => {
+  it('logs the removal as active again once all members that it notifies have acknowledged', async () => {
     for (const ring of [['me', 'b', 'c'], ['c', 'b', 'me']]) {
       const { clock, network, log, coordinator } = start(...ring)
       const acknowledged = Promise.withResolvers<void>()
@@ -207,7 +207,7 @@ describe('a member that is notified of a removal', () => {
     expect(network.done).to.deep.equal(['notify c 7'])
   })
 
-  it('notifies those that have joined in the last seconds: the owner may not know them', async () => {
+  it('notifies members that joined within the last lease, which the owner may not know', async () => {
     const { clock, network, coordinator } = start('b', 'me', 'c', 'd')
     coordinator.onJoin('c')
     await clock.advance(LEASE - 1)
@@ -220,14 +220,14 @@ describe('a member that is notified of a removal', () => {
   })
 
   for (const removal of [{ kind: 'all', group: 'g' }, { kind: 'tag', group: 'g', tag: 't' }] as const) {
-    it(`notifies everybody else of a removal of the kind '${removal.kind}': everybody owns something`, async () => {
+    it(`notifies all other members if its kind is '${removal.kind}', which has no single owner`, async () => {
       const { network, coordinator } = start('b', 'me', 'c')
       await coordinator.onNotified('b', { ticket: 7, removal })
       expect(network.done).to.deep.equal(['notify c 7'])
     })
   }
 
-  it('a second time invalidates copies again, and waits for nobody: the sender may be waiting for it', async () => {
+  it('for the second time invalidates its local copies again, and acknowledges without waiting', async () => {
     const { network, group, coordinator } = start('me', 'b', 'c')
     network.onNotify = () => new Promise(() => {})
     const first = watch(Promise.resolve(coordinator.onNotified('b', { ticket: 7, removal: keys('k') })))
@@ -235,7 +235,7 @@ describe('a member that is notified of a removal', () => {
     expect([first.isOver, group.done, network.done]).to.deep.equal([false, ['invalidate k', 'invalidate copies k'], ['notify c 7']])
   })
 
-  it('that is then asked to coordinate the same removal does not begin again', async () => {
+  it('does not repeat its notifications if it is then asked to coordinate that removal', async () => {
     const { network, coordinator } = start('me', 'b', 'c')
     await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
     expect(await coordinator.remove(7, keys('k'), 'owner')).to.equal(digestOf(['me', 'b', 'c']))

@@ -13,7 +13,7 @@ const never = (): Promise<never> => new Promise(() => {})
 const fail = async (): Promise<never> => { throw new Error('no stream') }
 
 describe('notifying members of a removal', () => {
-  it('is over when all have acknowledged, and says who did', async () => {
+  it('completes when all have acknowledged, and returns their ids', async () => {
     const { clock, network, notifier } = start('me', 'b', 'c')
     const acknowledged = Promise.withResolvers<void>()
     network.onNotify = id => id === 'b' ? Promise.resolve() : acknowledged.promise
@@ -26,11 +26,11 @@ describe('notifying members of a removal', () => {
     expect(clock.timers).to.equal(0)
   })
 
-  it('waits for nobody when there is nobody', async () => {
+  it('completes at once if there is no other member', async () => {
     expect([...await start('me').notifier.notify([], { ticket: 7, removal: keys('k') })]).to.deep.equal([])
   })
 
-  it('waits out the lease of one that cannot be notified, to the millisecond, having cut it off first', async () => {
+  it('disconnects an unreachable member, and waits exactly until its lease expires', async () => {
     const { clock, network, notifier } = start('me', 'b')
     network.onNotify = fail
     network.held.set('b', 3_000)
@@ -44,7 +44,7 @@ describe('notifying members of a removal', () => {
     expect([...await notified]).to.deep.equal([])
   })
 
-  it('notifies one again whose stream broke, for the time that a standstill may take, and not longer: without a lease it has no copy it may serve', async () => {
+  it('retries a member with a broken stream and no lease for at most MAX_STANDSTILL', async () => {
     const { clock, network, notifier } = start('me', 'b', 'c')
     let failures = 3
     network.onNotify = id => id === 'b' || failures-- > 0 ? fail() : Promise.resolve()
@@ -60,7 +60,7 @@ describe('notifying members of a removal', () => {
     expect(network.done.filter(done => done === 'notify b 7')).to.have.length.within(5, 10)
   })
 
-  it('counts one that is certainly dead as one that has acknowledged, lease or not', async () => {
+  it('treats a member that is certainly dead as having acknowledged, even if it holds a lease', async () => {
     const { network, notifier } = start('me', 'b')
     network.onNotify = fail
     network.gone.add('b')
@@ -69,7 +69,7 @@ describe('notifying members of a removal', () => {
     expect(network.done).to.deep.equal(['notify b 7'])
   })
 
-  it('waits out the lease of one that was found dead before, and does not answer now: it may have been started again', async () => {
+  it('waits out the lease of a silent member that was dead earlier, because it may have restarted', async () => {
     const { clock, network, notifier } = start('me', 'b')
     network.onNotify = never
     network.gone.add('b')
@@ -82,7 +82,7 @@ describe('notifying members of a removal', () => {
     expect([...await notified]).to.deep.equal([])
   })
 
-  it('gives a silent one without a lease the time that a standstill may take, then cuts it off', async () => {
+  it('disconnects a silent member without a lease after MAX_STANDSTILL', async () => {
     const { clock, network, notifier } = start('me', 'b')
     network.onNotify = never
     const notified = notifier.notify(['b'], { ticket: 7, removal: keys('k') })
@@ -94,7 +94,7 @@ describe('notifying members of a removal', () => {
     expect(network.done).to.deep.equal(['notify b 7', 'cut b'])
   })
 
-  it('waits for a slow one for as long as it is in contact, and takes its acknowledgement then', async () => {
+  it('waits for the acknowledgement of a slow member as long as it stays in contact', async () => {
     const { clock, network, notifier } = start('me', 'b')
     const acknowledged = Promise.withResolvers<void>()
     network.onNotify = () => acknowledged.promise
@@ -110,7 +110,7 @@ describe('notifying members of a removal', () => {
     expect([...await notified]).to.deep.equal(['b'])
   })
 
-  it('waits for one that is silent until a lease after its last contact', async () => {
+  it('waits for a silent member until one lease after its last contact', async () => {
     const { clock, network, notifier } = start('me', 'b')
     network.onNotify = never
     network.held.set('b', LEASE)
@@ -124,7 +124,7 @@ describe('notifying members of a removal', () => {
     expect(watched.isOver).to.equal(true)
   })
 
-  it('after a change of the ring, waits a lease from there for one that cannot be notified: it may have copies of the owner before', async () => {
+  it('waits for an unreachable member until one lease after the last ring change', async () => {
     const { clock, network, notifier } = start('me', 'b')
     network.onNotify = fail
     clock.jump(10_000)
@@ -137,7 +137,7 @@ describe('notifying members of a removal', () => {
     expect(notified.isOver).to.equal(true)
   })
 
-  it('waits for several at a time, not for one after the other', async () => {
+  it('waits out the leases of several members concurrently', async () => {
     const { clock, network, notifier } = start('me', 'b', 'c', 'd')
     network.onNotify = fail
     for (const [id, until] of [['b', 1_000], ['c', 2_000], ['d', 3_000]] as const) network.held.set(id, until)
@@ -149,8 +149,8 @@ describe('notifying members of a removal', () => {
   })
 })
 
-describe('who is notified of a removal', () => {
-  it('is every member, and each lease holder that is none; never this node, nor the member that notified it', async () => {
+describe('the notification of a removal', () => {
+  it('goes to every member and lease holder, except this node and the sender', async () => {
     const { network, coordinator } = start('me', 'b', 'c')
     network.held.set('c', 5).set('former', 5).set('me', 5)
     await coordinator.remove(7, keys('k'), 'owner')
@@ -160,7 +160,7 @@ describe('who is notified of a removal', () => {
 })
 
 describe('the digest of members', () => {
-  it('is the same in any order, and another one when somebody is missing, added or replaced', () => {
+  it('is independent of their order, and changes if a member is missing, added or replaced', () => {
     const ids = ['a', 'b', 'c', 'd']
     expect(digestOf(ids)).to.equal(digestOf(['d', 'b', 'a', 'c']))
     for (const others of [['a', 'b', 'c'], ['a', 'b', 'c', 'd', 'e'], ['a', 'b', 'c', 'e'], []]) expect(digestOf(others)).to.not.equal(digestOf(ids))

@@ -44,8 +44,8 @@ function start (): { clock: LateClock, fence: ReadFence, asked: number[], lapses
   }
 }
 
-describe('whether this process may answer from memory:', () => {
-  it('yes, for as long as its event loop turns', async () => {
+describe('the read fence', () => {
+  it('stays open while the event loop keeps running', async () => {
     const { clock, asked, mayAnswer } = start()
     for (let i = 0; i < 100; i++) {
       expect(mayAnswer()).to.equal(true)
@@ -54,7 +54,7 @@ describe('whether this process may answer from memory:', () => {
     expect(asked).to.deep.equal([])
   })
 
-  it('not before it was started, nor after it was stopped, which leaves no timer', () => {
+  it('is closed before start() and after stop(), which leaves no timer', () => {
     const never = new ReadFence({ clock: new FakeClock(), catchUp: async () => {}, onLapse: () => {} })
     expect(never.isOpen(0)).to.equal(false)
     const { clock, fence, mayAnswer } = start()
@@ -62,7 +62,7 @@ describe('whether this process may answer from memory:', () => {
     expect([mayAnswer(), clock.timers]).to.deep.equal([false, 0])
   })
 
-  it('yes, after a freeze that is just short enough', async () => {
+  it('stays open after a freeze shorter than MAX_STANDSTILL', async () => {
     const { clock, asked, mayAnswer } = start()
     clock.standStill(MAX_STANDSTILL - 1)
     expect(mayAnswer()).to.equal(true)
@@ -70,7 +70,7 @@ describe('whether this process may answer from memory:', () => {
     expect(asked).to.deep.equal([])
   })
 
-  it('after a longer one not before the others were asked what was missed, since it was last known to turn', async () => {
+  it('stays closed after a long freeze until a resync has covered the whole freeze', async () => {
     const { clock, fence, asked, lapses, answer, mayAnswer } = start()
     await clock.advance(MAX_STANDSTILL)
     clock.standStill(60_000)
@@ -85,7 +85,7 @@ describe('whether this process may answer from memory:', () => {
     expect([MAX_STANDSTILL - 1, MAX_STANDSTILL].map(ms => fence.isOpen(clock.now() + ms))).to.deep.equal([true, false])
   })
 
-  it('it finds out by itself that it was frozen, if nobody asks', async () => {
+  it('detects a freeze and resyncs even if no read arrives', async () => {
     const { clock, asked, lapses, answer, mayAnswer } = start()
     clock.standStill(60_000)
     await clock.advance(MAX_STANDSTILL / 4)
@@ -95,7 +95,7 @@ describe('whether this process may answer from memory:', () => {
     expect(mayAnswer()).to.equal(true)
   })
 
-  it('all callers wait for the same resync', async () => {
+  it('shares one resync among all callers', async () => {
     const { clock, fence, asked, answer } = start()
     clock.standStill(60_000)
     const waits = [fence.resync(), fence.resync()]
@@ -106,7 +106,7 @@ describe('whether this process may answer from memory:', () => {
     await Promise.all(waits)
   })
 
-  it('one that is frozen again during a resync asks again: what it heard is old', async () => {
+  it('repeats a resync during which the process froze again', async () => {
     const { clock, fence, asked, answer, mayAnswer } = start()
     clock.standStill(60_000)
     const resynced = fence.resync()
@@ -120,7 +120,7 @@ describe('whether this process may answer from memory:', () => {
     expect(mayAnswer()).to.equal(true)
   })
 
-  it('one that is asked to wait for something waits for that, and for all such things', async () => {
+  it('stays closed until every task that suspended it has completed', async () => {
     const { fence, lapses, mayAnswer } = start()
     const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
     const waits = [first, second].map(({ promise }) => {
@@ -136,7 +136,7 @@ describe('whether this process may answer from memory:', () => {
     expect(mayAnswer()).to.equal(true)
   })
 
-  it('a resync ends only when the fence is open, though it was suspended for something else meanwhile', async () => {
+  it('completes a resync only once it is open, even if a task suspended it meanwhile', async () => {
     const { clock, fence, answer, mayAnswer } = start()
     clock.standStill(60_000)
     const isOpen = fence.resync().then(mayAnswer)
@@ -148,7 +148,7 @@ describe('whether this process may answer from memory:', () => {
     expect(await isOpen).to.equal(true)
   })
 
-  it('one that is stopped while it asks does not answer afterwards', async () => {
+  it('stays closed if it is stopped during a resync', async () => {
     const { clock, fence, answer, mayAnswer } = start()
     clock.standStill(60_000)
     const resynced = fence.resync()
@@ -158,7 +158,7 @@ describe('whether this process may answer from memory:', () => {
     expect(mayAnswer()).to.equal(false)
   })
 
-  it('after a freeze that is first noticed when something else has to be asked: all are asked what was missed, too', async () => {
+  it('resyncs after a freeze that is first detected when a task suspends it', async () => {
     const { clock, fence, asked, answer, mayAnswer } = start()
     clock.standStill(60_000)
     fence.suspendFor(async () => {})

@@ -26,7 +26,7 @@ describe('the log of removals', () => {
     expect([missed(0), missed(1e9), missed(2 ** 32)]).to.deep.equal([[], [], []])
   })
 
-  it('reports what came in the time asked for and two leases before it, oldest first, to the millisecond', () => {
+  it('reports exactly the removals of the requested period and two leases before it, oldest first', () => {
     const { clock, log, missed } = start()
     log.add(announced(keys('a')))
     clock.jump(100)
@@ -44,7 +44,7 @@ describe('the log of removals', () => {
     expect(missed(0)).to.deep.equal([])
   })
 
-  it('holds so many keys and tags, and not one more', () => {
+  it('holds at most MAX_LOGGED_REMOVALS keys and tags', () => {
     const { clock, log, missed } = start()
     log.add(announced(keys('first')))
     clock.jump(1)
@@ -57,7 +57,7 @@ describe('the log of removals', () => {
     expect(missed(0)).to.deep.equal(['tag one too many'])
   })
 
-  it('holds so many bytes of them, and drops the oldest when it has more', () => {
+  it('drops its oldest entries when it exceeds MAX_LOGGED_BYTES', () => {
     const { clock, log, missed } = start()
     const long = (i: number): Removal => keys(`${i}`.padEnd(65_535, '.'))
     const fitting = Math.floor(MAX_LOGGED_BYTES / (2 * 65_535))
@@ -70,7 +70,7 @@ describe('the log of removals', () => {
     expect(missed(0)).to.have.length.within(1, fitting / 2)
   })
 
-  it('holds nothing of a removal that is larger than all of it', () => {
+  it('does not store a removal that exceeds its whole capacity', () => {
     const { clock, log, missed } = start()
     log.add(announced(keys(...Array.from({ length: 200 }, (_, i) => `${i}`.padEnd(65_535, '.')))))
     expect(missed(0)).to.equal('all')
@@ -80,7 +80,7 @@ describe('the log of removals', () => {
     expect(missed(0)).to.deep.equal(['next'])
   })
 
-  it('says "all" to who was away when the first of what it dropped came, and since: that very moment included', () => {
+  it('answers "all" if the requested period includes a removal that it has dropped', () => {
     const { clock, log, missed } = start()
     log.add(announced(many(MAX_LOGGED_REMOVALS)))
     clock.jump(10)
@@ -91,7 +91,7 @@ describe('the log of removals', () => {
     expect(missed(11)).to.equal('all')
   })
 
-  it('holds nothing that is much older than anybody asks for: who was away for longer gets "all"', () => {
+  it('drops removals after the retention time, and answers "all" for a longer period', () => {
     const { clock, log, missed } = start()
     const [old, kept] = [announced(keys('old')), announced(keys('kept'))]
     log.add(old)
@@ -135,7 +135,7 @@ describe('a value from another member', () => {
     expect([isCurrent('g', 'k'), isCurrent('other', 'g')]).to.deep.equal([false, true])
   })
 
-  it('is current if that member had heard of each of its removals: the newest is not enough', () => {
+  it('is current only if that member knew of every removal of its key, not just the newest', () => {
     const node = start()
     const tickets = Array.from({ length: 200 }, (_, i) => addAt(node, i, keys('k')))
     const isCurrent = (heard: number[]): boolean => node.log.isCurrent('g', 'k', [], 0, ticket => heard.includes(ticket))

@@ -42,22 +42,22 @@ function loseOwner (network: FakeNetwork, ...ring: string[]): void {
   }
 }
 
-describe('removing for a caller of this node', () => {
-  it('asks the owner, and nobody else when that notified just the members that this node knows', async () => {
+describe('a removal that is called on this node', () => {
+  it('goes only to the owner if the owner has notified all members that this node knows', async () => {
     const { remove, group, verbs } = start('b', 'me', 'c')
     await remove(keys('k', 'l'))
     expect(verbs()).to.deep.equal(['remove b owner k,l'])
     expect(group.done).to.deep.equal(['invalidate k,l'])
   })
 
-  it('invalidates here when the owner does not know this node, and notifies the owner on its ring', async () => {
+  it('is applied locally even if the owner does not know this node', async () => {
     const { remove, network, group, verbs } = start('b', 'me')
     network.onOwnerDone = async () => {}
     await remove(keys('k'))
     expect([group.done, verbs()]).to.deep.equal([['invalidate k', 'invalidate copies k'], ['remove b owner k', 'notify b']])
   })
 
-  it('notifies its members itself when the owner has other ones, or cannot say', async () => {
+  it('is sent to all members if the digest from the owner differs or is missing', async () => {
     for (const digest of [0, digestOf(['me', 'b'])]) {
       const { remove, network, verbs } = start('b', 'me', 'c')
       network.onRemove = async () => digest
@@ -66,13 +66,13 @@ describe('removing for a caller of this node', () => {
     }
   })
 
-  it('coordinates it itself when it is the owner', async () => {
+  it('is coordinated locally if this node is the owner', async () => {
     const { remove, group, verbs } = start('me', 'b', 'c')
     await remove(keys('k'))
     expect([group.done, verbs()]).to.deep.equal([['invalidate k'], ['notify b', 'notify c']])
   })
 
-  it('makes one request to the owner for many keys, and as many more as frames hold so many keys', async () => {
+  it('batches its keys into as few requests as the frame limits allow', async () => {
     const { remove, network } = start('b', 'me')
     await remove(keys(...Array.from({ length: MAX_BATCH_KEYS + 1 }, (_, i) => `${i}`)))
     expect(network.done.map(line => line.split(',').length)).to.deep.equal([MAX_BATCH_KEYS, 1])
@@ -82,7 +82,7 @@ describe('removing for a caller of this node', () => {
     expect(network.done.map(line => line.split(',').length)).to.deep.equal([17, 17, 6])
   })
 
-  it('tries again after a pause, with the ring there is then', async () => {
+  it('is retried after a back-off, at the owner on the current ring', async () => {
     const { remove, network, clock, verbs } = start('b', 'me', 'c')
     network.onRemove = async id => id === 'b' ? fail() : digestOf(network.ring)
     const removed = remove(keys('k'))
@@ -113,14 +113,14 @@ describe('removing for a caller of this node', () => {
     expect(group.done.at(-2)).to.match(/store/)
   })
 
-  it('goes to the next owner when the dead one is off the ring by the time it is known to be dead', async () => {
+  it('goes to the new owner if the dead owner is already off the ring', async () => {
     const { remove, network, verbs } = start('b', 'c', 'd', 'me')
     loseOwner(network, 'c', 'd', 'me')
     await remove(keys('k'))
     expect(verbs()).to.deep.equal(['remove b owner k', 'remove c owner k'])
   })
 
-  it('gives up in the end, and names who was not reached', async () => {
+  it('rejects at its timeout with an error that names the unreachable members', async () => {
     const { remove, network, clock } = start('b', 'me')
     network.onRemove = fail
     const failed = rejection(remove(keys('k')))
@@ -147,14 +147,14 @@ describe('removing for a caller of this node', () => {
 
   for (const removal of [{ kind: 'all', group: 'g' }, { kind: 'tag', group: 'g', tag: 't' }] as const) {
     const text = removal.kind === 'all' ? 'all' : 'tag t'
-    it(`asks every member for a removal of the kind '${removal.kind}': each owns something`, async () => {
+    it(`goes to every member if its kind is '${removal.kind}', which has no single owner`, async () => {
       const { remove, network, group } = start('b', 'me', 'c')
       await remove(removal)
       expect(network.done.filter(line => line.startsWith('remove'))).to.have.members([`remove b forwarded ${text}`, `remove c forwarded ${text}`])
       expect(group.done[0]).to.equal(`invalidate ${text}`)
     })
 
-    it(`asks for a removal of the kind '${removal.kind}' nobody again but who was not reached; who is dead or off the ring has nothing any more`, async () => {
+    it(`is retried only at unreached, live members of the ring if its kind is '${removal.kind}'`, async () => {
       const { remove, network, clock } = start('me', 'b', 'dead', 'leaving', 'slow')
       network.gone.add('dead')
       let isSlow = true
@@ -171,8 +171,8 @@ describe('removing for a caller of this node', () => {
   }
 })
 
-describe('setting for a caller of this node', () => {
-  it('asks the owner, and invalidates what is here', async () => {
+describe('a set that is called on this node', () => {
+  it('goes to the owner, and invalidates the local copy', async () => {
     const { set, group, verbs } = start('b', 'me', 'c')
     await set()
     expect([verbs(), group.done]).to.deep.equal([['set b owner k'], ['invalidate k']])
@@ -184,14 +184,14 @@ describe('setting for a caller of this node', () => {
     expect([verbs(), group.done]).to.deep.equal([['notify b'], ['invalidate k', 'store k']])
   })
 
-  it('notifies the members that the owner does not have', async () => {
+  it('notifies all members itself if the owner returns no digest', async () => {
     const { set, network, verbs } = start('b', 'me', 'c')
     network.onSet = async () => 0
     await set()
     expect(verbs()).to.deep.equal(['set b owner k', 'notify b', 'notify c'])
   })
 
-  it('goes to the next owner when the dead one is off the ring by then: its successor would not answer for the key', async () => {
+  it('goes to the new owner, not its successor, if the dead owner is already off the ring', async () => {
     const { set, network, verbs } = start('b', 'c', 'd', 'me')
     loseOwner(network, 'c', 'd', 'me')
     await set()
@@ -208,7 +208,7 @@ describe('setting for a caller of this node', () => {
     expect(verbs()).to.deep.equal(['set b owner k', 'set c forwarded k', 'notify b'])
   })
 
-  it('gives up in the end with an OwnerUnreachableError that has the last failure', async () => {
+  it('rejects at its timeout with an OwnerUnreachableError whose cause is the last failure', async () => {
     const { set, network, clock } = start('b', 'me')
     network.onSet = fail
     const failed = rejection(set())
@@ -220,15 +220,15 @@ describe('setting for a caller of this node', () => {
   })
 })
 
-describe('setting a value that takes large packets, where these are lost on the way to its owner', () => {
-  it('has the first member pass it on that they reach', async () => {
+describe('a set of a large value, when the route to the owner loses large packets,', () => {
+  it('is relayed by the first member that large packets reach', async () => {
     const { set, network, verbs } = start('b', 'c', 'd', 'me')
     network.onSet = async id => id === 'd' ? digestOf(network.ring) : tooLarge(id)
     await set()
     expect(verbs().slice(0, 3)).to.deep.equal(['set b owner k', 'set c owner k', 'set d owner k'])
   })
 
-  it('fails at once where there is none, and removes what was there before', async () => {
+  it('rejects at once and removes the old value if no member can relay it', async () => {
     const { set, clock, network, verbs } = start('b', 'c', 'me')
     network.onSet = async id => id === 'b' ? tooLarge(id) : fail()
     const begin = clock.now()

@@ -18,22 +18,22 @@ async function setUp (): Promise<{ pair: RpcPair, view: View }> {
   return { pair, view }
 }
 
-describe('a peer with a stream', () => {
-  it('that is no member loses it', async () => {
+describe('a removal', () => {
+  it('closes the streams to a peer that is neither a member nor a lease holder', async () => {
     const { pair: { near: { network: peers } }, view } = await setUp()
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([far])
     endUnnotifiedStreams({ view, network: peers }, true)
     expect([peers.asked().map(({ id }) => id), peers.peer(far).openSince]).to.deep.equal([[], Infinity])
   })
 
-  it('that is a member keeps it', async () => {
+  it('leaves the streams to a member open', async () => {
     const { pair: { near: { network: peers } }, view } = await setUp()
     view.put({ id: far, name: 'far', weight: 1, state: 'alive', incarnation: 0, since: 0, addresses: [] })
     endUnnotifiedStreams({ view, network: peers }, true)
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([far])
   })
 
-  it('that may hold a copy is notified, and keeps it until its lease has ended', async () => {
+  it('leaves the streams to a non-member open until its lease has expired', async () => {
     const { pair: { clock, near: { network: peers }, far: { network: other } }, view } = await setUp()
     await other.peer(NEAR).call(PING, undefined)
     endUnnotifiedStreams({ view, network: peers }, true)
@@ -43,7 +43,7 @@ describe('a peer with a stream', () => {
     expect(peers.asked().map(({ id }) => id)).to.deep.equal([])
   })
 
-  it('that may hold a copy loses its streams when only members are notified', async () => {
+  it('closes the streams to a non-member with a lease if only members are notified', async () => {
     const { pair: { near: { network: peers }, far: { network: other } }, view } = await setUp()
     await other.peer(NEAR).call(PING, undefined)
     endUnnotifiedStreams({ view, network: peers }, false)
@@ -54,7 +54,7 @@ describe('a peer with a stream', () => {
 describe('a member that did not acknowledge a removal', () => {
   const reason = new Error('it did not acknowledge')
 
-  it('is in contact no more', async () => {
+  it('has its streams closed', async () => {
     const { pair: { clock, near: { network: peers }, far: { network: other } } } = await setUp()
     await other.peer(NEAR).call(PING, undefined)
     await clock.advance(2_000)
@@ -62,7 +62,7 @@ describe('a member that did not acknowledge a removal', () => {
     expect(peers.peer(far).openSince).to.equal(Infinity)
   })
 
-  it('stays in contact where that began after the removal did', async () => {
+  it('keeps its streams if all were opened after the removal began', async () => {
     const { pair: { clock, near: { network: peers }, far: { network: other } } } = await setUp()
     peers.peer(FAR).endStreams(new Error('they were apart'))
     await clock.advance(1_000)
@@ -71,7 +71,7 @@ describe('a member that did not acknowledge a removal', () => {
     expect(peers.peer(far).openSince).to.equal(1_000)
   })
 
-  it('does not where one of their streams is older', async () => {
+  it('has all its streams closed if one was opened before the removal began', async () => {
     const { pair: { clock, near: { network: peers }, far: { network: other } } } = await setUp()
     await clock.advance(1_000)
     await other.peer(NEAR).call(PING, undefined)

@@ -16,7 +16,7 @@ describe('the check of values from another member', () => {
   const remove = (ticket: number, key: string): void => { log.add({ ticket, removal: { kind: 'keys', group: 'g', keys: [key] } }) }
   const refused = (isCurrent: IsCurrent | undefined, movedAt = clock.now()): string[] => ['a', 'b', 'c'].filter(key => isCurrent?.({ key, tags: [] }, movedAt) === false)
 
-  it('refuses a value whose removal the sender lacks, until the sender confirms it, and asks about each removal only until then', () => {
+  it('refuses a removed value, and asks about its removal, only until the sender acknowledges that removal', () => {
     remove(1, 'a')
     remove(2, 'b')
     const first = check.begin()
@@ -41,7 +41,7 @@ describe('the check of values from another member', () => {
     expect(refused(check.of(request, 'g'))).to.deep.equal(['a'])
   })
 
-  it('looks back to before the value lost its owner, however late it comes', () => {
+  it('covers removals from just before the key changed owner, however late the value arrives', () => {
     remove(1, 'a')
     const movedAt = clock.now() + MISSED_MARGIN / 2
     clock.jump(3 * MISSED_MARGIN)

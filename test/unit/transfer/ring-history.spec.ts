@@ -23,7 +23,7 @@ function previous (history: RingHistory, ranking: string, { members = 'abcd', co
   return history.previousOwners(hash32(keyRanked(ranking)), copies, now, id => members.includes(id)).join('')
 }
 
-describe('the value of a key may have waited at another member', () => {
+describe('the time from which a transferred value is checked for removals', () => {
   /** The rings change at 1,000, 2,000 and so on. Member a has begun alone, as each process does. */
   function movedAt (rings: string[], ranking: string, id: string, copies: 1 | 2 = 1, later = 0): number {
     const history = new RingHistory('a')
@@ -31,19 +31,19 @@ describe('the value of a key may have waited at another member', () => {
     return history.movedAt(id, hash32(keyRanked(ranking)), copies, 1_000 * rings.length + later)
   }
 
-  it('since this member gained the key, whatever has changed later', () => {
+  it('is when this member gained the key, regardless of later ring changes', () => {
     expect(movedAt(['abcd', 'acd', 'ac'], 'bacd', 'b')).to.equal(2_000)
   })
 
-  it('since the owner died, if the other member kept the replica', () => {
+  it('is when the owner died, if the sender held the replica', () => {
     expect(movedAt(['abcd', 'acd'], 'bcad', 'c', 2)).to.equal(2_000)
   })
 
-  it('since this member first owned the key, if the other member had no part in it since', () => {
+  it('is when this member first owned the key, if the sender has not been responsible for it since', () => {
     expect(movedAt(['abcd', 'acd'], 'bacd', 'd')).to.equal(0)
   })
 
-  it('not at all, if the ring has been stable for long', () => {
+  it('is the present if the ring has long been stable', () => {
     expect(movedAt(['abcd'], 'abcd', 'b', 1, 2 * TAKE_OVER_WINDOW)).to.equal(1_000 + 2 * TAKE_OVER_WINDOW)
   })
 })
@@ -54,7 +54,7 @@ describe('the previous owners of a key', () => {
     expect([previous(history, 'dcba'), previous(history, 'dcba', { members: 'ad' }), previous(history, 'abcd')]).to.deep.equal(['bc', 'd', ''])
   })
 
-  it('include the next in line for a member that has just joined, also if that one is leaving by now', () => {
+  it('include the successor of a member that has just joined, even if that successor is leaving', () => {
     expect([previous(historyOf('a', 'abc'), 'acb'), previous(historyOf('a', 'ab', 'a'), 'ab')]).to.deep.equal(['c', 'b'])
   })
 

@@ -5,12 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { diskStorage } from '../../../../src/transfer/folder/disk.js'
 
-describe('the mark of a process on disk', () => {
+describe('the marker file of a process', () => {
   let folder: string
   beforeEach(async () => { folder = await mkdtemp(join(tmpdir(), 'groupcache-disk-')) })
   afterEach(() => rm(folder, { recursive: true }))
 
-  it('is orphaned only where the process is seen to have ended', async () => {
+  it('counts as orphaned only if the process has provably exited', async () => {
     const storage = diskStorage(folder)
     await storage.mark('running')
     const ended = (await readFile(join(folder, 'running'), 'utf8')).replace(String(process.pid), String(spawnSync(process.execPath, ['--version']).pid))

@@ -103,7 +103,7 @@ describe('values in a folder', () => {
   let machine: Machine
   beforeEach(() => { machine = new Machine() })
 
-  it('are there again after a restart of one process, and of all', async () => {
+  it('are restored after a restart of one process, or of all', async () => {
     await (await machine.start({ a: '1' }).run()).stop()
     const next = await machine.start().run()
     expect([...next.values]).to.deep.equal([['a', '1']])
@@ -115,7 +115,7 @@ describe('values in a folder', () => {
     expect(machine.warnings).to.deep.equal([])
   })
 
-  it('are there again, and nothing old is, where the private key stays, and so the id', async () => {
+  it('are restored after a stop, but not after a kill, if the peer id stays the same', async () => {
     const self = 'same'
     await (await machine.start({ a: '1' }, { self }).run()).stop()
     const second = await machine.start({}, { self }).run()
@@ -124,13 +124,13 @@ describe('values in a folder', () => {
     expect((await machine.start({}, { self }).run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('have members that come later tell what they removed since the values were left', async () => {
+  it('make later catch-ups cover the time since they were saved', async () => {
     await (await machine.start({ a: '1' }).run()).stop()
     await machine.clock.advance(HOUR)
     expect((await machine.start().run()).heldSince).to.equal(HOUR)
   })
 
-  it('are gone when their ttl has ended while nobody ran', async () => {
+  it('are not restored if they expired while no process ran', async () => {
     await (await machine.start({ short: '1', long: '2' }).run()).stop()
     await machine.clock.advance(2 * HOUR)
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['long'])
@@ -159,7 +159,7 @@ describe('values in a folder', () => {
     })
   }
 
-  it('are gone when their ttl has ended while they were written', async () => {
+  it('are not restored if they expired while being written', async () => {
     const process = await machine.start({ short: '1', long: '2' }).run()
     const restore = patch(MemoryStorage, 'append', append => async function (this: MemoryStorage, path, bytes) {
       if (!path.endsWith('/about')) await machine.clock.advance(2 * HOUR)
@@ -169,7 +169,7 @@ describe('values in a folder', () => {
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['long'])
   })
 
-  it('are gone when their ttl has ended while they were read', async () => {
+  it('are not restored if they expired while being read', async () => {
     await (await machine.start({ short: '1', long: '2' }).run()).stop()
     await machine.clock.advance(HOUR - 5_000)
     machine.beforeTaking = () => pause(machine.clock, 10_000)
@@ -191,7 +191,7 @@ describe('values in a folder', () => {
     expect(pieces, 'of 4,000').to.be.within(1, 1_000)
   })
 
-  it('do not come back after a process that found the disk full, and left no mark', async () => {
+  it('are not restored after a run that could not write its marker file to a full disk', async () => {
     await (await machine.start({ a: '1' }).run()).stop()
     machine.storage.failure = new Error('ENOSPC: no space left on device')
     await (await machine.start({}, { removals: [removal('a')] }).run()).stop()
@@ -200,7 +200,7 @@ describe('values in a folder', () => {
     expect(machine.warnings).to.deep.equal(['keeps no values: ENOSPC: no space left on device'])
   })
 
-  it('do not come back when a process that ran longer removed them', async () => {
+  it('are not restored if a process that stopped later removed them', async () => {
     const [first, second] = [machine.start({ a: 'old', b: '2' }), machine.start({}, { removals: [removal('a')] })]
     await Promise.all([first.run(), second.run()])
     await first.stop()
@@ -208,7 +208,7 @@ describe('values in a folder', () => {
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
   })
 
-  it('do not come back when a process was killed that may have removed them', async () => {
+  it('are not restored if a killed process may have removed them', async () => {
     await (await machine.start({ a: 'old' }).run()).stop()
     const killed = await machine.start().run()
     expect(killed.values.size).to.equal(1)
@@ -216,7 +216,7 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('nor when the next one has its id, and leaves its mark while it tells', async () => {
+  it('are not restored after a kill if a process with the same id starts during the catch-up', async () => {
     await (await machine.start({ a: 'old' }).run()).stop()
     const killed = await machine.start({}, { self: 'same' }).run()
     killed.kill()
@@ -230,7 +230,7 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('nor a minute later, when its mark has gone', async () => {
+  it('are not restored after a kill, even once the marker file of the killed process is deleted', async () => {
     await (await machine.start({ a: 'old' }).run()).stop()
     const killed = await machine.start().run()
     killed.kill()
@@ -242,7 +242,7 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('are kept again from the next process on, where the killed one is known to have ended', async () => {
+  it('are saved and restored again once a killed process is known to have exited', async () => {
     await (await machine.start({ a: '1' }).run()).stop()
     ;(await machine.start().run()).kill()
     machine.storage.orphaned.add('3.alive.p2')
@@ -253,7 +253,7 @@ describe('values in a folder', () => {
     expect(machine.warnings).to.deep.equal([])
   })
 
-  it('cost no warning where another process clears the folder at the same moment', async () => {
+  it('cause no warning if another process deletes them while they are read', async () => {
     await (await machine.start({ a: '1' }).run()).stop()
     const restore = patch(MemoryStorage, 'read', read => async function * (this: MemoryStorage, path) {
       await this.remove('1-2.values.p1')
@@ -263,7 +263,7 @@ describe('values in a folder', () => {
     expect([next.values.size, machine.warnings]).to.deep.equal([0, []])
   })
 
-  it('leave no further mark behind where that of a killed process cannot be cleared', async () => {
+  it('leave no extra marker file if that of a killed process cannot be cleared', async () => {
     await (await machine.start({ a: '1' }).run()).stop()
     ;(await machine.start().run()).kill()
     machine.storage.orphaned.add('3.alive.p2')
@@ -281,7 +281,7 @@ describe('values in a folder', () => {
     expect(await machine.storage.list()).to.have.members(['1-2.values.p1', '3.alive.p2', '4-5.values.p3'])
   })
 
-  it('keep the mark of a killed process while another one runs, which may not have met it', async () => {
+  it('keep the marker file of a killed process while a process that may not have met it runs', async () => {
     await machine.start().run()
     ;(await machine.start().run()).kill()
     machine.storage.orphaned.add('2.alive.p2')
@@ -289,7 +289,7 @@ describe('values in a folder', () => {
     expect([...machine.storage.files.keys()]).to.include('2.alive.p2')
   })
 
-  it('do not pile up behind those that cannot be deleted', async () => {
+  it('do not accumulate if older files cannot be deleted', async () => {
     await (await machine.start({ a: '1' }).run()).stop()
     const restore = patch(MemoryStorage, 'remove', remove => async function (this: MemoryStorage, path) {
       if (path.startsWith('1-2.')) throw new Error('EACCES: permission denied')
@@ -304,7 +304,7 @@ describe('values in a folder', () => {
     expect(new Set(machine.warnings)).to.deep.equal(new Set(['cannot clear its folder: EACCES: permission denied']))
   })
 
-  it('wait for members that do not tell yet, and are left where one does not remember', async () => {
+  it('are restored only once the running members have reported their removals', async () => {
     const [first, second] = [machine.start({ a: '1' }), machine.start()]
     await Promise.all([first.run(), second.run()])
     await first.stop()
@@ -318,14 +318,14 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('are not kept by a process that has lost another one which may be running', async () => {
+  it('are not saved by a process that lost contact with a member that may still be running', async () => {
     const process = await machine.start({ a: '1' }).run()
     process.kept.onMember('silent', 'fail')
     await process.stop()
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('are not kept by a process that has met one which does not share the folder', async () => {
+  it('are not saved by a process that has met a member that does not share the folder', async () => {
     const process = await machine.start({ a: '1' }).run()
     process.kept.onMember('elsewhere', 'join')
     await machine.clock.advance(1)
@@ -337,7 +337,7 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('nor by those that follow it, until one has been without such a member for a minute', async () => {
+  it('are saved again only after a minute without any member that does not share the folder', async () => {
     const killed = await machine.start().run()
     killed.kept.onMember('elsewhere', 'join')
     await machine.clock.advance(1)
@@ -364,7 +364,7 @@ describe('values in a folder', () => {
   }
 
   for (const hasEnded of [true, false]) {
-    it(hasEnded ? 'are kept after a member of weight 0 has exited without stop()' : 'are not, if it may still run', async () => {
+    it(`are ${hasEnded ? '' : 'not '}restored if a client ${hasEnded ? 'has exited' : 'may still run'}`, async () => {
       const process = await machine.start({ a: '1' }).run()
       const script = await machine.start().run()
       process.kept.onMember(script.self, 'join', 0)
@@ -390,14 +390,14 @@ describe('values in a folder', () => {
     })
   }
 
-  it('do not come back when a process removed them that was never met, and stopped first', async () => {
+  it('are not restored if a process that their owner never met removed them and stopped first', async () => {
     const [unmet, process] = [await machine.start({}, { removals: [removal('a')] }).run(), await machine.start({ a: '1', b: '2' }).run()]
     await unmet.stop()
     await process.stop()
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
   })
 
-  it('nor when a third one, which was not met either, has deleted what that process left', async () => {
+  it('are not restored if the shutdown record of a process that their owner never met was deleted', async () => {
     const [unmet, process] = [await machine.start({}, { removals: [removal('a')] }).run(), await machine.start({ a: '1' }).run()]
     await unmet.stop()
     await (await machine.start().run()).stop()
@@ -405,7 +405,7 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('nor when a process that ran longer has met a member that does not share the folder', async () => {
+  it('are not restored if a process that stopped later met a member that does not share the folder', async () => {
     const [process, later] = [await machine.start({ a: '1' }).run(), await machine.start().run()]
     process.kept.onMember(later.self, 'join')
     await machine.clock.advance(1)
@@ -416,7 +416,7 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
 
-  it('cost no warning where a group is made after they were deleted', async () => {
+  it('cause no warning if their group is created after they were deleted', async () => {
     await (await machine.start({ a: '1' }).run()).stop()
     const process = await machine.start().run(FOLDER_WINDOW)
     process.kept.restore('g')
@@ -424,7 +424,7 @@ describe('values in a folder', () => {
     expect(machine.warnings).to.deep.equal([])
   })
 
-  it('wait for all that a running process has removed next to one that never met it', async () => {
+  it('are checked against removals from the whole run of their owner at a process that it never met', async () => {
     const [process, met, unmet] = [await machine.start({ a: '1' }).run(), await machine.start().run(), await machine.start().run()]
     process.kept.onMember(met.self, 'join')
     await machine.clock.advance(HOUR)
@@ -435,7 +435,7 @@ describe('values in a folder', () => {
     expect(asked).to.deep.equal({ [met.self]: 0, [unmet.self]: 1 })
   })
 
-  it('are kept by one that has met others which share it, and lost one that was killed', async () => {
+  it('are saved if a member that shares the folder has stopped and was then declared dead', async () => {
     const [process, other] = [await machine.start({ a: '1' }).run(), await machine.start().run()]
     process.kept.onMember(other.self, 'join')
     await machine.clock.advance(1)
@@ -446,14 +446,14 @@ describe('values in a folder', () => {
     expect((await machine.start().run()).values.size).to.equal(1)
   })
 
-  it('are limited in bytes, those used last first', async () => {
+  it('are saved up to a byte limit, the most recently used first', async () => {
     const process = await machine.start({ a: '1', b: '2'.repeat(10_000), c: '3' }).run()
     machine.alive.clear()
     await process.kept.finish([], { end: Infinity, maxBytes: 5_000 })
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['a', 'b'])
   })
 
-  it('are written for no longer than the process may take to stop, and what is written by then is kept', async () => {
+  it('are written only until the shutdown deadline, and those written by then are restored', async () => {
     const process = await machine.start({ a: '1'.repeat(300_000), b: '2' }).run()
     const restore = patch(MemoryStorage, 'append', append => async function (this: MemoryStorage, path, bytes) {
       await machine.clock.advance(1_000)
@@ -464,7 +464,7 @@ describe('values in a folder', () => {
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['a'])
   })
 
-  it('cost one warning, and nothing else, where the folder cannot be written or a file not be read', async () => {
+  it('cause one warning and no error if the folder is unwritable or a file is corrupt', async () => {
     machine.storage.failure = new Error('EACCES: permission denied')
     const process = await machine.start({ a: '1' }).run()
     await process.stop()
@@ -476,7 +476,7 @@ describe('values in a folder', () => {
     expect(machine.warnings.slice(1)).to.deep.equal(['restores no values: it was cut off'])
   })
 
-  it('are those used last on a nearly full disk, where the files of the previous process make room', async () => {
+  it('replace the previous files on a nearly full disk, the most recently used first', async () => {
     const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
     const restore = patch(MemoryStorage, 'append', append => async function (this: MemoryStorage, path, bytes) {
       const used = [...this.files.values()].reduce((sum, { length }) => sum + length, bytes.length)

@@ -40,14 +40,14 @@ describe('a file of values', () => {
     expect(await read(await write(records))).to.deep.equal(records)
   })
 
-  it('has them wherever a part ends: in a length, in a record, or between two', async () => {
+  it('returns its records intact wherever a chunk ends: in a length, in a record, or between two', async () => {
     for (let short = 0; short < 24; short++) {
       const records = [Buffer.alloc(256 * 1024 - short - 5), 'one', 'two', Buffer.alloc(256 * 1024), 'last']
       expect(await read(await write(records)), `${short} bytes less`).to.deep.equal(records)
     }
   })
 
-  it('gives the memory of a part back when its records are read', async () => {
+  it('releases the memory of a chunk once its records are read', async () => {
     const lengths: number[] = []
     let first: Uint8Array | undefined
     for await (const records of readSealed(await write(Array.from({ length: 6 }, () => Buffer.alloc(100_000))), 'file', [])) {
@@ -83,7 +83,7 @@ describe('a file of values', () => {
     }))).to.include('changed or damaged')
   })
 
-  it('counts as cut off when whole parts are missing at its end', async () => {
+  it('counts as truncated if whole chunks are missing at its end', async () => {
     const storage = new MemoryStorage()
     const file = new SealedWriter(storage, 'file')
     await file.add(Buffer.alloc(600_000))
