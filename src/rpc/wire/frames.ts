@@ -201,7 +201,7 @@ export function readValue (frame: Buffer, lease?: Lease): Value {
       }
     }
     if ((flags & Flag.loadTime) !== 0) loadTime = fields.u32()
-    if ((flags & Flag.age) !== 0) age = fields.u32()
+    if ((flags & Flag.age) !== 0) age = ttlOf(fields.u32())
     at = fields.at
   }
   return {

@@ -25,7 +25,7 @@ const way = <T>(content: FrameBody<T>, isOpen = false): [number, Way] => [conten
 const WAYS: ReadonlyArray<readonly [number, Way]> = [
   [FrameType.get, (frame, id) => {
     const { ask, group, keys } = readGet(frame)
-    // version 0.1 has several codes for this
+    // several codes are read as this
     return ask === 'moved' ? undefined : frames => { frames.get(id, ask, group, keys) }
   }],
   bare(FrameType.cancel),
@@ -35,7 +35,7 @@ const WAYS: ReadonlyArray<readonly [number, Way]> = [
   [FrameType.value, (frame, id) => {
     const value = readValue(frame)
     // the last release names no format where a value is only looked for, and that reads as ''
-    return value.format === '' ? undefined : frames => { frames.value(id, value) }
+    return value.format === '' ? undefined : frames => { frames.value(id, value, value.age) }
   }],
   [FrameType.failed, (frame, id) => {
     const { status, message, details } = readFailure(frame)
