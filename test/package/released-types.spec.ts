@@ -33,9 +33,8 @@ describe('the types of the released version', function () {
     return paths.flatMap(path => program.getSemanticDiagnostics(program.getSourceFile(path)).map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n')))
       // a class with private members is another one in each version, however alike they are; no program has both
       .filter(text => !text.includes('refers to a different member that cannot be accessed'))
-      // the cache and the groups that a program hands to a side door were made by the same version
-      .filter(text => !/Types of property 'cache' are incompatible.*is missing the following properties/s.test(text))
-      .filter(text => !text.includes("missing the following properties from type 'Group<V>'"))
+      // the cache that a program hands to the HTTP server was made by the same version, so it has the new counter
+      .filter(text => !/'cache\.group\(\.{3}\)\.stats\(\)'.*Property 'hedgedGets' is missing/s.test(text))
   }
 
   it('are all still exported, and accept the same uses', async function () {
