@@ -19,7 +19,7 @@ import {
   refuse, sizeOption
 } from '../base/validation.js'
 import { messageOf } from '../base/errors.js'
-import { warnOnce } from '../util/warnings.js'
+import { deduplicated, warn } from '../util/warnings.js'
 import type { Clone } from '../store/decoded-value.js'
 import type { Codec, GroupOptions, HotOptions, LoadContext, StaleFor } from '../base/types/group.js'
 
@@ -127,12 +127,13 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
 
 function staleOption<V> (what: string, value: GroupOptions<V>['staleIfError']): number | StaleFor<V> {
   if (typeof value !== 'function') return lifetimeOption(what, value, 0)
+  const warnOnce = deduplicated(warn)
   return cached => {
     try {
       const time = value(cached)
       return typeof time === 'string' ? lifetime('its result', time) : time
     } catch (err) {
-      warnOnce('GROUPCACHE_STALE_FUNCTION', `a ${what} function failed, which counts as 0: ${messageOf(err)}`, what)
+      warnOnce('GROUPCACHE_STALE_FUNCTION', `a ${what} function failed, which counts as 0: ${messageOf(err)}`)
       return 0
     }
   }
