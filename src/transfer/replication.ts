@@ -79,9 +79,9 @@ export class Replication {
 
   /** See {@link Backups.replicated}. It follows the value through changes of the ring. */
   async replicated (group: TransferGroup, key: string, keptBy: readonly string[]): Promise<void> {
-    const { clock, network } = this.#context
+    const { clock, network, view } = this.#context
     const begin = clock.now()
-    while (group.settings.copies === 2 && clock.now() < begin + LEASE) {
+    while (view.isOpen && group.settings.copies === 2 && clock.now() < begin + LEASE) {
       const ring = group.history.current
       const id = this.#holderOn(ring, hash32(key))
       if (id === undefined) {
