@@ -90,9 +90,10 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   return { core, membership, folder, addGroup }
 }
 
-/** Returns the `groups` field of the record of a member that has one group. */
-export function announceGroup<V> (name: string, options: GroupOptions<V>): string {
-  const { ttl = Infinity, copies = 1 } = options
-  const terms = { hasLoader: options.load !== undefined, ttl: Number(ttl), copies, format: DEFAULT_FORMAT }
-  return encodeGroups([[name, { terms: { ...terms, staleWhileRevalidate: 0, staleIfError: 0 } }]]) as string
+/** Returns the `groups` field of the record of a member that has these groups. */
+export function announceGroups<V> (groups: Record<string, GroupOptions<V>>): string {
+  return encodeGroups(Object.entries(groups).map(([name, { load, ttl = Infinity, copies = 1 }]) => {
+    const terms = { hasLoader: load !== undefined, ttl: Number(ttl), copies, format: DEFAULT_FORMAT }
+    return [name, { terms: { ...terms, staleWhileRevalidate: 0, staleIfError: 0 } }] as const
+  })) as string
 }

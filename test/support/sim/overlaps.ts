@@ -174,6 +174,7 @@ export class OverlapsRun {
       name: `n${index}`,
       origin: { load: (...args) => this.#load(...args), loadMany: async () => [] },
       options,
+      otherGroups: { sessions: options },
       isClient,
       isUnnamed: this.#plan.isUnnamed,
       rpcTimeout: 10_000,

@@ -2,7 +2,7 @@
 
 import { CacheGroup } from '../../../src/group/cache-group.js'
 import { handOver, sayGoodbye } from '../../../src/node/leave.js'
-import { announceGroup, createMember } from './member.js'
+import { announceGroups, createMember } from './member.js'
 import { SimClock } from './sim-clock.js'
 import { SimTransport } from './sim-transport.js'
 import type { Group, GroupOptions } from '../../../src/base/types/group.js'
@@ -38,6 +38,8 @@ export interface SimNodeInit {
   name: string
   origin: Pick<Origin, 'load' | 'loadMany'>
   options: Partial<GroupOptions<Versioned>>
+  /** The groups that will be added. With them, the member announces its groups and their terms, as real ones do. */
+  otherGroups?: Record<string, GroupOptions<Versioned>>
   /** @default 'load' */
   makers?: Makers
   /** It has weight 0. @default false */
@@ -98,7 +100,7 @@ export class SimNode implements Host {
   #hasLooked = false
   #held: Array<{ task: () => void, cause: Cause }> = []
 
-  constructor ({ network, id, name, origin, options, makers = 'load', isClient = false, isUnnamed = false, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
+  constructor ({ network, id, name, origin, options, otherGroups, makers = 'load', isClient = false, isUnnamed = false, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
     this.network = network
     this.id = id
     this.name = name
@@ -114,7 +116,8 @@ export class SimNode implements Host {
       others: onlyAsks ? { load: (key, context) => origin.load(this, key, context) } : {}
     }
     const groupOptions = { ...options, ...loaders[makers] }
-    const groups = makers === 'others' ? { groups: announceGroup('g', groupOptions) } : {}
+    const announces = makers === 'others' || otherGroups !== undefined
+    const groups = announces ? { groups: announceGroups({ g: groupOptions, ...otherGroups }) } : {}
     const member = createMember(this, {
       self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: 0, addresses: [], lease: 'held', protocol: '1.4.0', ...place, ...groups },
       mayReplace: isUnnamed && !onlyAsks,
