@@ -75,7 +75,12 @@ export class TransferGroup {
   begin (): void {
     const { view, clock } = this.#context
     this.history.record(view.ringOf(this.name).current, clock.now(), true)
+    this.#readTerms()
     this.#expectValues()
+  }
+
+  #readTerms (): void {
+    this.isReplicatedElsewhere ||= this.#context.view.ringOf(this.name).termsElsewhere()?.copies === 2
   }
 
   /**
@@ -87,7 +92,7 @@ export class TransferGroup {
     const { view, clock } = this.#context
     const before = this.history.current
     const ring = view.ringOf(this.name).current
-    this.isReplicatedElsewhere ||= view.ringOf(this.name).termsElsewhere()?.copies === 2
+    this.#readTerms()
     if (ring === before && !hasJoined) return false
     const wasOnlyOwner = before.peers.every(({ id }) => id === view.self)
     this.history.record(ring, clock.now(), hasJoined || wasOnlyOwner)
