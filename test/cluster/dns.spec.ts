@@ -163,7 +163,7 @@ describe('dns() against a DNS server', () => {
     }
   })
 
-  it("uses the system resolver by default", async () => {
+  it('uses the system resolver by default', async () => {
     const seed = await startNode({ name: 'seed' })
     const node = await startNode({ name: 'node', discovery: [dns({ hostname: 'localhost', port: portOf(seed), interval: 100 })] })
     await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })

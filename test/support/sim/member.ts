@@ -92,8 +92,9 @@ export function createMember (process: SimNode, init: MemberInit): Member {
 
 /** Returns the `groups` field of the record of a member that has these groups. */
 export function announceGroups<V> (groups: Record<string, GroupOptions<V>>): string {
-  return encodeGroups(Object.entries(groups).map(([name, { load, ttl = Infinity, copies = 1 }]) => {
-    const terms = { hasLoader: load !== undefined, ttl: Number(ttl), copies, format: DEFAULT_FORMAT }
+  return encodeGroups(Object.entries(groups).map(([name, options]) => {
+    const { ttl = Infinity, copies = 1 } = options
+    const terms = { hasLoader: options.load !== undefined, ttl: Number(ttl), copies, format: DEFAULT_FORMAT }
     return [name, { terms: { ...terms, staleWhileRevalidate: 0, staleIfError: 0 } }] as const
   })) as string
 }

@@ -177,7 +177,8 @@ describe('the key derivation of a handshake', () => {
 
 describe('the cipher for short messages', () => {
   it("agrees with Noise's at every length, and refuses a changed or truncated message", () => {
-    const { chaCha20Poly1305Encrypt: seal, chaCha20Poly1305Decrypt: open } = noiseCrypto()
+    const ours = noiseCrypto()
+    const [seal, open] = [ours.chaCha20Poly1305Encrypt.bind(ours), ours.chaCha20Poly1305Decrypt.bind(ours)]
     const [key, nonce] = [bytes(32, 2), bytes(12, 1)]
     for (let length = 0; length < 600; length++) {
       const [plain, associated] = [Buffer.alloc(length, 'text'), bytes(length % 33, 3)]
