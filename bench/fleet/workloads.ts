@@ -72,7 +72,7 @@ export const WORKLOADS = {
     ttl: 2_000,
     phases: [{
       title: 'An expensive value that expires: loads, p99',
-      cell: ({ loaded, times }) => `${loaded}, ${ms(percentile(times.get, 0.99))}`
+      cell: ({ loaded, times }) => `${loaded} loads, ${ms(percentile(times.get, 0.99))}`
     }]
   },
   large: {
