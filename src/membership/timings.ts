@@ -8,9 +8,11 @@ import type { Timing, TimingPreset } from '../base/types/groupcache.js'
  *     time to the first probe + probeTimeout + suspicion + probeTimeout,      suspicionMin ≤ suspicion ≤ suspicionMax
  *
  * The first term is e ⁄ (e − 1) = 1.58 probe intervals on average, in clusters of any size. So `lan`, the default,
- * declares a frozen process dead after 3.5 to 5 s as a rule, and never one that stalls for 3 s; `local` takes at least
- * 2.5 s. Less would be wrong, not only hasty: a process resyncs only if it was frozen for MAX_STANDSTILL, so a shorter
- * stall must not have cost it its keys.
+ * declares a frozen process dead after about a LEASE, and never one that stalls for 4 s. An earlier verdict would gain
+ * little, since gets are hedged and removals wait for the lease anyway, and it would move the keys twice.
+ *
+ * `local` takes at least 2.5 s. Less would be wrong, not only hasty: a process resyncs only if it was frozen for
+ * MAX_STANDSTILL, so a shorter stall must not have cost it its keys.
  */
 export const TIMINGS: Readonly<Record<TimingPreset, Timing>> = {
   local: {
@@ -25,7 +27,7 @@ export const TIMINGS: Readonly<Record<TimingPreset, Timing>> = {
   lan: {
     probeInterval: 300,
     probeTimeout: 500,
-    suspicionMin: 2_600,
+    suspicionMin: 3_300,
     suspicionMax: 5_200,
     indirectProbes: 3,
     redialInterval: 1_000,

@@ -111,6 +111,15 @@ describe('when faults overlap', () => {
     await b.expectCached(world.keys)
   })
 
+  guarantee('a member that pauses for four seconds keeps its keys', async world => {
+    const [paused, other] = await world.cluster(4)
+    for (let round = 0; round < 5; round++) {
+      await world.wait(4_000).then(paused.freeze())
+      expect(other.sees(paused)).to.equal(true)
+      await world.wait(SETTLED)
+    }
+  })
+
   guarantee('a pause of a member delays a removal by little more than the pause', async world => {
     const [paused, remover] = await world.cluster(4)
     const { scheduler } = world.network

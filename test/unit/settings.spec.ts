@@ -146,6 +146,10 @@ describe('the times of the failure detector', () => {
     expect(settingsOf({ membership: { suspicionMin: 4_000, suspicionMax: 4_000 } }).membership).to.include({ suspicionMin: 4_000, suspicionMax: 4_000 })
   })
 
+  it('accept each suspicionMax that version 0.2 accepts', () => {
+    expect(settingsOf({ membership: { suspicionMax: 2_600 } }).membership).to.include({ suspicionMin: 2_600 })
+  })
+
   it('are refused if a member could be declared dead for a stall that it cannot notice', () => {
     expect(refusalOf({ probeTimeout: 400, suspicionMin: 1_699 })).to.equal('InvalidParametersError: membership: expected 2 · probeTimeout + suspicionMin of at least 2500 ms, got 2 · 400 + 1699: a member that stalls for less than that must keep its keys')
     expect(settingsOf({ membership: { probeTimeout: 400, suspicionMin: 1_700 } }).membership).to.include({ probeTimeout: 400, suspicionMin: 1_700 })
