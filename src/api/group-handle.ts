@@ -10,7 +10,7 @@ import { ageOf, keysOf, locate } from '../group/locate.js'
 import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { Cancellation } from '../util/cancellation.js'
-import { within } from '../util/clock.js'
+import { whenSettled, within } from '../util/clock.js'
 import { detached } from '../util/strings.js'
 import { LoadError, show } from '../base/errors.js'
 import {
@@ -68,7 +68,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   static removeExactly<V> (handle: GroupHandle<V>, key: string): Promise<void> {
-    return handle.#remove({ kind: 'keys', group: handle.name, keys: [key] })
+    return handle.#remove({ kind: 'keys', group: handle.name, keys: [detached(key)] })
   }
 
   // ---- reading ----
@@ -335,13 +335,14 @@ export class GroupHandle<V> implements Group<V> {
         await this.#group.round.giveWay(this.#group.clock.now())
       }
     }
-    const { order } = this.#group.peers.removals
+    const { removals } = this.#group.peers
     const setAll = async (): Promise<void> => {
       await Promise.all(Array.from({ length: Math.min(MAX_SETS, all.size) }, setSome))
     }
     const tags = tagsOption('tags', options?.tags)
     // later calls must not overtake the sets that have not begun
-    await (isPaced ? order.run({ kind: 'set', group: this.name, keys: [...all.keys()], tags }, setAll) : setAll())
+    if (isPaced) await removals.inTurn({ kind: 'set', group: this.name, keys: [...all.keys()], tags }, setAll)
+    else await setAll()
     for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
   }
 
@@ -382,7 +383,9 @@ export class GroupHandle<V> implements Group<V> {
       if (areCalls) checkCallKey(name, key)
     }
     const mayBeCalls = isOnlyNamed && !makesValues && ring.termsElsewhere() === undefined && ring.mayLoad().length > 0
-    return { kind: 'keys', group: name, keys: [...new Set(areCalls || mayBeCalls ? keys.flatMap(spellingsOf) : keys)] }
+    // the log of removals keeps the keys
+    const all = (areCalls || mayBeCalls ? keys.flatMap(spellingsOf) : keys).map(detached)
+    return { kind: 'keys', group: name, keys: all.length > 1 ? [...new Set(all)] : all }
   }
 
   async removeByTag (tag: string, options?: SignalOptions): Promise<void> {
@@ -393,24 +396,22 @@ export class GroupHandle<V> implements Group<V> {
     await this.#remove({ kind: 'all', group: this.name }, options)
   }
 
-  #remove (removal: Removal, options: SignalOptions = {}): Promise<void> {
-    checkOptions(options, ['signal'])
+  #remove (removal: Removal, options?: SignalOptions): Promise<void> {
+    if (options !== undefined) checkOptions(options, ['signal'])
     this.#group.checkOpen()
-    // the log of removals keeps the keys
-    if (removal.kind === 'keys') removal = { ...removal, keys: removal.keys.map(detached) }
-    return this.#change({ ...removal }, () => this.#group.peers.removals.remove(removal, options.signal))
+    return this.#change({ ...removal }, () => this.#group.peers.removals.remove(removal, options?.signal))
   }
 
   /** Counts `work` as a pending change, which keeps the process running until the work is done. */
-  async #change (trace: RemoveTrace, work: () => Promise<void>): Promise<void> {
+  #change (trace: RemoveTrace, work: () => Promise<void>): Promise<void> {
     this.#group.reader.sendAll()
+    const done = traced(REMOVE, work, trace)
     this.#group.changing++
-    try {
-      await traced(REMOVE, work, trace)
-    } finally {
-      this.#group.changing--
-    }
+    whenSettled(done, this.#onChanged)
+    return done
   }
+
+  readonly #onChanged = (): void => { this.#group.changing-- }
 
   async close (): Promise<void> {
     this.#group.end()

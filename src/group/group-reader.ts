@@ -116,6 +116,7 @@ export class GroupReader<V> {
 
   /** Sends the requests of this tick now. Call it before a write, which must not overtake an earlier get. */
   readonly sendAll = (): void => {
+    if (this.#unsentKeys === 0) return
     const reads = this.#unsent
     this.#unsent = new Map()
     this.#unsentKeys = 0

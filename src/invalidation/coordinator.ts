@@ -161,7 +161,7 @@ export class Coordinator {
    * Like {@link onNotified}, for a notification that brings the new value of a set.
    * @returns whether the value is kept
    */
-  async onReplaced (from: string, { ticket, newValue }: Setting): Promise<boolean> {
+  onReplaced (from: string, { ticket, newValue }: Setting): boolean | Promise<boolean> {
     const { group, key, tags } = newValue
     const notified = this.onNotified(from, { ticket, removal: removalOf(newValue) })
     // the owner may hear of such a removal after the set, and then the value must not survive here
@@ -170,8 +170,7 @@ export class Coordinator {
     const isKept = !isContested && this.#removals.partOf(ticket) === 'invalidated' &&
       !this.#removals.isSuperseded(ticket, newValue) &&
       this.#ports.groups.get(group)?.transfer.keep(from, newValue) === true
-    await notified
-    return isKept
+    return notified?.then(() => isKept) ?? isKept
   }
 
   /**
@@ -182,7 +181,7 @@ export class Coordinator {
     // the coordinator waits for this member, which may be waiting for the coordinator: so a member that is notified a
     // second time waits for nobody
     if (this.#removals.isApplied(announced.ticket)) {
-      this.#applyAgain(announced)
+      this.#applyAgain(announced, this.#ports.network.peer(from).firstAskedAt)
       return undefined
     }
     const others = this.#nextToNotify(announced.removal, from)
@@ -212,13 +211,17 @@ export class Coordinator {
    *
    * A loader may have built a value of another group from such a copy, so a tag of every group is removed again as long
    * as members that this one asks may not have heard of it.
+   *
+   * @param firstAskedAt - when this member first opened a stream to the sender. If it had heard of the removal by then,
+   * the sender caught up on it before it answered any get
    */
-  #applyAgain (announced: Announced): void {
+  #applyAgain (announced: Announced, firstAskedAt = -Infinity): void {
     const { ticket, removal } = announced
     const log = this.#removals
     log.touch(announced)
+    const atRiskFor = Math.min(LEASE, this.#ports.clock.now() - firstAskedAt)
     const mayBeBuiltOn = removal.group === EVERY_GROUP &&
-      (this.#inProgress.has(ticket) || (log.partOf(ticket) === 'missed' && !log.hadHeard(ticket, LEASE)))
+      (this.#inProgress.has(ticket) || (log.partOf(ticket) === 'missed' && !log.hadHeard(ticket, atRiskFor)))
     for (const group of this.groupsOf(removal)) {
       if (mayBeBuiltOn && group.isBuilt) group.invalidate(removal)
       else group.invalidateCopies(removal)

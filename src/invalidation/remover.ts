@@ -10,7 +10,7 @@ import { pause, rightAfter } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
 import { PATIENTLY, removalOf } from './coordinator.js'
 import { NO_DIGEST, digestOf, type Notifier } from './notifier.js'
-import { WriteOrder } from './write-order.js'
+import { WriteOrder, type Write } from './write-order.js'
 import type { Message } from '../rpc/messages/message.js'
 import type { Ports } from './ports.js'
 import type { SetGate, SetParts } from './set-gate.js'
@@ -35,16 +35,20 @@ interface Task {
 }
 
 /** Removals of one tick that travel as one. */
-interface RemovalBatch extends PromiseWithResolvers<void> {
-  /** The first of the removals. The others differ only in their keys. */
+interface RemovalBatch {
+  /** All of the removals in one. If it is of keys, these are {@link names}. */
   readonly removal: Removal
-  readonly names: Set<string>
+  readonly names: string[]
   readonly callers: Caller[]
+  readonly done: PromiseWithResolvers<void>
+  /** The callers that have no signal count as one, and share this result. */
+  sharedCall?: Promise<void>
 }
 
 /** Sets of one key that wait for their turns. Only the last is sent, so the sets of a hot key do not pile up. */
-interface SetBatch extends PromiseWithResolvers<void> {
+interface SetBatch {
   readonly callers: Caller[]
+  readonly done: PromiseWithResolvers<void>
   wait: 'all' | 'owner'
 }
 
@@ -54,7 +58,7 @@ interface RemoverParts extends SetParts {
 }
 
 export class Remover {
-  readonly order = new WriteOrder()
+  readonly #order = new WriteOrder()
   readonly #ports: Ports
   readonly #parts: RemoverParts
   /** For each caller that waits, the function that rejects its call. */
@@ -75,18 +79,39 @@ export class Remover {
   }
 
   /**
-   * Resolves when no member holds what was removed, nor can answer with it.
+   * Resolves when no member holds what was removed, nor can answer with it. The first removal of a tick starts at once,
+   * and the later ones are merged.
+   *
    * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
    */
   remove (removal: Removal, signal?: AbortSignal): Promise<void> {
-    return this.#call(removal, signal, caller =>
-      this.order.run(removal, () => this.#afterResync(() => this.#batch(removal, caller))))
+    if (!this.#ports.view.isOpen) return Promise.reject(notStarted())
+    if (this.#batches === undefined) {
+      this.#batches = new Map()
+      rightAfter(this.#flush)
+      return this.#call(removal, signal, caller => this.#removeInTurn(removal, [caller]))
+    }
+    // a get that this process makes next finds nothing old in memory
+    this.#parts.coordinator.invalidate(removal)
+    const batch = this.#addToBatch(this.#batches, removal)
+    const join = (caller: Caller): Promise<void> => {
+      batch.callers.push(caller)
+      return batch.done.promise
+    }
+    if (signal !== undefined) return this.#call(removal, signal, join)
+    return (batch.sharedCall ??= this.#call(batch.removal, undefined, join))
+  }
+
+  /** Calls `send` when the earlier writes of this process that conflict with `write` have ended. */
+  inTurn (write: Write, send: () => Promise<void>): Promise<void> {
+    this.#flush()
+    return this.#order.run(write, send)
   }
 
   /**
    * Like {@link remove}, but stores a new value.
    * @param wait - 'owner' = wait only for the owner, not for the other members
-   * @param hasTurn - the set is part of a write that {@link order} has started already
+   * @param hasTurn - the set is part of a write that {@link inTurn} has started already
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
   set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, hasTurn = false): Promise<void> {
@@ -97,16 +122,17 @@ export class Remover {
   #queueSet (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): Promise<void> {
     const { group, key, tags } = newValue
     const id = `${group}\n${key}`
-    const batch: SetBatch = this.#waitingSets.get(id) ?? { callers: [], wait, ...Promise.withResolvers() }
+    const batch: SetBatch = this.#waitingSets.get(id) ?? { callers: [], wait, done: Promise.withResolvers() }
     this.#waitingSets.set(id, batch)
     batch.callers.push(caller)
     if (wait === 'all') batch.wait = wait
-    void this.order.run({ kind: 'set', group, keys: [key], tags }, async () => {
-      if (batch.callers.at(-1) !== caller) return
+    const { promise, resolve, reject } = batch.done
+    void this.inTurn({ kind: 'set', group, keys: [key], tags }, () => {
+      if (batch.callers.at(-1) !== caller) return Promise.resolve()
       this.#waitingSets.delete(id)
-      await this.#afterResync(() => this.#set(newValue, batch.wait, batch.callers)).then(batch.resolve, batch.reject)
+      return this.#afterResync(() => this.#set(newValue, batch.wait, batch.callers)).then(resolve, reject)
     })
-    return batch.promise
+    return promise
   }
 
   /**
@@ -158,34 +184,32 @@ export class Remover {
   }
 
   /**
-   * Starts the first removal of a tick at once, and merges the later ones. Only keys of the same owners are merged, so
-   * an owner that does not answer neither delays nor fails the removal of other keys.
+   * Adds a removal to a batch of this tick. Only keys of the same owners are merged, so an owner that does not answer
+   * neither delays nor fails the removal of other keys.
    */
-  #batch (removal: Removal, caller: Caller): Promise<void> {
-    if (this.#batches === undefined) {
-      this.#batches = new Map()
-      rightAfter(() => { this.#flush() })
-      return this.#remove(removal, [caller])
-    }
-    // a get that this process makes next finds nothing old in memory
-    this.#parts.coordinator.invalidate(removal)
+  #addToBatch (batches: Map<string, RemovalBatch>, removal: Removal): RemovalBatch {
     const id = removal.kind === 'keys'
       ? `${removal.isExpiry} ${this.#ownersOf(removal.keys, removal.group)} ${removal.group}`
       : JSON.stringify(removal)
-    const batch = this.#batches.get(id) ?? { ...Promise.withResolvers<void>(), removal, names: new Set(), callers: [] }
-    this.#batches.set(id, batch)
-    for (const name of namesOf(removal)) batch.names.add(name)
-    batch.callers.push(caller)
-    return batch.promise
+    let batch = batches.get(id)
+    if (batch === undefined) {
+      const names: string[] = []
+      batches.set(id, batch = { removal: withKeys(removal, names), names, callers: [], done: Promise.withResolvers() })
+    }
+    for (const name of namesOf(removal)) batch.names.push(name)
+    return batch
   }
 
-  #flush (): void {
+  readonly #flush = (): void => {
     const batches = this.#batches?.values() ?? []
     this.#batches = undefined
-    for (const { removal, names, callers, resolve } of batches) {
-      const merged = removal.kind === 'keys' ? { ...removal, keys: [...names] } : removal
-      resolve(this.#remove(merged, callers))
+    for (const { removal, names, callers, done } of batches) {
+      done.resolve(this.#removeInTurn(withKeys(removal, [...new Set(names)]), callers))
     }
+  }
+
+  #removeInTurn (removal: Removal, callers: readonly Caller[]): Promise<void> {
+    return this.#order.run(removal, () => this.#afterResync(() => this.#remove(removal, callers)))
   }
 
   #remove (removal: Removal, callers: readonly Caller[]): Promise<void> {
@@ -196,7 +220,7 @@ export class Remover {
     // 3. The first owner wakes, carries out the removal, and the new value is lost.
     const task = this.#task(removal.group, callers, async () => {})
     return Promise.all(batchesOf(removal.keys, key => this.#ownerOf(key, task.group)).map(batch => {
-      const announced = { ticket: this.#newTicket(), removal: { ...removal, keys: batch.keys } }
+      const announced = { ticket: this.#newTicket(), removal: withKeys(removal, batch.keys) }
       // two owners that forwarded the batch to each other would wait for each other
       const ask: Task['ask'] = (id, hop, keys) =>
         this.#removeAt(id, keys.length < batch.keys.length ? 'forwarded' : hop, announced)
@@ -215,14 +239,15 @@ export class Remover {
     const { group, key } = newValue
     const ticket = this.#newTicket()
     const announced = { ticket, removal: removalOf(newValue) }
-    const task = this.#task(group, callers, async (id, hop) => {
+    const task = this.#task(group, callers, (id, hop) => {
       const setting = { ticket, newValue, hop }
       const here = id === view.self ? this.#parts.sets.set(id, setting, wait) : undefined
-      if (wait === 'owner') await (here ?? this.#send(STORE, id, setting))
-      else await this.#notifyRest(id, here ?? this.#send(SET, id, setting), announced)
+      if (wait === 'owner') return here ?? this.#send(STORE, id, setting)
+      return this.#notifyRest(id, here ?? this.#send(SET, id, setting), announced)
     })
     const isAwaited = (): boolean => callers.some(caller => caller.isWaiting())
-    await this.#parts.sets.sending(ticket, isAwaited, () => this.#atOwners(task, [key]))
+    await this.#parts.sets.sending(ticket, isAwaited, () =>
+      this.#atOwner(task, { id: this.#ownerOf(key, group), keys: [key], units: key.length }))
     const [unreached] = task.unreached
     if (unreached !== undefined) {
       const [id, cause] = unreached
@@ -278,20 +303,18 @@ export class Remover {
    * Sends a value to a member. If large packets to it are lost, sends the value to the first member that they reach,
    * which forwards it to the owner like any misdirected set.
    */
-  async #send<A> (message: Message<Setting, A>, id: string, setting: Setting): Promise<A> {
+  #send<A> (message: Message<Setting, A>, id: string, setting: Setting): Promise<A> {
     const { view, network } = this.#ports
-    let failure: unknown
-    for (const member of new Set([id, ...view.others()])) {
-      try {
-        return await network
-          .peer(member)
-          .call(message, member === id ? setting : { ...setting, hop: 'owner' }, PATIENTLY)
-      } catch (err) {
-        failure ??= err
-        if (!(err instanceof LargePacketsLostError)) break
+    return network.peer(id).call(message, setting, PATIENTLY).catch(async (failure: unknown) => {
+      for (const member of failure instanceof LargePacketsLostError ? view.others() : []) {
+        try {
+          if (member !== id) return await network.peer(member).call(message, { ...setting, hop: 'owner' }, PATIENTLY)
+        } catch (err) {
+          if (!(err instanceof LargePacketsLostError)) break
+        }
       }
-    }
-    throw failure
+      throw failure
+    })
   }
 
   /**
@@ -421,6 +444,10 @@ export class Remover {
   #newTicket (): Ticket {
     return Math.floor(this.#ports.random() * 2 ** 53)
   }
+}
+
+function withKeys (removal: Removal, keys: readonly string[]): Removal {
+  return removal.kind === 'keys' ? { ...removal, keys } : removal
 }
 
 /** The keys of one request to a member, and the sum of their lengths. */

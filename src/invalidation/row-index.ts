@@ -40,11 +40,11 @@ export class RowIndex {
 
   /** Must be called with a row from {@link first} to {@link last}. */
   get (row: number, column: number): number {
-    return this.#cells[row % this.#heads.length * this.#width + column] as number
+    return this.#cells[this.#offsetOf(row) + column] as number
   }
 
   set (row: number, column: number, value: number): void {
-    this.#cells[row % this.#heads.length * this.#width + column] = value
+    this.#cells[this.#offsetOf(row) + column] = value
   }
 
   /** @param key - an integer below 2⁵³ @returns the new row */
@@ -55,7 +55,7 @@ export class RowIndex {
       else this.overwrittenAt = this.get(this.first++, TIME)
     }
     const row = ++this.last
-    const at = row % this.#heads.length * this.#width
+    const at = this.#offsetOf(row)
     this.#cells[at + KEY] = key
     this.#cells[at + TIME] = now
     this.#cells[at + VALUE] = value
@@ -68,6 +68,10 @@ export class RowIndex {
     let row = before === undefined ? this.#heads[this.#bucketOf(key)] as number : this.get(before, PREVIOUS)
     while (row >= this.first && this.get(row, KEY) !== key) row = this.get(row, PREVIOUS)
     return row >= this.first ? row : 0
+  }
+
+  #offsetOf (row: number): number {
+    return (row & (this.#heads.length - 1)) * this.#width
   }
 
   #bucketOf (key: number): number {

@@ -5,6 +5,7 @@
 // - It stores the value only while the caller still waits. Until the set has resolved, no removal is later than it.
 
 import { IS_AWAITED, type Setting } from '../rpc/messages/invalidation.js'
+import { whenSettled } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
 import { removalOf, type Coordinator } from './coordinator.js'
 import type { Announced, Hop, Ticket } from '../rpc/wire/removal.js'
@@ -45,7 +46,9 @@ export class SetGate {
   sending<T> (ticket: Ticket, isAwaited: IsAwaited, work: () => Promise<T>): Promise<T> {
     if (this.#open.has(ticket)) return work()
     this.#open.set(ticket, isAwaited)
-    return work().finally(() => this.#open.delete(ticket))
+    const done = work()
+    whenSettled(done, () => { this.#open.delete(ticket) })
+    return done
   }
 
   /** Runs {@link Coordinator.set} for member `from`, or only removes the key if the value may be old by now. */
@@ -83,7 +86,7 @@ export class SetGate {
     const end = (): void => { if (this.#turns.get(from) === turn) this.#turns.delete(from) }
     this.#turns.set(from, turn)
     const done = turn.then(write)
-    turn.then(end, end)
+    whenSettled(turn, end)
     return done
   }
 

@@ -6,7 +6,7 @@
 // 2. The key is removed, which that member does at once.
 // 3. The set is retried, and brings the removed value back.
 
-import { addTo } from '../util/limits.js'
+import { whenSettled } from '../util/clock.js'
 import { namesOf, type Removal } from '../rpc/wire/removal.js'
 
 export type Write =
@@ -30,30 +30,26 @@ interface Phase {
 export class WriteOrder {
   /** The latest phase of each subject that is being written. */
   readonly #latest = new Map<string, Phase>()
-  /** Removals in progress by their result, which a batch shares. They need no phases until a set is called. */
-  readonly #unordered = new Map<Promise<void>, Set<Removal>>()
+  /** Removals in progress, by their results. They need no phases until a set is called. */
+  readonly #unordered = new Map<Promise<void>, Removal>()
 
   /** Calls `send` when it is the write's turn, in this tick if it conflicts with no other. */
   run (write: Write, send: () => Promise<void>): Promise<void> {
     if (write.kind === 'set' || this.#latest.size > 0) return this.#inTurn(write, send)
     const done = send()
-    if (!this.#unordered.has(done)) whenSettled(done, () => { this.#unordered.delete(done) })
-    addTo(this.#unordered, done, write)
+    whenSettled(done, () => { this.#unordered.delete(done) })
+    this.#unordered.set(done, write)
     return done
   }
 
   async #inTurn (write: Write, send: () => Promise<void>): Promise<void> {
-    for (const [done, removals] of this.#unordered) {
-      const entered = [...removals].flatMap(removal => this.#enter(removal, 'removals'))
+    for (const [done, removal] of this.#unordered) {
+      const entered = this.#enter(removal, 'removals')
       whenSettled(done, () => { this.#leave(entered) })
       this.#unordered.delete(done)
     }
     const phases = write.kind === 'set'
-      ? [
-          ...this.#enter({ ...write, kind: 'keys' }, 'exclusive'),
-          ...this.#enter({ kind: 'all', group: write.group }, 'sets'),
-          ...write.tags.flatMap(tag => this.#enter({ kind: 'tag', group: write.group, tag }, 'sets'))
-        ]
+      ? this.#enterSet(write.group, write.keys, write.tags)
       : this.#enter(write, 'removals')
     try {
       for (const { turn } of phases) if (turn !== undefined) await turn.promise
@@ -61,6 +57,13 @@ export class WriteOrder {
     } finally {
       this.#leave(phases)
     }
+  }
+
+  #enterSet (group: string, keys: readonly string[], tags: readonly string[]): Phase[] {
+    const phases = this.#enter({ kind: 'keys', group, keys }, 'exclusive')
+    phases.push(...this.#enter({ kind: 'all', group }, 'sets'))
+    for (const tag of tags) phases.push(...this.#enter({ kind: 'tag', group, tag }, 'sets'))
+    return phases
   }
 
   /** Adds a write to a phase of each subject that `scope` names. A tag is one subject for all groups. */
@@ -86,8 +89,4 @@ export class WriteOrder {
       else phase.next.turn?.resolve()
     }
   }
-}
-
-function whenSettled (promise: Promise<void>, callback: () => void): void {
-  promise.then(callback, callback)
 }

@@ -45,7 +45,7 @@ export class Outbox {
     return this.frames.byteLength + this.#fast.stream.writeBufferLength
   }
 
-  /** To be called after each request: sends when this tick's work is done. */
+  /** To be called after each get: sends when this tick's work is done. */
   flushSoon (): void {
     if (!this.#isScheduled) this.#schedule(rightAfter)
   }

@@ -65,6 +65,8 @@ export class Peer {
   readonly peerId: PeerId
   /** There was a connection to the peer, or a stream. */
   wasMet = false
+  /** {@link Clock.now} when the first stream to the peer opened. */
+  firstAskedAt = Infinity
   readonly stalls: StallDetector
   readonly #settings: PeerSettings
   readonly #link: Link
@@ -102,6 +104,7 @@ export class Peer {
     this.#link = new Link(peerId, settings, {
       onOpen: () => {
         this.wasMet = true
+        this.firstAskedAt = Math.min(this.firstAskedAt, this.#now)
         this.#tried(settings.clock.now(), false)
         settings.active.add(this)
       },
@@ -206,7 +209,7 @@ export class Peer {
   #send (request: PendingRequest): void {
     request.onUnanswered = this.#onUnanswered
     const { open } = this.#link
-    if (open === undefined || this.#largeAgainAt > 0 || request.kind.isSince14 === true) {
+    if (open === undefined || this.#largeAgainAt > 0 || (request.kind.isSince14 === true && this.isLegacy)) {
       void this.#sendWhenAble(request)
     } else this.#sendOn(open, request)
   }

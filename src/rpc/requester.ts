@@ -143,7 +143,9 @@ export class Requester implements Watched {
     this.#slots[slot] = request
     this.pending += left
     this.#watchdog.start(now, this.#init.onSilence !== undefined)
-    this.#outbox.flushSoon()
+    // writes and claims come from chains of promises of different lengths, and would each cost a system call
+    if (request instanceof PendingGet) this.#outbox.flushSoon()
+    else this.#outbox.flushSettled()
   }
 
   /** Sends any request but a GET, on this stream only. */

@@ -430,21 +430,26 @@ export class GroupStore<V> {
     if (removal.kind === 'all') {
       if (onlyCopies) this.#clearList(COPY)
       else this.clear()
-      return
+    } else if (removal.kind === 'tag') {
+      // an expiry depends on the role
+      this.sweep()
+      for (const slot of [...table.slotsByTag.get(removal.tag) ?? []]) this.#drop(slot, onlyCopies, removal.isExpiry)
+    } else {
+      for (const key of removal.keys) {
+        const hash = hash32(key)
+        this.#drop(this.#slotOf(key, false, hash), onlyCopies, removal.isExpiry)
+        this.#drop(table.find(hash, true, key), onlyCopies, removal.isExpiry)
+      }
     }
-    // an expiry depends on the role
-    if (removal.kind === 'tag') this.sweep()
-    const slots = removal.kind === 'tag'
-      ? [...table.slotsByTag.get(removal.tag) ?? []]
-      : removal.keys.flatMap(key => [this.#slotOf(key), this.#slotOf(key, true)])
-    for (const slot of slots) {
-      // a key may be named twice
-      if (table.list[slot] === NONE || (onlyCopies && table.list[slot] !== COPY)) continue
-      if (removal.isExpiry === true && table.lease[slot] === undefined) {
-        table.freshUntil[slot] = Math.min(table.freshUntil[slot] as number, this.#clock.now())
-        table.dropDecoded(slot)
-      } else this.#eviction.delete(slot)
-    }
+  }
+
+  #drop (slot: number, onlyCopies: boolean, isExpiry = false): void {
+    const table = this.#table
+    if (table.list[slot] === NONE || (onlyCopies && table.list[slot] !== COPY)) return
+    if (isExpiry && table.lease[slot] === undefined) {
+      table.freshUntil[slot] = Math.min(table.freshUntil[slot] as number, this.#clock.now())
+      table.dropDecoded(slot)
+    } else this.#eviction.delete(slot)
   }
 
   remove (key: string): void {

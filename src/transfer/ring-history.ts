@@ -83,12 +83,13 @@ export class RingHistory {
    * owned the key until then. That member may be leaving by now, and appear only on an earlier ring.
    */
   previousOwners (hash: number, copies: 1 | 2, now: number, isMember: (id: string) => boolean): string[] {
-    const placements = this.#recent(now).map(({ ring }) => placement(ring, hash, copies))
+    const found = new Set<string>()
+    const add = (ids: readonly string[]): void => { for (const id of ids) if (isMember(id)) found.add(id) }
+    for (const { ring } of this.#recent(now)) add(placement(ring, hash, copies))
     for (const ring of now - this.#joinedAt <= TAKE_OVER_WINDOW ? this.#rings : []) {
       const position = ring.owners(hash, MAX_IN_A_ROW).indexOf(this.#self)
-      if (position !== -1) placements.push(placement(ring, hash, copies, position + 1))
+      if (position !== -1) add(placement(ring, hash, copies, position + 1))
     }
-    const found = new Set(placements.flat().filter(isMember))
     found.delete(this.#self)
     return [...found].slice(0, copies * MAX_PREVIOUS_OWNERS)
   }

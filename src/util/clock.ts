@@ -64,6 +64,11 @@ export function rightAfter (task: () => void): void {
  */
 export const afterPromises: (task: () => void) => void = nextTick
 
+/** Runs a task when `work` has settled. Unlike `finally`, it passes no rejection on, and needs only one promise. */
+export function whenSettled (work: Promise<unknown>, task: () => void): void {
+  work.then(task, task)
+}
+
 /** Resolves `ms` milliseconds from now. */
 export function pause (clock: Clock, ms: number): Promise<void> {
   return new Promise(resolve => { clock.setTimeout(resolve, ms) })

@@ -48,6 +48,10 @@ export function struct<T> (layouts: { [Name in keyof T]: Layout<T[Name]> }): Lay
   const names = Object.keys(layouts) as Array<keyof T>
   return {
     write: (fields, value) => names.map(name => layouts[name].write(fields, value[name])).at(-1),
-    read: fields => Object.fromEntries(names.map(name => [name, layouts[name].read(fields)])) as T
+    read: fields => {
+      const value = {} as T
+      for (const name of names) value[name] = layouts[name].read(fields)
+      return value
+    }
   }
 }

@@ -52,7 +52,7 @@ export class SimStream {
   send (data: { subarray: () => Uint8Array }): boolean {
     if (!this.#isOpen) throw new Error('the stream is not open')
     // the sender uses its buffer on
-    const bytes = Uint8Array.from(data.subarray())
+    const bytes = Buffer.from(data.subarray())
     this.#end.transmit(() => { this.#other?.receive(bytes) }, this.#pipe)
     return true
   }
