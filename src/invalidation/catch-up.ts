@@ -230,7 +230,10 @@ export class CatchUp {
     this.#missed.apply(missed.filter(({ ticket }) => !this.#removals.has(ticket)), id)
     // a script's removals go through the owners, which may be slow to notify this node of so many
     const mayBeScript = !view.has(id) || isClientOnly(id)
-    if (this.#caughtUp.size > 0) await this.untilHeard(forgotten, mayBeScript ? CATCH_UP_TIMEOUT : TAKE_OVER_TIMEOUT)
+    // a node that has just joined has nothing to lose yet, but would have after the wait
+    const isNew = this.#caughtUp.size === 0 ||
+      (!mayBeScript && clock.now() < (this.#firstMetAt ?? Infinity) + TAKE_OVER_TIMEOUT)
+    if (!isNew) await this.untilHeard(forgotten, mayBeScript ? CATCH_UP_TIMEOUT : TAKE_OVER_TIMEOUT)
     const unheard = this.#unheard(forgotten)
     return { ...peer, isComplete: unheard.length === 0, unheard }
   }

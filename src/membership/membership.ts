@@ -3,12 +3,13 @@
 // of the others, and detector.ts finds out who is silent.
 
 import { isDeepStrictEqual } from 'node:util'
+import { CONNECT_TIMEOUT } from '../util/constants.js'
 import { Timers } from '../util/timers.js'
 import { Candidates } from './candidates.js'
 import { Connector } from './connector.js'
 import { Detector } from './detector.js'
 import { JoinGossip } from './join-gossip.js'
-import { MAX_INCARNATION, isSameState, type MemberRecord } from './member-record.js'
+import { MAX_INCARNATION, isPresent, isSameState, type MemberRecord } from './member-record.js'
 import { MemberStates, type MemberChange } from './member-states.js'
 import { MemberTable } from './member-table.js'
 import { redialDead } from './redial-dead.js'
@@ -218,6 +219,15 @@ export class Membership {
     this.#sendRefutation()
   }
 
+  /** Sends a refutation straight to a peer, because gossip does not cross a connection that has just opened. */
+  #refuteAt (id: string): void {
+    const { timers } = this.#context
+    // a peer that does not accept the record would otherwise be sent it again and again
+    if (timers.has(`refuted ${id}`)) return
+    timers.after(CONNECT_TIMEOUT, () => {}, `refuted ${id}`)
+    this.exchange(id)
+  }
+
   // ---- the table ----
 
   get (id: string): MemberRecord | undefined {
@@ -261,8 +271,10 @@ export class Membership {
     const states = this.#states
     let isNew = false
     for (const record of records) {
-      if (record.id === this.self.id) this.#checkOwn(record)
-      else if (record.id !== from) isNew = states.applyRelayed(from, record) || isNew
+      if (record.id === this.self.id) {
+        this.#checkOwn(record)
+        if (!isPresent(record) && record.incarnation < this.self.incarnation) this.#refuteAt(from)
+      } else if (record.id !== from) isNew = states.applyRelayed(from, record) || isNew
       // the sponsor may come to know more; any other new peer has just sent all that it knows, and the candidates that
       // it names are verified
       else if (states.applyOwn(record) && from === states.sponsor) isNew = true

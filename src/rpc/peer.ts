@@ -65,7 +65,7 @@ export class Peer {
   readonly peerId: PeerId
   /** There was a connection to the peer, or a stream. */
   wasMet = false
-  /** {@link Clock.now} when the first stream to the peer opened. */
+  /** {@link Clock.now} when the first stream to the peer's present process opened. */
   firstAskedAt = Infinity
   readonly stalls: StallDetector
   readonly #settings: PeerSettings
@@ -318,6 +318,7 @@ export class Peer {
   #tried (since: number, isRefused: boolean): void {
     if (since < this.#triedAt) return
     if (!this.isGone) this.#goneAt = this.#now
+    if (isRefused) this.firstAskedAt = Infinity
     this.#triedAt = since
     this.#wasRefused = isRefused
   }

@@ -70,7 +70,10 @@ export class Replication {
     const { view, clock } = this.#context
     const { history, settings } = group
     const hash = hash32(key)
-    const previous = history.previousOwners(hash, 1, clock.now(), id => view.has(id))
+    const now = clock.now()
+    // news of a change reaches all members within a lease
+    const isRecent = now - history.changedAt(now) < LEASE
+    const previous = isRecent ? history.previousOwners(hash, 1, now, id => view.has(id)) : []
     group.hasSent = true
     // the set takes care of the replica
     this.#new.get(group)?.delete(key)

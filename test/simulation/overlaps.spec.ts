@@ -111,6 +111,17 @@ describe('when faults overlap', () => {
     await b.expectCached(world.keys)
   })
 
+  guarantee('a process that restarts under its identity is on all rings within a few round trips', async world => {
+    const [restarted, ...others] = await world.cluster(4)
+    for (let round = 0; round < 5; round++) {
+      await restarted.leave()
+      await world.wait(SETTLED)
+      restarted.start(...others)
+      await world.wait(MOMENT / 2)
+      expect(others.filter(other => !other.sees(restarted))).to.have.length(0)
+    }
+  })
+
   guarantee('a member that pauses for four seconds keeps its keys', async world => {
     const [paused, other] = await world.cluster(4)
     for (let round = 0; round < 5; round++) {

@@ -5,6 +5,7 @@ import type { Load, Origin } from './origin.js'
 
 /** Within which a load is told that nobody waits for it any more. */
 const LONGEST_UNWANTED = 3_000
+const LONGEST_SPIKE = 3_000
 const LONGEST_CATCH_UP = 4_000
 /** A flight asks the previous owner for so long before its load begins. */
 const LONGEST_MOVE = 1_100
@@ -70,7 +71,10 @@ export class LoadChecker {
       // a peer that makes contact reports removals that are long over, and they are done once more
       const isNotified = load.node.contactedAt >= other.beganAt - LONGEST_CATCH_UP || other.node.invalidatedAt(load.key) >= other.beganAt
       const isTurnedAway = hasSpikes && load.node.turnedAwayAt >= other.beganAt
-      if (!isRemoved && !isNotified && !isTurnedAway) fail(`G1: ${load.node.name} loads ${load.key}, which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`)
+      // a hedge loads at another member, while the request that it has overtaken may still reach the owner
+      const isHedged = hasSpikes && load.node !== other.node && [...load.node.network.processes.values()]
+        .some(({ stallSeenAt }) => stallSeenAt >= other.beganAt - LONGEST_SPIKE)
+      if (!isRemoved && !isNotified && !isTurnedAway && !isHedged) fail(`G1: ${load.node.name} loads ${load.key}, which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`)
     }
   }
 

@@ -87,6 +87,8 @@ export class SimNode implements Host {
   contactedAt = -Infinity
   /** When a get of this node last went on elsewhere, since a member did not answer. */
   turnedAwayAt = -Infinity
+  /** When it last did so with a hedge. */
+  stallSeenAt = -Infinity
   /** The most values that a hand-over had offered and that were not taken yet. */
   mostQueued = 0
   /** What the last hand-over reported at its end. */
@@ -297,7 +299,10 @@ export class SimNode implements Host {
 
   #logger (): Logger {
     const log = (format: unknown, ...args: unknown[]): void => {
-      if (typeof format === 'string' && format.endsWith('goes on elsewhere - %e')) this.turnedAwayAt = this.clock.now()
+      if (typeof format === 'string' && format.endsWith('goes on elsewhere - %e')) {
+        this.turnedAwayAt = this.clock.now()
+        if (String(args.at(-1)).endsWith('it has stalled')) this.stallSeenAt = this.turnedAwayAt
+      }
       if (this.#trace.isOn) this.#trace.add(this.name, 'logs', this.#trace.format(format, args))
     }
     return Object.assign(log, { enabled: false, error: log, trace: log, newScope: () => this.#logger() })
