@@ -42,7 +42,15 @@ export function memoize<V> (
     async run (self, args, { setTags, setTtl }) {
       // the function may change its arguments, and `tags` and `ttl` need those of the call
       const value = await fn.apply(self, copyOf(args))
-      setTags(typeof tags === 'function' ? tags(value, ...args) : fixedTags)
+      const tagsOfCall = typeof tags === 'function' ? tags(value, ...args) : fixedTags
+      try {
+        setTags(tagsOfCall)
+      } catch {
+        // that error shows the tags, which are usually made of the arguments
+        const got = Array.isArray(tagsOfCall) ? `[${tagsOfCall.map(tag => typeof tag).join(', ')}]` : typeof tagsOfCall
+        throw new InvalidParametersError(
+          `tags of ${show(name)}: expected an array of well-formed, non-empty strings, got ${got}`)
+      }
       if (typeof ttl === 'function') {
         // `expiresAt - Date.now()` is negative for a result that has expired already
         const duration = ttl(value, ...args)

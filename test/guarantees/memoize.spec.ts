@@ -193,6 +193,12 @@ describe('a memoized function', () => {
     }
   })
 
+  it('shows no invalid tag, which may contain its arguments', async () => {
+    const { a } = await memoized(() => 1, { tags: (_value, secret) => secret as string[] })
+    const shown = inspect(await rejection(a('hunter2')), { depth: 9 })
+    expect(shown).to.match(/expected an array of .* strings, got string/).and.not.match(/hunter/)
+  })
+
   it('ends only the wait of the caller whose signal aborts, and leaves signals out of the key', async () => {
     const { a, b } = await memoized(async options => {
       await sleep(100)
