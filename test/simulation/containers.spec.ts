@@ -81,9 +81,9 @@ async function deploy (seed: number, { isUnnamed, options, makers = 'load', isKi
 }
 
 describe('no caller notices that containers are replaced', () => {
-  for (const kind of DEPLOYS) {
+  for (const [index, kind] of DEPLOYS.entries()) {
     for (const seed of SEEDS) {
-      it(`${kind.name}; seed ${seed}`, async () => {
+      it(`${kind.name}; seed ${seed}${index === 0 ? '' : ' [long]'}`, async () => {
         const complaints = await deploy(seed, kind)
         expect(complaints.length, complaints.slice(0, 5).join('\n')).to.equal(0)
       })

@@ -74,7 +74,7 @@ async function rollingRestart (delay: number): Promise<{ loaded: string[], slowe
 
 describe('a rolling restart with 500 sets a second', () => {
   for (const delay of [0, 1_500]) {
-    it(`loads nothing again, and no call takes a second, if a member is ${delay} ms late`, async () => {
+    it(`loads nothing again, and no call takes a second, if a member is ${delay} ms late [long]`, async () => {
       const { loaded, slowest } = await rollingRestart(delay)
       expect(loaded).to.deep.equal([])
       expect(slowest).to.be.below(1_000)
