@@ -9,8 +9,11 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 
 type Bytes = Uint8Array | Uint8ArrayList
 
-/** Node's cipher is faster for each byte, but takes as long to set up as JavaScript does for this many bytes. */
-const NATIVE_FROM = 512
+/**
+ * Node's cipher is faster for each byte, but takes as long to set up as JavaScript does for this many bytes. That is
+ * measured with whole requests: in a tight loop the setup seems twice as fast.
+ */
+const NATIVE_FROM = 1_200
 const COUNTER_BYTES = 4
 const ZEROS = Buffer.alloc(32)
 /** By the length of what they pad to a multiple of 16 bytes. */

@@ -180,7 +180,7 @@ describe('the cipher for short messages', () => {
     const ours = noiseCrypto()
     const [seal, open] = [ours.chaCha20Poly1305Encrypt.bind(ours), ours.chaCha20Poly1305Decrypt.bind(ours)]
     const [key, nonce] = [bytes(32, 2), bytes(12, 1)]
-    for (let length = 0; length < 600; length++) {
+    for (let length = 0; length < 1_300; length++) {
       const [plain, associated] = [Buffer.alloc(length, 'text'), bytes(length % 33, 3)]
       const sealed = Buffer.from(pureJsCrypto.chaCha20Poly1305Encrypt(plain, nonce, associated, key).subarray())
       expect(seal(plain, nonce, associated, key)).to.deep.equal(sealed)
