@@ -155,8 +155,8 @@ export class Remover {
       const fail = (err: Error): void => {
         if (!this.#callers.delete(fail)) return
         stopListening()
-        // even if the removal fails, this node drops its own copies
-        this.#parts.coordinator.invalidate(removal)
+        // even if the removal fails, this node drops its copies. A value that it owns may be that of a later set
+        for (const group of this.#parts.coordinator.groupsOf(removal)) group.invalidateCopies(removal)
         reject(err)
       }
       const succeed = (): void => {
@@ -185,11 +185,11 @@ export class Remover {
 
   /**
    * Adds a removal to a batch of this tick. Only keys of the same owners are merged, so an owner that does not answer
-   * neither delays nor fails the removal of other keys.
+   * neither delays nor fails the removal of other keys. Likewise, keys that wait for a set are kept apart.
    */
   #addToBatch (batches: Map<string, RemovalBatch>, removal: Removal): RemovalBatch {
     const id = removal.kind === 'keys'
-      ? `${removal.isExpiry} ${this.#ownersOf(removal.keys, removal.group)} ${removal.group}`
+      ? [removal.isExpiry, this.#order.mayDelay(removal), this.#ownersOf(removal), removal.group].join(' ')
       : JSON.stringify(removal)
     let batch = batches.get(id)
     if (batch === undefined) {
@@ -436,7 +436,7 @@ export class Remover {
   }
 
   /** Names the set of the keys' owners. */
-  #ownersOf (keys: readonly string[], group: string): string {
+  #ownersOf ({ keys, group }: Removal & { kind: 'keys' }): string {
     const owners = keys.map(key => this.#ownerOf(key, group))
     return (owners.length > 1 ? [...new Set(owners)].sort() : owners).join()
   }

@@ -42,6 +42,14 @@ export class WriteOrder {
     return done
   }
 
+  /** Whether a removal may have to wait for its turn. */
+  mayDelay (removal: Removal): boolean {
+    return this.#latest.size > 0 && namesOf(removal).some(name => {
+      const phase = this.#latest.get(subjectOf(removal, name))
+      return phase !== undefined && (phase.access !== 'removals' || phase.turn !== undefined)
+    })
+  }
+
   async #inTurn (write: Write, send: () => Promise<void>): Promise<void> {
     for (const [done, removal] of this.#unordered) {
       const entered = this.#enter(removal, 'removals')
@@ -66,10 +74,10 @@ export class WriteOrder {
     return phases
   }
 
-  /** Adds a write to a phase of each subject that `scope` names. A tag is one subject for all groups. */
+  /** Adds a write to a phase of each subject that `scope` names. */
   #enter (scope: Removal, access: Access): Phase[] {
     return namesOf(scope).map(name => {
-      const subject = `${scope.kind} ${scope.kind === 'keys' ? scope.group : ''}\n${name}`
+      const subject = subjectOf(scope, name)
       const latest = this.#latest.get(subject)
       if (latest?.access === access && access !== 'exclusive') {
         latest.writes++
@@ -89,4 +97,9 @@ export class WriteOrder {
       else phase.next.turn?.resolve()
     }
   }
+}
+
+/** A tag is one subject for all groups. */
+function subjectOf (scope: Removal, name: string): string {
+  return `${scope.kind} ${scope.kind === 'keys' ? scope.group : ''}\n${name}`
 }

@@ -87,6 +87,27 @@ describe('when faults overlap', () => {
     await writer.expectCached(keys)
   })
 
+  guarantee('an aborted set spares the value of the set that has superseded it', async world => {
+    const [owner] = await world.cluster(3)
+    const [key = ''] = owner.ownKeys
+    const [first, abort, last] = [owner.set([key]), owner.beginSet(key), owner.set([key])]
+    await first
+    await world.wait(0).then(abort)
+    await last
+    await owner.expectCached([key])
+  })
+
+  guarantee('a removal reaches its owner at once, although another of its tick waits for a set', async world => {
+    const [owner, writer, frozen] = await world.cluster(3)
+    const [first = '', beingSet = '', last = ''] = owner.ownKeys
+    await owner.get([last])
+    frozen.freeze()
+    void writer.set([beingSet])
+    for (const key of [first, beingSet, last]) void writer.remove([key])
+    await world.wait(MOMENT)
+    await owner.expectCurrent([last])
+  })
+
   guarantee('values that were set survive a join during a freeze in which the logs overflow', async world => {
     const [frozen, a, b] = await world.cluster(3)
     await a.set(world.keys)

@@ -301,6 +301,16 @@ export class Process {
     await rejection(removal)
   }
 
+  /** Calls `set`. @returns a function that aborts the call */
+  beginSet (key: string): () => Promise<unknown> {
+    const controller = new AbortController()
+    const set = this.#node.group.set(key, this.#world.database.read(key), { signal: controller.signal })
+    return () => {
+      controller.abort()
+      return rejection(set)
+    }
+  }
+
   /** Removes the tag that all values have. */
   removeByTag (): Promise<void> {
     return this.#write('removeByTag', this.#world.keys, () => this.#node.group.removeByTag(TAG))
