@@ -32,7 +32,8 @@ groups:
 
       - alert: GroupcacheMembersDisagree
         expr: >
-          max by (job) (groupcache_members{state="alive"}) != min by (job) (groupcache_members{state="alive"})
+          (max by (job) (groupcache_members{state="alive"}) != min by (job) (groupcache_members{state="alive"})
+          or max by (job) (groupcache_members{state="alive"}) < count by (job) (groupcache_members{state="alive"}))
           unless on (job) max by (job) (groupcache_missing_members) > 0
         for: 10m
         labels:
