@@ -179,8 +179,8 @@ export class Coordinator {
    */
   onNotified (from: string, announced: Announced): Promise<void> | undefined {
     // the coordinator waits for this member, which may be waiting for the coordinator: so a member that is notified a
-    // second time waits for nobody
-    if (this.#removals.isApplied(announced.ticket)) {
+    // second time waits for nobody. A removal that it has skipped comes again when a later newcomer passes it on
+    if (this.#removals.isApplied(announced.ticket) || this.#removals.partOf(announced.ticket) === 'skipped') {
       this.#applyAgain(announced, this.#ports.network.peer(from).firstAskedAt)
       return undefined
     }

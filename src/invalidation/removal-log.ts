@@ -25,8 +25,11 @@ import type { Clock } from '../util/clock.js'
  * - `stored`: it did so as the owner in a set, and stored the new value.
  * - `missed`: it dropped the old values late, when it found the removal in another member's log.
  * - `skipped`: it only noted the ticket, because it held no value that was older than the removal.
+ * - `forgotten`: it dropped everything, because nobody could report more than the ticket.
  */
-const PARTS = ['invalidated', 'stored', 'missed', 'skipped'] as const
+const PARTS = ['invalidated', 'stored', 'missed', 'skipped', 'forgotten'] as const
+/** With these, the member has applied the removal's text. */
+const APPLIED: readonly unknown[] = ['invalidated', 'stored', 'missed'] satisfies Part[]
 export type Part = typeof PARTS[number]
 
 /** Stands in the index for a removal of which only the ticket is known, and which may have named any value. */
@@ -104,7 +107,7 @@ export class RemovalLog {
 
   /** Logs a removal whose text nobody could report, after this member has dropped everything. */
   addForgotten (ticket: Ticket): void {
-    this.addTicket(ticket, 'skipped')
+    this.addTicket(ticket, 'forgotten')
     this.touch({ ticket, removal: ANY_VALUE })
   }
 
@@ -139,8 +142,7 @@ export class RemovalLog {
 
   /** Whether this member has dropped the values that a removal names. It does so only once. */
   isApplied (ticket: Ticket): boolean {
-    const part = this.partOf(ticket)
-    return part !== 'unheard' && part !== 'skipped'
+    return APPLIED.includes(this.partOf(ticket))
   }
 
   /** Whether this member had heard of a removal `ago` milliseconds ago. */
@@ -229,7 +231,8 @@ export class RemovalLog {
     if (since <= this.#droppedUntil) {
       if (since <= rows.overwrittenAt) return { missed: 'all', forgotten }
       for (let row = rows.first; row <= rows.last && rows.get(row, TIME) <= this.#droppedUntil; row++) {
-        if (rows.get(row, TIME) >= since && PARTS[rows.get(row, PART)] !== 'skipped') forgotten.push(rows.get(row, KEY))
+        const isApplied = APPLIED.includes(PARTS[rows.get(row, PART)])
+        if (isApplied && rows.get(row, TIME) >= since) forgotten.push(rows.get(row, KEY))
       }
     }
     return { missed: this.#entries.filter(({ at }) => at >= since).map(({ announced }) => announced), forgotten }

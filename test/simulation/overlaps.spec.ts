@@ -108,6 +108,21 @@ describe('when faults overlap', () => {
     await owner.expectCurrent([last])
   })
 
+  guarantee('an old removal that one newcomer passes on spares the values of another', async world => {
+    const [first] = await world.cluster(2)
+    const [witness, skipping, last] = [world.process(), world.process(), world.process()]
+    await first.remove(world.keys)
+    await first.set(world.keys)
+    // The witness logs the removal late, and so reports it to members that would not hear of it otherwise.
+    const joins = [[8_000, witness, first], [4_000, skipping, first], [3_000, last, witness]] as const
+    for (const [ms, newcomer, seed] of joins) {
+      await world.wait(ms)
+      newcomer.start(seed)
+    }
+    await world.wait(SETTLED)
+    await first.expectCached(world.keys)
+  })
+
   guarantee('values that were set survive a join during a freeze in which the logs overflow', async world => {
     const [frozen, a, b] = await world.cluster(3)
     await a.set(world.keys)
