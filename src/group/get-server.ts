@@ -12,6 +12,9 @@ import type { Content } from '../store/types.js'
 import type { GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
+/** Milliseconds. Load times well below a tenth of the default of `hedge` do not change that default. */
+const MIN_REPORTED_LOAD = 25
+
 export class GetServer<V> {
   readonly #group: GroupState<V>
   readonly #loads: Loads<V>
@@ -79,7 +82,7 @@ export class GetServer<V> {
           const value = this.#valueOf(result, isOwner, isOwner && group.memory.asked(key, now))
           // the asker may never load the group itself, and its default for `hedge` follows the load time
           const { typical } = group.times
-          if (typical > 0 && !group.peers.network.peer(request.peer).isLegacy) value.loadTime = typical
+          if (typical > MIN_REPORTED_LOAD && !group.peers.network.peer(request.peer).isLegacy) value.loadTime = typical
           request.answer(index, value)
         }
       }, { asker: request.peer, isCachedOnly: cachedOnly, isHedge: isRacing || request.ask.endsWith('hedged') })
@@ -161,7 +164,7 @@ export class GetServer<V> {
     isPopular = false,
     format = this.#group.encoder.format
   ): Value {
-    return { bytes, ttl, tags, format, mayKeep, isPopular }
+    return { bytes, ttl, tags, format, mayKeep, isPopular, loadTime: undefined, age: undefined }
   }
 }
 

@@ -133,7 +133,8 @@ export class GroupStore<V> {
     const isPopular = mayKeep && this.#stamp(slot, now)
     this.#eviction.use(slot)
     const age = now - (table.loadedAt[slot] as number)
-    sink.answer(index, { bytes: table.view(slot), ttl, age, tags, format, mayKeep, isPopular })
+    // all values have the same fields in the same order, or V8 would compile the code that sends them again for each
+    sink.answer(index, { bytes: table.view(slot), ttl, tags, format, mayKeep, isPopular, loadTime: undefined, age })
     return !mayKeep ? 'copy' : ttl > 0 ? 'owned' : 'stale'
   }
 

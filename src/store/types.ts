@@ -67,8 +67,10 @@ export type Hit = 'owned' | 'stale' | 'copy'
 /** The request of another member, which takes the answers for its keys. */
 export interface AnswerSink {
   /** Must copy up to {@link MAX_PACKED_BYTES} before it returns. Longer bytes are never overwritten. */
-  answer (index: number, value: Content & { format: string, mayKeep: boolean, isPopular: boolean }): void
+  answer (index: number, value: ServedValue): void
 }
+
+interface ServedValue extends Content { format: string, mayKeep: boolean, isPopular: boolean, loadTime: undefined }
 
 /** With `isExpiry`, an owned value stays as a stale one. */
 export type Invalidation =
