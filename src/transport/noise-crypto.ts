@@ -14,11 +14,6 @@ type Bytes = Uint8Array | Uint8ArrayList
  * measured with whole requests: in a tight loop the setup seems twice as fast.
  */
 const NATIVE_FROM = 1_200
-/**
- * Compiling the cipher in JavaScript costs as much CPU time as it saves on about this many short messages. A new
- * process has enough to compile, so it uses Node's cipher until then.
- */
-const COLD_MESSAGES = 20_000
 const COUNTER_BYTES = 4
 const ZEROS = Buffer.alloc(32)
 /** By the length of what they pad to a multiple of 16 bytes. */
@@ -30,19 +25,18 @@ const oneTimeKey = Buffer.alloc(32)
 const lengths = Buffer.alloc(16)
 const tag = Buffer.alloc(TAG_BYTES)
 
-export function noiseCrypto (coldMessages = COLD_MESSAGES): ICryptoInterface {
+export function noiseCrypto (): ICryptoInterface {
   // Bun, Electron and Node.js in FIPS mode lack the cipher
-  const lacksNative = !getCiphers().includes('chacha20-poly1305')
-  const usesJavaScript = ({ length }: Bytes): boolean => lacksNative || (length < NATIVE_FROM && --coldMessages < 0)
+  const nativeFrom = getCiphers().includes('chacha20-poly1305') ? NATIVE_FROM : Infinity
   return {
     ...defaultCrypto,
     getHKDF,
     generateX25519KeyPair,
     generateX25519SharedKey,
-    chaCha20Poly1305Encrypt: (plain, nonce, associated, key) => usesJavaScript(plain)
+    chaCha20Poly1305Encrypt: (plain, nonce, associated, key) => plain.length < nativeFrom
       ? seal(joined(plain), nonce, associated, key)
       : nodeCrypto.chaCha20Poly1305Encrypt(plain, nonce, associated, key),
-    chaCha20Poly1305Decrypt: (sealed, nonce, associated, key) => usesJavaScript(sealed)
+    chaCha20Poly1305Decrypt: (sealed, nonce, associated, key) => sealed.length < nativeFrom
       ? open(joined(sealed), nonce, associated, key)
       : nodeCrypto.chaCha20Poly1305Decrypt(sealed, nonce, associated, key)
   }

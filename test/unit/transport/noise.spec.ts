@@ -177,7 +177,7 @@ describe('the key derivation of a handshake', () => {
 
 describe('the cipher for short messages', () => {
   it("agrees with Noise's at every length, and refuses a changed or truncated message", () => {
-    const ours = noiseCrypto(0)
+    const ours = noiseCrypto()
     const [seal, open] = [ours.chaCha20Poly1305Encrypt.bind(ours), ours.chaCha20Poly1305Decrypt.bind(ours)]
     const [key, nonce] = [bytes(32, 2), bytes(12, 1)]
     for (let length = 0; length < 1_300; length++) {
