@@ -121,7 +121,10 @@ for (const seeds of [FEW_SEEDS, MANY_SEEDS]) {
         // than a lease: whom the owner did not reach it tells itself, and waits for that during a standstill
         const toldAgain = ofOthers.givenUpAfter > LEASE ? MAX_STANDSTILL : 0
         expect(ofOthers.took, `seed ${seed}, given up after ${Math.round(ofOthers.givenUpAfter)} ms`).to.be.at.most(LEASE + toldAgain + MOMENT)
-        expect((await setsBesideFrozen(seed, true, 'all')).took, `of its own keys, seed ${seed}`).to.be.at.most(LEASE + MAX_STANDSTILL)
+        // these start again at the new owner, which gives the frozen member a standstill to acknowledge them
+        const { took, givenUpAfter } = await setsBesideFrozen(seed, true, 'all')
+        expect(givenUpAfter, `seed ${seed}`).to.be.below(LEASE + 1_000)
+        expect(took, `of its own keys, seed ${seed}`).to.be.at.most(Math.max(LEASE, givenUpAfter) + MAX_STANDSTILL)
         expect((await setsBesideFrozen(seed, false, 'owner')).took, `seed ${seed}`).to.be.at.most(50)
       }
     })
