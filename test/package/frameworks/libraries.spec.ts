@@ -1,5 +1,6 @@
 // The rows, errors and loggers of real libraries, through a cluster of two members.
 
+import { defaultLogger } from '@libp2p/logger'
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { Binary, Decimal128, Long, ObjectId, UUID } from 'bson'
 import { expect } from 'chai'
@@ -75,6 +76,8 @@ describe('the cache', () => {
 
   it('reports its metrics to the registry of @prometheus-io/client, with the options of the manual', async () => {
     const { register } = require<{ register: Registry }>('@prometheus-io/client')
+    // The library reuses the metrics of earlier tests in this process, with their registries. This resets it.
+    prometheusMetrics({ registry: register, collectDefaultMetrics: false })({ logger: defaultLogger() })
     const options = { registry: register, preserveExistingMetrics: true, collectDefaultMetrics: false }
     const cluster = await testCluster(1, { member: () => ({ metrics: prometheusMetrics(options) }) })
     await cluster.group('g', { load: String })[0]?.get('k')
