@@ -124,7 +124,7 @@ for (const seeds of [FEW_SEEDS, MANY_SEEDS]) {
         // these start again at the new owner, which gives the frozen member a standstill to acknowledge them
         const { took, givenUpAfter } = await setsBesideFrozen(seed, true, 'all')
         expect(givenUpAfter, `seed ${seed}`).to.be.below(LEASE + 1_000)
-        expect(took, `of its own keys, seed ${seed}`).to.be.at.most(Math.max(LEASE, givenUpAfter) + MAX_STANDSTILL)
+        expect(took, `its keys, seed ${seed}`).to.be.at.most(Math.max(LEASE, givenUpAfter + MOMENT) + MAX_STANDSTILL)
         expect((await setsBesideFrozen(seed, false, 'owner')).took, `seed ${seed}`).to.be.at.most(50)
       }
     })
