@@ -167,8 +167,13 @@ export class Coordinator {
     // the owner may hear of such a removal after the set, and then the value must not survive here
     const isContested = [...this.#wide].some(removal =>
       [group, EVERY_GROUP].includes(removal.group) && concerns(removal, key, tags))
+    // Missed writes count too. Otherwise:
+    // 1. This member is frozen, and the notification waits at its sender for a stream.
+    // 2. The set resolves, and the key is removed.
+    // 3. This member wakes, hears of the set from a third member, and catches up on the removal.
+    // 4. The notification arrives, and brings the removed value back.
     const isKept = !isContested && this.#removals.partOf(ticket) === 'invalidated' &&
-      !this.#removals.isSuperseded(ticket, newValue) &&
+      this.#removals.isLatest(ticket, newValue) &&
       this.#ports.groups.get(group)?.transfer.keep(from, newValue) === true
     return notified?.then(() => isKept) ?? isKept
   }

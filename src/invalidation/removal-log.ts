@@ -165,6 +165,14 @@ export class RemovalLog {
       this.#byTicket.find(other) <= row || this.partOf(other) === 'missed')
   }
 
+  /** Whether this member has heard of no write of a set's value, in any way, since it heard of that set. */
+  isLatest (ticket: Ticket, { group, key, tags }: NewValue): boolean {
+    const row = this.#byTicket.find(ticket)
+    const since = this.#byTicket.get(row, TIME)
+    const isOlder = (other: Ticket): boolean => this.#byTicket.find(other) <= row
+    return this.isCurrent(group, key, tags, since, isOlder) && this.areForgottenOlder(since, isOlder)
+  }
+
   // ---- by value ----
 
   /** Whether this member knows all removals that were active here at `since` or later. */

@@ -44,8 +44,8 @@ export class Receiver {
   }
 
   /**
-   * See {@link Backups.keep}. It needs a lease from the sender, which then still waits for this member: the set has not
-   * resolved, so no removal is later than it. Sets that ended before the lease began are known from the catch-up.
+   * See {@link Backups.keep}. It needs a lease from the sender, which then completes no removal without this member.
+   * The writes from before the lease are known from the catch-up, and the caller has checked the value against them.
    */
   keep (group: TransferGroup, from: string, { key, bytes, ttl, tags, format }: NewValue): boolean {
     const { view, network, clock, coherence: { catchUp } } = this.#context
