@@ -20,6 +20,8 @@ const JOIN_TIME = 2 * LEASE
 const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN
 /** How many of its first members a node asks whether removals are older than it is. */
 const MAX_WITNESSES = 3
+/** Milliseconds before a peer is asked again that has not finished its own resync. */
+const RESYNC_POLL = 100
 
 /** The outcome of a catch-up with one peer. */
 export interface CaughtUp extends Pick<Report, 'isResyncing'> {
@@ -198,7 +200,9 @@ export class CatchUp {
   }
 
   async #with (id: string): Promise<CaughtUp> {
+    const { clock } = this.#ports
     this.#caughtUp.delete(id)
+    const isFirst = this.#contactAt(id) < this.#startedAt
     const since = this.#knownUntil(id)
     if (this.#isUnannounced(id) && !(await this.#ask(id, ALL_REMEMBERED, CATCH_UP_TIMEOUT)).isComplete) {
       // The peer remembers too little, so this node drops its values and goes on as if it had just met the cluster:
@@ -208,7 +212,17 @@ export class CatchUp {
       this.dropAll()
       this.#knownAtTakeOver = undefined
     }
-    const outcome = await this.after(id, this.#ports.clock.now() - since)
+    let outcome = await this.after(id, clock.now() - since)
+    // A first catch-up outlasts the peer's resync, because only it skips old removals. Otherwise:
+    // 1. The peer is frozen, and a key is set.
+    // 2. This node joins, and takes the value over.
+    // 3. The peer wakes, reports its log, and only then hears of the set.
+    // 4. It refuses this node's value as older than the set, or reports the set later, which drops the value.
+    const end = clock.now() + CATCH_UP_TIMEOUT
+    while (isFirst && outcome.isResyncing && clock.now() < end) {
+      await pause(clock, RESYNC_POLL)
+      outcome = await this.after(id, clock.now() - Math.max(since, this.#droppedAt))
+    }
     this.#caughtUp.add(id)
     return outcome
   }

@@ -1,13 +1,14 @@
 // Keeps the members' copies of each other's values coherent. This file connects the parts of the removal protocol to
 // each other, to the requests of peers, and to the changes of the ring. See docs/internals/removals.md.
 
+import { ConnectionLostError } from '../base/errors.js'
 import {
   CATCH_UP, EXPIRE, HEARD, INVALIDATE, INVALIDATE_EXPIRED, IS_AWAITED, LEGACY_CATCH_UP, REMOVE, REPLACE, SET, STORE
 } from '../rpc/messages/invalidation.js'
 import { pause } from '../util/clock.js'
 import { LEASE, REMOVALS_KEPT_FOR } from '../util/constants.js'
 import { CatchUp } from './catch-up.js'
-import { Coordinator } from './coordinator.js'
+import { Coordinator, removalOf } from './coordinator.js'
 import { MissedRemovals } from './missed-removals.js'
 import { Notifier } from './notifier.js'
 import { RemovalLog } from './removal-log.js'
@@ -15,6 +16,7 @@ import { Remover } from './remover.js'
 import { Resync } from './resync.js'
 import { SetGate } from './set-gate.js'
 import type { Answerers } from '../rpc/answerers.js'
+import type { Announced } from '../rpc/wire/removal.js'
 import type { Ports } from './ports.js'
 import type { ReadFence } from './read-fence.js'
 
@@ -67,15 +69,20 @@ export class Coherence {
   handleRequests (answerers: Answerers): void {
     const { coordinator, sets, log } = this
     for (const kind of [REMOVE, EXPIRE]) {
-      answerers.on(kind, (peer, request) => sets.remove(peer, request, request.hop))
+      answerers.on(kind, (peer, request, stream) =>
+        this.#unlessAbandoned(peer, request, stream, () => sets.remove(peer, request, request.hop)))
     }
     for (const kind of [INVALIDATE, INVALIDATE_EXPIRED]) {
-      answerers.on(kind, (peer, announced) => coordinator.onNotified(peer, announced))
+      answerers.on(kind, (peer, announced, stream) =>
+        this.#unlessAbandoned(peer, announced, stream, () => coordinator.onNotified(peer, announced)))
     }
     answerers
       .on(SET, (peer, setting) => sets.set(peer, setting, 'all'))
       .on(STORE, async (peer, setting) => { await sets.set(peer, setting, 'owner') })
-      .on(REPLACE, (peer, setting) => coordinator.onReplaced(peer, setting))
+      .on(REPLACE, (peer, setting, stream) => {
+        const announced = { ticket: setting.ticket, removal: removalOf(setting.newValue) }
+        return this.#unlessAbandoned(peer, announced, stream, () => coordinator.onReplaced(peer, setting))
+      })
       .on(IS_AWAITED, (_peer, ticket) => sets.isAwaited(ticket))
       .on(HEARD, (_peer, { tickets, ago }) => tickets.filter(ticket => log.hadHeard(ticket, ago)))
       .on(CATCH_UP, (_peer, elapsed) => ({ ...log.missedIn(elapsed), ...this.resync.knowledge() }))
@@ -83,6 +90,25 @@ export class Coherence {
         const { missed, forgotten } = log.missedIn(elapsed)
         return forgotten.length > 0 ? 'all' : missed
       })
+  }
+
+  /**
+   * A removal that may have waited out a long freeze counts as missed, and its request is handled only if the stream
+   * outlasts the resync. Otherwise:
+   * 1. This process freezes, and a removal waits in its socket.
+   * 2. The removal resolves. Later, a member restarts under its identity, and stores a new value.
+   * 3. This process wakes, and notifies that member, which drops the value.
+   */
+  #unlessAbandoned<T> (
+    peer: string, announced: Announced, stream: { readonly isClosed: boolean }, handle: () => T | Promise<T>
+  ): T | Promise<T> {
+    const resyncing = this.resync.afterLongFreeze(peer)
+    if (resyncing === undefined) return handle()
+    if (!this.log.has(announced.ticket)) this.coordinator.apply(announced, 'missed', false)
+    return resyncing.then(() => {
+      if (stream.isClosed) throw new ConnectionLostError('nobody waits for the answer')
+      return handle()
+    })
   }
 
   /** Returns this node's log of removals, for processes that start after it has stopped. */

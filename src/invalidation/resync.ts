@@ -3,7 +3,7 @@
 
 import { PING } from '../rpc/messages/cluster.js'
 import { pause, within } from '../util/clock.js'
-import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, REJOIN_TIME } from '../util/constants.js'
+import { CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, MISSED_MARGIN, REJOIN_TIME } from '../util/constants.js'
 import { putLast } from '../util/limits.js'
 import { ReadFence } from './read-fence.js'
 import type { Report } from '../rpc/messages/invalidation.js'
@@ -48,6 +48,8 @@ export class Resync {
   #lostAt = -Infinity
   /** How many resyncs after a freeze are in progress. */
   #running = 0
+  /** Milliseconds that the last freeze took. */
+  #frozenFor = 0
 
   constructor (ports: Ports, catchUp: CatchUp) {
     this.#ports = ports
@@ -68,9 +70,7 @@ export class Resync {
   knowledge (): Pick<Report, 'witnessedFor' | 'isResyncing'> {
     const { view, clock } = this.#ports
     const now = clock.now()
-    // this process may have been frozen, which nothing has noticed yet
-    if (view.isOpen && !this.fence.isOpen(now)) void this.fence.resync()
-    const isResyncing = this.#running > 0
+    const isResyncing = this.#isResyncing()
     // the asker does not know, and so does not ask, a member that has joined while it was away
     const since = Math.max(this.#startedAt, this.#catchUp.emptiedAt, isResyncing ? this.#joinedAt : -Infinity)
     return { witnessedFor: view.isOpen ? Math.floor(now - since) : 0, isResyncing }
@@ -81,7 +81,27 @@ export class Resync {
    * lasted can have copies from here. Any other peer may have started after those removals, and have newer values.
    */
   mayLack (id: string): boolean {
-    return this.#running === 0 || this.#ports.network.peer(id).openSince < this.wokenAt - MAX_STANDSTILL / 2
+    return this.#running === 0 || this.#hasOldStream(id)
+  }
+
+  /**
+   * Returns the resync in progress, if a request of this peer may be so old that newcomers have not heard of its
+   * removal: the freeze was long, and the peer has a stream from before it.
+   */
+  afterLongFreeze (id: string): Promise<void> | undefined {
+    const mayBeOld = this.#isResyncing() && this.#frozenFor > MISSED_MARGIN && this.#hasOldStream(id)
+    return mayBeOld ? this.fence.resync() : undefined
+  }
+
+  #hasOldStream (id: string): boolean {
+    return this.#ports.network.peer(id).openSince < this.wokenAt - MAX_STANDSTILL / 2
+  }
+
+  #isResyncing (): boolean {
+    const { view, clock } = this.#ports
+    // this process may have been frozen, which nothing has noticed yet
+    if (view.isOpen && !this.fence.isOpen(clock.now())) void this.fence.resync()
+    return this.#running > 0
   }
 
   stop (): void {
@@ -125,6 +145,7 @@ export class Resync {
   #afterFreeze (elapsed: number): Promise<void> {
     const { clock, onStandstill } = this.#ports
     this.wokenAt = clock.now()
+    this.#frozenFor = elapsed
     const since = this.wokenAt - elapsed
     onStandstill(elapsed)
     this.#running++

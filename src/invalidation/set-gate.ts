@@ -8,6 +8,7 @@ import { IS_AWAITED, type Setting } from '../rpc/messages/invalidation.js'
 import { whenSettled } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
 import { removalOf, type Coordinator } from './coordinator.js'
+import { NO_DIGEST } from './notifier.js'
 import type { Announced, Hop, Ticket } from '../rpc/wire/removal.js'
 import type { CatchUp } from './catch-up.js'
 import type { Ports } from './ports.js'
@@ -70,7 +71,10 @@ export class SetGate {
     if (catchingUp === undefined && (isPrompt || !wasWritten())) return this.#inTurn(from, store)
     let mayStore = false
     const deciding = Promise.resolve(catchingUp).then(async () => { mayStore = !wasWritten() || await isAwaited() })
-    return this.#inTurn(from, () => mayStore ? store() : coordinator.remove(ticket, removalOf(newValue), hop), deciding)
+    // a set that has ended elsewhere is not announced again, because members that have started since have newer values
+    const remove = async (): Promise<number> =>
+      log.partOf(ticket) === 'missed' ? NO_DIGEST : coordinator.remove(ticket, removalOf(newValue), hop)
+    return this.#inTurn(from, () => mayStore ? store() : remove(), deciding)
   }
 
   /** Runs {@link Coordinator.remove} for member `from`, after its sets that are held back. */

@@ -8,8 +8,9 @@ import type { Timing, TimingPreset } from '../base/types/groupcache.js'
  *     time to the first probe + probeTimeout + suspicion + probeTimeout,      suspicionMin ≤ suspicion ≤ suspicionMax
  *
  * The first term is e ⁄ (e − 1) = 1.58 probe intervals on average, in clusters of any size. So `lan`, the default,
- * declares a frozen process dead after about a LEASE, and never one that stalls for 4 s. An earlier verdict would gain
- * little, since gets are hedged and removals wait for the lease anyway, and it would move the keys twice.
+ * declares a frozen process dead after about a LEASE, and never one that stalls for 4 s. An earlier verdict would move
+ * the keys twice in such a pause. Gets are hedged, and do not wait for the verdict. A write to one of the frozen
+ * member's own keys does, and then for up to MAX_STANDSTILL more.
  *
  * `local` takes at least 2.5 s. Less would be wrong, not only hasty: a process resyncs only if it was frozen for
  * MAX_STANDSTILL, so a shorter stall must not have cost it its keys.

@@ -144,10 +144,11 @@ export class PreviousValues {
   /** The members to ask for a key, the most likely first. */
   #sourcesOf (key: string, now: number): string[] {
     const { view, network } = this.#context
-    const { copies, history, sources } = this.#group
+    const { history, sources } = this.#group
     const hash = hash32(key)
     const owner = history.current.owner(hash)
     const isOwner = owner === view.self
+    const copies = this.#group.copiesOf(owner)
     if (isOwner ? sources.size === 0 : copies === 1 || owner === undefined) return []
     const previous = history.previousOwners(hash, copies, now, id => view.has(id))
     let ids: Array<string | undefined>

@@ -82,7 +82,7 @@ export class Replication {
 
   /** See {@link Backups.replicated}. It follows the value through changes of the ring. */
   async replicated (group: TransferGroup, key: string, keptBy: readonly string[]): Promise<void> {
-    const { clock, network, view } = this.#context
+    const { clock, network, view, coherence: { resync } } = this.#context
     const begin = clock.now()
     while (view.isOpen && group.settings.copies === 2 && clock.now() < begin + LEASE) {
       const ring = group.history.current
@@ -95,8 +95,9 @@ export class Replication {
       }
       const holder = this.#holder(id)
       if (keptBy.includes(id)) return
-      // a holder that has answered lately, for example by acknowledging the set, is at worst busy
-      const isBusy = (): boolean => clock.now() < (network.peer(id).lastContact ?? -Infinity) + REPLICA_PATIENCE
+      // a holder that has answered lately, or could not while this process was frozen, is at worst busy
+      const isBusy = (): boolean =>
+        clock.now() < Math.max(network.peer(id).lastContact ?? -Infinity, resync.wokenAt) + REPLICA_PATIENCE
       holder.isSilent &&= !isBusy()
       await this.#sendNow(group, key, holder)
       if (holder.isSilent && isBusy() && !network.peer(id).isGone) await pause(clock, TRANSIT_POLL)

@@ -63,6 +63,17 @@ export class TransferGroup {
     return this.isReplicatedElsewhere ? 2 : this.settings.copies
   }
 
+  /**
+   * As {@link copies}, for one owner's keys. An owner that has been frozen since before this member joined has not told
+   * it its settings, and may have replicas.
+   */
+  copiesOf (owner: string | undefined): 1 | 2 {
+    const { view, network } = this.#context
+    const isUnknown = owner !== undefined && owner !== view.self &&
+      view.ringOf(this.name).termsOf(owner) === undefined && network.peer(owner).lease === undefined
+    return isUnknown ? 2 : this.copies
+  }
+
   /** This member may have gained keys, whose values any member of the recent rings may hold. */
   #expectValues (): void {
     const { view: { self }, clock } = this.#context

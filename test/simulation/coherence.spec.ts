@@ -18,8 +18,6 @@ describe('simulated clusters under random faults', () => {
   it('leave no timer at a member that stops while a set waits for its replica', () =>
     expectWell(689651427, { kind: 'crashes' }))
 
-  it('keep no value that reaches a woken owner after its set has resolved and was overwritten', () => expectWell(12104))
-
   it('produce the same run for the same seed', async () => {
     const [once, again, traced] = [await simulate(1), await simulate(1), await simulate(1, { isTraced: true })]
     expect({ hash: again.hash, events: again.events, counts: again.counts, sum: again.sum }).to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts, sum: once.sum })

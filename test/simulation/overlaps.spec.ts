@@ -147,6 +147,29 @@ describe('when faults overlap', () => {
     await b.expectCached(world.keys)
   })
 
+  guarantee('a set that resolves after all members were frozen survives the crash of its owner', async world => {
+    const [a, b, c] = await world.cluster(3)
+    await a.set(world.keys)
+    const set = a.set(world.keys)
+    await world.wait(0)
+    await Promise.all([a, b, c].map(member => world.wait(SETTLED).then(member.freeze())))
+    await set
+    a.crash()
+    await world.wait(SETTLED)
+    await b.expectCached(world.keys)
+  })
+
+  guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {
+    const [woken, remover, frozen] = await world.cluster(3)
+    const { scheduler } = world.network
+    frozen.freeze()
+    await world.wait(2 * SETTLED).then(woken.freeze())
+    await world.until(() => remover.sees(woken))
+    const begin = scheduler.now
+    await remover.remove(remover.ownKeys)
+    expect(scheduler.now - begin).to.be.below(1_000)
+  })
+
   guarantee('a process that restarts under its identity is on all rings within a few round trips', async world => {
     const [restarted, ...others] = await world.cluster(4)
     for (let round = 0; round < 5; round++) {

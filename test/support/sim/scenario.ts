@@ -99,8 +99,8 @@ export class World {
   // ---- processes ----
 
   /** Returns a process that has not started. With a machine, it keeps its values in that machine's folder. */
-  process (machine?: SimMachine, { isClient = false } = {}): Process {
-    const process = new Process(this, this.#processes.length, machine, isClient)
+  process (machine?: SimMachine, { isClient = false, options = this.scenario.options ?? {} } = {}): Process {
+    const process = new Process(this, this.#processes.length, machine, { isClient, options })
     this.#processes.push(process)
     return process
   }
@@ -165,23 +165,25 @@ export class World {
   }
 }
 
+interface ProcessSettings { readonly isClient: boolean, readonly options: GroupOptions<Versioned> }
+
 /** One process and its callers. A call that fails ends the scenario, whether or not the script awaits it. */
 export class Process {
   readonly id: string
   readonly #name: string
   readonly #world: World
   readonly #machine: SimMachine | undefined
-  readonly #isClient: boolean
+  readonly #settings: ProcessSettings
   #node: SimNode
   /** The last of the derived groups, if the scenario has any. */
   #derived: Group<Versioned> | undefined
 
-  constructor (world: World, index: number, machine: SimMachine | undefined, isClient: boolean) {
+  constructor (world: World, index: number, machine: SimMachine | undefined, settings: ProcessSettings) {
     this.id = IDS[index] as string
     this.#name = `n${index}`
     this.#world = world
     this.#machine = machine
-    this.#isClient = isClient
+    this.#settings = settings
     this.#node = this.#newNode()
     world.trace.name(this.id, this.#name)
   }
@@ -231,6 +233,18 @@ export class Process {
       peer.call = call
       return new Promise(() => {})
     }
+  }
+
+  /** Records its requests of a kind to another process. @returns a function that sends them again, as a retry does */
+  record (kind: { readonly name: string }, other: Process): () => Promise<unknown> {
+    const peer = this.#node.core.network.peer(other.id)
+    const call = peer.call.bind(peer)
+    const sent: Array<() => Promise<unknown>> = []
+    peer.call = (...args) => {
+      if (args[0] === kind) sent.push(() => call(...args))
+      return call(...args)
+    }
+    return () => Promise.all(sent.map(send => send()))
   }
 
   /** Its gets at another process fail from now on, while other requests arrive. */
@@ -362,14 +376,15 @@ export class Process {
   }
 
   #newNode (): SimNode {
-    const { network, database, trace, scenario: { options = {}, makers = 'load', timing = 'lan' } } = this.#world
+    const { network, database, trace, scenario: { makers = 'load', timing = 'lan' } } = this.#world
+    const { isClient, options } = this.#settings
     const node = new SimNode({
       network,
       id: this.id,
       name: this.#name,
       origin: database,
-      options: this.#isClient ? { ...options, hot: false } : options,
-      isClient: this.#isClient,
+      options: isClient ? { ...options, hot: false } : options,
+      isClient,
       makers,
       rpcTimeout: 10_000,
       timing: TIMINGS[timing],
