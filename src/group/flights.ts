@@ -60,8 +60,8 @@ export class Flight extends Cancellation {
   /** Of a load that another member runs: see {@link GroupState.watchMaker}. */
   onAsked: ((asker: string | undefined) => void) | undefined
   stopWatching: (() => void) | undefined
-  /** Of a get: withdraws its key from the latest request to another member. All keys of a request share it. */
-  cancelRequest: ((flight: Flight, reason: Error) => void) | undefined
+  /** Of a get: the latest request to another member that has its key. */
+  request: { cancel (flight: Flight, reason: Error): void } | undefined
   /** Of a get whose member has stalled: the flight that seeks the value elsewhere meanwhile. */
   hedge: Flight | undefined
   readonly #table: Flights
@@ -128,7 +128,7 @@ export class Flight extends Cancellation {
   /** Stops the flight's work, and fails its waiters. */
   override abort (reason: Error): void {
     this.isDetached = true
-    this.cancelRequest?.(this, reason)
+    this.request?.cancel(this, reason)
     super.abort(reason)
     this.settle(undefined, reason)
   }

@@ -11,13 +11,13 @@ import {
   CodecError, GroupNotFoundError, LoadError, OverloadedError, OwnerUnreachableError, PeerUnreachableError, isAnswer,
   isCircular, isLoadFailure, messageOf
 } from '../base/errors.js'
-import { LOAD, RPC, inThisContext } from '../base/tracing.js'
+import { LOAD, RPC } from '../base/tracing.js'
 import { MISS } from '../store/group-store.js'
 import { rightAfter } from '../util/clock.js'
 import { MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
 import { NOTHING, separately, type Flight } from './flights.js'
-import type { GetReceiver, SentGet } from '../rpc/pending-get.js'
-import { askFor, type GetRoute, type Value } from '../rpc/wire/ask.js'
+import { RemoteRead, type FailedRead, type ReadHandler } from './remote-read.js'
+import type { GetRoute, Value } from '../rpc/wire/ask.js'
 import type { GroupCounts, GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
@@ -29,30 +29,11 @@ const VERDICTS_WITHIN = 600
 /** Fewer keys than this are not worth a write of their own; see {@link GroupReader.fetch}. */
 const MIN_HALF = 8
 
-/** A request to one member. */
-interface RemoteRead {
-  readonly member: string
-  readonly ask: GetRoute
-  /** 1 for the first member that is asked, 2 for the next, and so on. */
-  readonly turn: number
-  /** The flight of each key, until the key has an outcome. */
-  readonly flights: Array<Flight | undefined>
-  readonly keys: string[]
-}
-
-/** A flight for which a member had no usable answer. */
-interface FailedRead {
-  readonly flight: Flight
-  readonly err: Error
-  /** No other member would do better. */
-  readonly isFinal?: boolean
-}
-
-export class GroupReader<V> {
+export class GroupReader<V> implements ReadHandler<V> {
   readonly group: GroupState<V>
   readonly #loads: Loads<V>
   /** The request to each owner that the gets of this tick share, and the number of keys in them all. */
-  #unsent = new Map<string, RemoteRead>()
+  #unsent = new Map<string, RemoteRead<V>>()
   #unsentKeys = 0
   /** How many gets were waiting at the end of the last tick that sent requests. */
   #lastWaiting = 0
@@ -103,11 +84,11 @@ export class GroupReader<V> {
         this.#loadHere(flight)
         continue
       }
-      const read = addRead(this.#unsent, owner, 'get', 1, flight)
+      const read = this.#addTo(this.#unsent, owner, 'get', 1, flight)
       if (this.#unsentKeys++ === 0) rightAfter(this.sendAll)
-      if (maySplit && read.keys.length >= half && flight === flights.at(-1)) {
+      if (maySplit && read.flights.length >= half && flight === flights.at(-1)) {
         this.#unsent.delete(owner)
-        this.#send(read).sendNow()
+        read.send().sendNow()
       }
     }
     // a request belongs to one trace, so traced gets cannot share it
@@ -121,58 +102,22 @@ export class GroupReader<V> {
     this.#unsent = new Map()
     this.#unsentKeys = 0
     this.#lastWaiting = this.group.gets.waiting
-    for (const read of reads.values()) this.#send(read)
+    for (const read of reads.values()) read.send()
   }
 
-  #send (read: RemoteRead): SentGet {
-    const { group } = this
-    const { member, flights } = read
-    let open = flights.length
-    let now: number | undefined
-    let stopWatching: (() => void) | undefined
-    const failures: FailedRead[] = []
-    // in the get's trace context, not in the context of the code that opened the stream
-    const failOver = inThisContext(() => { this.#failed(read, failures.splice(0)) })
-    const take = (index: number): Flight => {
-      const flight = flights[index] as Flight
-      flights[index] = undefined
-      if (--open === 0) stopWatching?.()
-      return flight
-    }
-    const receiver: GetReceiver = {
-      isOnlyThere: !group.hasLoader,
-      waits: read.turn > 1 ? 'briefly' : 'long',
-      answered: (index, value) => {
-        const failure = this.#answered(member, take(index), value, now ??= group.clock.now())
-        if (failure !== undefined) failures.push(failure)
-      },
-      failed: (index, err) => { failures.push({ flight: take(index), err }) },
-      flush: () => {
-        now = undefined
-        if (failures.length > 0) failOver()
-      }
-    }
-    group.counts.peerGets += open
-    const ask = askFor(read.ask, group.isMemoized)
-    const request = group.peers.network.peer(member).get(group.name, read.keys, ask, receiver)
-    const cancel: Flight['cancelRequest'] = (flight, reason) => {
-      const index = flights.indexOf(flight)
-      if (index < 0) return
-      take(index)
-      group.counts.peerErrors++
-      group.times.unreached++
-      request.cancel(index, reason)
-    }
-    for (const flight of flights) {
-      if (flight?.reason !== undefined) cancel(flight, flight.reason)
-      else if (flight !== undefined) flight.cancelRequest = cancel
-    }
-    if (open > 0) stopWatching = group.whenStalled(member, inThisContext(() => { this.#hedge(read) }))
-    return request
+  /** Adds a flight to the request that takes its route. */
+  #addTo (
+    reads: Map<string, RemoteRead<V>>, member: string, ask: GetRoute, turn: number, flight: Flight
+  ): RemoteRead<V> {
+    const route = ask === 'get' ? member : `${ask} ${member}`
+    let read = reads.get(route)
+    if (read === undefined) reads.set(route, read = new RemoteRead(this, member, ask, turn))
+    read.add(flight)
+    return read
   }
 
   /** Completes a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
-  #answered (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
+  onAnswer (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
     const { group } = this
     if (value === undefined || group.hasExpired(value)) {
       if (group.isReadThrough) {
@@ -220,7 +165,7 @@ export class GroupReader<V> {
    * That member may have the value, so a hedge that finds nothing or fails ends a get only if its callers make the
    * value themselves.
    */
-  #hedge (read: RemoteRead): void {
+  onStall (read: RemoteRead<V>): void {
     const { gets, counts } = this.group
     const err = new PeerUnreachableError(read.member, 'it has stalled')
     this.#failOver(read, read.flights.flatMap(flight => {
@@ -238,14 +183,14 @@ export class GroupReader<V> {
       hedge.join((result, failure) => {
         const isAnswered = result === undefined ? isAnswer(failure) : result !== NOTHING
         if (flight.isOver || (!isAnswered && flight.needsLoader)) return
-        flight.cancelRequest?.(flight, err)
+        flight.request?.cancel(flight, err)
         flight.settle(isAnswered ? result : NOTHING, failure)
       })
       return { flight: hedge, err }
     }))
   }
 
-  #failed (read: RemoteRead, failures: readonly FailedRead[]): void {
+  onFailures (read: RemoteRead<V>, failures: readonly FailedRead[]): void {
     const { peers, ring, clock, times } = this.group
     this.group.counts.peerErrors += failures.length
     times.unreached += failures.filter(({ err }) => !isLoadFailure(err)).length
@@ -265,11 +210,11 @@ export class GroupReader<V> {
   }
 
   /** Sends each flight to the next member in line, or loads its key here. */
-  #failOver (read: RemoteRead, failures: readonly FailedRead[]): void {
+  #failOver (read: RemoteRead<V>, failures: readonly FailedRead[]): void {
     const { group } = this
     const { member, turn } = read
     const now = group.clock.now()
-    const reads = new Map<string, RemoteRead>()
+    const reads = new Map<string, RemoteRead<V>>()
     for (const failure of failures) {
       const { flight, err, isFinal } = failure
       if (flight.isOver) continue
@@ -291,13 +236,13 @@ export class GroupReader<V> {
       if (!group.isMissing(flight, now)) continue
       if (next === undefined || next === group.peers.self) this.#loadHere(flight, err)
       else {
-        // as in #hedge. If the owner is gone, its successor notifies this member, and so hears of a removal first
+        // as in onStall(). If the owner is gone, its successor notifies this member, and so hears of a removal first
         if (!isOwner && !isGone(err)) flight.isDetached = true
         const inPlace = isHedge(flight) ? 'hedged' : 'forwarded'
-        addRead(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : inPlace, turn + 1, flight)
+        this.#addTo(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : inPlace, turn + 1, flight)
       }
     }
-    for (const read of reads.values()) this.#send(read)
+    for (const read of reads.values()) read.send()
   }
 
   /**
@@ -370,21 +315,6 @@ export class GroupReader<V> {
       flight.settle(undefined, err)
     }
   }
-}
-
-function addRead (
-  reads: Map<string, RemoteRead>,
-  member: string,
-  ask: GetRoute,
-  turn: number,
-  flight: Flight
-): RemoteRead {
-  const route = ask === 'get' ? member : `${ask} ${member}`
-  let read = reads.get(route)
-  if (read === undefined) reads.set(route, read = { member, ask, turn, flights: [], keys: [] })
-  read.flights.push(flight)
-  read.keys.push(flight.key)
-  return read
 }
 
 /** Of the flights that a reader works on, only hedges have a name of their own. */

@@ -1,0 +1,109 @@
+// One request to one member, with its keys. The request receives the answers and watches for a stall, so a key costs
+// only its entry in the table of flights, where gets join it and removals detach it.
+
+import { inThisContext } from '../base/tracing.js'
+import { askFor, type GetRoute, type Value } from '../rpc/wire/ask.js'
+import type { GetReceiver, SentGet } from '../rpc/pending-get.js'
+import type { SilenceLimit } from '../rpc/pending-request.js'
+import type { Flight } from './flights.js'
+import type { GroupState } from './group-state.js'
+
+/** A flight for which a member had no usable answer. */
+export interface FailedRead {
+  readonly flight: Flight
+  readonly err: Error
+  /** No other member would do better. */
+  readonly isFinal?: boolean
+}
+
+/** Decides what follows from the outcome of a request. */
+export interface ReadHandler<V> {
+  readonly group: GroupState<V>
+  /** @returns why the answer cannot be used, if it cannot */
+  onAnswer (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined
+  onFailures (read: RemoteRead<V>, failures: readonly FailedRead[]): void
+  onStall (read: RemoteRead<V>): void
+}
+
+export class RemoteRead<V> implements GetReceiver {
+  readonly member: string
+  /** 1 for the first member that is asked, 2 for the next, and so on. */
+  readonly turn: number
+  readonly isOnlyThere: boolean
+  readonly waits: SilenceLimit
+  /** The flight of each key, until the key has an outcome. */
+  readonly flights: Array<Flight | undefined> = []
+  readonly #keys: string[] = []
+  readonly #handler: ReadHandler<V>
+  readonly #ask: GetRoute
+  readonly #failures: FailedRead[] = []
+  #open = 0
+  #sent: SentGet | undefined
+  /** When the present run of answers arrived. */
+  #answeredAt: number | undefined
+  #stopWatching: (() => void) | undefined
+  /** Runs in the get's trace context, not in the context of the code that opened the stream. */
+  readonly #failOver = inThisContext(() => { this.#handler.onFailures(this, this.#failures.splice(0)) })
+
+  constructor (handler: ReadHandler<V>, member: string, ask: GetRoute, turn: number) {
+    this.#handler = handler
+    this.member = member
+    this.#ask = ask
+    this.turn = turn
+    this.isOnlyThere = !handler.group.hasLoader
+    this.waits = turn > 1 ? 'briefly' : 'long'
+  }
+
+  add (flight: Flight): void {
+    this.#keys.push(flight.key)
+    this.#open = this.flights.push(flight)
+  }
+
+  send (): SentGet {
+    const { group } = this.#handler
+    const ask = askFor(this.#ask, group.isMemoized)
+    group.counts.peerGets += this.#open
+    this.#sent = group.peers.network.peer(this.member).get(group.name, this.#keys, ask, this)
+    for (const flight of this.flights) {
+      if (flight?.reason !== undefined) this.cancel(flight, flight.reason)
+      else if (flight !== undefined) flight.request = this
+    }
+    if (this.#open > 0) {
+      this.#stopWatching = group.whenStalled(this.member, inThisContext(() => { this.#handler.onStall(this) }))
+    }
+    return this.#sent
+  }
+
+  /** Withdraws a key that has no outcome yet. */
+  cancel (flight: Flight, reason: Error): void {
+    const { counts, times } = this.#handler.group
+    const index = this.flights.indexOf(flight)
+    if (index < 0) return
+    this.#take(index)
+    counts.peerErrors++
+    times.unreached++
+    this.#sent?.cancel(index, reason)
+  }
+
+  answered (index: number, value: Value | undefined): void {
+    this.#answeredAt ??= this.#handler.group.clock.now()
+    const failure = this.#handler.onAnswer(this.member, this.#take(index), value, this.#answeredAt)
+    if (failure !== undefined) this.#failures.push(failure)
+  }
+
+  failed (index: number, err: Error): void {
+    this.#failures.push({ flight: this.#take(index), err })
+  }
+
+  flush (): void {
+    this.#answeredAt = undefined
+    if (this.#failures.length > 0) this.#failOver()
+  }
+
+  #take (index: number): Flight {
+    const flight = this.flights[index] as Flight
+    this.flights[index] = undefined
+    if (--this.#open === 0) this.#stopWatching?.()
+    return flight
+  }
+}
