@@ -12,9 +12,6 @@ import type { Content } from '../store/types.js'
 import type { GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
-/** Milliseconds. Load times well below a tenth of the default of `hedge` do not change that default. */
-const MIN_REPORTED_LOAD = 25
-
 export class GetServer<V> {
   readonly #group: GroupState<V>
   readonly #loads: Loads<V>
@@ -80,9 +77,10 @@ export class GetServer<V> {
           // only the owner notifies the asker of removals, so only its answer may be kept
           const isOwner = group.isOwner(key)
           const value = this.#valueOf(result, isOwner, isOwner && group.memory.asked(key, now))
-          // the asker may never load the group itself, and its default for `hedge` follows the load time
-          const { typical } = group.times
-          if (typical > MIN_REPORTED_LOAD && !group.peers.network.peer(request.peer).isLegacy) value.loadTime = typical
+          // the last answer brings the load time, which the default of `hedge` follows: the asker may never load itself
+          if (request.open === 1 && !group.peers.network.peer(request.peer).isLegacy) {
+            value.loadTime = Math.ceil(group.times.typical) || undefined
+          }
           request.answer(index, value)
         }
       }, { asker: request.peer, isCachedOnly: cachedOnly, isHedge: isRacing || request.ask.endsWith('hedged') })
