@@ -6,14 +6,13 @@ import { createHash } from 'node:crypto'
 import { networkInterfaces } from 'node:os'
 import { isLoopback } from '../transport/ip-ranges.js'
 import { startOnLink, type MdnsModule, type MulticastLink } from '../transport/multicast-socket.js'
-import { MAX_ADDRESSES, MAX_MEMBERS } from '../util/constants.js'
-import { putLast } from '../util/limits.js'
+import { MAX_ADDRESSES } from '../util/constants.js'
 import { Timers } from '../util/timers.js'
 import { FoundPeers } from './found-peers.js'
 import type { DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
 import type { Packet } from '../transport/multicast-packets.js'
 import type { Clock } from '../util/clock.js'
-import type { PeerId, PeerInfo } from '@libp2p/interface'
+import type { PeerInfo } from '@libp2p/interface'
 
 /** The groups of multicast DNS, RFC 6762 §3. */
 const IPV4: MulticastLink = { type: 'udp4', group: '224.0.0.251' }
@@ -37,8 +36,6 @@ export class MulticastSource implements DiscoverySource {
   readonly #peers: FoundPeers
   readonly #answer: () => void
   readonly #modules: MdnsModule[] = []
-  /** The peers that have answered, by the names in their answers. */
-  readonly #known = new Map<string, PeerId>()
   /** Another process has answered. */
   #isAnswered = false
   #isStopped = false
@@ -85,20 +82,11 @@ export class MulticastSource implements DiscoverySource {
       this.#answer()
     })
     if (this.#isLocal) module.mdns.prependListener('response', addPrefix)
-    module.mdns.prependListener('response', this.#skipMember)
     return started
-  }
-
-  /** Hides a member's answer from the module. Parsing the same addresses again and again keeps V8's compiler busy. */
-  readonly #skipMember = (packet: Packet): void => {
-    const name = packet.answers.findLast(answer => answer.type === 'PTR')?.data
-    const peer = this.#known.get(name ?? '')
-    if (peer !== undefined && this.#context.connected(peer)) packet.answers = []
   }
 
   readonly #onPeer = ({ detail: { id, multiaddrs } }: CustomEvent<PeerInfo>): void => {
     this.#isAnswered = true
-    putLast(this.#known, `${id.toString()}.${this.#tag}`, id, MAX_MEMBERS)
     // anybody on this machine can send anything to the multicast group
     this.#peers.found(id, this.#isLocal ? multiaddrs.filter(isLoopback) : multiaddrs)
   }
