@@ -176,7 +176,9 @@ export class Loads<V> {
     // ask for the leases now, so that the answers come while the loads run
     const contacts = new Map<string, OwnLoad<V>['contact']>()
     const stalled = new Set<string>()
+    const keys: string[] = []
     for (const load of loads) {
+      keys.push(load.flight.key)
       const owner = load.flight.inPlaceOf
       if (owner !== undefined) {
         if (load.reason.isHedge === true) stalled.add(owner)
@@ -184,7 +186,8 @@ export class Loads<V> {
       }
       load.contact = owner === undefined ? undefined : contacts.get(owner)
     }
-    const fetching = group.transfer.fetch(loads.map(({ flight }) => flight.key), now, stalled)
+    const isSettled = contacts.size === 0 && group.transfer.isSettled()
+    const fetching = isSettled ? undefined : group.transfer.fetch(keys, now, stalled)
     if (fetching === undefined) for (const load of loads) this.#run(load)
     else void fetching.then(values => { this.#fetched(loads, values) })
   }

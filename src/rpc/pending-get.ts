@@ -42,7 +42,7 @@ export class PendingGet extends PendingRequest {
   readonly #keys: readonly string[]
   #ask: Ask
   readonly #receiver: GetReceiver
-  readonly #states: number[]
+  readonly #states: number[] = []
   /** Set only while requests are traced. */
   #trace: RpcTrace | undefined
   /** The first error of any key, for the trace. */
@@ -60,7 +60,8 @@ export class PendingGet extends PendingRequest {
     this.#keys = keys.slice()
     this.#ask = ask
     this.#receiver = receiver
-    this.#states = keys.map(() => WANTED)
+    // map() returns another kind of array once it is optimised, and V8 would compile all its readers again
+    for (let i = 0; i < keys.length; i++) this.#states.push(WANTED)
     if (RPC.start.hasSubscribers) begin(RPC, this.#trace = traceOf(peer, group, this.#keys, ask))
   }
 

@@ -40,7 +40,7 @@ export class ServedGet {
   onCancel: ((index: number, reason: Error) => void) | undefined
   readonly #stream: ReplyStream
   readonly #carrier: Carrier | undefined
-  readonly #isOpen: boolean[]
+  readonly #isOpen: boolean[] = []
   /** What the keys count in the peer's quota, until the last one is answered. */
   #bytes = 0
   /** The request has outlasted its turn, at whose end the stream would have been flushed. */
@@ -60,7 +60,7 @@ export class ServedGet {
     this.#carrier = carrier
     for (const { length } of keys) this.#bytes += KEY_OVERHEAD + length
     const refusal = stream.quotas.requests.admit(keys.length, this.#bytes)
-    this.#isOpen = keys.map(() => refusal === undefined)
+    for (let i = 0; i < keys.length; i++) this.#isOpen.push(refusal === undefined)
     this.open = refusal === undefined ? keys.length : 0
     if (refusal !== undefined) for (const index of keys.keys()) stream.outbox.frames.failed((id + index) >>> 0, refusal)
   }

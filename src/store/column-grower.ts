@@ -8,6 +8,8 @@ type NumberColumn = Float64Array | Int32Array | Uint32Array | Uint8Array
 export const FIRST_SLOTS = 64
 /** Each growth multiplies a column's length by this. */
 const GROWTH = 1.25
+/** A growth adds at least this many slots, because allocating a short column costs far more than its memory. */
+const MIN_ADDED = 512
 /** This fraction of the slots fills between the growth of one column and the next. The last grows just in time. */
 const GROWN_WITHIN = 1 / 112
 
@@ -41,7 +43,8 @@ export class ColumnGrower {
     while (slot >= this.dueAt) {
       const name = this.#names[this.#grown++] as string
       const column = this.#table[name] as NumberColumn
-      const longer = new (column.constructor as new (size: number) => NumberColumn)(Math.ceil(this.#size * GROWTH))
+      const size = Math.max(this.#size + MIN_ADDED, Math.ceil(this.#size * GROWTH))
+      const longer = new (column.constructor as new (size: number) => NumberColumn)(size)
       longer.set(column)
       this.#table[name] = longer
       release(new Uint8Array(column.buffer))

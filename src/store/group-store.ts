@@ -198,6 +198,12 @@ export class GroupStore<V> {
     return role === 'fallback' || (role === 'moving' && this.#table.list[this.#slotOf(key)] !== DELIVERED)
   }
 
+  /** Whether there is certainly no moving value and no replica. */
+  get isSettled (): boolean {
+    const { moving, itemsIn } = this.#table
+    return this.#change?.isPending !== true && moving === 0 && itemsIn[DELIVERED] === 0 && itemsIn[REPLICA] === 0
+  }
+
   hasReplica (key: string): boolean {
     return this.#slotOf(key, true) !== NONE
   }

@@ -1,6 +1,7 @@
 // One memory limit, and one arena, for all groups of a process. eviction.ts keeps them within that limit.
 
 import { Arena } from './arena.js'
+import { MIN_RELEASED_BYTES, release } from './release.js'
 
 /**
  * The default limit, as a fraction of the process's memory. The rest is for the application, and for garbage that is
@@ -45,6 +46,8 @@ export class NodeMemory {
     this.#given = maxBytes
     this.#available = available
     this.reserve('')
+    // the first release in a process makes V8 discard all optimised code that uses typed arrays, so do it early
+    release(new Uint8Array(MIN_RELEASED_BYTES))
   }
 
   /** Records a group's own `maxBytes`; 0 = it has none. The default limit grows to cover the sum. */

@@ -63,6 +63,7 @@ export class Transfers {
     const previous = this.#previousValues(group)
     this.#groups.set(parts, group)
     return {
+      isSettled: () => group.sources.size === 0 && group.sources.firstProbes === undefined && group.memory.isSettled,
       fetch: (keys, now, stalled) => previous.fetch(keys, now, stalled),
       serve: (request, now) => previous.serve(request, now),
       stored: key => { this.#replication.stored(group, key) },

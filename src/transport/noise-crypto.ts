@@ -16,13 +16,14 @@ type Bytes = Uint8Array | Uint8ArrayList
 const NATIVE_FROM = 1_200
 const COUNTER_BYTES = 4
 const ZEROS = Buffer.alloc(32)
-/** By the length of what they pad to a multiple of 16 bytes. */
-const PADDINGS = Array.from({ length: 16 }, (_, length) => Buffer.alloc(-length & 15))
 
 // All messages share these buffers. The library's own ChaCha20-Poly1305 spends a third of its time allocating them.
 const counterAndNonce = Buffer.alloc(16)
 const oneTimeKey = Buffer.alloc(32)
-const lengths = Buffer.alloc(16)
+/** 16 zeros for padding, and then the lengths of the associated data and of the message. */
+const trailer = Buffer.alloc(32)
+/** By the length of the message, which they pad to a multiple of 16 bytes. */
+const trailers = Array.from({ length: 16 }, (_, length) => trailer.subarray(length === 0 ? 16 : length))
 const tag = Buffer.alloc(TAG_BYTES)
 
 export function noiseCrypto (): ICryptoInterface {
@@ -68,10 +69,11 @@ function beginMessage (key: Uint8Array, nonce: Uint8Array): Poly1305 {
 
 /** @returns a buffer that the next call overwrites */
 function tagOf (mac: Poly1305, associated: Uint8Array, encrypted: Uint8Array): Uint8Array {
-  lengths.writeUInt32LE(associated.length)
-  lengths.writeUInt32LE(encrypted.length, 8)
-  for (const part of [associated, encrypted, lengths]) mac.update(part).update(PADDINGS[part.length % 16] as Buffer)
-  mac.finish(tag)
+  // only the handshake has associated data
+  if (associated.length > 0) mac.update(Buffer.concat([associated], associated.length + 15 & ~15))
+  trailer.writeUInt32LE(associated.length, 16)
+  trailer.writeUInt32LE(encrypted.length, 24)
+  mac.update(encrypted).update(trailers[encrypted.length % 16] as Buffer).finish(tag)
   return tag
 }
 

@@ -44,13 +44,6 @@ export function isPlain (value: unknown, budget: SizeBudget, ancestors: object[]
   if (ancestors.length > MAX_DEPTH || ancestors.includes(value)) return false
   const before = budget.bytes
   ancestors.push(value)
-  if (!hasPlainParts(value, budget, ancestors)) return false
-  ancestors.pop()
-  budget.remember(value, value, before)
-  return true
-}
-
-function hasPlainParts (value: object, budget: SizeBudget, ancestors: object[]): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === Object.prototype || prototype === null) {
     // the properties that it hides must not count
@@ -60,21 +53,18 @@ function hasPlainParts (value: object, budget: SizeBudget, ancestors: object[]):
       if (part !== undefined) budget.spend(name.length)
       if (name === '__proto__' || !isPlainText(name) || !isPlain(part, budget, ancestors)) return false
     }
-    return true
-  }
-  if (prototype === Array.prototype) {
+  } else if (prototype === Array.prototype) {
     const array = value as unknown[]
     // ends at the first hole, of which there may be billions
     for (let i = 0; i < array.length; i++) if (!(i in array && isPlain(array[i], budget, ancestors))) return false
     // finds named properties without making a string of each index, as Object.keys would
-    return Object.values(array).length === array.length
-  }
-  if (prototype === Set.prototype) {
+    if (Object.values(array).length !== array.length) return false
+  } else if (prototype === Set.prototype) {
     for (const part of value as Set<unknown>) if (!isPlain(part, budget, ancestors)) return false
-    return true
-  }
-  if (prototype === RegExp.prototype || !WHOLE.has(prototype)) return false
-  budget.spend((value as Partial<ArrayBuffer>).byteLength ?? 0)
+  } else if (prototype === RegExp.prototype || !WHOLE.has(prototype)) return false
+  else budget.spend((value as Partial<ArrayBuffer>).byteLength ?? 0)
+  ancestors.pop()
+  budget.remember(value, value, before)
   return true
 }
 
