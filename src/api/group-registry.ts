@@ -73,7 +73,7 @@ export class GroupRegistry {
     const { groups, cluster: { view } } = this.#node
     this.#compareSettings()
     for (const group of groups.values()) group.adoptTtl()
-    if (!groups.isOfStore) return
+    if (!this.#node.settings.store) return
     for (const [name, group] of groups) {
       const terms = group.isOnlyNamed ? view.ringOf(name).termsElsewhere() : undefined
       // a store outlives its applications: while none has the group, the last settings stay

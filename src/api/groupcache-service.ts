@@ -194,7 +194,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   get multiaddrs (): Multiaddr[] {
-    return this.#lifecycle.isStopped ? [] : this.#components.addressManager.getAddresses()
+    return this.isRunning ? this.#components.addressManager.getAddresses() : []
   }
 
   get members (): readonly Member[] {
@@ -250,7 +250,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const ifThere = booleanOption('ifThere', known.ifThere, false)
     if (!this.isReadyWith(wanted)) {
       if (signal?.aborted === true) throw abortReason(signal)
-      if (this.#lifecycle.isStopped) throw notStarted()
+      if (!this.isRunning) throw notStarted()
       await this.#counted(this.#readiness.wait(wanted, signal, ifThere))
     }
     // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up,
@@ -277,7 +277,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   /** Whether this node sees as many members as `ready` waits for. @throws NameTakenError */
   isReadyWith (members: number): boolean {
-    return !this.#lifecycle.isStopped && this.#readiness.isReady(members)
+    return this.isRunning && this.#readiness.isReady(members)
   }
 
   /** Whether a caller waits in `ready` or in a call of a group. */
@@ -401,11 +401,12 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   async #leave (): Promise<void> {
-    this.#stopBy = systemClock.now() + this.#settings.handOver.timeout
+    const { handOver } = this.#settings
+    this.#stopBy = systemClock.now() + handOver.timeout
     // values not yet restored from the folder would be lost, and under `node --watch` a process may live for a moment
     // only. A node that could not listen restores nothing
     if (this.#folder !== undefined && this.#cluster.view.isOpen) {
-      await this.#folder.restored(Math.min(SETTLE_PATIENCE, this.#settings.handOver.timeout / 2))
+      await this.#folder.restored(Math.min(SETTLE_PATIENCE, handOver.timeout / 2))
     }
     this.#readiness.search.stop()
     this.#isLeaving = true
@@ -414,9 +415,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     await Promise.all([
       this.#monitor.leave(),
       this.#cluster.leave(
-        this.#folder === undefined
-          ? this.#settings.handOver
-          : { ...this.#settings.handOver, timeout: Math.max(0, this.#stopBy - systemClock.now()) }
+        this.#folder === undefined ? handOver : { ...handOver, timeout: Math.max(0, this.#stopBy - systemClock.now()) }
       )
     ])
   }

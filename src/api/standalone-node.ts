@@ -115,8 +115,8 @@ export async function buildStandalone ({
   const node = await createLibp2p({
     start: false,
     addresses,
-    ...(privateKey === undefined ? {} : { privateKey: privateKeyOption(privateKey) }),
-    ...(metrics === undefined ? {} : { metrics: withOwnMeters(functionOption('metrics', metrics), isForRequests) }),
+    ...privateKey !== undefined && { privateKey: privateKeyOption(privateKey) },
+    ...metrics !== undefined && { metrics: withOwnMeters(functionOption('metrics', metrics), isForRequests) },
     transports: [transport],
     ...security,
     streamMuxers: [

@@ -11,44 +11,31 @@ import type { ClusterContext } from './context.js'
 
 type GuardContext = Pick<ClusterContext, 'components' | 'network'>
 
-export class ConnectionGuard {
-  readonly #node: GuardContext
+export interface ConnectionGuard { start: () => void, stop: () => void }
+
+export function connectionGuard ({ components, network }: GuardContext): ConnectionGuard {
+  const { connectionManager, events, registrar, upgrader } = components
   /**
    * Connections that have their limits already. The limits outlast a stop of this service alone, and a restart must not
    * apply them twice.
    */
-  readonly #limited = new WeakSet<Connection>()
+  const limited = new WeakSet<Connection>()
+  // must happen before any connection opens
+  limitUpgrades(upgrader)
+  consumeAtOnce()
 
-  constructor (node: GuardContext) {
-    this.#node = node
-    // must happen before any connection opens
-    limitUpgrades(node.components.upgrader)
-    consumeAtOnce()
-  }
-
-  start (): void {
-    const { events, connectionManager } = this.#node.components
-    events.addEventListener('connection:open', this.#onOpen)
-    for (const connection of connectionManager.getConnections()) this.#check(connection, false)
-  }
-
-  stop (): void {
-    this.#node.components.events.removeEventListener('connection:open', this.#onOpen)
-  }
-
-  readonly #onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
+  function onOpen ({ detail: connection }: CustomEvent<Connection>): void {
     // 1. The choice of the multiplexer arrives together with further bytes.
     // 2. Those cannot be decrypted, so the connection closes.
     // 3. The multiplexer never hears of that, and would keep running.
     if (connection.status !== 'open') hangUp(connection, new ConnectionLostError('it closed as it opened'))
-    else this.#check(connection, true)
+    else check(connection, true)
   }
 
-  #check (connection: Connection, isNew: boolean): void {
-    const { connectionManager, registrar } = this.#node.components
+  function check (connection: Connection, isNew: boolean): void {
     const { remotePeer } = connection
     // the peer is looked up each time: the network may drop its state while the connection lasts
-    const onExcess = (err: Error): void => { this.#node.network.peer(remotePeer).logViolation(err) }
+    const onExcess = (err: Error): void => { network.peer(remotePeer).logViolation(err) }
     const others = connectionManager
       .getConnections(remotePeer)
       .filter(other => other !== connection && other.status === 'open')
@@ -58,12 +45,22 @@ export class ConnectionGuard {
       onExcess(err)
       return
     }
-    if (this.#limited.has(connection)) return
-    this.#limited.add(connection)
+    if (limited.has(connection)) return
+    limited.add(connection)
     limitConnection(connection, {
       isNew,
       isHandled: protocol => registrar.getProtocols().includes(protocol),
       onExcess
     })
+  }
+
+  return {
+    start () {
+      events.addEventListener('connection:open', onOpen)
+      for (const connection of connectionManager.getConnections()) check(connection, false)
+    },
+    stop () {
+      events.removeEventListener('connection:open', onOpen)
+    }
   }
 }

@@ -11,11 +11,8 @@ const MAX_GROUPS = 10_000
 
 /** A node's groups by name. In a store, `get` creates a missing group. */
 export class Groups<G> extends Map<string, G> {
-  isOfStore = false
-
   /** @param make - creates a group, and adds it to this map */
   makeOnDemand (make: (name: string) => void): void {
-    this.isOfStore = true
     // overridden on the instance, so that members that are no stores use a plain Map's methods
     this.has = name => super.has(name) || this.size < MAX_GROUPS
     this.get = name => {

@@ -11,7 +11,7 @@ import { VERSIONS, requestProtocols } from '../rpc/wire/frames.js'
 import { handOver, sayGoodbye } from './leave.js'
 import { PROTOCOL_VERSION } from '../util/constants.js'
 import { Admission } from '../cluster/admission.js'
-import { ConnectionGuard } from '../cluster/connection-guard.js'
+import { connectionGuard, type ConnectionGuard } from '../cluster/connection-guard.js'
 import { encodeGroups } from '../cluster/group-terms.js'
 import { LocalCaches } from '../cluster/local-caches.js'
 import { thisMachine } from '../cluster/machine.js'
@@ -83,7 +83,7 @@ export class Cluster {
     const node = this.#node = { ...host, ...core.context, dialler, registrar }
     this.view = core.view
     this.#addresses = new OwnAddresses(components, log)
-    this.#guard = new ConnectionGuard(node)
+    this.#guard = connectionGuard(node)
     this.#pathProbe = new PathProbe({
       ...node,
       protocol: `${prefix}/passage/1.2.0`,
@@ -127,12 +127,12 @@ export class Cluster {
   }
 
   async start (): Promise<void> {
-    const { components } = this.#node
+    const { events, registrar } = this.#node.components
     this.#isStarted = true
     await Promise.all([this.core.network.start(), this.#exchange.start(), this.#pathProbe.start()])
-    components.events.addEventListener('peer:disconnect', this.#onDisconnect)
+    events.addEventListener('peer:disconnect', this.#onDisconnect)
     this.#guard.start()
-    this.#topology = await components.registrar.register(this.#exchange.init.protocol, {
+    this.#topology = await registrar.register(this.#exchange.init.protocol, {
       // one side of a connection is enough to start the exchange
       onConnect: (peer, { direction }) => {
         this.core.network.peer(peer).connected()
@@ -207,16 +207,16 @@ export class Cluster {
   }
 
   async stop (): Promise<void> {
-    const { components } = this.#node
+    const { events, registrar } = this.#node.components
     this.core.close()
     this.#localCaches?.stop()
     this.#isStarted = false
     this.#addresses.stop()
     if (this.#gossip === undefined) this.#membership.stop()
     this.admission.sharedAddresses.stop()
-    components.events.removeEventListener('peer:disconnect', this.#onDisconnect)
+    events.removeEventListener('peer:disconnect', this.#onDisconnect)
     this.#guard.stop()
-    if (this.#topology !== undefined) components.registrar.unregister(this.#topology)
+    if (this.#topology !== undefined) registrar.unregister(this.#topology)
     await Promise.all([this.core.network.stop(), this.#exchange.stop(), this.#pathProbe.stop()])
     // manual members stay: it was the user who named them
     if (this.#gossip !== undefined) this.view.clear()

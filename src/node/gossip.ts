@@ -4,7 +4,7 @@ import { PeerUnreachableError } from '../base/errors.js'
 import { refusalOf } from '../cluster/refusal.js'
 import { Membership } from '../membership/membership.js'
 import { NewsTopic, newsTopicOf } from '../rpc/news-topic.js'
-import { GossipLinks } from '../transport/gossip-links.js'
+import { gossipLinks, type GossipLinks } from '../transport/gossip-links.js'
 import type { Timing } from '../base/types/groupcache.js'
 import type { ClusterContext } from '../cluster/context.js'
 import type { TableExchange } from '../rpc/table-exchange.js'
@@ -53,7 +53,7 @@ export class Gossip extends Membership {
         if (!isRefused) this.hear(author, record)
       }
     })
-    this.#links = new GossipLinks(node)
+    this.#links = gossipLinks(node)
   }
 
   override start (addresses: readonly string[]): void {

@@ -14,7 +14,9 @@ const SETTLED_AFTER = 100
 /** Milliseconds between two refreshes of the peer store: far less than the time after which libp2p drops a record. */
 const RECORD_INTERVAL = 60 * 60_000
 
-interface GossipLinksInit {
+export interface GossipLinks { start: () => void, stop: () => void }
+
+interface LinksContext {
   components: Pick<GroupcacheComponents, 'connectionManager' | 'events' | 'peerStore' | 'registrar' | 'pubsub'>
   clock: Clock
   random: () => number
@@ -28,31 +30,16 @@ interface GossipLinksInit {
  * 2. The one that carries their gossip ends.
  * 3. gossipsub takes the peer for gone, and opens streams on new connections only. No gossip passes between the two.
  */
-export class GossipLinks {
-  readonly #init: GossipLinksInit
-  readonly #timers: Timers
+export function gossipLinks ({ components, clock, random, log }: LinksContext): GossipLinks {
+  const { connectionManager, events, peerStore, registrar, pubsub } = components
+  const timers = new Timers(clock)
 
-  constructor (init: GossipLinksInit) {
-    this.#init = init
-    this.#timers = new Timers(init.clock)
+  function connectionTo (peer: PeerId): Connection | undefined {
+    return connectionManager.getConnections(peer).find(({ status }) => status === 'open')
   }
 
-  start (): void {
-    this.#init.components.events.addEventListener('connection:close', this.#onClose)
-    this.#timers.every(RECORD_INTERVAL, () => { void this.#keepRecords() }, this.#init.random)
-  }
-
-  stop (): void {
-    this.#init.components.events.removeEventListener('connection:close', this.#onClose)
-    this.#timers.clear()
-  }
-
-  readonly #onClose = ({ detail: { remotePeer } }: CustomEvent<Connection>): void => {
-    if (this.#connectionTo(remotePeer) !== undefined) {
-      this.#timers.after(SETTLED_AFTER, () => {
-        void this.#renew(remotePeer)
-      })
-    }
+  function onClose ({ detail: { remotePeer } }: CustomEvent<Connection>): void {
+    if (connectionTo(remotePeer) !== undefined) timers.after(SETTLED_AFTER, () => { void renew(remotePeer) })
   }
 
   /**
@@ -61,11 +48,7 @@ export class GossipLinks {
    * 2. The peer disconnects.
    * 3. gossipsub is notified by protocol, so it never hears of that, and keeps the peer in its mesh.
    */
-  async #keepRecords (): Promise<void> {
-    const {
-      components: { connectionManager, peerStore },
-      log
-    } = this.#init
+  async function keepRecords (): Promise<void> {
     for (const { remotePeer: peer } of connectionManager.getConnections()) {
       await peerStore.merge(peer, {}).catch((err: unknown) => {
         log('the record of %p could not be refreshed - %e', peer, err)
@@ -73,11 +56,10 @@ export class GossipLinks {
     }
   }
 
-  async #renew (peer: PeerId): Promise<void> {
-    const { components: { peerStore, registrar, pubsub }, log } = this.#init
+  async function renew (peer: PeerId): Promise<void> {
     try {
       const { protocols } = await peerStore.get(peer)
-      const connection = this.#connectionTo(peer)
+      const connection = connectionTo(peer)
       if (connection === undefined) return
       // a Set, because all versions of the protocol share one topology
       const topologies = new Set(
@@ -91,7 +73,14 @@ export class GossipLinks {
     }
   }
 
-  #connectionTo (peer: PeerId): Connection | undefined {
-    return this.#init.components.connectionManager.getConnections(peer).find(({ status }) => status === 'open')
+  return {
+    start () {
+      events.addEventListener('connection:close', onClose)
+      timers.every(RECORD_INTERVAL, () => { void keepRecords() }, random)
+    },
+    stop () {
+      events.removeEventListener('connection:close', onClose)
+      timers.clear()
+    }
   }
 }

@@ -4,7 +4,7 @@ import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { ConnectionGuard } from '../../../src/cluster/connection-guard.js'
+import { connectionGuard, type ConnectionGuard } from '../../../src/cluster/connection-guard.js'
 import { hangUp } from '../../../src/transport/yamux.js'
 import { TimerWatch } from '../../support/timers.js'
 import type { Connection, Libp2pEvents } from '@libp2p/interface'
@@ -20,7 +20,7 @@ function guardOf (...connections: Connection[]): { guard: ConnectionGuard, event
     registrar: { getProtocols: () => [] },
     upgrader: {}
   }
-  const guard = new ConnectionGuard({ components, network: { peer: () => ({ logViolation: () => {} }) } } as never)
+  const guard = connectionGuard({ components, network: { peer: () => ({ logViolation: () => {} }) } } as never)
   return { guard, events }
 }
 
