@@ -91,17 +91,15 @@ export const EMPTY: Envelope = {
 export function encodeEnvelope (envelope: Envelope): Uint8Array {
   const { status, storedAt, fresh, staleWhileRevalidate, staleIfError, headers, notes, body } = envelope
   const text = Buffer.from(JSON.stringify({ ...headers, '': notes }))
-  const bytes = Buffer.allocUnsafe(HEAD + text.length + body.byteLength)
-  bytes.writeUInt8(FULL, 0)
-  bytes.writeUInt16BE(status, STATUS)
-  bytes.writeDoubleBE(storedAt, STORED_AT)
-  bytes.writeDoubleBE(fresh, FRESH)
-  bytes.writeDoubleBE(staleWhileRevalidate, WHILE_REVALIDATE)
-  bytes.writeDoubleBE(staleIfError, IF_ERROR)
-  bytes.writeUInt32BE(text.length, LENGTH)
-  text.copy(bytes, HEAD)
-  bytes.set(body, HEAD + text.length)
-  return bytes
+  const head = Buffer.alloc(HEAD)
+  head.writeUInt8(FULL, 0)
+  head.writeUInt16BE(status, STATUS)
+  head.writeDoubleBE(storedAt, STORED_AT)
+  head.writeDoubleBE(fresh, FRESH)
+  head.writeDoubleBE(staleWhileRevalidate, WHILE_REVALIDATE)
+  head.writeDoubleBE(staleIfError, IF_ERROR)
+  head.writeUInt32BE(text.length, LENGTH)
+  return Buffer.concat([head, text, body])
 }
 
 /** A value is not an envelope: another program uses the group, or a member has sent corrupt data. */

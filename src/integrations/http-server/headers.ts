@@ -127,10 +127,7 @@ function isFirstChoice (language: string | undefined, accepted: string): boolean
 
 /** Whether a client can read an encoding: it may have asked for others as well. */
 function isAccepted (encoding: string | undefined, accepted: string): boolean {
-  return (
-    encoding !== undefined &&
-    parseAccept(accepted.toLowerCase()).some(({ type, q }) => type === encoding.toLowerCase() && q > 0)
-  )
+  return parseAccept(accepted.toLowerCase()).some(({ type, q }) => type === encoding?.toLowerCase() && q > 0)
 }
 
 /** The tags by which a group may remove a response. `Cache-Tag` is separated by commas, `Surrogate-Key` by spaces. */

@@ -186,7 +186,7 @@ async function inspectKey (request: KeyRequest): Promise<Response> {
     held,
     // shows only a fresh value: a get of a stale value would reload it. The value may have gone meanwhile, or may not
     // be an envelope
-    value: server.showValues && server.served.has(request.served.group.name) && held?.where === 'main'
+    value: server.showValues && server.served.has(group.name) && held?.where === 'main'
       ? await previewOf(request).catch(() => null)
       : undefined
   })

@@ -77,8 +77,8 @@ async function pageIn (
   const file = join(root, path)
   if (!file.startsWith(root + sep)) return undefined
   const metaText = await read(`${file}.meta`)
-  const meta = metaText === undefined ? undefined : JSON.parse(metaText.toString()) as Meta
-  if (meta === undefined && kind !== 'PAGES') return undefined
+  if (metaText === undefined && kind !== 'PAGES') return undefined
+  const meta = JSON.parse(String(metaText ?? '{}')) as Meta | null
   const { headers, status, postponed, segmentPaths, routeCache } = meta ?? {}
   if (routeCache !== undefined && routeCache.key !== key) return undefined
   const isShell = kind === 'APP_PAGE' && isRoutePPREnabled && postponed !== undefined
@@ -96,11 +96,10 @@ async function pageIn (
 
   if (kind === 'APP_ROUTE') return found({ body })
   if (kind === 'PAGES') {
-    const data = isFallback ? undefined : await read(`${file}.json`)
-    if (data === undefined && !isFallback) return undefined
-    return found({ html: body.toString(), pageData: data === undefined ? {} : JSON.parse(data.toString()) as unknown })
+    const data = isFallback ? '{}' : await read(`${file}.json`)
+    return data && found({ html: body.toString(), pageData: JSON.parse(data.toString()) as unknown })
   }
-  const wantsData = !isFallback && !(isRoutePPREnabled && postponed !== undefined)
+  const wantsData = !isFallback && !isShell
   const rscData = wantsData ? await read(`${file}.rsc`) : undefined
   if (wantsData && rscData === undefined) return undefined
   const segments = await Promise.all(

@@ -149,8 +149,7 @@ function asStale (found: PageEntry, lifetime: CacheControl['revalidate']): PageE
  * to Next.js's clock, which does not follow when the system's is set.
  */
 function copyOf ({ lastModified, value, cacheControl, madeAt }: PageEntry): FoundPage {
-  const copy =
-    value === null ? null : { ...value, ...(value.headers === undefined ? {} : { headers: { ...value.headers } }) }
+  const copy = value && { ...value, ...value.headers !== undefined && { headers: { ...value.headers } } }
   if (copy !== null) handedOut.set(copy, madeAt)
   return { cacheControl, lastModified: lastModified + clockOfNext(), value: copy }
 }

@@ -92,12 +92,11 @@ function stopBeforeOthers (cache: StandaloneGroupcache): void {
     if (!process.listeners(signal).includes(onSignal)) return
     for (const each of SIGNALS) process.off(each, onSignal)
     for (const each of held) process.on(each.signal, each.listener)
-    for (const each of held) {
-      if (each.signal === signal) Reflect.apply(each.listener, process, [signal, constants.signals[signal]])
-    }
+    const listening = held.filter(each => each.signal === signal)
+    for (const { listener } of listening) Reflect.apply(listener, process, [signal, constants.signals[signal]])
     // raise the signal again only if nobody listened: a `once` listener is off the list by now, but may still be at
     // work
-    if (!held.some(each => each.signal === signal)) endBy(signal)
+    if (listening.length === 0) endBy(signal)
   }
   const onSignal = stopListener(signal => {
     cache

@@ -69,13 +69,19 @@ export class FakeOrigin<V> {
     this.#calls.set(key, this.calls(key) + 1)
     this.#loading++
     try {
-      const outcome = this.#outcome(key)
+      const failure = this.#failures.get(key)
+      if (failure === undefined) return this.#values.has(key) ? this.#values.get(key) as V : this.#value(key)
+      if (--failure.left === 0) this.#failures.delete(key)
+      throw failure.error
+    } finally {
+      // The outcome is decided when the load begins. A hold only delays it.
       const gate = this.#gates.get(key)
       gate?.reached.resolve()
-      await (gate === undefined ? undefined : untilAborted(signal, gate.open.promise))
-      return outcome()
-    } finally {
-      this.#loading--
+      try {
+        await (gate && untilAborted(signal, gate.open.promise))
+      } finally {
+        this.#loading--
+      }
     }
   }
 
@@ -142,20 +148,6 @@ export class FakeOrigin<V> {
       gate.open.resolve()
     }
     return { reached: gate.reached.promise, release }
-  }
-
-  #outcome (key: string): () => V {
-    const failure = this.#failures.get(key)
-    if (failure !== undefined) {
-      if (--failure.left === 0) this.#failures.delete(key)
-      return () => { throw failure.error }
-    }
-    try {
-      const value = this.#values.has(key) ? this.#values.get(key) as V : this.#value(key)
-      return () => value
-    } catch (err) {
-      return () => { throw err }
-    }
   }
 }
 

@@ -4,7 +4,7 @@
 import { HotKeys } from '../../../usage/hot-keys.js'
 import { systemClock } from '../../../util/clock.js'
 import { HTTP_SERVER_GROUPS } from '../../../util/constants.js'
-import { dropOldest } from '../../../util/limits.js'
+import { putLast } from '../../../util/limits.js'
 import { sumBy } from './aggregate.js'
 import type { GroupStats, Member } from '../../../base/types/group.js'
 import type { InternalCache } from '../../internals.js'
@@ -44,7 +44,7 @@ export class LocalStatus {
   constructor (cache: InternalCache, served: readonly string[]) {
     this.#cache = cache
     this.#served = served
-    this.#totals = countsOf(Object.values(this.#groups()))
+    this.#totals = countsOf(this.#groups())
     const { signal } = this.#closing
     for (const kind of ['join', 'leave', 'fail'] as const) {
       cache.addEventListener(`member:${kind}`, ({ detail }) => { this.#onMember(kind, detail) }, { signal })
@@ -116,7 +116,7 @@ export class LocalStatus {
     return {
       ...this.status(),
       members: this.members(),
-      rates: this.#history.at(-1) ?? countsOf([]),
+      rates: this.#history.at(-1) ?? countsOf({}),
       hottest: this.hotKeys.top(10).map(hot => ({ ...hot, gets: Math.ceil(hot.gets) })),
       events: this.#events.map(({ at, ...event }) => ({ ...event, ago: Math.round(systemClock.now() - at) }))
     }
@@ -136,8 +136,7 @@ export class LocalStatus {
       this.#joinedAt.set(id, at)
     } else {
       this.#joinedAt.delete(id)
-      this.#gone.set(id, { member: { ...member, state: kind === 'fail' ? 'dead' : 'left' }, at })
-      dropOldest(this.#gone, MAX_GONE)
+      putLast(this.#gone, id, { member: { ...member, state: kind === 'fail' ? 'dead' : 'left' }, at }, MAX_GONE)
     }
     // several members and the ring may change together, and this may be the first of their events
     queueMicrotask(() => { this.#publish() })
@@ -145,7 +144,7 @@ export class LocalStatus {
 
   #tick (): void {
     const last = this.#totals
-    this.#totals = countsOf(Object.values(this.#groups()))
+    this.#totals = countsOf(this.#groups())
     const counts = { ...this.#totals }
     for (const name of Object.keys(counts) as Array<keyof MemberCounts>) counts[name] -= last[name]
     if (this.#history.push(counts) > HISTORY) this.#history.shift()
@@ -164,8 +163,8 @@ export class LocalStatus {
   }
 }
 
-function countsOf (groups: GroupStats[]): MemberCounts {
-  const sum = (field: keyof GroupStats): number => sumBy(groups, stats => stats[field])
+function countsOf (groups: Status['groups']): MemberCounts {
+  const sum = (field: keyof GroupStats): number => sumBy(Object.values(groups), stats => stats[field])
   return {
     gets: sum('gets'),
     hits: sum('mainHits') + sum('hotHits'),

@@ -103,17 +103,15 @@ export function freshnessOf (response: ResponseHead, defaults: Lifetimes, exchan
   const { status, headers } = response
   const { directives, expires } = directivesOf(headers)
   if (!isStorable(response, directives, exchange)) return undefined
-  const isExplicit = directives.has('s-maxage') || directives.has('max-age') || expires !== null
-  if (!isExplicit && !CACHEABLE.includes(status) && !directives.has('public')) return undefined
-  const fallback = ABSENT.includes(status) ? defaults.negativeTtl : defaults.ttl
   const date = parseDate(headers.get('date')) ?? exchange.receivedAt
+  const explicit = explicitLifetime(directives, expires, date)
+  if (explicit === undefined && !CACHEABLE.includes(status) && !directives.has('public')) return undefined
+  const fallback = ABSENT.includes(status) ? defaults.negativeTtl : defaults.ttl
   const heuristic = fallback === 'heuristic' ? heuristicLifetime(headers, date) : undefined
-  const isGuess = !isExplicit && heuristic === undefined
+  const isGuess = explicit === undefined && heuristic === undefined
   // nothing says that the response is the same for all clients
   if (isGuess && (exchange.isPersonal || status >= 500)) return undefined
-  const lifetime = isExplicit
-    ? explicitLifetime(directives, expires, date)
-    : (heuristic ?? (fallback === 'heuristic' ? DEFAULT_LIFETIME : fallback))
+  const lifetime = explicit ?? heuristic ?? (fallback === 'heuristic' ? DEFAULT_LIFETIME : fallback)
   if (isForOneClient(headers) || (headers.has('set-cookie') && lifetime === 0)) return undefined
   const age = ageOf(headers, exchange)
   // §4.2.4: these forbid stale responses, whatever else is said; s-maxage forbids them unless a directive allows them
@@ -180,12 +178,13 @@ function isStorable ({ status, headers }: ResponseHead, directives: Directives, 
   return !isAuthorized || ['public', 's-maxage', 'must-revalidate'].some(name => directives.has(name))
 }
 
-function explicitLifetime (directives: Directives, expires: string | null, date: number): number {
+/** @returns undefined if the response states no lifetime */
+function explicitLifetime (directives: Directives, expires: string | null, date: number): number | undefined {
   const maxAge = duration(directives, 's-maxage') ?? duration(directives, 'max-age')
-  if (maxAge !== undefined) return maxAge
+  if (maxAge !== undefined || expires === null) return maxAge
   // §5.3: an Expires that is not a date, such as 0, has expired
-  const end = parseDate(expires)
-  return end === undefined ? 0 : Math.min(Math.max(0, end - date), MAX_SECONDS * 1_000)
+  const end = parseDate(expires) ?? date
+  return Math.min(Math.max(0, end - date), MAX_SECONDS * 1_000)
 }
 
 function heuristicLifetime (headers: HeaderReader, date: number): number | undefined {

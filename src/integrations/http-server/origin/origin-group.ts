@@ -12,7 +12,7 @@ import { TimeoutError, type PeerId } from '@libp2p/interface'
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 import { InvalidationIncompleteError, LoadError, messageOf } from '../../../base/errors.js'
-import { firstOf } from '../../../util/abort-signal.js'
+import { firstOf, onAbortOf } from '../../../util/abort-signal.js'
 import { MAX_KEY_BYTES, MAX_TAGS } from '../../../util/constants.js'
 import {
   EMPTY, EnvelopeError, decodeEnvelope, encodeEnvelope, envelopeTimes, type Envelope, type Notes
@@ -176,8 +176,7 @@ export class OriginGroup {
     const waiting = this.#takeWaiting(key)
     const previous = this.#previous(key)
     const stop = new AbortController()
-    const onAbort = (): void => { stop.abort(context.signal.reason) }
-    context.signal.addEventListener('abort', onAbort)
+    const stopListening = onAbortOf(context.signal, () => { stop.abort(context.signal.reason) })
     try {
       const value = await this.#fetch(key, waiting, previous, context, stop.signal)
       if (value !== undefined) return value
@@ -190,7 +189,7 @@ export class OriginGroup {
       context.setTtl(0)
       return onlyNotes({ failure: messageOf(err) })
     } finally {
-      context.signal.removeEventListener('abort', onAbort)
+      stopListening()
     }
   }
 
@@ -202,7 +201,6 @@ export class OriginGroup {
     context: LoadContext,
     signal: AbortSignal
   ): Promise<Uint8Array | undefined> {
-    const settings = this.#settings
     const { maxBodyBytes } = this.#server
     const [, base = key, selection] = VARIANT.exec(key) ?? []
     const fields = waiting?.request.headers ?? {
@@ -214,7 +212,7 @@ export class OriginGroup {
     const response = await this.#ask(this.urls.of(base), {
       method: 'GET',
       headers,
-      timeout: settings.timeout,
+      timeout: this.#settings.timeout,
       signal,
       onInterim: waiting?.request.onInterim
     })
@@ -224,7 +222,7 @@ export class OriginGroup {
       response.body.destroy()
       throw new Error(`the origin answered ${response.status}`)
     }
-    const { head, tags: sentTags, mayStore } = examine(response, fields, askedAt, settings, previous)
+    const { head, tags: sentTags, mayStore } = examine(response, fields, askedAt, this.#settings, previous)
     const tags = selection === undefined ? sentTags : [...sentTags, variantsTagOf(base)]
     relativizeRedirect(head, fields)
     const validated = response.status === 304 ? previous?.body : undefined
@@ -343,15 +341,14 @@ export class OriginGroup {
   }
 
   async #bypass (key: string, request: OriginRequest): Promise<ProxyResponse> {
-    const settings = this.#settings
     const askedAt = Date.now()
     try {
       const response = await this.#ask(this.urls.of(key), {
         ...request,
         headers: this.#sent(request.headers),
-        timeout: settings.timeout
+        timeout: this.#settings.timeout
       })
-      const { head, mayStore } = examine(response, request.headers, askedAt, settings)
+      const { head, mayStore } = examine(response, request.headers, askedAt, this.#settings)
       relativizeRedirect(head, request.headers)
       if (mayStore) this.#uncacheable.delete(key)
       return { ...head, found: 'bypass', isStored: false, sentAge: ageIn(response), body: bodyOf(response) }
