@@ -191,8 +191,8 @@ export class GroupReader<V> implements ReadHandler<V> {
   }
 
   onFailures (read: RemoteRead<V>, failures: readonly FailedRead[]): void {
-    const { peers, ring, clock, times } = this.group
-    this.group.counts.peerErrors += failures.length
+    const { peers, ring, clock, times, counts } = this.group
+    counts.peerErrors += failures.length
     times.unreached += failures.filter(({ err }) => !isLoadFailure(err)).length
     if (failures.some(({ err }) => err instanceof GroupNotFoundError)) ring.lacksGroup(read.member)
     const isSilent = failures.some(({ err }) => err instanceof PeerUnreachableError && !err.refused)

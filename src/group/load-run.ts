@@ -91,8 +91,9 @@ export class LoadRun<V> {
         isOver = true
         clock.clearTimeout(timer)
         cycles.end(watched, this.abortedWith instanceof TimeoutError)
-        this.#took = (clock.now() - this.#begunAt) / this.keys.length
-        if (settle !== reject) this.#group.times.took(clock.now() - this.#begunAt)
+        const ms = clock.now() - this.#begunAt
+        this.#took = ms / this.keys.length
+        if (settle !== reject) this.#group.times.took(ms)
         settle(outcome)
       }
       const fail = ending(reject)

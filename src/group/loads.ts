@@ -38,7 +38,7 @@ export class Loads<V> {
   readonly remote: RemoteLoaders<V>
   readonly #group: GroupState<V>
   /** The loads that begin at the end of this tick. */
-  #starting: Array<OwnLoad<V>> = []
+  readonly #starting: Array<OwnLoad<V>> = []
 
   constructor (group: GroupState<V>) {
     this.#group = group
@@ -161,11 +161,7 @@ export class Loads<V> {
     if (flight.inPlaceOf !== undefined) flight.strayedAt ??= this.#group.clock.now()
   }
 
-  readonly #beginAll = (): void => {
-    const loads = this.#starting
-    this.#starting = []
-    this.#begin(loads)
-  }
+  readonly #beginAll = (): void => { this.#begin(this.#starting.splice(0)) }
 
   #begin (all: ReadonlyArray<OwnLoad<V>>): void {
     const group = this.#group

@@ -87,10 +87,9 @@ export class SetGate {
     const earlier = this.#turns.get(from)
     if (earlier === undefined && ready === undefined) return write()
     const turn = Promise.all([earlier, ready])
-    const end = (): void => { if (this.#turns.get(from) === turn) this.#turns.delete(from) }
     this.#turns.set(from, turn)
     const done = turn.then(write)
-    whenSettled(turn, end)
+    whenSettled(turn, () => { if (this.#turns.get(from) === turn) this.#turns.delete(from) })
     return done
   }
 

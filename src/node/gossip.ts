@@ -3,7 +3,7 @@
 import { PeerUnreachableError } from '../base/errors.js'
 import { refusalOf } from '../cluster/refusal.js'
 import { Membership } from '../membership/membership.js'
-import { NewsTopic, newsTopicOf } from '../rpc/news-topic.js'
+import { newsTopic, newsTopicOf, type NewsTopic } from '../rpc/news-topic.js'
 import { gossipLinks, type GossipLinks } from '../transport/gossip-links.js'
 import type { Timing } from '../base/types/groupcache.js'
 import type { ClusterContext } from '../cluster/context.js'
@@ -44,7 +44,7 @@ export class Gossip extends Membership {
         if (change.kind === 'fail') dialler.abort(view.peerId(id), new PeerUnreachableError(id, 'it no longer answers'))
       }
     })
-    this.#news = new NewsTopic({
+    this.#news = newsTopic({
       pubsub: node.components.pubsub,
       topic: newsTopicOf(node.settings.cluster),
       log,

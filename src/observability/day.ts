@@ -2,6 +2,7 @@
 // that leaves, so the charts of the live page survive a deploy. The member that serves the page adds up the days of all
 // members.
 
+import { bufferOf } from '../util/bytes.js'
 import { NOTHING, type Rates } from './rates.js'
 
 const MINUTES = 24 * 60
@@ -62,7 +63,7 @@ function encode (minutes: ReadonlyArray<Rates | undefined>): Uint8Array {
 }
 
 function decode (day: Uint8Array): Array<Rates | undefined> {
-  const bytes = Buffer.from(day.buffer, day.byteOffset, day.byteLength)
+  const bytes = bufferOf(day)
   return Array.from({ length: Math.floor(bytes.length / ROW) }, (_, i) => {
     const numbers = COLUMNS.map((name, j) => [name, numberOf(bytes.readUInt16BE(i * ROW + 2 * j))] as const)
     return numbers[0]?.[1] === null ? undefined : { ...NOTHING, ...Object.fromEntries(numbers) }

@@ -14,41 +14,34 @@ interface NewsTopicInit {
   log: Logger
 }
 
-export class NewsTopic {
-  readonly #init: NewsTopicInit
-
-  constructor (init: NewsTopicInit) {
-    this.#init = init
-  }
-
-  start (): void {
-    this.#init.pubsub.addEventListener('gossipsub:message', this.#onMessage)
-    this.#init.pubsub.subscribe(this.#init.topic)
-  }
-
-  stop (): void {
-    this.#init.pubsub.removeEventListener('gossipsub:message', this.#onMessage)
-    this.#init.pubsub.unsubscribe(this.#init.topic)
-  }
-
+export interface NewsTopic {
+  start (): void
+  stop (): void
   /** Best effort: tables are exchanged as well. */
-  publish (news: MemberRecord): void {
-    const { pubsub, topic, log } = this.#init
-    pubsub.publish(topic, encodeRecord(news)).catch((err: unknown) => {
-      // nobody listens yet, or the node is stopping
-      log('could not publish news - %e', err)
-    })
+  publish (news: MemberRecord): void
+}
+
+export function newsTopic ({ pubsub, topic, onNews, log }: NewsTopicInit): NewsTopic {
+  function onMessage ({ detail: { msg } }: CustomEvent<GossipsubMessage>): void {
+    if (msg.topic !== topic) return
+    const news = decodeRecord(msg.data)
+    if (news !== undefined && msg.type === 'signed') onNews(msg.from.toString(), news)
+    else log.error('ignoring a message on %s that is no signed member record', topic)
   }
 
-  readonly #onMessage = (event: CustomEvent<GossipsubMessage>): void => {
-    const { msg } = event.detail
-    if (msg.topic !== this.#init.topic) return
-    const news = decodeRecord(msg.data)
-    if (news === undefined || msg.type !== 'signed') {
-      this.#init.log.error('ignoring a message on %s that is no signed member record', msg.topic)
-      return
+  return {
+    start () {
+      pubsub.addEventListener('gossipsub:message', onMessage)
+      pubsub.subscribe(topic)
+    },
+    stop () {
+      pubsub.removeEventListener('gossipsub:message', onMessage)
+      pubsub.unsubscribe(topic)
+    },
+    publish (news) {
+      // fails if nobody listens yet, or the node is stopping
+      pubsub.publish(topic, encodeRecord(news)).catch((err: unknown) => { log('could not publish news - %e', err) })
     }
-    this.#init.onNews(msg.from.toString(), news)
   }
 }
 

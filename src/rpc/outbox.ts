@@ -47,7 +47,7 @@ export class Outbox {
 
   /** To be called after each get: sends when this tick's work is done. */
   flushSoon (): void {
-    if (!this.#isScheduled) this.#schedule(rightAfter)
+    this.#schedule(rightAfter)
   }
 
   /**
@@ -55,10 +55,11 @@ export class Outbox {
    * promises, and their answers leave in one send.
    */
   flushSettled (): void {
-    if (!this.#isScheduled) this.#schedule(afterPromises)
+    this.#schedule(afterPromises)
   }
 
   #schedule (later: (task: () => void) => void): void {
+    if (this.#isScheduled) return
     this.#isScheduled = true
     later(this.#flushScheduled)
   }

@@ -3,7 +3,7 @@
 import { AbortError, UnsupportedProtocolError, type PeerId, type Stream } from '@libp2p/interface'
 import { BRIEF_FALLBACK, LEASE, MAX_PEER_STREAMS } from '../util/constants.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError } from '../base/errors.js'
-import { rightAfter, within } from '../util/clock.js'
+import { rightAfter, whenSettled, within } from '../util/clock.js'
 import { PING, PROBE, type Probed } from './messages/cluster.js'
 import { Link, type LinkSettings } from './link.js'
 import { Responder, type ResponderSettings } from './responder.js'
@@ -253,8 +253,7 @@ export class Peer {
   #failAfter (timeout: number, request: PendingRequest, answer: Promise<unknown>): void {
     const { clock } = this.#settings
     const timer = clock.setTimeout(() => { request.fail(new AbortError(`no answer within ${timeout} ms`)) }, timeout)
-    const clear = (): void => { clock.clearTimeout(timer) }
-    answer.then(clear, clear)
+    whenSettled(answer, () => { clock.clearTimeout(timer) })
   }
 
   /**

@@ -3,7 +3,7 @@
 // covers the time in which a stream is being opened.
 
 import { DEFAULT_HEDGE } from '../util/constants.js'
-import { rightAfter, type Clock, type Timer } from '../util/clock.js'
+import { rightAfter, whenSettled, type Clock, type Timer } from '../util/clock.js'
 
 /** Checks within the delay of a wait. The first that finds the peer quiet pings it, the second the witnesses. */
 const CHECKS = 5
@@ -110,7 +110,6 @@ export class StallDetector {
   #ping (now: number): void {
     if (this.#pingedAt !== undefined) return
     this.#pingedAt = now
-    const end = (): void => { this.#pingedAt = undefined }
-    this.#peer.ping().then(end, end)
+    whenSettled(this.#peer.ping(), () => { this.#pingedAt = undefined })
   }
 }

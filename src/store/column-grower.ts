@@ -49,7 +49,7 @@ export class ColumnGrower {
       this.#table[name] = longer
       release(new Uint8Array(column.buffer))
       if (this.#grown === this.#names.length) {
-        this.#size = longer.length
+        this.#size = size
         this.#grown = 0
       }
       this.#schedule()

@@ -263,8 +263,9 @@ export class EntryTable<V> {
     // first, because it throws if the process is out of memory
     const address = this.#node.arena.allocate((keyForm >>> 1) + (length > MAX_PACKED_BYTES ? 0 : length))
     let slot = this.#free
-    if (slot !== NONE) this.#free = this.next[slot] as number
-    else if ((slot = this.end++) >= this.#grower.dueAt) this.#grower.reach(slot)
+    // the next of NONE is NONE
+    this.#free = this.next[slot] as number
+    if (slot === NONE && (slot = this.end++) >= this.#grower.dueAt) this.#grower.reach(slot)
     if (this.size === this.#buckets) this.#split()
     this.address[slot] = address
     this.hash[slot] = hash

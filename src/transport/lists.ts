@@ -34,14 +34,15 @@ export function consumeAtOnce (List = Uint8ArrayList): void {
   }
   const { consume } = lists
   lists.consume = function (bytes) {
-    let left = bytes
-    // how many leading parts the first `bytes` bytes cover completely
-    const parts =
-      this.bufs.length > FEW && bytes < this.length ? this.bufs.findIndex(part => (left -= part.length) < 0) : 0
-    if (parts > FEW) {
-      const gone = this.bufs.splice(0, parts).reduce((sum, part) => sum + part.length, 0)
-      this.length -= gone
-      bytes -= gone
+    if (this.bufs.length > FEW && bytes < this.length) {
+      let parts = 0
+      for (const { length } of this.bufs) {
+        if (length > bytes) break
+        parts++
+        bytes -= length
+        this.length -= length
+      }
+      this.bufs.splice(0, parts)
     }
     consume.call(this, bytes)
   }

@@ -23,7 +23,7 @@ const oneTimeKey = Buffer.alloc(32)
 /** 16 zeros for padding, and then the lengths of the associated data and of the message. */
 const trailer = Buffer.alloc(32)
 /** By the length of the message, which they pad to a multiple of 16 bytes. */
-const trailers = Array.from({ length: 16 }, (_, length) => trailer.subarray(length === 0 ? 16 : length))
+const trailers = Array.from({ length: 16 }, (_, length) => trailer.subarray(length || 16))
 const tag = Buffer.alloc(TAG_BYTES)
 
 export function noiseCrypto (): ICryptoInterface {

@@ -82,11 +82,10 @@ export function within<T, L> (clock: Clock, ms: number, work: Promise<T>, onLate
   return new Promise(resolve => {
     // an error that onLate throws becomes a rejection
     const timer = clock.setTimeout(() => { resolve(new Promise(resolve => { resolve(onLate()) })) }, ms)
-    const settle = (): void => {
+    whenSettled(work, () => {
       clock.clearTimeout(timer)
       resolve(work)
-    }
-    work.then(settle, settle)
+    })
   })
 }
 

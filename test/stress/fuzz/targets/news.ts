@@ -2,7 +2,7 @@
 // stays present, and what it keeps stays within its bounds.
 
 import { MAX_INCARNATION, isPresent, parseRecord } from '../../../../src/membership/member-record.js'
-import { NewsTopic } from '../../../../src/rpc/news-topic.js'
+import { newsTopic } from '../../../../src/rpc/news-topic.js'
 import { fakeLog } from '../../../support/fake-log.js'
 import { startMembership } from '../../../support/one-membership.js'
 import { mutated } from '../mutate.js'
@@ -80,7 +80,7 @@ function topicOf ({ membership }: OneMembership): { onMessage: (step: Extract<St
   const log = fakeLog()
   let listener: ((event: CustomEvent<GossipsubMessage>) => void) | undefined
   const pubsub = { addEventListener: (_type: string, given: typeof listener) => { listener = given }, subscribe: () => {} } as unknown as GossipSub
-  new NewsTopic({ pubsub, topic: TOPIC, log, onNews: (author, record) => { membership.hear(author, record) } }).start()
+  newsTopic({ pubsub, topic: TOPIC, log, onNews: (author, record) => { membership.hear(author, record) } }).start()
   return {
     log,
     onMessage: ({ say, author, type, topic }) => {
