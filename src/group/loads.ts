@@ -169,6 +169,13 @@ export class Loads<V> {
     // a get that asked the owner in vain may continue here in the very tick in which this member gets the value
     const loads = all.filter(({ flight }) => group.isMissing(flight, now))
     if (loads.length === 0) return
+    // The closed read fence hides a value that this member owns. Unless the load waits:
+    // 1. The owner dies. This member inherits the replica, and closes the fence to ask the others about removals.
+    // 2. A get that has asked the owner in vain continues here, and misses the value.
+    if (!group.peers.fence.isOpen(now) && loads.some(({ flight }) => group.memory.roleOf(flight.key) === 'owned')) {
+      void group.peers.fence.resync().then(() => { this.#begin(loads) })
+      return
+    }
     // ask for the leases now, so that the answers come while the loads run
     const contacts = new Map<string, OwnLoad<V>['contact']>()
     const stalled = new Set<string>()

@@ -159,6 +159,23 @@ describe('when faults overlap', () => {
     await b.expectCached(world.keys)
   })
 
+  guarantee('gets find the replicas at the last store while it learns that the other one has crashed', async world => {
+    const survivor = world.process(undefined, { options: { copies: 2, hot: false } })
+    const [client, newcomer] = [world.process(undefined, { isClient: true }), world.process()]
+    await world.start(survivor, client)
+    await client.set(world.keys)
+    newcomer.start(survivor, client)
+    await world.wait(3 * MOMENT)
+    // the other values are still in transit, so the survivor has to ask what was removed
+    const keys = newcomer.ownKeys.filter((_, i) => i % 2 === 0)
+    await client.set(keys)
+    newcomer.crash()
+    await Promise.all(Array.from({ length: 12 }, async (_, ms) => {
+      await world.wait(ms)
+      await Promise.all([client.expectCached(keys), survivor.expectCached(keys)])
+    }))
+  })
+
   guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {
     const [woken, remover, frozen] = await world.cluster(3)
     const { scheduler } = world.network
