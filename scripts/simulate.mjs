@@ -5,15 +5,26 @@
 
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
+import { parseArgs } from 'node:util'
 import { FLAGS, compile } from './compile.mjs'
 
 const RUNS = { coherence: 'run.js', membership: 'membership-run.js' }
 /** A run leaves much garbage. With half a gigabyte, V8 collects it less often. */
 const ROOMY = ['--min-semi-space-size=128', '--max-semi-space-size=128', '--initial-old-space-size=400']
+/** A process keeps some memory of each run, and would exhaust its heap after a few thousand. */
+const SEEDS_PER_PROCESS = 500
 const [what, ...args] = process.argv.slice(2)
 if (!Object.hasOwn(RUNS, what)) {
   console.error(`expected one of ${Object.keys(RUNS).join(', ')}, got ${what ?? 'nothing'}`)
   process.exit(2)
 }
 const program = `${await compile()}/test/simulation/${RUNS[what]}`
-process.exitCode = spawnSync(process.execPath, [...FLAGS, ...ROOMY, program, ...args], { cwd: fileURLToPath(new URL('..', import.meta.url)), stdio: 'inherit' }).status ?? 1
+const cwd = fileURLToPath(new URL('..', import.meta.url))
+const options = { from: { type: 'string', default: '0' }, count: { type: 'string', default: '0' } }
+const { values } = parseArgs({ args, options, strict: false })
+const [from, count] = [Number(values.from), Number(values.count)]
+for (let done = 0; !process.exitCode && (done === 0 || done < count); done += SEEDS_PER_PROCESS) {
+  const range = count > 0 ? ['--from', from + done, '--count', Math.min(SEEDS_PER_PROCESS, count - done)] : []
+  const command = [...FLAGS, ...ROOMY, program, ...args, ...range]
+  process.exitCode = spawnSync(process.execPath, command, { cwd, stdio: 'inherit' }).status ?? 1
+}
