@@ -218,8 +218,8 @@ export class CatchUp {
     // 2. This node joins, and takes the value over.
     // 3. The peer wakes, reports its log, and only then hears of the set.
     // 4. It refuses this node's value as older than the set, or reports the set later, which drops the value.
-    const end = clock.now() + CATCH_UP_TIMEOUT
-    while (isFirst && outcome.isResyncing && clock.now() < end) {
+    const end = clock.now() + (isFirst ? CATCH_UP_TIMEOUT : 0)
+    while (outcome.isResyncing && clock.now() < end) {
       await pause(clock, RESYNC_POLL)
       outcome = await this.after(id, clock.now() - Math.max(since, this.#droppedAt))
     }
