@@ -172,7 +172,8 @@ export class Loads<V> {
     // The closed read fence hides a value that this member owns. Unless the load waits:
     // 1. The owner dies. This member inherits the replica, and closes the fence to ask the others about removals.
     // 2. A get that has asked the owner in vain continues here, and misses the value.
-    if (!group.peers.fence.isOpen(now) && loads.some(({ flight }) => group.memory.roleOf(flight.key) === 'owned')) {
+    const isResyncing = group.peers.members.isOpen && !group.peers.fence.isOpen(now)
+    if (isResyncing && loads.some(({ flight }) => group.memory.roleOf(flight.key) === 'owned')) {
       void group.peers.fence.resync().then(() => { this.#begin(loads) })
       return
     }
