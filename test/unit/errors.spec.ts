@@ -45,7 +45,7 @@ describe('an error', () => {
       expect([err.name, err.message]).to.deep.equal([name, message])
       expect(err).to.include(fields)
       expect([Object.hasOwn(err, 'cause'), err.cause]).to.deep.equal(hasCause ? [true, cause] : [false, undefined])
-      expect(err.stack).to.include('errors.spec.ts')
+      expect(err.stack).to.match(/errors\.spec\.[jt]s/)
     })
   }
 
