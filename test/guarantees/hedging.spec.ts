@@ -58,6 +58,19 @@ describe('hedged gets', () => {
     expect([await within(1_600, getting), await within(400, getting)]).to.deep.equal(['waiting', 'a'])
   })
 
+  it('the default wait falls back to 500 ms after loads have become fast', async () => {
+    const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
+    const [slow = '', before = '', after = '', ...fast] = cluster.keys(43, 'b')
+    const { a } = await cluster.group(name => ({ load: key => key === slow ? sleep(150).then(() => name) : name }))
+    await a.get(slow)
+    void sleep(1_000).then(stall(cluster, 'b'))
+    expect(await a.get(before)).to.equal('b')
+    for (const key of fast) await a.get(key)
+    stall(cluster, 'b')
+    const getting = a.get(after)
+    expect([await within(490, getting), await within(120, getting)]).to.deep.equal(['waiting', 'a'])
+  })
+
   for (const [when, options] of Object.entries({
     'hedge is false': { hedge: false as const },
     'the other load is slower': { load: () => sleep(2_000).then(() => 'loaded') },

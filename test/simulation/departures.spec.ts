@@ -124,3 +124,20 @@ describe('a member that is asked about a former one', () => {
     expect(await cluster.done(owner.core.network.pingBy(third.id, stranger.id, 1_000))).to.equal('gone')
   })
 })
+
+describe('a load', () => {
+  it('does not wait for the read fence of a member that has stopped', async () => {
+    const { cluster, owner, key } = await start()
+    const { fence } = owner.core.coherence
+    // The real resync would repeat without end, and could starve the timeout of this test.
+    let resyncs = 0
+    fence.resync = () => new Promise(() => { resyncs++ })
+    await cluster.done(owner.group.expire(key))
+    const getting = owner.group.get(key)
+    // `stop()` closes the fence first, and the groups only after the network has stopped.
+    owner.core.close()
+    await cluster.run(MOMENT)
+    expect(resyncs).to.equal(0)
+    await cluster.done(getting)
+  })
+})
