@@ -88,8 +88,10 @@ export class Replication {
       const ring = group.history.current
       const id = this.#holderOn(ring, hash32(key))
       if (id === undefined) {
-        // the value is about to be handed over, or to become this member's own
-        if (!group.memory.isInTransit(key) || clock.now() >= begin + REPLICA_PATIENCE) return
+        // A fallback value is about to become this member's own. A moving one is about to be handed over, which takes
+        // longer if its new owner is still catching up with a third member.
+        const isOverdue = group.memory.roleOf(key) === 'fallback' && clock.now() >= begin + REPLICA_PATIENCE
+        if (isOverdue || !group.memory.isInTransit(key)) return
         await pause(clock, TRANSIT_POLL)
         continue
       }

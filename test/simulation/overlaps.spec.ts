@@ -176,6 +176,31 @@ describe('when faults overlap', () => {
     }))
   })
 
+  guarantee('a set waits for the hand-over of its value to a newcomer that is still catching up', async world => {
+    const [woken, owner, third] = [world.process(), world.process(), world.process()]
+    const [client, newcomer] = [world.process(undefined, { isClient: true }), world.process()]
+    await world.start(woken, owner, third, client)
+    await owner.set(world.keys)
+    const wake = woken.freeze()
+    // the resync waits for this client, and the newcomer for the resync
+    client.freeze()
+    await world.wait(2 * SETTLED)
+    wake()
+    await world.wait(150)
+    newcomer.start(owner, third, woken)
+    await world.wait(4)
+    const sets = new Map(owner.ownKeys.map(key => [key, owner.set([key])]))
+    await world.wait(MOMENT)
+    const moved = newcomer.ownKeys.filter(key => sets.has(key))
+    expect(moved).not.to.have.length(0)
+    for (const [key, setting] of sets) {
+      if (moved.includes(key)) await setting
+    }
+    owner.crash()
+    await world.wait(SETTLED)
+    await third.expectCached(moved)
+  })
+
   guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {
     const [woken, remover, frozen] = await world.cluster(3)
     const { scheduler } = world.network
