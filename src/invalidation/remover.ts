@@ -123,15 +123,17 @@ export class Remover {
     const { group, key, tags } = newValue
     const id = `${group}\n${key}`
     const batch: SetBatch = this.#waitingSets.get(id) ?? { callers: [], wait, done: Promise.withResolvers() }
-    this.#waitingSets.set(id, batch)
     batch.callers.push(caller)
     if (wait === 'all') batch.wait = wait
     const { promise, resolve, reject } = batch.done
+    let isWaiting = true
     void this.inTurn({ kind: 'set', group, keys: [key], tags }, () => {
       if (batch.callers.at(-1) !== caller) return Promise.resolve()
+      isWaiting = false
       this.#waitingSets.delete(id)
       return this.#afterResync(() => this.#set(newValue, batch.wait, batch.callers)).then(resolve, reject)
     })
+    if (isWaiting) this.#waitingSets.set(id, batch)
     return promise
   }
 

@@ -60,7 +60,10 @@ export class SetGate {
     const arrivedAt = clock.now()
     const catchingUp = fence.isOpen(arrivedAt) ? catchUp.beforeValuesOf(from) : fence.resync()
     const isAwaited: IsAwaited = () => this.#ask(from, ticket)
-    const store = (): Promise<number> => this.sending(ticket, isAwaited, () => coordinator.set(setting, wait))
+    const run = (): Promise<number> => coordinator.set(setting, wait)
+    // only a member that does not own the key forwards the set, and is asked about it
+    const store = (): Promise<number> =>
+      view.ringOf(group).owner(key) === view.self ? run() : this.sending(ticket, isAwaited, run)
     const wasWritten = (): boolean => {
       const since = arrivedAt - 2 * INVALIDATION_TIMEOUT
       return catchUp.emptiedAt >= since || !log.isCurrent(group, key, tags, since, () => false)
