@@ -140,7 +140,7 @@ export class GroupStore<V> {
 
   /** Records a request of another member that was answered without {@link serve}. @returns whether it is popular */
   asked (key: string, now: number): boolean {
-    const slot = this.#slotOf(key)
+    const slot = this.#slotOf(key, false, hash32(key))
     return slot !== NONE && this.#stamp(slot, now)
   }
 
@@ -188,7 +188,8 @@ export class GroupStore<V> {
    * The role of a key's entry, however old, or else of its replica. It gives no value away, so it ignores the fence.
    */
   roleOf (key: string): Role | undefined {
-    const slot = this.#slotOf(key) || this.#slotOf(key, true)
+    const hash = hash32(key)
+    const slot = this.#slotOf(key, false, hash) || this.#slotOf(key, true, hash)
     return slot === NONE ? undefined : this.#table.roleOf(slot)
   }
 
