@@ -11,7 +11,7 @@ import { transformSync } from 'esbuild'
 import { seeded } from '../../support/seeds.js'
 import { choose, folderOf } from './choose.js'
 import { findAgain, placesIn, withProbes } from './places.js'
-import { findFailure, findReach, specsOf } from './trial.js'
+import { findFailure, findReach, inRuns, specsOf } from './trial.js'
 import type { Source } from './choose.js'
 import type { Fault, Place } from './places.js'
 import type { TestId } from './reach.js'
@@ -21,6 +21,7 @@ const USAGE = `npm run faults -- [options]
   --count N       how many, spread over the folders of src/ by their lines (150)
   --commit NAME   the commit that they are put into (HEAD; what is not committed is left out)
   --again FILE    the faults of an earlier result, found by their names
+  --quick         only the quickest tests that reach each fault, so the share that is found is a lower bound
   --out FILE      where the result goes, written after each fault; a run that was stopped goes on from there (faults.json)
 Needs git, Linux, and the right to make a network namespace.`
 
@@ -54,6 +55,7 @@ const { values } = parseArgs({
     commit: { type: 'string', default: 'HEAD' },
     again: { type: 'string' },
     out: { type: 'string', default: 'faults.json' },
+    quick: { type: 'boolean', default: false },
     help: { type: 'boolean', default: false }
   }
 })
@@ -109,9 +111,11 @@ async function attempt (copy: string, place: Place, content: string, reaching: r
   const file = join('src', place.file)
   const faulty = content.slice(0, place.start) + place.replacement + content.slice(place.end)
   let shaky: string | undefined
-  for (const { specs, env } of batchesOf(copy, place)) {
-    const tests = reaching.filter(([spec]) => specs.includes(spec))
-    if (tests.length === 0) continue
+  const runs = batchesOf(copy, place).flatMap(({ specs, env }) =>
+    inRuns(reaching.filter(([spec]) => specs.includes(spec)))
+      .slice(0, values.quick ? 1 : undefined)
+      .map(tests => ({ tests, env })))
+  for (const { tests, env } of runs) {
     compile(copy, file, faulty)
     const failure = await findFailure(copy, tests, env)
     if (failure === undefined) continue

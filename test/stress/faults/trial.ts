@@ -15,8 +15,11 @@ export interface Failure {
   isLate: boolean
 }
 
-/** Processor time that a run may take, in seconds, however busy the machine is, and the time of day until it is held to hang. */
-const MOST_WORK = 120
+/** Seconds of CPU time that the tests of one run take without a fault. */
+const WORK_PER_RUN = 10
+/** Seconds of CPU time to load the specs. A run hangs if it takes this and three times its tests' usual time. */
+const START_WORK = 20
+/** It also hangs after this many milliseconds. */
 const MOST_TIME = 1_200_000
 
 const NAMESPACE = [...process.getuid?.() === 0 ? [] : ['--map-root-user'], '--net']
@@ -34,11 +37,27 @@ export async function findReach (copy: string, specs: readonly string[], env: Re
   return JSON.parse(readFileSync(join(copy, 'reach.json'), 'utf8')) as Reach
 }
 
+/** Divides tests into runs, the quickest tests first: most faults are found without the slow ones. */
+export function inRuns (tests: readonly TestId[]): TestId[][] {
+  const runs: TestId[][] = []
+  for (const test of tests.toSorted((a, b) => a[2] - b[2])) {
+    const last = runs.at(-1)
+    if (last !== undefined && secondsOf([...last, test]) <= WORK_PER_RUN) last.push(test)
+    else runs.push([test])
+  }
+  return runs
+}
+
+function secondsOf (tests: readonly TestId[]): number {
+  return tests.reduce((sum, [, , seconds]) => sum + seconds, 0)
+}
+
 /** Runs tests until one fails. @param only - the full title of the only one of them that is to run */
 export function findFailure (copy: string, tests: readonly TestId[], env: Record<string, string>, only?: string): Promise<Failure | undefined> {
   writeFileSync(join(copy, 'only.json'), JSON.stringify(tests))
   const specs = new Set(tests.map(([spec]) => spec))
-  return run(copy, [...only === undefined ? [] : ['--fgrep', only], ...specs], { ...env, ONLY_TESTS: 'only.json' }, MOST_WORK)
+  const limit = Math.ceil(START_WORK + 3 * secondsOf(tests))
+  return run(copy, [...only === undefined ? [] : ['--fgrep', only], ...specs], { ...env, ONLY_TESTS: 'only.json' }, limit)
 }
 
 async function run (copy: string, args: readonly string[], env: Record<string, string>, seconds: number): Promise<Failure | undefined> {
