@@ -332,7 +332,7 @@ export class GroupHandle<V> implements Group<V> {
     const setSome = async (): Promise<void> => {
       for (const [key, value] of left) {
         await this.#set(key, value, options, isPaced).catch((err: unknown) => failures.set(key, err))
-        await this.#group.host.round.giveWay(this.#group.clock.now())
+        await this.#group.round.giveWay(this.#group.clock.now())
       }
     }
     const { removals } = this.#group.peers

@@ -5,7 +5,6 @@ import { storeSettings, type Groups } from '../cluster/store-groups.js'
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { Usage } from '../usage/usage.js'
 import { CacheGroup } from '../group/cache-group.js'
-import { Round } from '../group/round.js'
 import { groupSettings, type GroupSettings, type MemoizedFunction } from '../group/settings.js'
 import { HTTP_SERVER_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from '../base/errors.js'
@@ -34,14 +33,12 @@ interface NodeParts extends Pick<NodeContext, 'events' | 'clock' | 'random' | 'l
 }
 
 export class GroupRegistry {
-  readonly #round: Round
   readonly #node: NodeParts
   readonly #warnOnce = deduplicated(warn)
 
   constructor (node: NodeParts) {
     const { settings, groups, cluster: { view } } = node
     this.#node = node
-    this.#round = new Round(node.clock)
     node.events.on('ring', this.#compareSettings).on('groups', this.#onAnnouncement)
     if (settings.store) {
       groups.makeOnDemand(name => this.#create(name, storeSettings(view.ringOf(name).termsElsewhere()), true))
@@ -107,7 +104,6 @@ export class GroupRegistry {
       clock,
       random,
       log,
-      round: this.#round,
       observer: monitor.metrics,
       memory,
       isMemoized: monitor.isMemoized,

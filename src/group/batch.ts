@@ -244,7 +244,7 @@ export class Batch<V> {
       ? values
       : Array.from(values, (value, i) =>
         failures?.has(i) === true ? { status: 'rejected', reason: failures.get(i) } : { status: 'fulfilled', value })
-    this.#resolve(this.#group.host.round.giveWay(now)?.then(() => result) ?? result)
+    this.#resolve(this.#group.round.giveWay(now)?.then(() => result) ?? result)
   }
 
   /** Fails all keys that have no outcome yet, and leaves their flights. */

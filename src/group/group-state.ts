@@ -8,7 +8,7 @@ import { DEFAULT_HEDGE, MAX_ASKED, MAX_STANDSTILL, UNSET_TTL } from '../util/con
 import { CycleDetector } from './cycle-detector.js'
 import { Encoder } from './encoder.js'
 import { Flights, NOTHING, type Flight, type FlightResult } from './flights.js'
-import type { Round } from './round.js'
+import { Round } from './round.js'
 import type { Member } from '../base/types/group.js'
 import type { Observer } from '../base/tracing.js'
 import type { Usage } from '../usage/usage.js'
@@ -33,8 +33,6 @@ interface GroupHost {
   readonly random: () => number
   readonly log: Logger
   readonly usage: Usage
-  /** All groups share it, as they share the event loop. */
-  readonly round: Round
   readonly observer?: Observer | undefined
   /** Whether the group of this name belongs to a memoized function. */
   readonly isMemoized?: (group: string) => boolean
@@ -74,6 +72,7 @@ export class GroupState<V> {
   readonly loads = new Flights((key, since) => this.#mayJoinStrayed(key, since))
   declare readonly transfer: TransferHooks
   readonly cycles: CycleDetector
+  readonly round: Round
   /** See {@link GroupStats}. */
   readonly counts = {
     gets: 0,
@@ -105,6 +104,7 @@ export class GroupState<V> {
     this.clock = host.clock
     this.encoder = new Encoder(name, settings)
     this.cycles = new CycleDetector(name, peers, host)
+    this.round = new Round(host.clock)
     this.memory = new GroupStore({
       ...settings,
       clock: host.clock,

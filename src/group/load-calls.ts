@@ -163,7 +163,7 @@ export class LoadCalls<V> {
 
   /** Calls the loader once, and settles the keys. @returns why the call failed as a whole, if it did */
   async #load (call: LoadCall<V>, keys: string[]): Promise<{ cause: unknown, isThrown: boolean } | undefined> {
-    const { round, clock } = this.#group.host
+    const { round, clock } = this.#group
     const run = new LoadRun(this.#group, keys, call.callers)
     let hasReturned = false
     try {

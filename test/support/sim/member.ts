@@ -2,7 +2,6 @@
 
 import { DEFAULT_FORMAT } from '../../../src/util/constants.js'
 import { CacheGroup } from '../../../src/group/cache-group.js'
-import { Round } from '../../../src/group/round.js'
 import { GroupHandle } from '../../../src/api/group-handle.js'
 import { Membership } from '../../../src/membership/membership.js'
 import { RingCore } from '../../../src/node/ring-core.js'
@@ -83,7 +82,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     .on('ring', () => { network.disturbed() })
     .on('handOver', init.onHandOver)
   const addGroup: Member['addGroup'] = (name, options) => {
-    const host = { cluster: '', clock, random, log, usage: new Usage(), round: new Round(clock) }
+    const host = { cluster: '', clock, random, log, usage: new Usage() }
     const cacheGroup = new CacheGroup(name, groupSettings(options), core.peersOf(name), host)
     groups.set(name, cacheGroup as CacheGroup<unknown>)
     return { cacheGroup, group: new GroupHandle(cacheGroup) }
