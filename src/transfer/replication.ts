@@ -96,7 +96,11 @@ export class Replication {
         continue
       }
       const holder = this.#holder(id)
-      if (keptBy.includes(id)) return
+      if (keptBy.includes(id)) {
+        // only the answer to an offer has the holder's epoch, without which a loss of the replica would go unnoticed
+        if (!this.#sender.epochs.has(id)) this.stored(group, key)
+        return
+      }
       // a holder that has answered lately, or could not while this process was frozen, is at worst busy
       const isBusy = (): boolean =>
         clock.now() < Math.max(network.peer(id).lastContact ?? -Infinity, resync.wokenAt) + REPLICA_PATIENCE

@@ -135,7 +135,10 @@ export class Transfers {
     if (!hasChanged) return
     this.handOver.ringChanged()
     this.#timers.clear()
-    this.#timers.after(HANDED_OVER_TTL, () => { for (const { memory } of groups()) memory.dropDelivered() })
+    this.#timers.after(HANDED_OVER_TTL, () => {
+      // until the new owner has sent its replicas, the delivered values are the only second copies
+      for (const { memory, copies } of groups()) if (copies === 1) memory.dropDelivered()
+    })
     this.#timers.after(TAKE_OVER_WINDOW, () => { for (const group of groups()) group.settle() })
   }
 

@@ -201,6 +201,28 @@ describe('when faults overlap', () => {
     await third.expectCached(moved)
   })
 
+  guarantee('an owner that froze right after its first sets replicates them again when it is back', async world => {
+    const [owner, writer, reader] = await world.cluster(3)
+    await writer.set(world.keys)
+    await world.wait(SETTLED).then(owner.freeze())
+    // until the others have dropped the values that they handed back
+    await world.wait(6 * SETTLED)
+    owner.crash()
+    await world.wait(SETTLED)
+    await reader.expectCached(world.keys)
+  })
+
+  guarantee('no set is lost when a newcomer freezes between taking it over and replicating it', async world => {
+    const [first] = await world.cluster(1)
+    await first.set(world.keys)
+    const newcomer = world.process()
+    newcomer.start(first)
+    await world.wait(2 * MOMENT)
+    newcomer.freeze()
+    await world.wait(SETTLED)
+    await first.expectCached(world.keys)
+  })
+
   guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {
     const [woken, remover, frozen] = await world.cluster(3)
     const { scheduler } = world.network
