@@ -3,11 +3,11 @@
 import { createCache, type Cache } from 'cache-manager'
 import { expect } from 'chai'
 import { Keyv } from 'keyv'
-import { Keyv as Keyv5 } from 'keyv5'
 import { createHook } from 'node:async_hooks'
 import { mock } from 'node:test'
 import { KeyvGroupcache, wrap, type WrapOptions } from '../../src/integrations/keyv/index.js'
 import { setRealTimeout } from '../../src/util/clock.js'
+import { usePackages } from '../support/installed.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
 import { duration, sleep } from '../support/virtual-time.js'
@@ -25,24 +25,33 @@ const TURNS: Readonly<Record<string, (task: () => void) => void>> = {
   }
 }
 
-describe('groupcache/keyv', () => {
+let cluster: VirtualCluster<string>
+let tests = 0
+let runs: number
+
+function useTwoMembers (): void {
   useVirtualTime()
-  let cluster: VirtualCluster<string>
-  let tests = 0
-  let runs: number
   beforeEach(async () => {
     cluster = await sharedCluster<string>('a', 'b')
     tests++
     runs = 0
   })
+}
 
-  const store = (member: string): KeyvGroupcache => new KeyvGroupcache(cluster.member(member), { group: `g${tests}` })
-  const atBoth = <T>(create: (store: KeyvGroupcache) => T): [T, T] => [create(store('a')), create(store('b'))]
-  const make = (): Promise<number> => sleep(1_500).then(() => ++runs)
-  const fail = (): Promise<never> => sleep(50).then(() => { throw new Error(`failure ${++runs}`) })
+const store = (member: string): KeyvGroupcache => new KeyvGroupcache(cluster.member(member), { group: `g${tests}` })
+const atBoth = <T>(create: (store: KeyvGroupcache) => T): [T, T] => [create(store('a')), create(store('b'))]
+const make = (): Promise<number> => sleep(1_500).then(() => ++runs)
+const fail = (): Promise<never> => sleep(50).then(() => { throw new Error(`failure ${++runs}`) })
 
-  for (const [version, Version] of [[5, Keyv5], [6, Keyv]] as Array<[number, typeof Keyv]>) {
+for (const version of [5, 6]) {
+  describe(`${version === 6 ? '[long] ' : ''}groupcache/keyv`, () => {
+    // Keyv 6 asks for Node.js 22, so as a development dependency it would make `npm ci` warn.
+    const installed = version === 6 ? usePackages('keyv@6') : undefined
+    let Version: typeof Keyv
+    before(() => { Version = installed?.require<{ Keyv: typeof Keyv }>('keyv').Keyv ?? Keyv })
+
     describe(`with Keyv ${version}`, () => {
+      useTwoMembers()
       let a: Keyv, b: Keyv
       beforeEach(() => { [a, b] = atBoth(store => new Version({ store, namespace: 'one' })) })
 
@@ -59,7 +68,7 @@ describe('groupcache/keyv', () => {
         const other = new Version({ store: store('a'), namespace: 'other' })
         await Promise.all([a.set('1', 'a'), a.set('2', 'b'), other.set('1', 'kept')])
         const found = []
-        for await (const entry of (b as unknown as Keyv5).iterator!('one')) found.push(String(entry))
+        for await (const entry of b.iterator!('one')) found.push(String(entry))
         expect(found).to.have.members(['1,a', '2,b'])
         await b.clear()
         expect([await a.get('1'), await other.get('1')]).to.deep.equal([undefined, 'kept'])
@@ -135,7 +144,11 @@ describe('groupcache/keyv', () => {
         expect(warning).to.include(version === 5 ? '"one", "other" are all cleared' : 'all use the namespace "other"')
       })
     })
-  }
+  })
+}
+
+describe('groupcache/keyv', () => {
+  useTwoMembers()
 
   it('has() and delete() do not fetch the value', async () => {
     for (const each of atBoth(store => store)) {
@@ -150,7 +163,7 @@ describe('groupcache/keyv', () => {
 
   describe('with cache-manager', () => {
     let a: Cache, b: Cache
-    beforeEach(() => { [a, b] = atBoth(store => createCache({ stores: [new Keyv5({ store })] })) })
+    beforeEach(() => { [a, b] = atBoth(store => createCache({ stores: [new Keyv({ store })] })) })
 
     it('wrap() runs a function once for the cluster, and once more when its value is stale', async () => {
       for (const run of [1, 1, 2]) {
@@ -162,7 +175,7 @@ describe('groupcache/keyv', () => {
 
     for (const [when, schedule] of Object.entries(TURNS)) {
       it(`wrap() behind a store in memory runs once and respects removals, when it is called ${when}`, async () => {
-        const caches = atBoth(store => createCache({ stores: [new Keyv5(), new Keyv5({ store })] }))
+        const caches = atBoth(store => createCache({ stores: [new Keyv(), new Keyv({ store })] }))
         const values = await new Promise(resolve => {
           schedule(() => {
             const removed = caches[0].wrap('removed', () => b.del('removed'))

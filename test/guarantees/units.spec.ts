@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { Keyv } from 'keyv5'
+import { Keyv } from 'keyv'
 import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity } from '../../src/util/units.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
