@@ -492,10 +492,18 @@ export class GroupStore<V> {
     this.#change?.inTouch()
   }
 
-  /** Drops the moving values that their new owners have received, once nobody asks for them here. */
-  dropDelivered (): void {
+  /**
+   * Drops the moving values that their new owners have received, once nobody asks for them here.
+   * @param keptSince - values that have moved since then stay, unless their replicas are here
+   */
+  dropDelivered (keptSince = Infinity): void {
+    const table = this.#table
     this.sweep()
-    this.#clearList(DELIVERED)
+    for (let next = table.oldest(DELIVERED); next >= FIRST_SLOT;) {
+      const slot = next
+      next = table.newer[slot] as number
+      if ((table.lease[slot] as Lease).knownUntil < keptSince || this.hasReplica(table.keyOf(slot))) table.delete(slot)
+    }
   }
 
   /**

@@ -137,7 +137,8 @@ export class Transfers {
     this.#timers.clear()
     this.#timers.after(HANDED_OVER_TTL, () => {
       // until the new owner has sent its replicas, the delivered values are the only second copies
-      for (const { memory, copies } of groups()) if (copies === 1) memory.dropDelivered()
+      const since = clock.now() - TAKE_OVER_WINDOW
+      for (const { memory, copies } of groups()) memory.dropDelivered(copies === 2 ? since : Infinity)
     })
     this.#timers.after(TAKE_OVER_WINDOW, () => { for (const group of groups()) group.settle() })
   }
