@@ -4,12 +4,12 @@
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { ConnectionLostError, PeerUnreachableError } from '../base/errors.js'
 import { CATCH_UP, HEARD, LEGACY_CATCH_UP, type Report } from '../rpc/messages/invalidation.js'
-import { pause, within } from '../util/clock.js'
+import { pause, whenSettled, within } from '../util/clock.js'
 import {
   CATCH_UP_TIMEOUT, LEASE, MAX_MEMBERS, MAX_STANDSTILL, MISSED_MARGIN, REMOVALS_KEPT_FOR, TAKE_OVER_TIMEOUT
 } from '../util/constants.js'
 import { shared } from '../util/limits.js'
-import type { Ticket } from '../rpc/wire/removal.js'
+import { withAge, type Ticket } from '../rpc/wire/removal.js'
 import type { MissedRemovals } from './missed-removals.js'
 import type { Ports } from './ports.js'
 import type { RemovalLog } from './removal-log.js'
@@ -49,6 +49,8 @@ export class CatchUp {
   readonly #initialMembers = new Set<string>()
   /** The peers that this node knew of when it first took over a value; undefined = it has taken over none. */
   #knownAtTakeOver: ReadonlySet<string> | undefined
+  /** See {@link onOwnPosition}. */
+  #positioning: Promise<unknown> | undefined
 
   constructor (ports: Ports, removals: RemovalLog, missed: Pick<MissedRemovals, 'apply'>) {
     this.#ports = ports
@@ -82,6 +84,21 @@ export class CatchUp {
   /** A member has left: it may come back having removed something. */
   onLost (id: string): void {
     this.#caughtUp.delete(id)
+  }
+
+  /**
+   * This node has taken a ring position. It stores no value until the other owners know that, and have reported their
+   * writes, or TAKE_OVER_TIMEOUT has passed. Otherwise:
+   * 1. An owner is declared dead, while sets of one key wait for it here and at B.
+   * 2. This node takes a position, and stores its value. B has not heard of that, and stores its own.
+   * 3. Each hears of the other's set, and drops its value.
+   */
+  onOwnPosition (announced: Promise<void>): void {
+    const { view, clock, isClientOnly } = this.#ports
+    const reported = announced.then(() =>
+      Promise.all(view.others().filter(id => !isClientOnly(id)).map(id => this.pull(id, 0))))
+    const positioning = this.#positioning = within(clock, TAKE_OVER_TIMEOUT, reported, () => {})
+    whenSettled(positioning, () => { if (this.#positioning === positioning) this.#positioning = undefined })
   }
 
   /** This node is about to take over values from another member. */
@@ -124,7 +141,8 @@ export class CatchUp {
     const isJoining = clock.now() < (this.#firstMetAt ?? -Infinity) + JOIN_TIME
     const behind = isJoining ? view.others().filter(id => !isClientOnly(id) && !this.#caughtUp.has(id)) : []
     const asking = this.#inProgress.get(peer)
-    return behind.length === 0 ? asking : Promise.all([asking, this.complete(behind)])
+    if (behind.length === 0 && this.#positioning === undefined) return asking
+    return Promise.all([asking, this.#positioning, this.complete(behind)])
   }
 
   /**
@@ -235,13 +253,15 @@ export class CatchUp {
    */
   async #ask (id: string, elapsed: number, timeout: number): Promise<CaughtUp & { unheard: Ticket[] | 'unknown' }> {
     const { view, clock, isClientOnly } = this.#ports
-    const { missed, forgotten, witnessedFor, isResyncing } = await this.#report(id, elapsed, timeout)
-    const peer = { witnessSince: clock.now() - witnessedFor, isResyncing }
+    const { missed, ages, forgotten, witnessedFor, isResyncing } = await this.#report(id, elapsed, timeout)
+    const now = clock.now()
+    const peer = { witnessSince: now - witnessedFor, isResyncing }
     if (missed === 'all') return { ...peer, isComplete: false, unheard: 'unknown' }
-    if (clock.now() - elapsed - MISSED_MARGIN < this.#startedAt) {
+    if (now - elapsed - MISSED_MARGIN < this.#startedAt) {
       await this.#skipOld(this.#unheard([...forgotten, ...missed.map(({ ticket }) => ticket)]))
     }
-    this.#missed.apply(missed.filter(({ ticket }) => !this.#removals.has(ticket)), id)
+    const aged = missed.map((announced, i) => withAge(announced, ages[i] ?? 0, now))
+    this.#missed.apply(aged.filter(({ ticket }) => !this.#removals.has(ticket)), id)
     // a script's removals go through the owners, which may be slow to notify this node of so many
     const mayBeScript = !view.has(id) || isClientOnly(id)
     // a node that has just joined has nothing to lose yet, but would have after the wait
@@ -259,7 +279,7 @@ export class CatchUp {
       if (!(err instanceof UnsupportedProtocolError)) throw err
       const missed = await peer.call(LEGACY_CATCH_UP, elapsed)
       // only an open stream shows that a member of version 0.2 has not restarted
-      return { missed, forgotten: [], witnessedFor: clock.now() - peer.openSince, isResyncing: false }
+      return { missed, ages: [], forgotten: [], witnessedFor: clock.now() - peer.openSince, isResyncing: false }
     })
     return within(clock, timeout, asking, () => {
       throw new PeerUnreachableError(id, 'it did not say in time what was missed')

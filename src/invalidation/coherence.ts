@@ -3,7 +3,8 @@
 
 import { ConnectionLostError } from '../base/errors.js'
 import {
-  CATCH_UP, EXPIRE, HEARD, INVALIDATE, INVALIDATE_EXPIRED, IS_AWAITED, LEGACY_CATCH_UP, REMOVE, REPLACE, SET, STORE
+  CATCH_UP, EXPIRE, HEARD, INVALIDATE, INVALIDATE_DELAYED, INVALIDATE_EXPIRED, IS_AWAITED, LEGACY_CATCH_UP, REMOVE,
+  REPLACE, SET, STORE
 } from '../rpc/messages/invalidation.js'
 import { pause } from '../util/clock.js'
 import { LEASE, REMOVALS_KEPT_FOR } from '../util/constants.js'
@@ -15,8 +16,8 @@ import { RemovalLog } from './removal-log.js'
 import { Remover } from './remover.js'
 import { Resync } from './resync.js'
 import { SetGate } from './set-gate.js'
+import { ageOf, withAge, type Announced } from '../rpc/wire/removal.js'
 import type { Answerers } from '../rpc/answerers.js'
-import type { Announced } from '../rpc/wire/removal.js'
 import type { Ports } from './ports.js'
 import type { ReadFence } from './read-fence.js'
 
@@ -49,7 +50,7 @@ export class Coherence {
     this.coordinator = new Coordinator(ports, this.log, this.notifier)
     this.missed = new MissedRemovals(ports, this.log, this.notifier, this.coordinator, id => this.resync.mayLack(id))
     this.catchUp = new CatchUp(ports, this.log, this.missed)
-    this.resync = new Resync(ports, this.catchUp)
+    this.resync = new Resync(ports, this.catchUp, () => { this.coordinator.onWoken() })
     this.fence = this.resync.fence
     this.sets = new SetGate(ports, this)
     this.remover = new Remover(ports, this)
@@ -68,6 +69,7 @@ export class Coherence {
   /** Registers the handlers of removals, sets and catch-ups. */
   handleRequests (answerers: Answerers): void {
     const { coordinator, sets, log } = this
+    const { clock } = this.#ports
     for (const kind of [REMOVE, EXPIRE]) {
       answerers.on(kind, (peer, request, stream) =>
         this.#unlessAbandoned(peer, request, stream, () => sets.remove(peer, request, request.hop)))
@@ -77,6 +79,10 @@ export class Coherence {
         this.#unlessAbandoned(peer, announced, stream, () => coordinator.onNotified(peer, announced)))
     }
     answerers
+      .on(INVALIDATE_DELAYED, (peer, delayed, stream) => {
+        const announced = withAge(delayed, delayed.age, clock.now())
+        return this.#unlessAbandoned(peer, announced, stream, () => coordinator.onNotified(peer, announced))
+      })
       .on(SET, (peer, setting) => sets.set(peer, setting, 'all'))
       .on(STORE, async (peer, setting) => { await sets.set(peer, setting, 'owner') })
       .on(REPLACE, (peer, setting, stream) => {
@@ -85,7 +91,11 @@ export class Coherence {
       })
       .on(IS_AWAITED, (_peer, ticket) => sets.isAwaited(ticket))
       .on(HEARD, (_peer, { tickets, ago }) => tickets.filter(ticket => log.hadHeard(ticket, ago)))
-      .on(CATCH_UP, (_peer, elapsed) => ({ ...log.missedIn(elapsed), ...this.resync.knowledge() }))
+      .on(CATCH_UP, (_peer, elapsed) => {
+        const report = { ...log.missedIn(elapsed), ...this.resync.knowledge() }
+        const now = clock.now()
+        return { ...report, ages: report.missed === 'all' ? [] : report.missed.map(missed => ageOf(missed, now)) }
+      })
       .on(LEGACY_CATCH_UP, (_peer, elapsed) => {
         const { missed, forgotten } = log.missedIn(elapsed)
         return forgotten.length > 0 ? 'all' : missed

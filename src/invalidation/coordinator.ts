@@ -21,7 +21,7 @@ import {
   EVERY_GROUP, concerns, type Announced, type Hop, type Removal, type NewValue, type Ticket
 } from '../rpc/wire/removal.js'
 import { INVALIDATION_TIMEOUT, LEASE } from '../util/constants.js'
-import { NO_DIGEST, digestOf, type Notifier, type Substitute } from './notifier.js'
+import { NO_DIGEST, digestOf, unlessDelayed, type Notifier, type Substitute } from './notifier.js'
 import type { Part, RemovalLog } from './removal-log.js'
 import type { InvalidatedGroup, Ports } from './ports.js'
 
@@ -69,6 +69,18 @@ export class Coordinator {
     for (const { announced } of this.#inProgress.values()) this.#removals.touch(announced)
   }
 
+  /**
+   * This process was frozen. The others are told how old its removals in progress are. Otherwise:
+   * 1. It stores the value of a set, and freezes before the notifications leave.
+   * 2. It is declared dead, and the key is set at the next owner.
+   * 3. It wakes. Each of the two hears of the other's set, and drops its value.
+   */
+  onWoken (): void {
+    for (const { announced } of this.#inProgress.values()) {
+      announced.begunBy ??= this.#removals.heardAt(announced.ticket)
+    }
+  }
+
   /** A member has joined: the others may not have heard of it yet. */
   onJoin (id: string): void {
     this.#pruneNewcomers()
@@ -100,9 +112,12 @@ export class Coordinator {
    *
    * @param wait - 'owner' = resolve once the value and its replica are stored. The caller follows up with a removal
    * under the same ticket, and learns the outcome from that
+   * @param isAwaited - see {@link InvalidatedGroup.store}
    * @throws GroupNotFoundError
    */
-  async set ({ ticket, newValue, hop }: Setting, wait: 'all' | 'owner'): Promise<number> {
+  async set (
+    { ticket, newValue, hop }: Setting, wait: 'all' | 'owner', isAwaited?: () => Promise<boolean>
+  ): Promise<number> {
     const { view, network, groups, ownedLately } = this.#ports
     const { group: name, key } = newValue
     const announced = { ticket, removal: removalOf(newValue) }
@@ -128,7 +143,7 @@ export class Coordinator {
       this.#removals.touch(announced)
       group.invalidate(announced.removal)
     } else this.apply(announced)
-    group.store(newValue)
+    group.store(newValue, isAwaited)
     this.#removals.setPart(ticket, 'stored')
     if (wait === 'all') return this.#track(announced, this.#spread(group, announced, newValue))
     void this.#track(announced, this.#notifyAll(announced))
@@ -151,7 +166,8 @@ export class Coordinator {
       newValue.bytes.length <= MAX_REPLACED_BYTES && (backups.includes(id) || !view.has(id))
     const keptBy: string[] = []
     const digest = await this.#notifyAll(announced, undefined, id => getsValue(id)
-      ? network.peer(id).call(REPLACE, setting).then(isKept => { if (isKept) keptBy.push(id) })
+      ? network.peer(id).call(REPLACE, setting, unlessDelayed(announced))
+        .then(isKept => { if (isKept) keptBy.push(id) })
       : undefined)
     await group.transfer.replicated(newValue.key, keptBy)
     return digest
@@ -205,7 +221,7 @@ export class Coordinator {
   apply (announced: Announced, part?: Part, notifiesHolders = true): void {
     this.#removals.add(announced, part)
     endUnnotifiedStreams(this.#ports, notifiesHolders)
-    this.invalidate(announced.removal)
+    this.invalidate(announced.removal, announced.begunBy)
   }
 
   /**
@@ -234,8 +250,8 @@ export class Coordinator {
   }
 
   /** Drops what this member holds of the removed values. It neither logs the removal nor notifies anybody. */
-  invalidate (removal: Removal): void {
-    for (const group of this.groupsOf(removal)) group.invalidate(removal)
+  invalidate (removal: Removal, begunBy?: number): void {
+    for (const group of this.groupsOf(removal)) group.invalidate(removal, begunBy)
   }
 
   /** This node's groups that a removal concerns. */

@@ -53,14 +53,17 @@ export interface Backups {
 
 /** A group's part in removals. */
 export interface InvalidatedGroup {
-  /** Drops the removed values, and detaches their loads in progress. */
-  invalidate (removal: Removal): void
+  /** Drops the removed values, and detaches their loads in progress. See {@link Announced.begunBy}. */
+  invalidate (removal: Removal, begunBy?: number): void
   /** Drops only copies from other members. This member's own values stay, because they are newer than the removal. */
   invalidateCopies (removal: Removal): void
   /** Whether the group has given values to other members, which may therefore have copies. */
   readonly hasAnswered: boolean
-  /** Stores the new value of a set. `bytes` may be a view of a larger buffer. */
-  store (newValue: NewValue): void
+  /**
+   * Stores the new value of a set. `bytes` may be a view of a larger buffer.
+   * @param isAwaited - called afterwards. If the caller still waits, delayed removals that began before spare the value
+   */
+  store (newValue: NewValue, isAwaited?: () => Promise<boolean>): void
   /** Whether loaders or claims make the group's values, which may therefore be built from those of other groups. */
   readonly isBuilt: boolean
   /** Finds out whether the owner of a key on this member's ring has the group at all. */

@@ -145,9 +145,13 @@ export class RemovalLog {
     return APPLIED.includes(this.partOf(ticket))
   }
 
+  heardAt (ticket: Ticket): number | undefined {
+    return this.#read(ticket, TIME)
+  }
+
   /** Whether this member had heard of a removal `ago` milliseconds ago. */
   hadHeard (ticket: Ticket, ago: number): boolean {
-    return (this.#read(ticket, TIME) ?? Infinity) <= this.#clock.now() - ago
+    return (this.heardAt(ticket) ?? Infinity) <= this.#clock.now() - ago
   }
 
   /** See {@link setDigest}. */
@@ -265,7 +269,7 @@ export class RemovalLog {
   all (): { removals: readonly Announced[], removedAgo: readonly number[], completeFor: number } {
     const now = this.#clock.now()
     return {
-      removals: this.#entries.map(({ announced }) => announced),
+      removals: this.#entries.map(({ announced: { ticket, removal } }) => ({ ticket, removal })),
       removedAgo: this.#entries.map(({ at }) => Math.floor(now - at)),
       completeFor: now - this.#droppedUntil
     }

@@ -51,13 +51,16 @@ export class Resync {
   /** Milliseconds that the last freeze took. */
   #frozenFor = 0
 
-  constructor (ports: Ports, catchUp: CatchUp) {
+  constructor (ports: Ports, catchUp: CatchUp, onWoken: () => void) {
     this.#ports = ports
     this.#catchUp = catchUp
     this.fence = new ReadFence({
       clock: ports.clock,
       onLapse: () => { for (const group of ports.groups.values()) group.detachAll() },
-      catchUp: elapsed => this.#afterFreeze(elapsed)
+      catchUp: elapsed => {
+        onWoken()
+        return this.#afterFreeze(elapsed)
+      }
     })
   }
 

@@ -6,7 +6,7 @@
 
 import { IS_AWAITED, type Setting } from '../rpc/messages/invalidation.js'
 import { whenSettled } from '../util/clock.js'
-import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
+import { INVALIDATION_TIMEOUT, MAX_STANDSTILL, REMOVALS_KEPT_FOR } from '../util/constants.js'
 import { removalOf, type Coordinator } from './coordinator.js'
 import { NO_DIGEST } from './notifier.js'
 import type { Announced, Hop, Ticket } from '../rpc/wire/removal.js'
@@ -32,10 +32,20 @@ export class SetGate {
   readonly #open = new Map<Ticket, IsAwaited>()
   /** For each sender with a write that is held back: resolves when its last write begins. */
   readonly #turns = new Map<string, Promise<unknown>>()
+  /** See {@link onSilentOwner}. */
+  #datesUntil = -Infinity
 
   constructor (ports: Ports, parts: SetParts) {
     this.#ports = ports
     this.#parts = parts
+  }
+
+  /**
+   * An owner was declared dead, but may wake and announce old writes. For a while, this member dates the values of
+   * sets, so that those writes spare them.
+   */
+  onSilentOwner (): void {
+    this.#datesUntil = this.#ports.clock.now() + REMOVALS_KEPT_FOR
   }
 
   /** Whether the caller of a set that this member has sent still waits for it. */
@@ -60,7 +70,9 @@ export class SetGate {
     const arrivedAt = clock.now()
     const catchingUp = fence.isOpen(arrivedAt) ? catchUp.beforeValuesOf(from) : fence.resync()
     const isAwaited: IsAwaited = () => this.#ask(from, ticket)
-    const run = (): Promise<number> => coordinator.set(setting, wait)
+    // without an answer, the value is only left undated
+    const run = (): Promise<number> => coordinator.set(setting, wait,
+      arrivedAt < this.#datesUntil ? () => this.#ask(from, ticket).catch(() => false) : undefined)
     // only a member that does not own the key forwards the set, and is asked about it
     const store = (): Promise<number> =>
       view.ringOf(group).owner(key) === view.self ? run() : this.sending(ticket, isAwaited, run)

@@ -89,7 +89,7 @@ export class RingCore {
       isPredecessor: id => this.succession.isPredecessor(id),
       hasLeft: id => !view.has(id) && !roster.isExcluded(id)
     }, groups)
-    this.succession = new Succession(context)
+    this.succession = new Succession(context, announced => { this.coherence.catchUp.onOwnPosition(announced) })
     this.names = new NameCheck(context)
     this.#ring = view.ring
 
@@ -185,7 +185,9 @@ export class RingCore {
       this.coherence.onJoin(id)
       this.transfers.onJoin(id)
     } else {
-      const reason = kind === 'fail' && !hasEnded
+      const isSilent = kind === 'fail' && !hasEnded
+      if (isSilent && member.weight > 0) this.coherence.sets.onSilentOwner()
+      const reason = isSilent
         ? new PeerUnreachableError(id, 'it was declared dead')
         : new ConnectionLostError('it left the ring')
       if (hasEnded) peer.ended(reason)

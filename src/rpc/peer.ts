@@ -27,7 +27,8 @@ const CLOSING_TIME = 200
 /** The network between a peer and this node loses large packets, and the message would need them. */
 export class LargePacketsLostError extends PeerUnreachableError {}
 
-interface CallOptions {
+export interface CallOptions {
+  isOutdated?: PendingRequest['isOutdated']
   /** Milliseconds after which the request rejects with AbortError. @default for as long as the peer is there */
   timeout?: number | undefined
   /** Asks the peer even if it is marked unreachable. @default as the kind of request says */
@@ -165,6 +166,7 @@ export class Peer {
   ): Promise<Answer> {
     const call = new Call(message, question)
     call.reachesGivenUp = options?.evenIfGivenUp ?? message.reachesGivenUp ?? false
+    call.isOutdated = options?.isOutdated
     if (options?.timeout !== undefined) this.#failAfter(options.timeout, call, call.answer)
     this.#send(call)
     return call.answer
@@ -216,7 +218,8 @@ export class Peer {
 
   #sendOn (requester: Requester, request: PendingRequest): void {
     if (this.isLegacy) request.downgrade()
-    requester.send(request)
+    if (request.isOutdated?.() === true) request.reject(new AbortError('the request is outdated'))
+    else requester.send(request)
   }
 
   async #sendWhenAble (request: PendingRequest): Promise<void> {

@@ -27,6 +27,8 @@ export abstract class PendingRequest {
   hasFailed = false
   /** It has lost a stream before, or is not to be sent again for another reason. */
   isLastTry = false
+  /** Asked each time that the request is about to be sent; true = it fails instead. */
+  declare isOutdated?: (() => boolean) | undefined
   /** Called in place of {@link fail} when a stream gives no answer: it may send the request again. */
   onUnanswered: ((request: PendingRequest, err: Error) => void) | undefined
   /** The limits that apply to it, and its name in metrics. */

@@ -119,6 +119,8 @@ export class EntryTable<V> {
   reads = new Uint8Array(FIRST_SLOTS)
   /** 1 = another member has received the value; see snapshot.ts. */
   isSent = new Uint8Array(FIRST_SLOTS)
+  /** 1 = a set stored the value here, and had not resolved at {@link loadedAt}. */
+  isDated = new Uint8Array(FIRST_SLOTS)
   // columns on the heap, each only as long as needed for the slots that have a value there
   readonly lease = heapColumn<Lease>()
   readonly tags = heapColumn<readonly string[]>()
@@ -275,7 +277,8 @@ export class EntryTable<V> {
     this.serial[slot] = (this.serial[slot] as number) + 1 & SERIAL_MASK
     this.usedAt[slot] = ++this.#node.time
     this.epoch[slot] = this.ringEpoch
-    this.popularUntil[slot] = this.uses[slot] = this.chances[slot] = this.reads[slot] = this.isSent[slot] = 0
+    this.popularUntil[slot] = this.uses[slot] = this.chances[slot] = this.reads[slot] = 0
+    this.isSent[slot] = this.isDated[slot] = 0
     this.#chain(slot)
     this.move(slot, list, lease)
     if (tags.length > 0) {

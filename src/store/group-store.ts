@@ -432,8 +432,17 @@ export class GroupStore<V> {
 
   // ---- removing ----
 
-  /** Applies a removal to the entries of every role, or only to copies. */
-  invalidate (removal: Invalidation, onlyCopies = false): void {
+  /** See {@link EntryTable.isDated}. @param id - what {@link put} has returned */
+  markDated (id: number): void {
+    const slot = this.#table.slotOf(id)
+    if (slot !== NONE) this.#table.isDated[slot] = 1
+  }
+
+  /**
+   * Applies a removal to the entries of every role, or only to copies.
+   * @param begunBy - a removal of keys spares the dated values that were stored after this time
+   */
+  invalidate (removal: Invalidation, onlyCopies = false, begunBy = Infinity): void {
     const table = this.#table
     if (removal.kind === 'all') {
       if (onlyCopies) this.#clearList(COPY)
@@ -445,7 +454,9 @@ export class GroupStore<V> {
     } else {
       for (const key of removal.keys) {
         const hash = hash32(key)
-        this.#drop(this.#slotOf(key, false, hash), onlyCopies, removal.isExpiry)
+        const slot = this.#slotOf(key, false, hash)
+        const isNewer = table.isDated[slot] === 1 && (table.loadedAt[slot] as number) > begunBy
+        if (!isNewer) this.#drop(slot, onlyCopies, removal.isExpiry)
         this.#drop(table.find(hash, true, key), onlyCopies, removal.isExpiry)
       }
     }

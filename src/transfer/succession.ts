@@ -44,6 +44,7 @@ const MAX_ASKED = 32
 
 export class Succession {
   readonly #node: SuccessionContext
+  readonly #onOwnPosition: (announced: Promise<void>) => void
   /** 'alone': this node has met nobody yet. 'leaves': it is about to stop, and takes no position any more. */
   #state: 'alone' | 'waits' | 'positioned' | 'leaves' = 'positioned'
   #position: RingPosition
@@ -59,7 +60,9 @@ export class Succession {
   #predecessor: string | undefined
   #timer: Timer | undefined
 
-  constructor (node: SuccessionContext) {
+  /** @param onOwnPosition - gets a promise that resolves when the others have been told of the position */
+  constructor (node: SuccessionContext, onOwnPosition: (announced: Promise<void>) => void) {
+    this.#onOwnPosition = onOwnPosition
     this.#node = node
     this.#position = node.self
   }
@@ -230,7 +233,7 @@ export class Succession {
     // the predecessor may join again, and then its replicas follow the usual placement
     if (this.#predecessor !== undefined && !view.has(this.#predecessor)) this.#predecessor = undefined
     if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && view.ownerCount === 0))) {
-      void this.#take(this.#node.self)
+      this.#onOwnPosition(this.#take(this.#node.self))
     } else if (this.#state === 'positioned' && this.#timer === undefined && !this.#isOnRing) {
       // a process that had this position is there again
       this.#takeOwnAfter(HANDED_OVER)
@@ -258,7 +261,7 @@ export class Succession {
     this.#stopTimer()
     this.#timer = this.#node.clock.setTimeout(() => {
       this.#timer = undefined
-      if (this.#state === 'waits' || !this.#isOnRing) void this.#take(this.#node.self)
+      if (this.#state === 'waits' || !this.#isOnRing) this.#onOwnPosition(this.#take(this.#node.self))
     }, ms)
   }
 

@@ -4,8 +4,9 @@ import { expect } from 'chai'
 import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
 import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
 
-function guarantee (title: string, script: Scenario['script']): void {
-  it(title, () => expectOutcome({ guardsAgainst: 'stale read', options: { copies: 2 }, script }, 1, 'no violation'))
+function guarantee (title: string, script: Scenario['script'], settings?: Partial<Scenario>): void {
+  const scenario: Scenario = { guardsAgainst: 'stale read', options: { copies: 2 }, script, ...settings }
+  it(title, () => expectOutcome(scenario, 1, 'no violation'))
 }
 
 describe('when faults overlap', () => {
@@ -222,6 +223,57 @@ describe('when faults overlap', () => {
     await world.wait(SETTLED)
     await first.expectCached(world.keys)
   })
+
+  for (const write of ['set', 'remove'] as const) {
+    guarantee(`a ${write} that its owner announces only after a freeze spares the sets of that time`, async world => {
+      const [owner, writer, reader] = await world.cluster(3)
+      const keys = owner.ownKeys
+      const repair = world.cut(owner, writer, reader)
+      const delayed = owner[write](keys)
+      const wake = await world.wait(1).then(() => owner.freeze())
+      await writer.set(keys)
+      repair()
+      wake()
+      await delayed
+      await world.wait(SETTLED)
+      await reader.expectCached(keys)
+    })
+  }
+
+  guarantee('a removal that a freeze has delayed drops the sets from before it', async world => {
+    const [owner, writer, reader] = await world.cluster(3)
+    const keys = owner.ownKeys
+    const repair = world.cut(owner, writer, reader)
+    await writer.set(keys)
+    const delayed = owner.remove(keys)
+    await world.wait(SETTLED).then(owner.freeze())
+    repair()
+    await delayed
+    await world.until(() => writer.sees(owner) && reader.sees(owner))
+    await world.wait(SETTLED)
+    await reader.expectCurrent(keys)
+  })
+
+  guarantee('concurrent sets leave a value when a death makes a waiting newcomer an owner', async world => {
+    const [owner, other] = await world.cluster(2)
+    const newcomer = world.process()
+    newcomer.start(owner, other)
+    await world.wait(SETTLED)
+    const keys = owner.ownKeys
+    owner.freeze()
+    // the newcomer is to hear of the death last
+    const wake = await world.wait(4_000).then(() => newcomer.freeze())
+    await world.until(() => !other.sees(owner))
+    const release = world.hold(newcomer, other)
+    wake()
+    await world.until(() => !newcomer.sees(owner))
+    expect(other.ownKeys, 'both take themselves for the owner').to.include.members(newcomer.ownKeys)
+    const sets = [other.set(keys), newcomer.set(keys)]
+    await world.wait(MOMENT).then(release)
+    await Promise.all(sets)
+    await other.get(keys)
+    expect(keys.filter(key => world.database.loadsOf(key) > 0)).to.deep.equal([])
+  }, { isUnnamed: true })
 
   guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {
     const [woken, remover, frozen] = await world.cluster(3)

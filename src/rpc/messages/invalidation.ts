@@ -71,6 +71,15 @@ export const INVALIDATE: Message<Announced, void> = {
   subject: ({ removal: { group } }) => ({ group })
 }
 
+/** An {@link INVALIDATE} for a removal that a freeze has delayed; see {@link ageOf}. */
+export const INVALIDATE_DELAYED: Message<Announced & { readonly age: number }, void> = {
+  ...INVALIDATE,
+  type: 59,
+  write: (fields, delayed) => INVALIDATE.write(fields.f64(delayed.age), delayed),
+  read: fields => ({ age: whole.read(fields), ...readAnnounced(fields) }),
+  isSince14: true
+}
+
 /** An {@link INVALIDATE} that brings the new value of a set. The answer says whether the member has kept the value. */
 export const REPLACE: Message<Setting, boolean> = {
   ...SET,
@@ -175,6 +184,8 @@ export const LEGACY_CATCH_UP: Message<number, Announced[] | 'all'> = {
 export interface Report {
   /** 'all' = the member does not even remember the tickets of all removals of that time. */
   readonly missed: Announced[] | 'all'
+  /** The {@link ageOf age} of each of them. */
+  readonly ages: readonly number[]
   /** The removals of that time of which it remembers only the ticket. */
   readonly forgotten: readonly Ticket[]
   /** For how many milliseconds it has been a witness: it has run, and has not lost track of the removals. */
@@ -188,7 +199,9 @@ export const CATCH_UP: Message<number, Report> = {
   ...LEGACY_CATCH_UP,
   type: 57,
   answer: answer({
-    ...struct<Report>({ missed: MISSED, forgotten: numbers, witnessedFor: whole, isResyncing: oneOf([false, true]) }),
+    ...struct<Report>({
+      missed: MISSED, ages: numbers, forgotten: numbers, witnessedFor: whole, isResyncing: oneOf([false, true])
+    }),
     maxBytes: 2 * MAX_MISSED_BYTES
   }),
   isSince14: true

@@ -50,6 +50,8 @@ export interface Scenario {
   options?: GroupOptions<Versioned>
   /** @default 'load' */
   makers?: Makers
+  /** Whether newcomers wait for the position of a member that stops. @default false */
+  isUnnamed?: boolean
   /** @default 'lan' */
   timing?: TimingPreset
   /** Callers read through so many further groups, each of which loads from the one before. @default 0 */
@@ -376,7 +378,7 @@ export class Process {
   }
 
   #newNode (): SimNode {
-    const { network, database, trace, scenario: { makers = 'load', timing = 'lan' } } = this.#world
+    const { network, database, trace, scenario: { makers = 'load', timing = 'lan', isUnnamed = false } } = this.#world
     const { isClient, options } = this.#settings
     const node = new SimNode({
       network,
@@ -385,6 +387,7 @@ export class Process {
       origin: database,
       options: isClient ? { ...options, hot: false } : options,
       isClient,
+      isUnnamed,
       makers,
       rpcTimeout: 10_000,
       timing: TIMINGS[timing],

@@ -147,10 +147,10 @@ export class SimNode implements Host {
     const { cacheGroup, group } = member.addGroup('g', groupOptions)
     this.cacheGroup = cacheGroup
     this.group = group
-    cacheGroup.invalidate = removal => {
+    cacheGroup.invalidate = (removal, begunBy) => {
       for (const key of removal.kind === 'keys' ? removal.keys : ['']) this.#invalidatedAt.set(key, network.scheduler.now)
       // as it is now: a mutation may have taken its place
-      CacheGroup.prototype.invalidate.call(cacheGroup, removal)
+      CacheGroup.prototype.invalidate.call(cacheGroup, removal, begunBy)
     }
   }
 

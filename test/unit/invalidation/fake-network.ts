@@ -85,7 +85,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
         return this.onNotify(id)
       case 'catch_up':
         this.done.push(`catch-up ${id} ${question as number}`)
-        return { missed: await this.onCatchUp(id), forgotten: [], witnessedFor: Infinity, isResyncing: false }
+        return { missed: await this.onCatchUp(id), ages: [], forgotten: [], witnessedFor: Infinity, isResyncing: false }
       case 'is_awaited': return true
       case 'remove':
       case 'set': {

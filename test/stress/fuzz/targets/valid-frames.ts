@@ -110,6 +110,7 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
       ...(random.chance(0.5) ? { news: { door: random.text(8), events: [{ kind: random.pick(['join', 'leave', 'fail', 'dismiss'] as const), name: random.text(8), id: random.text(8), ago: random.u32() }], missing: [], holdings: [{ name: random.text(8), largest: [{ key: random.text(8), bytes: random.u32() }], beginnings: [], slow: [] }] } } : {})
     })
   },
+  INVALIDATE_DELAYED: { question: random => ({ age: random.u32(), ...announced(random) }), answer: () => {} },
   REPLACE: { question: aSet, answer: random => random.chance(0.5) },
   IS_AWAITED: { question: aTicket, answer: random => random.chance(0.5) },
   HEARD: { question: random => ({ ago: random.u32(), tickets: [aTicket(random)] }), answer: random => [aTicket(random)] },
@@ -117,6 +118,7 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     question: random => random.u32(),
     answer: random => ({
       missed: random.chance(0.3) ? 'all' : random.list(5, () => announced(random)),
+      ages: random.list(5, () => random.u32()),
       forgotten: random.list(3, () => aTicket(random)),
       witnessedFor: random.u32(),
       isResyncing: random.chance(0.5)
