@@ -147,7 +147,7 @@ export class Coherence {
   /** @param lost - the member that left, if nothing else has changed */
   onRingChange (lost?: string): void {
     this.notifier.onRingChange(lost)
-    this.coordinator.onRingChange()
+    this.coordinator.touchInProgress()
   }
 
   onJoin (id: string): void {

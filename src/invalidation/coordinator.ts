@@ -60,12 +60,12 @@ export class Coordinator {
   }
 
   /**
-   * Logs the removals in progress as later than the ring change. Otherwise:
+   * Logs the removals in progress as active now. Without that at a change of the ring:
    * 1. This member invalidates a key.
    * 2. It becomes the key's owner, and takes the value over from the previous owner.
    * 3. Only then does the previous owner invalidate it. The removed value stays here.
    */
-  onRingChange (): void {
+  touchInProgress (): void {
     for (const { announced } of this.#inProgress.values()) this.#removals.touch(announced)
   }
 
@@ -74,10 +74,18 @@ export class Coordinator {
    * 1. It stores the value of a set, and freezes before the notifications leave.
    * 2. It is declared dead, and the key is set at the next owner.
    * 3. It wakes. Each of the two hears of the other's set, and drops its value.
+   *
+   * A removal gets no age if it began during another write of its key. That may be a set which is retried at the next
+   * owner: it would be the older write here, and the newer one there.
    */
   onWoken (): void {
-    for (const { announced } of this.#inProgress.values()) {
-      announced.begunBy ??= this.#removals.heardAt(announced.ticket)
+    const log = this.#removals
+    this.touchInProgress()
+    for (const [ticket, { announced, announced: { removal } }] of this.#inProgress) {
+      const at = log.heardAt(ticket)
+      if (at === undefined || removal.kind !== 'keys') continue
+      const isNotEarlier = (other: Ticket): boolean => other === ticket || (log.heardAt(other) ?? at) > at
+      if (removal.keys.every(key => log.isCurrent(removal.group, key, [], at, isNotEarlier))) announced.begunBy ??= at
     }
   }
 
@@ -112,7 +120,7 @@ export class Coordinator {
    *
    * @param wait - 'owner' = resolve once the value and its replica are stored. The caller follows up with a removal
    * under the same ticket, and learns the outcome from that
-   * @param isAwaited - see {@link InvalidatedGroup.store}
+   * @param isAwaited - asked once the value is stored; true = the value is dated. Never rejects
    * @throws GroupNotFoundError
    */
   async set (
@@ -136,6 +144,7 @@ export class Coordinator {
       group.doubtOwner(key)
       throw new Error('the key has just got another owner')
     }
+    const isRepeated = this.#removals.has(ticket)
     if (this.#removals.isApplied(ticket)) {
       // 1. The owner notifies this member, and dies.
       // 2. This member begins to load the key.
@@ -143,11 +152,15 @@ export class Coordinator {
       this.#removals.touch(announced)
       group.invalidate(announced.removal)
     } else this.apply(announced)
-    group.store(newValue, isAwaited)
+    const id = group.store(newValue)
     this.#removals.setPart(ticket, 'stored')
+    // an earlier owner has stored the value of a repeated set, and may have replaced it since
+    const dating = isRepeated ? undefined : isAwaited?.().then(waits => { if (waits) group.memory.markDated(id) })
     if (wait === 'all') return this.#track(announced, this.#spread(group, announced, newValue))
     void this.#track(announced, this.#notifyAll(announced))
     await group.transfer.replicated(key, [])
+    // the answer would end the caller's wait
+    await dating
     return NO_DIGEST
   }
 

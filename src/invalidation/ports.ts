@@ -61,9 +61,10 @@ export interface InvalidatedGroup {
   readonly hasAnswered: boolean
   /**
    * Stores the new value of a set. `bytes` may be a view of a larger buffer.
-   * @param isAwaited - called afterwards. If the caller still waits, delayed removals that began before spare the value
+   * @returns the id of its entry; 0 = it is not stored as this member's own
    */
-  store (newValue: NewValue, isAwaited?: () => Promise<boolean>): void
+  store (newValue: NewValue): number
+  readonly memory: { markDated (id: number): void }
   /** Whether loaders or claims make the group's values, which may therefore be built from those of other groups. */
   readonly isBuilt: boolean
   /** Finds out whether the owner of a key on this member's ring has the group at all. */

@@ -70,7 +70,7 @@ export class SetGate {
     const arrivedAt = clock.now()
     const catchingUp = fence.isOpen(arrivedAt) ? catchUp.beforeValuesOf(from) : fence.resync()
     const isAwaited: IsAwaited = () => this.#ask(from, ticket)
-    // without an answer, the value is only left undated
+    // the value stays undated without an answer, and if its sender runs version 0.2
     const run = (): Promise<number> => coordinator.set(setting, wait,
       arrivedAt < this.#datesUntil ? () => this.#ask(from, ticket).catch(() => false) : undefined)
     // only a member that does not own the key forwards the set, and is asked about it

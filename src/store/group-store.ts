@@ -456,7 +456,8 @@ export class GroupStore<V> {
         const hash = hash32(key)
         const slot = this.#slotOf(key, false, hash)
         const isNewer = table.isDated[slot] === 1 && (table.loadedAt[slot] as number) > begunBy
-        if (!isNewer) this.#drop(slot, onlyCopies, removal.isExpiry)
+        // the new owner of a delivered value has no date, and drops it
+        if (!isNewer || table.list[slot] === DELIVERED) this.#drop(slot, onlyCopies, removal.isExpiry)
         this.#drop(table.find(hash, true, key), onlyCopies, removal.isExpiry)
       }
     }

@@ -254,6 +254,24 @@ describe('when faults overlap', () => {
     await reader.expectCurrent(keys)
   })
 
+  for (const isHeard of [true, false]) {
+    guarantee(`a retried set stays behind a delayed removal, if ${isHeard ? 'others' : 'none'} heard of it`, async world => {
+      const [owner, writer, reader] = await world.cluster(3)
+      const keys = owner.ownKeys
+      await writer.set(keys)
+      const releases = [writer, ...isHeard ? [] : [reader]].map(other => world.hold(owner, other))
+      const set = writer.set(keys)
+      await world.wait(MOMENT)
+      await owner.expectCached(keys)
+      releases.push(world.hold(owner, reader))
+      const removal = owner.remove(keys)
+      await world.wait(SETTLED).then(owner.freeze())
+      for (const release of releases) release()
+      await Promise.all([set, removal, world.wait(SETTLED)])
+      await reader.expectCurrent(keys)
+    })
+  }
+
   guarantee('concurrent sets leave a value when a death makes a waiting newcomer an owner', async world => {
     const [owner, other] = await world.cluster(2)
     const newcomer = world.process()

@@ -121,7 +121,8 @@ export class FakeGroup implements InvalidatedGroup {
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
   doubtOwner (): void {}
-  store ({ key }: NewValue): void { this.done.push(`store ${key}`) }
+  store ({ key }: NewValue): number { return this.done.push(`store ${key}`) }
+  readonly memory = { markDated: () => {} }
   detachAll (): void { this.done.push('detach all') }
 }
 
