@@ -86,7 +86,7 @@ export class GetServer<V> {
       }, { asker: request.peer, isCachedOnly: cachedOnly, isHedge: isRacing || request.ask.endsWith('hedged') })
     }
     const owner = this.#ownerToAsk(key, request.peer)
-    if (!request.ask.endsWith('get') || owner === undefined) {
+    if (owner === undefined || !request.ask.endsWith('get')) {
       load()
       return
     }

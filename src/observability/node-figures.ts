@@ -156,7 +156,8 @@ export class NodeFigures {
     return this.#cached.map(group => {
       const figures = figuresOf(group)
       const recent = this.#recent.get(group) ?? new Recent(this.#sampledAt)
-      const report = { ...figures, ...recent.until(now, figures) }
+      // with a leading spread, V8 would make new hidden classes for each sample
+      const report = Object.assign(figures, recent.until(now, figures))
       this.#recent.set(group, recent)
       if (isSample) recent.add(now, figures)
       return report

@@ -88,7 +88,7 @@ export class StallDetector {
       return
     }
     const now = this.#clock.now()
-    const witnesses = this.#peer.witnesses()
+    const witnesses = now - this.#peer.answeredAt() < interval ? [] : this.#peer.witnesses()
     const silent = witnesses.filter(witness => now - (witness.#pingedAt ?? now) >= 2 * interval)
     // If most members are slow, their machines are saturated, and hedging would pass the load on to the source. In this
     // majority, the silent peer and this process cancel each other out.
