@@ -83,7 +83,7 @@ export class Coordinator {
     this.touchInProgress()
     for (const [ticket, { announced, announced: { removal } }] of this.#inProgress) {
       const at = log.heardAt(ticket)
-      if (at === undefined || removal.kind !== 'keys') continue
+      if (at === undefined || removal.kind !== 'keys' || removal.isExpiry === true) continue
       const isNotEarlier = (other: Ticket): boolean => other === ticket || (log.heardAt(other) ?? at) > at
       if (removal.keys.every(key => log.isCurrent(removal.group, key, [], at, isNotEarlier))) announced.begunBy ??= at
     }

@@ -89,10 +89,12 @@ export class Notifier {
       if (state === 'over') return
       const retryAt = clock.now() + RETRY_PAUSE
       const peer = network.peer(id)
-      const sent = announced.begunBy === undefined || peer.isLegacy
+      const { begunBy } = announced
+      const sent = begunBy === undefined || peer.isLegacy
         ? peer.call(notificationOf(announced.removal), announced, unlessDelayed(announced))
         : peer.call(INVALIDATE_DELAYED, { ...announced, age: ageOf(announced, clock.now()) })
       sent.then(acknowledge, (err: unknown) => {
+        if (announced.begunBy !== begunBy) return send()
         log('%s could not be notified of a removal - %e', id, err)
         // once the others have declared the peer dead, a firewall looks like its death, while its lease may still run
         if (state === 'in contact' && network.peer(id).isGone) return acknowledge()

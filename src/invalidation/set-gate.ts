@@ -70,9 +70,9 @@ export class SetGate {
     const arrivedAt = clock.now()
     const catchingUp = fence.isOpen(arrivedAt) ? catchUp.beforeValuesOf(from) : fence.resync()
     const isAwaited: IsAwaited = () => this.#ask(from, ticket)
-    // the value stays undated without an answer, and if its sender runs version 0.2
+    // the value stays undated without an answer. Version 0.2 gives none, and a forwarder only guesses in its place
     const run = (): Promise<number> => coordinator.set(setting, wait,
-      arrivedAt < this.#datesUntil ? () => this.#ask(from, ticket).catch(() => false) : undefined)
+      arrivedAt < this.#datesUntil && hop === 'owner' ? () => this.#ask(from, ticket).catch(() => false) : undefined)
     // only a member that does not own the key forwards the set, and is asked about it
     const store = (): Promise<number> =>
       view.ringOf(group).owner(key) === view.self ? run() : this.sending(ticket, isAwaited, run)

@@ -458,6 +458,8 @@ export class GroupStore<V> {
         const isNewer = table.isDated[slot] === 1 && (table.loadedAt[slot] as number) > begunBy
         // the new owner of a delivered value has no date, and drops it
         if (!isNewer || table.list[slot] === DELIVERED) this.#drop(slot, onlyCopies, removal.isExpiry)
+        // so does the holder of the replica
+        else if (table.lease[slot] === undefined) this.#onOwned?.(key)
         this.#drop(table.find(hash, true, key), onlyCopies, removal.isExpiry)
       }
     }
