@@ -38,6 +38,9 @@ const PROBE_PATIENCE = 200
 
 type Mode = 'moved' | 'second'
 
+/** Its ttl runs while it waits for the values of other keys. */
+interface Arrived extends Value { readonly arrivedAt: number }
+
 export class PreviousValues {
   readonly #context: TransferContext
   readonly #receiver: Receiver
@@ -111,7 +114,7 @@ export class PreviousValues {
       if (ids.length > 0) open.set(key, ids.length)
       for (const id of ids) addTo(bySource, id, key)
     }
-    const values = new Map<string, Value>()
+    const values = new Map<string, Arrived>()
     // Without a loader, giving up means answering "no value". And the holder of a replica first asks the others what
     // was removed, which are all busy after the loss of a machine
     const cannotLoad = settings.load === undefined && settings.loadMany === undefined
@@ -136,8 +139,10 @@ export class PreviousValues {
       const owned = memory.peek(key, clock.now(), 'owned')
       if (owned !== undefined) return { ...owned, isHeld: true }
       const found = held[i] ?? values.get(key)
-      if (found !== undefined) this.#group.takenOver++
-      return found && { ...found, isHeld: found === held[i] }
+      const waited = clock.now() - (values.get(key)?.arrivedAt ?? now)
+      if (found === undefined || found.ttl < waited) return undefined
+      this.#group.takenOver++
+      return { ...found, ttl: found.ttl - waited, isHeld: found === held[i] }
     })
   }
 
@@ -195,7 +200,7 @@ export class PreviousValues {
     keys: string[],
     mode: Mode,
     waits: GetReceiver['waits'],
-    values: Map<string, Value>
+    values: Map<string, Arrived>
   ): Promise<void> {
     const { clock, coherence: { catchUp } } = this.#context
     const { name, encoder, history, copies } = this.#group
@@ -215,7 +220,7 @@ export class PreviousValues {
         if (value === undefined || !encoder.isReadable(value.format, value.bytes)) return false
         const movedAt = history.movedAt(id, hash32(key), copies, askedAt)
         if (isCurrent?.({ key, tags: value.tags }, movedAt) === false) return true
-        values.set(key, value)
+        values.set(key, { ...value, arrivedAt: clock.now() })
         return false
       })
       if (keys.length === 0) return

@@ -1,6 +1,7 @@
 // In virtual time: what is kept and what is removed when writes overlap with freezes, restarts and joins.
 
 import { expect } from 'chai'
+import { INVALIDATE } from '../../src/rpc/messages/invalidation.js'
 import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
 import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
 
@@ -271,6 +272,21 @@ describe('when faults overlap', () => {
       await reader.expectCurrent(keys)
     })
   }
+
+  guarantee('the ttl of a replica runs while its holder waits for a notification', async world => {
+    const [owner, holder] = await world.cluster(2)
+    const keys = owner.ownKeys
+    owner.loseNext(INVALIDATE, holder)
+    void owner.remove(keys.splice(0, 1))
+    await owner.get(keys)
+    const expiry = world.wait(3_000 + MOMENT)
+    await world.wait(1_800)
+    owner.crash()
+    await holder.expectCached(keys)
+    await expiry
+    world.database.update(keys)
+    await holder.expectCurrent(keys)
+  }, { options: { copies: 2, ttl: 3_000 } })
 
   guarantee('concurrent sets leave a value when a death makes a waiting newcomer an owner', async world => {
     const [owner, other] = await world.cluster(2)
