@@ -86,7 +86,6 @@ async function pack () {
     ],
     logLevel: 'warning'
   })
-  for (const file of Object.keys(metafile.outputs)) writeFileSync(file, withConstants(readFileSync(file, 'utf8')))
   // uPlot is among the files of the live page
   const packages = new Set(['node_modules/uplot'])
   for (const { inputs } of Object.values(metafile.outputs)) {
@@ -97,17 +96,6 @@ async function pack () {
   }
   writeFileSync('dist/packages.txt', noticesOf([...packages].sort()))
   return metafile.outputs
-}
-
-/**
- * esbuild declares all top-level names with `var`, so V8 would read and check each constant and class at every use.
- * This restores `const` in our own modules, where no variable begins with a capital letter.
- */
-function withConstants (bundle) {
-  return bundle
-    .split(/^(?=\/\/ \S+$)/m)
-    .map(module => module.startsWith('// src/') ? module.replace(/^var (?=[A-Z]\w* = )/gm, 'const ') : module)
-    .join('')
 }
 
 /**

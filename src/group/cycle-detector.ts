@@ -37,8 +37,6 @@ interface WatchedLoad {
 
 /** Cycle detection turns off for a loader after this many loads in a row without a nested get. */
 const QUIET_LOADS = 20
-/** The same for a loader that has never made one. Most never do, and a new process is short of CPU time. */
-const FIRST_LOADS = 3
 /** Milliseconds that a loader waits for a flight before this member looks for a cycle through other processes. */
 const FOLLOW_AFTER = 100
 /** Limits the keys in one answer, and the keys that one search visits. */
@@ -62,7 +60,7 @@ export class CycleDetector {
   readonly #group: string
   readonly #peers: Peers
   readonly #host: DetectorHost
-  #loadsToWatch = FIRST_LOADS
+  #loadsToWatch = QUIET_LOADS
 
   constructor (group: string, peers: Peers, host: DetectorHost) {
     this.#group = group

@@ -87,8 +87,8 @@ export class CatchUp {
   }
 
   /**
-   * This node has taken a ring position. It stores no value until the other owners know that, and have reported their
-   * writes, or TAKE_OVER_TIMEOUT has passed. Otherwise:
+   * This node has taken a ring position. It stores no set or batch until the other owners know that, and have reported
+   * their writes, or TAKE_OVER_TIMEOUT has passed. Otherwise:
    * 1. An owner is declared dead, while sets of one key wait for it here and at B.
    * 2. This node takes a position, and stores its value. B has not heard of that, and stores its own.
    * 3. Each hears of the other's set, and drops its value.
