@@ -242,13 +242,17 @@ describe('when faults overlap', () => {
   }
 
   guarantee('a removal that a freeze has delayed drops the sets from before it', async world => {
-    const [owner, writer, reader] = await world.cluster(3)
+    const [owner, writer, reader, neighbour] = await world.cluster(4)
     const keys = owner.ownKeys
-    const repair = world.cut(owner, writer, reader)
+    const repairs = [owner, neighbour].map(member => world.cut(member, writer, reader))
+    await world.wait(2 * SETTLED)
     await writer.set(keys)
+    // it is still waiting for the neighbour when the freeze begins
     const delayed = owner.remove(keys)
+    repairs.push(world.cut(owner, neighbour))
+    neighbour.crash()
     await world.wait(SETTLED).then(owner.freeze())
-    repair()
+    for (const repair of repairs) repair()
     await delayed
     await world.until(() => writer.sees(owner) && reader.sees(owner))
     await world.wait(SETTLED)
