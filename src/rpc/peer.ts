@@ -78,10 +78,7 @@ export class Peer {
   #touches = 0
   /** {@link Clock.now} when the peer was last heard on streams that have ended. */
   #heardAt = -Infinity
-  /**
-   * When the peer was last active, or caught up, on an inbound stream that has ended. For LEASE after that it counts on
-   * being notified of removals.
-   */
+  /** The latest {@link Responder.leasedAt} of the inbound streams that have ended. */
   #notifiedAt = -Infinity
   /** {@link Clock.now} when the last failed attempt to open a stream began, or when the peer was reached after that. */
   #triedAt = -Infinity
@@ -347,11 +344,11 @@ export class Peer {
    */
   get notifiedUntil (): number {
     let at = this.#notifiedAt
-    for (const { activeAt, caughtUpAt } of this.#responders) at = Math.max(at, activeAt, caughtUpAt)
+    for (const { leasedAt } of this.#responders) at = Math.max(at, leasedAt)
     return at + LEASE
   }
 
-  /** When the peer was last active on an inbound stream that is still open; −Infinity = never. */
+  /** When the peer was last active on an inbound stream that is open and ready; −Infinity = never. */
   get #activeAt (): number {
     let at = -Infinity
     for (const { activeAt } of this.#responders) at = Math.max(at, activeAt)
@@ -493,9 +490,8 @@ export class Peer {
    */
   #ended (responder: Responder, reason: Error): void {
     this.logViolation(reason)
-    const { activeAt, caughtUpAt } = responder
-    this.#heardAt = Math.max(this.#heardAt, activeAt)
-    this.#notifiedAt = Math.max(this.#notifiedAt, activeAt, caughtUpAt)
+    this.#heardAt = Math.max(this.#heardAt, responder.activeAt)
+    this.#notifiedAt = Math.max(this.#notifiedAt, responder.leasedAt)
     this.#responders.delete(responder)
   }
 

@@ -60,19 +60,11 @@ export class Responder implements ReplyStream, OutboxOwner {
   /** {@link Clock.now}. */
   readonly openedAt: number
   /**
-   * {@link Clock.now} when the peer was last heard or answered. A lease of ours that the peer holds ends no
-   * later than LEASE after it. −Infinity before the first time, and until this end is ready: before that
-   * nothing is answered that could be kept, and what the peer and we have missed of each other is not known.
+   * {@link Clock.now} when the peer was last answered, or heard since this end is ready. For LEASE after that it counts
+   * on being notified of removals, member or not: after a catch-up it answers from memory again, and any other answer
+   * gives it a lease, under which it keeps what it loads in this node's place.
    */
-  activeAt = -Infinity
-  /**
-   * {@link Clock.now} when the peer last asked what it has missed, ready or not; −Infinity = never. The peer counts on
-   * being notified of all later removals:
-   * 1. It is frozen, and is declared dead here.
-   * 2. It asks what it missed, and answers from memory again.
-   * 3. A key is removed before it is a member again. Unless it is notified, it serves the removed value.
-   */
-  caughtUpAt = -Infinity
+  leasedAt = -Infinity
   /** No answer reaches the peer any more. */
   isClosed = false
   readonly #init: ResponderInit
@@ -106,6 +98,11 @@ export class Responder implements ReplyStream, OutboxOwner {
     onEnd(stream, err => { this.close(err) })
   }
 
+  /** As {@link leasedAt}, but −Infinity until this node knows which of the peer's removals it has missed. */
+  get activeAt (): number {
+    return this.#isReady ? this.leasedAt : -Infinity
+  }
+
   /**
    * Answers that are not ready yet are never sent. Their loads go on for ORPHANED_FOR: a peer whose stream was lost
    * asks again on a new one, and joins them.
@@ -125,7 +122,7 @@ export class Responder implements ReplyStream, OutboxOwner {
   }
 
   readonly onData = (data: BytesOrList): void => {
-    this.onSent()
+    if (this.#isReady) this.onSent()
     this.#reader.add(data)
     if (!this.#isWaiting && this.#takeTurn()) this.#waitForTurn()
     this.#pressure.pauseIfBehind()
@@ -133,7 +130,7 @@ export class Responder implements ReplyStream, OutboxOwner {
 
   /** Notes activity on the stream, in either direction. */
   onSent (): void {
-    if (this.#isReady && !this.isClosed) this.activeAt = this.#settings.clock.now()
+    if (!this.isClosed) this.leasedAt = this.#settings.clock.now()
   }
 
   onDrained (): void {
@@ -264,7 +261,7 @@ export class Responder implements ReplyStream, OutboxOwner {
     if (handler === undefined) throw new ProtocolViolationError(`a frame of type ${frame[0]} where a request belongs`)
     const { message, handle } = handler
     let question = readFrame(message, frame)
-    if (message.name === CATCH_UP.name) question = this.#catchUp(question as number)
+    if (message.name === CATCH_UP.name) question = this.#timeApart(question as number)
     const quota = message.quota === undefined ? undefined : this.quotas[message.quota]
     const { length } = frame
     const refusal = quota?.admit(1, length)
@@ -309,16 +306,15 @@ export class Responder implements ReplyStream, OutboxOwner {
   }
 
   /**
-   * Notes that the peer asks what it has missed.
-   *
-   * @returns milliseconds without contact: the peer's figure or, on a newly opened stream, this node's own if that is
-   * larger. Otherwise:
+   * Returns the milliseconds without contact: the peer's figure or, on a newly opened stream, this node's own if that
+   * is larger. Otherwise:
    * 1. A machine is suspended, and its clocks with it.
    * 2. The others declare it dead, and remove values that it has.
    * 3. It wakes, takes an hour for a moment, and does not hear of those removals.
    */
-  #catchUp (elapsed: number): number {
-    const now = this.caughtUpAt = this.#settings.clock.now()
+  #timeApart (elapsed: number): number {
+    // the report covers the time until now, even if it has to wait in the outbox
+    const now = this.leasedAt = this.#settings.clock.now()
     const { contactBefore } = this.#init
     if (contactBefore === undefined || now > this.openedAt + REJOIN_TIME) return elapsed
     return Math.max(elapsed, now - contactBefore)
