@@ -3,7 +3,9 @@
 // of the others, and detector.ts finds out who is silent.
 
 import { isDeepStrictEqual } from 'node:util'
-import { CONNECT_TIMEOUT } from '../util/constants.js'
+import { within } from '../util/clock.js'
+import { CONNECT_TIMEOUT, TAKE_OVER_TIMEOUT } from '../util/constants.js'
+import { shared } from '../util/limits.js'
 import { Timers } from '../util/timers.js'
 import { Candidates } from './candidates.js'
 import { Connector } from './connector.js'
@@ -40,6 +42,7 @@ export class Membership {
   readonly #states: MemberStates
   readonly #joins: JoinGossip
   readonly #candidates: Candidates
+  readonly #meetings = new Map<string, Promise<unknown>>()
   readonly #sendRefutation: () => void
   /** Set while the membership runs. */
   #connector: Connector | undefined
@@ -297,6 +300,19 @@ export class Membership {
   exchange (id: string | undefined): void {
     // a peer that does not answer is noticed when its connection closes; the transport logs why
     if (this.#isRunning && id !== undefined) this.#context.transport.exchange(id).catch(() => {})
+  }
+
+  /**
+   * Exchanges tables with a peer that this node has no record of, before it answers that peer's gets. Otherwise:
+   * 1. This node sends its first table, and the peer puts it on the ring.
+   * 2. A get overtakes the peer's table.
+   * 3. This node knows no previous owner, and misses the value.
+   */
+  meetIfUnknown (id: string): Promise<unknown> | undefined {
+    if (!this.#isRunning || this.#table.get(id) !== undefined) return undefined
+    const { clock, transport } = this.#context
+    return shared(this.#meetings, id, () =>
+      within(clock, TAKE_OVER_TIMEOUT, Promise.allSettled([transport.exchange(id)]), () => {}))
   }
 
   /** Exchanges tables with one random member, and connects to the members that have no connection. */

@@ -47,7 +47,8 @@ export class RingCore {
   readonly answerers: Answerers = new Answerers(request => {
     const group = this.#group(request.group)
     this.view.askedBy(request.peer, request.group)
-    return group.serve(request)
+    const meeting = this.context.membership().meetIfUnknown?.(request.peer)
+    return meeting?.then(() => group.serve(request)) ?? group.serve(request)
   })
 
   readonly transfers: Transfers

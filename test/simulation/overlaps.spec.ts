@@ -1,7 +1,7 @@
 // In virtual time: what is kept and what is removed when writes overlap with freezes, restarts and joins.
 
 import { expect } from 'chai'
-import { INVALIDATE } from '../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE } from '../../src/rpc/messages/invalidation.js'
 import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
 import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
 
@@ -52,6 +52,32 @@ describe('when faults overlap', () => {
     await removal
     await Promise.all([caller.expectCurrent(keys), world.wait(MOMENT).then(endLoads)])
   })
+
+  guarantee('a removal waits for a lease that began on a stream whose catch-up was cut off', async world => {
+    const [owner, holder] = await world.cluster(2)
+    const keys = owner.ownKeys
+    const repair = world.cut(owner, holder)
+    await world.wait(6_000)
+    owner.loseNext(CATCH_UP, holder)
+    holder.loseNext(CATCH_UP, owner)
+    repair()
+    const gets = holder.get(keys)
+    await world.wait(5 * MOMENT)
+    world.cut(owner, holder)
+    await gets
+    await owner.remove(keys)
+    await holder.expectCurrent(keys)
+  }, { options: { hedge: MOMENT }, timing: 'wan' })
+
+  guarantee('a newcomer that is asked before it knows any member takes the values over', async world => {
+    const [first] = await world.cluster(2)
+    await first.set(world.keys)
+    const newcomer = world.process()
+    newcomer.loseNextTable()
+    newcomer.start(first)
+    await world.until(() => first.sees(newcomer))
+    await first.expectCached(world.keys)
+  }, { options: {} })
 
   guarantee('a finished removal of a tag from every group spares newer values when a member joins', async world => {
     const [a, b, c] = await world.cluster(3)

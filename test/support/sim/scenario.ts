@@ -237,6 +237,13 @@ export class Process {
     }
   }
 
+  /** It does not get the next member table that is sent to it. */
+  loseNextTable (): void {
+    const { membership } = this.#node
+    const learn = membership.learn.bind(membership)
+    membership.learn = () => { membership.learn = learn }
+  }
+
   /** Records its requests of a kind to another process. @returns a function that sends them again, as a retry does */
   record (kind: { readonly name: string }, other: Process): () => Promise<unknown> {
     const peer = this.#node.core.network.peer(other.id)
