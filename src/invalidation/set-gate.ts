@@ -68,7 +68,10 @@ export class SetGate {
     const { log, coordinator, catchUp, fence } = this.#parts
     const { ticket, newValue, newValue: { group, key, tags }, hop } = setting
     const arrivedAt = clock.now()
-    const catchingUp = fence.isOpen(arrivedAt) ? catchUp.beforeValuesOf(from) : fence.resync()
+    // a resync covers only the members that were known when it began
+    const catchingUp = fence.isOpen(arrivedAt)
+      ? catchUp.beforeValuesOf(from)
+      : fence.resync().then(() => catchUp.beforeValuesOf(from))
     const isAwaited: IsAwaited = () => this.#ask(from, ticket)
     // the value stays undated without an answer. Version 0.2 gives none, and a forwarder only guesses in its place
     const run = (): Promise<number> => coordinator.set(setting, wait,
