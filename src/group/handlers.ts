@@ -2,11 +2,14 @@
 
 import { CLAIM, CLAIM_FOR, HOW_OLD, KEYS, SETTLE, WAITS } from '../rpc/messages/read.js'
 import { findAge } from './locate.js'
+import type { Ports } from '../invalidation/ports.js'
 import type { Answerers } from '../rpc/answerers.js'
 import type { CacheGroup } from './cache-group.js'
 
 /** @param groupOf - throws GroupNotFoundError */
-export function handleReads (answerers: Answerers, groupOf: (name: string) => CacheGroup<unknown>): void {
+export function handleReads (
+  answerers: Answerers, groupOf: (name: string) => CacheGroup<unknown>, meet: Ports['meet']
+): void {
   for (const kind of [CLAIM, CLAIM_FOR as typeof CLAIM]) {
     answerers.on(kind, (peer, { group, key, number, purpose }, stream) => {
       groupOf(group).doubtOwner(key)
@@ -15,7 +18,10 @@ export function handleReads (answerers: Answerers, groupOf: (name: string) => Ca
   }
   answerers
     .on(SETTLE, (peer, { group, id, made }) => groupOf(group).claims.settle(id, peer, made))
-    .on(HOW_OLD, (_peer, { group, key }) => findAge(groupOf(group), key))
+    .on(HOW_OLD, async (peer, { group, key }) => {
+      await meet(peer)
+      return findAge(groupOf(group), key)
+    })
     .on(WAITS, (_peer, { group, key }) => groupOf(group).waitsOf(key))
     .on(KEYS, (_peer, { group, prefix, from }) => groupOf(group).memory.keysFrom(from, prefix))
 }

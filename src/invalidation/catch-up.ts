@@ -137,6 +137,10 @@ export class CatchUp {
    * @returns undefined = there is nothing to wait for
    */
   beforeValuesOf (peer: string): Promise<unknown> | undefined {
+    return this.#ports.meet(peer)?.then(() => this.#withKnownOwners(peer)) ?? this.#withKnownOwners(peer)
+  }
+
+  #withKnownOwners (peer: string): Promise<unknown> | undefined {
     const { view, clock, isClientOnly } = this.#ports
     const isJoining = clock.now() < (this.#firstMetAt ?? -Infinity) + JOIN_TIME
     const behind = isJoining ? view.others().filter(id => !isClientOnly(id) && !this.#caughtUp.has(id)) : []

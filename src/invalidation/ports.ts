@@ -20,6 +20,8 @@ export interface Ports {
   readonly isClientOnly: (id: string) => boolean
   /** Whether a peer has announced that it keeps no values. */
   readonly lacksLease: (id: string) => boolean
+  /** Waits for a peer's member table, if that may name previous owners of this node's keys. Never rejects. */
+  readonly meet: (id: string) => Promise<unknown> | undefined
   /** Peers that members name as present, but that have not spoken to this node yet. */
   readonly candidates: () => readonly string[]
   /** Called after this process was frozen for `elapsed` milliseconds: the others may have declared it dead. */

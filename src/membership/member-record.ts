@@ -15,7 +15,7 @@ export interface MemberRecord {
   readonly incarnation: number
   /**
    * When its process took the name, in milliseconds of the wall clock since 1970: of two live processes the older one
-   * has the name. It is compared with the `since` of the other process, and nothing else.
+   * has the name. It is compared only with the `since` of other processes.
    */
   readonly since: number
   /** Multiaddrs, peer id included. */

@@ -47,7 +47,8 @@ export class MemberStates {
   readonly #reported = new Map<string, MemberRecord>()
   /** Suspected members whose time is up, and that are probed one last time. */
   readonly #lastProbed = new Set<string>()
-  #sponsor: { readonly id: string, readonly until: number } | undefined
+  /** `since` is that of the sponsor's record; Infinity until it has sent its table as an owner of keys. */
+  #sponsor: { readonly id: string, readonly until: number, readonly since: number } | undefined
 
   constructor (init: MemberStatesInit) {
     this.#init = init
@@ -74,6 +75,26 @@ export class MemberStates {
     return this.#sponsor !== undefined && this.#init.clock.now() < this.#sponsor.until ? this.#sponsor.id : undefined
   }
 
+  /**
+   * Whether a member's table would make it the sponsor, in place of one that is new itself. Otherwise:
+   * 1. Two new processes find each other first.
+   * 2. An old member puts this node on its ring, and sends it gets and sets.
+   * 3. The other old members are only candidates here, so this node asks them neither for values nor for removals.
+   */
+  isBetterSponsor (record: MemberRecord): boolean {
+    const { self, table } = this.#init
+    const since = this.#sponsor?.since ?? -Infinity
+    return record.since < since && record.weight > 0 && isPresent(record) && this.sponsor !== undefined &&
+      since > (table.get(self)?.since ?? 0) - SPONSORED_FOR
+  }
+
+  /** As {@link applyOwn}, for the first record of a table. */
+  applySender (record: MemberRecord): boolean {
+    const isNew = this.applyOwn(record)
+    if (this.isBetterSponsor(record)) this.#sponsor &&= { ...this.#sponsor, id: record.id, since: record.since }
+    return isNew
+  }
+
   /** Applies a record that comes from the member itself. @returns whether that member was unknown */
   applyOwn (record: MemberRecord): boolean {
     const { table, clock } = this.#init
@@ -82,7 +103,7 @@ export class MemberStates {
     // 2. One wakes an hour later.
     // 3. Its table lists the other one as alive, and the store believes that.
     if (isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) {
-      this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR }
+      this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR, since: Infinity }
     }
     return this.#apply(record, { isOwn: true })
   }

@@ -280,7 +280,7 @@ export class Membership {
       } else if (record.id !== from) isNew = states.applyRelayed(from, record) || isNew
       // the sponsor may come to know more; any other new peer has just sent all that it knows, and the candidates that
       // it names are verified
-      else if (states.applyOwn(record) && from === states.sponsor) isNew = true
+      else if (states.applySender(record) && from === states.sponsor) isNew = true
     }
     this.#table.meet(from)
     if (isNew) this.#joins.onNewMember()
@@ -303,14 +303,18 @@ export class Membership {
   }
 
   /**
-   * Exchanges tables with a peer that this node has no record of, before it answers that peer's gets. Otherwise:
+   * Fetches the table of a peer that may know more of the cluster, before this node acts as an owner for it. Otherwise:
    * 1. This node sends its first table, and the peer puts it on the ring.
    * 2. A get overtakes the peer's table.
    * 3. This node knows no previous owner, and misses the value.
+   *
+   * @returns undefined = there is nothing to wait for
    */
-  meetIfUnknown (id: string): Promise<unknown> | undefined {
-    if (!this.#isRunning || this.#table.get(id) !== undefined) return undefined
+  meet (id: string): Promise<unknown> | undefined {
     const { clock, transport } = this.#context
+    const known = this.#table.get(id)
+    const mayKnowMore = known === undefined || this.#states.isBetterSponsor(known)
+    if (!mayKnowMore || !this.#isRunning || !transport.isConnected(id)) return undefined
     return shared(this.#meetings, id, () =>
       within(clock, TAKE_OVER_TIMEOUT, Promise.allSettled([transport.exchange(id)]), () => {}))
   }

@@ -47,8 +47,7 @@ export class RingCore {
   readonly answerers: Answerers = new Answerers(request => {
     const group = this.#group(request.group)
     this.view.askedBy(request.peer, request.group)
-    const meeting = this.context.membership().meetIfUnknown?.(request.peer)
-    return meeting?.then(() => group.serve(request)) ?? group.serve(request)
+    return this.#meet(request.peer)?.then(() => group.serve(request)) ?? group.serve(request)
   })
 
   readonly transfers: Transfers
@@ -80,6 +79,7 @@ export class RingCore {
       ...context,
       onStandstill: () => { this.transfers.ringChanged(true) },
       isClientOnly: id => (id === self.id ? self : view.get(id))?.weight === 0,
+      meet: this.#meet,
       candidates: () => membership().candidates ?? [],
       lacksLease: id => membership().get?.(id)?.lease === 'none',
       ownedLately: (keys, group) => this.transfers.ownedLately(keys, group)
@@ -96,7 +96,7 @@ export class RingCore {
 
     node.events.on('member', this.#onMember).on('ring', this.#onRing).on('gone', this.#onGone)
     this.answerers.on(PROBE, (_peer, member) => this.#probe(member, transport))
-    handleReads(this.answerers, this.#group)
+    handleReads(this.answerers, this.#group, this.#meet)
     for (const part of [this.coherence, this.transfers, this.succession]) part.handleRequests(this.answerers)
   }
 
@@ -232,6 +232,8 @@ export class RingCore {
     // a container's address vanishes with it, and refuses nothing
     return dialler.isConnected(this.network.peer(id).peerId) ? heard : 'gone'
   }
+
+  readonly #meet = (id: string): Promise<unknown> | undefined => this.context.membership().meet?.(id)
 
   readonly #group = (name: string): CacheGroup<unknown> => {
     const group = this.context.groups.get(name)

@@ -80,6 +80,7 @@ export class PreviousValues {
         const { holding } = await this.#receiver.pull(id, name, 0, history.current.mark)
         if (holding === 'none') sources.delete(id)
         else if (holding === 'some' && sources.has(id)) sources.set(id, true)
+        else sources.undecided.add(id)
       } catch (err) {
         this.#context.log('%s did not say which values it holds for this member - %e', id, err)
       }
@@ -160,7 +161,9 @@ export class PreviousValues {
     if (isOwner) {
       // a member that has not answered may be frozen, so it is asked only for the keys that it has owned
       const holders = [...history.current.owners(hash, MAX_IN_A_ROW), ...sources.keys()]
-      ids = [...previous.filter(id => sources.has(id)), ...holders.filter(id => sources.get(id))]
+      // when two members join together, the previous owner comes after both, and may have heard of only one
+      const likely = [...previous, ...holders.slice(0, MAX_ASKED).filter(id => sources.undecided.has(id))]
+      ids = [...likely.filter(id => sources.has(id)), ...holders.filter(id => sources.get(id))]
     } else {
       // The member that sent the get here may not know yet that the holder of the replica is the owner now. And just
       // after a change of the ring, the replica may not have moved yet

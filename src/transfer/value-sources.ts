@@ -14,6 +14,8 @@ export class ValueSources extends Map<string, boolean> {
   firstProbes: Promise<void> | undefined
   /** One probe at a time to each member: it may name thousands of removals, and each get would send its own. */
   readonly probing = new Map<string, Promise<void>>()
+  /** Those that have answered, but could not say what they hold, because their ring differs. */
+  readonly undecided = new Set<string>()
 
   add (id: string, now: number, isCertain: boolean): void {
     this.set(id, isCertain)

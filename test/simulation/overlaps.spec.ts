@@ -69,14 +69,60 @@ describe('when faults overlap', () => {
     await holder.expectCurrent(keys)
   }, { options: { hedge: MOMENT }, timing: 'wan' })
 
-  guarantee('a newcomer that is asked before it knows any member takes the values over', async world => {
-    const [first] = await world.cluster(2)
-    await first.set(world.keys)
+  for (const known of ['nobody', 'the caller by gossip', 'another newcomer']) {
+    for (const call of ['get', 'has'] as const) {
+      guarantee(`${call}() misses no value at a newcomer that so far knows ${known}`, async world => {
+        const [caller, other] = await world.cluster(2)
+        const [newcomer, second] = [world.process(), world.process()]
+        await caller.set(world.keys)
+        if (known === 'another newcomer') {
+          newcomer.start(second)
+          second.start(newcomer)
+          await world.wait(MOMENT)
+          void newcomer.join(caller)
+        } else {
+          newcomer.loseNextTable()
+          newcomer.start(caller)
+        }
+        void world.wait(MOMENT).then(other.freeze())
+        await world.until(() => caller.sees(newcomer))
+        if (known === 'the caller by gossip') newcomer.hearOf(caller)
+        const keys = caller.keysOf(newcomer).filter(key => newcomer.ownKeys.includes(key))
+        if (call === 'has') expect(await Promise.all(keys.map(key => caller.has(key)))).not.to.include(false)
+        await caller.expectCached(keys)
+      }, { options: { hot: false } })
+    }
+  }
+
+  guarantee('a set at a newcomer that so far knows nobody is kept', async world => {
+    const [caller, other] = await world.cluster(2)
+    await caller.set(world.keys)
+    await other.get(world.keys)
     const newcomer = world.process()
     newcomer.loseNextTable()
-    newcomer.start(first)
-    await world.until(() => first.sees(newcomer))
-    await first.expectCached(world.keys)
+    newcomer.start(caller)
+    await world.until(() => caller.sees(newcomer))
+    await caller.set(caller.keysOf(newcomer))
+    await world.wait(SETTLED)
+    await other.expectCached(world.keys)
+  }, { options: {} })
+
+  guarantee('a set during its owner\'s resync is not undone by an earlier removal of its caller', async world => {
+    const [owner, other] = await world.cluster(2)
+    const [caller] = await world.cluster(1)
+    await caller.remove(world.keys)
+    const wake = owner.freeze()
+    await world.wait(2_200)
+    // the resync ends first, then the catch-up with the caller, and only then does the other member hear the caller
+    void world.wait(200).then(world.hold(other, owner))
+    owner.delay(CATCH_UP, caller, 600)
+    void world.wait(700).then(world.hold(caller, other))
+    wake()
+    await caller.join(owner)
+    const keys = caller.keysOf(owner)
+    await caller.set(keys)
+    await world.wait(SETTLED)
+    await other.expectCached(keys)
   }, { options: {} })
 
   guarantee('a finished removal of a tag from every group spares newer values when a member joins', async world => {

@@ -237,6 +237,13 @@ export class Process {
     }
   }
 
+  /** Its requests of a kind to another process leave so many milliseconds late. */
+  delay (kind: { readonly name: string }, other: Process, ms: number): void {
+    const peer = this.#node.core.network.peer(other.id)
+    const call = peer.call.bind(peer)
+    peer.call = (...args) => args[0] === kind ? this.#world.wait(ms).then(() => call(...args)) : call(...args)
+  }
+
   /** It does not get the next member table that is sent to it. */
   loseNextTable (): void {
     const { membership } = this.#node
@@ -300,6 +307,10 @@ export class Process {
       const { version } = await this.#get(key)
       if (version < current) throw new Violation('stale read', `${this.#name} got v${version} of ${key}, not v${current}`)
     })))
+  }
+
+  has (key: string): Promise<boolean> {
+    return this.#node.group.has(key)
   }
 
   /** As {@link expectCurrent}. @throws Violation if a value has to be loaded */

@@ -121,7 +121,7 @@ export class SimNode implements Host {
     const announces = makers === 'others' || otherGroups !== undefined
     const groups = announces ? { groups: announceGroups({ g: groupOptions, ...otherGroups }) } : {}
     const member = createMember(this, {
-      self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: 0, addresses: [], lease: 'held', protocol: '1.4.0', ...place, ...groups },
+      self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: Math.floor(network.scheduler.now), addresses: [], lease: 'held', protocol: '1.4.0', ...place, ...groups },
       mayReplace: isUnnamed && !onlyAsks,
       rpcTimeout,
       timing,

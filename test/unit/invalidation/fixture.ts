@@ -33,6 +33,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     isClientOnly: () => false,
     lacksLease: () => false,
     candidates: () => network.named,
+    meet: () => undefined,
     onStandstill: () => {}
   }
   const coherence = new Coherence(ports)
