@@ -5,7 +5,7 @@ import {
   NotStartedError, serviceCapabilities, serviceDependencies, type PeerId, type Startable
 } from '@libp2p/interface'
 import { TypedEventEmitter } from 'main-event'
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { EventEmitter } from 'node:events'
 import { uptime } from 'node:os'
 import { resolve } from 'node:path'
@@ -183,7 +183,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   #openFolder (folder: string, application: string | undefined): SavedValues {
     // caches that stay apart in the network get separate subfolders
-    const own = createHash('sha256').update(JSON.stringify([this.cluster, application])).digest('hex').slice(0, 16)
+    const own = hash('sha256', JSON.stringify([this.cluster, application])).slice(0, 16)
     return valuesOfMember(this.#cluster.core, {
       storage: diskStorage(resolve(folder, own)),
       keys: folderKeysOf(this.#components.upgrader),

@@ -2,7 +2,7 @@
 // IPv6, since a network or some of its hosts may lack either. The module queries and reads the answers. This file gives
 // the answers, because the module announces only private addresses, and does not limit their rate.
 
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import { networkInterfaces } from 'node:os'
 import { isLoopback } from '../transport/ip-ranges.js'
 import { startOnLink, type MdnsModule, type MulticastLink } from '../transport/multicast-socket.js'
@@ -142,6 +142,5 @@ export function interfacesWithIPv6 (): string[] {
  * LAN. A hash, because DNS labels are short.
  */
 export function serviceTag (cluster: string): string {
-  const hash = createHash('sha256').update(cluster).digest('hex').slice(0, 16)
-  return `_groupcache-${hash}._udp.local`
+  return `_groupcache-${hash('sha256', cluster).slice(0, 16)}._udp.local`
 }

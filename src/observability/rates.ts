@@ -21,12 +21,12 @@ export interface Rates {
   p99: number | null
 }
 
-const NAMES = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors'] as const
 const ZERO = { gets: 0, hits: 0, loads: 0, loadErrors: 0, peerErrors: 0 }
+const NAMES = Object.keys(ZERO) as Array<keyof Totals>
 /** The rates of a time without gets. */
 export const NOTHING: Rates = { ...ZERO, cached: 0, median: null, p99: null }
 
-export type Totals = Record<typeof NAMES[number], number>
+export type Totals = typeof ZERO
 
 export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
   const total = { ...ZERO }

@@ -2,7 +2,8 @@
 
 import { parseAccept } from 'hono/utils/accept'
 import { isUtf8 } from 'node:buffer'
-import { MAX_TAGS, MAX_TAG_BYTES } from '../../util/constants.js'
+import { isLongTag } from '../../base/validation.js'
+import { MAX_TAGS } from '../../util/constants.js'
 import type { IncomingMessage } from 'node:http'
 
 /** Headers by lower-case name. Only `set-cookie` has several values. */
@@ -140,7 +141,7 @@ export function tagsOf (headers: Pick<Headers, 'get'>): string[] {
 }
 
 export function areValidTags (tags: readonly string[]): boolean {
-  return tags.length <= MAX_TAGS && tags.every(tag => Buffer.byteLength(tag) <= MAX_TAG_BYTES)
+  return tags.length <= MAX_TAGS && !tags.some(isLongTag)
 }
 
 /** The text of a header, whose value came as one character for each byte. */

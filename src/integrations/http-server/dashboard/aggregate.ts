@@ -9,8 +9,8 @@ export function median (numbers: readonly number[]): number {
   return numbers.toSorted((a, b) => a - b)[Math.floor((numbers.length - 1) / 2)] ?? 0
 }
 
-export function groupBy<T> (items: readonly T[], idOf: (item: T) => string): Map<string, T[]> {
-  const groups = new Map<string, T[]>()
+export function groupBy<T, Id> (items: readonly T[], idOf: (item: T) => Id): Map<Id, [T, ...T[]]> {
+  const groups = new Map<Id, [T, ...T[]]>()
   for (const item of items) groups.set(idOf(item), [...groups.get(idOf(item)) ?? [], item])
   return groups
 }

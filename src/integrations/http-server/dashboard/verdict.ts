@@ -2,6 +2,7 @@
 
 import { isPresent } from '../../../membership/member-record.js'
 import { count, percent, plural } from '../page/format.js'
+import { groupBy } from './aggregate.js'
 import { HELP, warning, worstFirst, type Finding, type Help } from './health.js'
 import type { Member } from '../../../base/types/group.js'
 
@@ -62,10 +63,9 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
   }
   const ofMembers = present.flatMap(({ displayName: name, findings: [worst] }) =>
     worst === undefined || worst.level === 'note' ? [] : { ...worst, name })
-  for (const finding of ofMembers) {
-    const [first, ...others] = ofMembers.filter(({ advice }) => advice === finding.advice)
+  for (const [first, ...others] of groupBy(ofMembers, ({ advice }) => advice).values()) {
     const too = others.length === 0 ? '' : ` (${plural(others.length, 'other')} too)`
-    if (finding === first) found.push({ ...finding, text: `${finding.name} ${finding.text}${too}` })
+    found.push({ ...first, text: `${first.name} ${first.text}${too}` })
   }
   // a failing loader or too little memory already explains slow gets
   const isExplained = found.some(({ manual }) => manual === HELP.outage.manual || manual === HELP.memory.manual)

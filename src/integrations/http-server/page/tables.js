@@ -20,12 +20,12 @@ const IDLE = 0.05
  * @template T
  * @param {string} name
  * @param {(item: T) => number | null | undefined} value
- * @param {import('./format.js').Format} format
+ * @param {(value: number | null | undefined, item: T) => import('./parts.js').Content} format
  * @param {string} className `minor` hides the column on a phone, `spare` also on a tablet
  * @returns {Column<T>}
  */
 const computed = (name, value, format, className = '') =>
-  ({ name, class: `number ${className}`, value, cell: item => format(value(item)) })
+  ({ name, class: `number ${className}`, value, cell: item => format(value(item), item) })
 
 /**
  * A column that shows one numeric field of its items.
@@ -67,21 +67,12 @@ const members = new Table('members', [
       member.isMissing && dismissButton(member.displayName, member.peerId)
     ]
   },
-  {
-    name: 'gets/s',
-    class: 'number',
-    value: ({ figures }) => figures?.gets,
-    cell (member) {
-      const curve = latest.curves[member.peerId]
-      return [!isGone(member) && curve && sparkline(curve), compact(member.figures?.gets)]
-    }
-  },
-  {
-    name: 'keys',
-    class: 'number',
-    value: ({ share }) => share,
-    cell: member => isGone(member) ? NONE : [percent(member.share), bar(member.share)]
-  },
+  computed('gets/s', ({ figures }) => figures?.gets, (gets, member) => {
+    const curve = latest.curves[member.peerId]
+    return [!isGone(member) && curve && sparkline(curve), compact(gets)]
+  }),
+  computed('keys', ({ share }) => share, (share, member) =>
+    isGone(member) ? NONE : [percent(share), bar(member.share)]),
   computed('cached', ({ figures }) => figures?.cached, size),
   computed('RSS', ({ figures }) => figures?.rss, size, 'minor'),
   computed('CPU', ({ figures }) => figures?.cpu, percent),
