@@ -58,7 +58,7 @@ const SAME_IN_ALL_WORKERS = /_(members|info)$/
 /** The kinds of requests that are reported to {@link Observer}. */
 const REQUESTS = [
   ...new Set([
-    ...['get', 'get_many', 'moved', 'take_many', 'look'],
+    'get', 'get_many', 'moved', 'take_many', 'look',
     ...Object.values(messages).flatMap(each => (typeof each === 'object' && 'name' in each ? [each.name] : []))
   ])
 ]
@@ -118,8 +118,7 @@ export class NodeMetrics implements Observer {
       const previous = new Map(lastRead)
       for (const name of lastRead.keys()) lastRead.set(name, {})
       for (const group of figures.groups()) {
-        const byResult = resultsOf(group)
-        const totals = { ...group as GroupNumbers, ...byResult }
+        const totals = { ...group as GroupNumbers, ...resultsOf(group) }
         const added = (field: string): number => increase(field, totals, previous.get(group.name))
         lastRead.set(group.name, totals)
         for (const [field, counter] of groupCounters) counter.increment({ [group.name]: added(field) })

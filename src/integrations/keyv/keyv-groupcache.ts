@@ -45,7 +45,7 @@ const groups = ofProcess('keyv stores', () => new WeakMap<object, Map<string, Gr
 const stores = ofProcess('keyv instances', () => new WeakSet())
 
 export function isStore (value: unknown): value is KeyvGroupcache {
-  return typeof value === 'object' && value !== null && stores.has(value)
+  return stores.has(value as object)
 }
 
 /** An entry of `setMany`: with the `ttl` of Keyv 5, or the `expires` of Keyv 6. */

@@ -163,9 +163,10 @@ export class FakeOrigin<V> {
 export function createFakeOrigin (): FakeOrigin<string>
 export function createFakeOrigin<V> (options: FakeOriginOptions<V>): FakeOrigin<V>
 export function createFakeOrigin (options?: FakeOriginOptions<unknown>): FakeOrigin<unknown> {
-  const { value, values } = optionsObject('options', options, ['value', 'values'])
-  if (values !== undefined) objectOption('values', values)
-  return new FakeOrigin(value === undefined ? key => `value of ${key}` : functionOption('value', value), values ?? {})
+  const { value = (key: string) => `value of ${key}`, values = {} } =
+    optionsObject('options', options, ['value', 'values'])
+  objectOption('values', values)
+  return new FakeOrigin(functionOption('value', value), values)
 }
 
 function checkKey (key: unknown): string {
