@@ -42,7 +42,7 @@ export class GroupHandle<V> implements Group<V> {
   readonly #group: CacheGroup<V>
   readonly #events: GroupEvents
 
-  constructor (group: CacheGroup<V>, events: GroupEvents = {}) {
+  constructor (group: CacheGroup<V>, events: GroupEvents) {
     this.#group = group
     this.#events = events
   }

@@ -77,7 +77,7 @@ export class RemovalLog {
   /**
    * @param mayAge - false = this process was frozen lately, and the others are about to ask for what it logged before
    */
-  constructor (clock: Clock, mayAge = () => true) {
+  constructor (clock: Clock, mayAge: () => boolean) {
     this.#clock = clock
     this.#mayAge = mayAge
   }
@@ -218,7 +218,7 @@ export class RemovalLog {
   }
 
   /** Returns the removals that were active here at `since` or later, and after `position`; the newest first. */
-  ticketsSince (since: number, position = 0): Ticket[] {
+  ticketsSince (since: number, position: number): Ticket[] {
     const rows = this.#byName
     const tickets = new Set<Ticket>()
     for (let row = rows.last; row > position && row >= rows.first && rows.get(row, TIME) >= since; row--) {

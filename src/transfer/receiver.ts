@@ -34,7 +34,9 @@ export class Receiver {
   /**
    * Compares removals with a member, and pulls the batch of an offer unless `id` is 0. Rejects if it does not answer.
    */
-  async pull (from: string, group: string, id = 0, mark = 0): Promise<Pulled & { request: Request, heard: Ticket[] }> {
+  async pull (
+    from: string, group: string, id: number, mark = 0
+  ): Promise<Pulled & { request: Request, heard: Ticket[] }> {
     const check = this.checks.get(from)
     if (check === undefined) throw new Error(`${from} is no member`)
     const request = check.begin()

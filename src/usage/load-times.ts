@@ -51,7 +51,7 @@ export class LoadTimes {
   }
 
   /** @param isNew - this member has no earlier value for the key */
-  add (key: string, ms: number, now: number, outcome: LoadOutcome = 'ok', isNew = false): void {
+  add (key: string, ms: number, now: number, outcome: LoadOutcome, isNew: boolean): void {
     this.total += ms
     this.ended++
     if (outcome === 'ok') this.flow.loaded(now, isNew)

@@ -29,7 +29,7 @@ export class Timers {
   }
 
   /** Runs `task` every `ms` milliseconds. @param random - varies that by ± 10 %, so that members do not act in step */
-  every (ms: number, task: () => void, random = () => 0.5): void {
+  every (ms: number, task: () => void, random: () => number): void {
     this.after(ms * (0.9 + 0.2 * random()), () => {
       task()
       this.every(ms, task, random)

@@ -15,7 +15,7 @@ export class AnyCodec implements Codec<unknown> {
   #isDecided = false
 
   /** @param isExpected - whether the members that load the group use this format */
-  constructor (isExpected: (format: string) => boolean = () => true) {
+  constructor (isExpected: (format: string) => boolean) {
     this.#isExpected = isExpected
   }
 

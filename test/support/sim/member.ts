@@ -85,7 +85,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     const host = { cluster: '', clock, random, log, usage: new Usage() }
     const cacheGroup = new CacheGroup(name, groupSettings(options), core.peersOf(name), host)
     groups.set(name, cacheGroup as CacheGroup<unknown>)
-    return { cacheGroup, group: new GroupHandle(cacheGroup) }
+    return { cacheGroup, group: new GroupHandle(cacheGroup, {}) }
   }
   return { core, membership, folder, addGroup }
 }

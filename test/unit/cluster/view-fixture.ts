@@ -19,7 +19,7 @@ export function record (id: string, rest: Partial<MemberRecord> = {}): MemberRec
 }
 
 export function viewOf (self: string, ...others: string[]): View {
-  const view = new View(self)
+  const view = new View(self, {})
   for (const id of [self, ...others]) view.put(record(id))
   return view
 }

@@ -7,7 +7,7 @@ import type { Removal } from '../../../src/rpc/wire/removal.js'
 
 function start (): { clock: FakeClock, log: RemovalLog, missed: (elapsed: number) => string[] | 'all' } {
   const clock = new FakeClock()
-  const log = new RemovalLog(clock)
+  const log = new RemovalLog(clock, () => true)
   return {
     clock,
     log,
@@ -179,7 +179,7 @@ describe('the tickets in the log', () => {
     const [first, second] = [addAt(node, 10, keys('k', 'l')), addAt(node, 20, keys('m'))]
     const { position } = node.log
     node.log.touch({ ticket: first, removal: keys('k', 'l') })
-    expect([node.log.ticketsSince(0), node.log.ticketsSince(21), node.log.ticketsSince(0, position)]).to.deep.equal([[first, second], [], [first]])
+    expect([node.log.ticketsSince(0, 0), node.log.ticketsSince(21, 0), node.log.ticketsSince(0, position)]).to.deep.equal([[first, second], [], [first]])
   })
 
   it('are kept as long as others may report them, but no more than a limit', () => {

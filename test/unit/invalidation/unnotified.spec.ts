@@ -13,7 +13,7 @@ const far = FAR.toString()
 /** A node with a stream to another one, which is no member. */
 async function setUp (): Promise<{ pair: RpcPair, view: View }> {
   const pair = await startRpcPair()
-  const view = new View(NEAR.toString())
+  const view = new View(NEAR.toString(), {})
   await pair.near.network.peer(FAR).call(PING, undefined)
   return { pair, view }
 }

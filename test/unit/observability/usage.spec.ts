@@ -50,11 +50,11 @@ describe('the usage figures', () => {
   it('list the slowest loads of the last ten minutes, each key once, and the last failure', () => {
     const times = new LoadTimes()
     const minute = 60_000
-    times.add('old', 9_000, 0)
-    for (let i = 0; i < 100; i++) times.add(`k${i % 10}`, i % 10 === 7 ? 700 + i : i, 5 * minute)
+    times.add('old', 9_000, 0, 'ok', false)
+    for (let i = 0; i < 100; i++) times.add(`k${i % 10}`, i % 10 === 7 ? 700 + i : i, 5 * minute, 'ok', false)
     times.failed('connect ECONNREFUSED', 5 * minute)
     expect(times.slowest(6 * minute)).to.deep.include.members([{ key: 'old', ms: 9_000, at: 0 }])
-    times.add('k1', 1, 11 * minute)
+    times.add('k1', 1, 11 * minute, 'ok', false)
     expect(times.slowest(11 * minute).map(({ key, ms }) => [key, ms])).to.deep.equal([['k7', 797], ['k9', 99]])
     expect([times.lastFailure(14 * minute), times.lastFailure(15 * minute)]).to.deep.equal(['connect ECONNREFUSED', ''])
   })

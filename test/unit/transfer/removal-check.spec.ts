@@ -9,7 +9,7 @@ describe('the check of values from another member', () => {
   let clock: FakeClock, log: RemovalLog, check: RemovalCheck
   beforeEach(() => {
     clock = new FakeClock()
-    log = new RemovalLog(clock)
+    log = new RemovalLog(clock, () => true)
     check = new RemovalCheck(log, clock)
   })
 
