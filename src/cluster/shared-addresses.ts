@@ -2,6 +2,7 @@
 // Otherwise two members whose first connections led back to themselves would stay alone forever, and four that met in
 // pairs would stay two clusters.
 
+import { getOrInsert } from '../util/limits.js'
 import { Timers } from '../util/timers.js'
 import { hostAndPort } from '../transport/addresses.js'
 import type { View } from './view.js'
@@ -43,9 +44,9 @@ export class SharedAddresses {
     const { view, warn } = this.#node
     const text = address.toString()
     if (!this.#entries.has(text) && this.#entries.size >= MAX_TRACKED) return
-    const entry = this.#entries.get(text) ?? { answered: new Set(), delay: FIRST_DELAY, failures: 0 }
+    const entry = getOrInsert(this.#entries, text, () =>
+      ({ answered: new Set<string>(), delay: FIRST_DELAY, failures: 0 }))
     const { answered } = entry
-    this.#entries.set(text, entry)
     entry.failures = 0
     if (answered.size < 2) {
       // a restarted process has a new id, and must not count as a second member

@@ -1,6 +1,7 @@
 // Runs the removals and sets of this node's callers: finds the owners, asks them, and retries.
 
 import { NotStartedError } from '@libp2p/interface'
+import { getOrInsert } from '../util/limits.js'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError, notStarted } from '../base/errors.js'
 import { SET, STORE, removing, type Setting } from '../rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../rpc/peer.js'
@@ -193,11 +194,10 @@ export class Remover {
     const id = removal.kind === 'keys'
       ? [removal.isExpiry, this.#order.mayDelay(removal), this.#ownersOf(removal), removal.group].join(' ')
       : JSON.stringify(removal)
-    let batch = batches.get(id)
-    if (batch === undefined) {
+    const batch = getOrInsert(batches, id, (): RemovalBatch => {
       const names: string[] = []
-      batches.set(id, batch = { removal: withKeys(removal, names), names, callers: [], done: Promise.withResolvers() })
-    }
+      return { removal: withKeys(removal, names), names, callers: [], done: Promise.withResolvers() }
+    })
     for (const name of namesOf(removal)) batch.names.push(name)
     return batch
   }

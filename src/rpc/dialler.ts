@@ -7,7 +7,7 @@ import { firstOf, untilAborted } from '../util/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from '../transport/addresses.js'
 import { hangUp } from '../transport/yamux.js'
 import { isRefusal, refusalReason, withoutOwnAnswers } from '../transport/error-texts.js'
-import { putLast } from '../util/limits.js'
+import { getOrInsert, putLast } from '../util/limits.js'
 import { DialOrder } from './dial-order.js'
 import type { AbortOptions, Connection, Libp2pEvents, Logger, PeerId, Stream } from '@libp2p/interface'
 import type { ConnectionManager } from '@libp2p/interface-internal'
@@ -79,9 +79,7 @@ export class Dialler {
     const id = target.toString()
     const connection = this.#connectionTo(target)
     if (connection !== undefined) return connection
-    const underWay = this.#underWay.get(id) ?? this.#firstConnectionTo(target)
-    this.#underWay.set(id, underWay)
-    return untilAborted(signal, underWay)
+    return untilAborted(signal, getOrInsert(this.#underWay, id, () => this.#firstConnectionTo(target)))
   }
 
   /**

@@ -16,6 +16,7 @@
 // are in doubt, and so are all that this member has heard of since it asked. Usually none is, and no value needs a
 // look.
 
+import { getOrInsert } from '../util/limits.js'
 import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../util/constants.js'
 import type { RemovalLog } from '../invalidation/removal-log.js'
 import type { Ticket } from '../rpc/wire/removal.js'
@@ -85,8 +86,8 @@ export class RemovalCheck {
     const isPossibleAt = new Map<number, boolean>()
     return ({ key, tags }, movedAt) => {
       const since = this.#since(movedAt)
-      if (!isPossibleAt.has(movedAt)) isPossibleAt.set(movedAt, this.#log.areForgottenOlder(since, has))
-      return isPossibleAt.get(movedAt) === true && this.#log.isCurrent(group, key, tags, since, has)
+      return getOrInsert(isPossibleAt, movedAt, () => this.#log.areForgottenOlder(since, has)) &&
+        this.#log.isCurrent(group, key, tags, since, has)
     }
   }
 

@@ -29,6 +29,7 @@
 //     2. The owner waits out the lease, and completes a removal.
 //     3. Nobody is there to report it, and the holder serves the removed value.
 
+import { getOrInsert } from '../util/limits.js'
 import { ReplicaLease, type Lease } from '../store/lease.js'
 import { within } from '../util/clock.js'
 import {
@@ -103,10 +104,8 @@ export class ReplicaLeases {
   /** Begins the lease for an owner's replicas, unless there is one. */
   begin (owner: string, contact: Lease): Held {
     const { emptiedAt } = this.#context.coherence.catchUp
-    const held = this.#held.get(owner) ??
-      { lease: new ReplicaLease(contact), epoch: randomId(this.#context), emptiedAt }
-    this.#held.set(owner, held)
-    return held
+    return getOrInsert(this.#held, owner, () =>
+      ({ lease: new ReplicaLease(contact), epoch: randomId(this.#context), emptiedAt }))
   }
 
   /** The lease for an owner's replicas, if the owner still waits for this member in each removal. */

@@ -4,7 +4,7 @@
 
 import { every, pause, untilNextRound, within, type Timer } from '../util/clock.js'
 import { HAND_OVER_DELAY, LEASE, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
-import { addTo } from '../util/limits.js'
+import { addTo, getOrInsert } from '../util/limits.js'
 import { placement } from '../ring/placement.js'
 import { hash32, type HashRing } from '../ring/hash-ring.js'
 import { SHORT_BACKOFF, type Sender } from './sender.js'
@@ -114,16 +114,14 @@ export class Replication {
 
   /** Sends a replica with the others of this tick. Resolves when the holder has it, or is found silent. */
   #sendNow (group: TransferGroup, key: string, holder: Holder): Promise<void> {
-    let awaited = this.#awaited.get(holder)
-    if (awaited === undefined) {
+    const awaited = getOrInsert(this.#awaited, holder, () => {
       const keys: KeysByGroup = new Map()
       const sending = Promise.resolve().then(() => {
         this.#awaited.delete(holder)
         return this.#sendKeys(keys)
       })
-      awaited = { keys, sent: within(this.#context.clock, REPLICA_PATIENCE, sending, () => { holder.isSilent = true }) }
-      this.#awaited.set(holder, awaited)
-    }
+      return { keys, sent: within(this.#context.clock, REPLICA_PATIENCE, sending, () => { holder.isSilent = true }) }
+    })
     addTo(awaited.keys, group, key)
     return awaited.sent
   }
@@ -232,9 +230,7 @@ export class Replication {
   }
 
   #holder (id: string): Holder {
-    let holder = this.#holders.get(id)
-    if (holder === undefined) this.#holders.set(id, holder = { isSilent: false, needsAll: false, backlog: new Map() })
     this.#stopHeartbeat ??= every(this.#context.clock, REPLICA_HEARTBEAT, this.#heartbeat)
-    return holder
+    return getOrInsert(this.#holders, id, () => ({ isSilent: false, needsAll: false, backlog: new Map() }))
   }
 }

@@ -1,5 +1,7 @@
 // Breaks a group's memory use down by the prefixes of its keys, where most applications put the kind of a value.
 
+import { getOrInsert } from '../util/limits.js'
+
 interface SampledKey { readonly key: string, readonly cost: number }
 
 /** The size and number of the values whose keys share a prefix, which the figures call its `beginning`. */
@@ -26,8 +28,7 @@ export function prefixesOf (
   let all = 0
   for (const { key, cost } of sample) {
     const beginning = (PREFIX.exec(key)?.[0] ?? '').slice(0, MAX_LENGTH).toWellFormed()
-    const known = found.get(beginning) ?? { bytes: 0, items: 0 }
-    found.set(beginning, known)
+    const known = getOrInsert(found, beginning, () => ({ bytes: 0, items: 0 }))
     known.bytes += cost
     known.items++
     all += cost

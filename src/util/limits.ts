@@ -15,6 +15,13 @@ export function dropOldest<K> (entries: Map<K, unknown> | Set<K>, max: number): 
   if (entries.size > max) entries.delete(entries.keys().next().value as K)
 }
 
+/** Returns the value of a key. If there is none, it inserts the result of `make` first. */
+export function getOrInsert<K, V> (map: Map<K, V>, key: K, make: () => NoInfer<V>): V {
+  let value = map.get(key)
+  if (value === undefined) map.set(key, value = make())
+  return value
+}
+
 /** Adds an item to the set of a key. */
 export function addTo<K, V> (sets: Map<K, Set<V>>, key: K, item: V): void {
   sets.set(key, (sets.get(key) ?? new Set<V>()).add(item))
@@ -22,7 +29,5 @@ export function addTo<K, V> (sets: Map<K, Set<V>>, key: K, item: V): void {
 
 /** Returns the promise that is pending for a key, or else starts `work` and keeps its promise until it settles. */
 export function shared<K, V> (pending: Map<K, Promise<V>>, key: K, work: () => Promise<V>): Promise<V> {
-  const promise = pending.get(key) ?? work().finally(() => pending.delete(key))
-  pending.set(key, promise)
-  return promise
+  return getOrInsert(pending, key, () => work().finally(() => pending.delete(key)))
 }

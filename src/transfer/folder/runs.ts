@@ -12,6 +12,7 @@
 // 2. B removes a key, and stops.
 // 3. Both start again. B's removals show which of A's values are stale.
 
+import { getOrInsert } from '../../util/limits.js'
 import { MISSED_MARGIN } from '../../util/constants.js'
 import { EVERY_GROUP, concerns, type Announced, type Ticket } from '../../rpc/wire/removal.js'
 
@@ -190,9 +191,7 @@ export class Removed {
     for (const by of ended) {
       for (const [i, { ticket, removal }] of by.removals.entries()) {
         for (const name of removal.kind === 'keys' ? removal.keys : [removal.kind === 'tag' ? removal.tag : '']) {
-          const known = this.#byName.get(name) ?? []
-          known.push({ ticket, removal, by, ago: by.removedAgo?.[i] ?? 0 })
-          this.#byName.set(name, known)
+          getOrInsert(this.#byName, name, () => []).push({ ticket, removal, by, ago: by.removedAgo?.[i] ?? 0 })
         }
       }
     }
