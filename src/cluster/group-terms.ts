@@ -1,6 +1,7 @@
 // How a member announces its groups in its record: a tag for each name, then their terms, which are whether the member
 // loads the values, and the settings on which results depend.
 
+import { uint32Bytes } from '../util/bytes.js'
 import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT } from '../util/constants.js'
 import { hash32 } from '../ring/hash-ring.js'
 import type { GroupTerms } from '../group/peers.js'
@@ -32,9 +33,7 @@ const DEFAULT_TERMS = decodeTerms('')
 
 /** Shortens the name of a group or a format to TAG_LENGTH characters. */
 export function tagOf (name: string): string {
-  const hash = Buffer.alloc(4)
-  hash.writeUInt32BE(hash32(name))
-  return hash.subarray(1).toString('base64url')
+  return uint32Bytes(hash32(name)).subarray(1).toString('base64url')
 }
 
 /** A format's name as it is in the terms of other members. */

@@ -7,6 +7,7 @@
 // 2. Fall back. For a moment the two ask each other for no values that others can supply.
 // 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
 
+import { uint32Bytes } from '../util/bytes.js'
 import { pause, type Clock } from '../util/clock.js'
 import { BRIEF_FALLBACK } from '../util/constants.js'
 import { ConnectionLostError } from '../base/errors.js'
@@ -87,9 +88,7 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
   /** Makes both ends fall back. Otherwise the peer's requests would hold up the new connection as well. */
   async #fallBack (peer: Peer, connection: Connection, ms: number): Promise<void> {
     peer.avoidLarge(ms)
-    const message = Buffer.alloc(4)
-    message.writeUInt32BE(ms)
-    await this.#echo(connection, message)
+    await this.#echo(connection, uint32Bytes(ms))
   }
 
   /** Rejects unless the peer echoes the message in time. */

@@ -10,7 +10,7 @@
 
 import { Packr } from 'msgpackr/pack'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
-import { bufferOf } from '../../util/bytes.js'
+import { bufferOf, uint32Bytes } from '../../util/bytes.js'
 import { unpackExactly } from '../../store/codec/byte-order-mark.js'
 import { MAX_VALUE_BYTES } from '../../util/constants.js'
 import { release } from '../../store/release.js'
@@ -87,8 +87,7 @@ class Seal {
   seal (part: Uint8Array, isLast: boolean): Uint8Array {
     const cipher = createCipheriv(CIPHER, this.#key, this.#next()).setAAD(Uint8Array.of(Number(isLast)))
     const sealed = [cipher.update(part), cipher.final(), cipher.getAuthTag()]
-    const length = Buffer.alloc(4)
-    length.writeUInt32BE(part.length + TAG_BYTES + (isLast ? LAST : 0))
+    const length = uint32Bytes(part.length + TAG_BYTES + (isLast ? LAST : 0))
     return Buffer.concat([length, ...sealed])
   }
 
@@ -130,9 +129,7 @@ export class SealedWriter {
   /** Adds a record, and copies its bytes. @returns a promise, if the caller has to wait before it adds more */
   add (record: unknown): Promise<void> | undefined {
     const bytes = packr().pack(record)
-    const length = Buffer.alloc(4)
-    length.writeUInt32BE(bytes.length)
-    this.#waiting.push(length, bytes)
+    this.#waiting.push(uint32Bytes(bytes.length), bytes)
     this.#bytes += 4 + bytes.length
     this.size += 4 + bytes.length
     return this.#bytes < PART_BYTES ? undefined : this.#write(false)
