@@ -45,7 +45,7 @@ export class Coherence {
     // 3. A member asks what it missed in that hour and some seconds before.
     // 4. This process cannot say, and that member drops everything.
     this.log = new RemovalLog(clock, () =>
-      this.fence.isOpen(clock.now()) && clock.now() >= this.resync.wokenAt + REMOVALS_KEPT_FOR)
+      this.fence.isOpenNow && clock.now() >= this.resync.wokenAt + REMOVALS_KEPT_FOR)
     this.notifier = new Notifier(ports)
     this.coordinator = new Coordinator(ports, this.log, this.notifier)
     this.missed = new MissedRemovals(ports, this.log, this.notifier, this.coordinator, id => this.resync.mayLack(id))
@@ -135,7 +135,7 @@ export class Coherence {
     const { view, clock } = this.#ports
     const end = clock.now() + LEASE
     while (view.isOpen) {
-      if (!this.fence.isOpen(clock.now())) await this.fence.resync()
+      if (!this.fence.isOpenNow) await this.fence.resync()
       await this.catchUp.complete()
       if (this.catchUp.isComplete || clock.now() >= end) break
       // another member has come meanwhile, or a question has failed, perhaps without a turn of the event loop

@@ -52,6 +52,11 @@ export class ReadFence {
     return now < this.#until
   }
 
+  /** As {@link isOpen}, for callers that have not read the clock. */
+  get isOpenNow (): boolean {
+    return this.isOpen(this.#init.clock.now())
+  }
+
   /** Notes that this process is running, so that a later freeze counts from now. @returns whether the fence is open */
   renew (): boolean {
     const now = this.#init.clock.now()
@@ -74,7 +79,7 @@ export class ReadFence {
   /** Closes the fence until `work` is done, which must not reject. */
   suspendFor (work: () => Promise<unknown>): void {
     // this process may have been frozen, which nothing has noticed yet
-    if (!this.isOpen(this.#init.clock.now())) void this.resync()
+    if (!this.isOpenNow) void this.resync()
     void this.#closeFor(work)
   }
 

@@ -144,9 +144,9 @@ export class Remover {
    * 2. It wakes, and uses its old ring to remove keys that others own now.
    */
   #afterResync (start: () => Promise<void>): Promise<void> {
-    const { view, clock } = this.#ports
-    if (!view.isOpen) return Promise.reject(notStarted())
-    return this.#parts.fence.isOpen(clock.now()) ? start() : this.#parts.fence.resync().then(start)
+    const { fence } = this.#parts
+    if (!this.#ports.view.isOpen) return Promise.reject(notStarted())
+    return fence.isOpenNow ? start() : fence.resync().then(start)
   }
 
   /** Runs `work` for a caller, which stops waiting when its signal aborts or the node stops. */

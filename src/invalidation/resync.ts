@@ -101,9 +101,8 @@ export class Resync {
   }
 
   #isResyncing (): boolean {
-    const { view, clock } = this.#ports
     // this process may have been frozen, which nothing has noticed yet
-    if (view.isOpen && !this.fence.isOpen(clock.now())) void this.fence.resync()
+    if (this.#ports.view.isOpen && !this.fence.isOpenNow) void this.fence.resync()
     return this.#running > 0
   }
 

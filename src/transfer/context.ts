@@ -19,6 +19,6 @@ export function randomId ({ random }: TransferContext): number {
 }
 
 /** Resolves when this member may answer from memory, or has stopped. */
-export async function untilFenceOpen ({ view, clock, coherence: { fence } }: TransferContext): Promise<void> {
-  while (view.isOpen && !fence.isOpen(clock.now())) await fence.resync()
+export async function untilFenceOpen ({ view, coherence: { fence } }: TransferContext): Promise<void> {
+  while (view.isOpen && !fence.isOpenNow) await fence.resync()
 }

@@ -100,7 +100,7 @@ export class Sender {
     const { groupNamed, clock, coherence: { fence, log, coordinator } } = this.#context
     // this process was frozen, so its values may be old
     await untilFenceOpen(this.#context)
-    if (!fence.isOpen(clock.now())) throw new Error('this member has stopped, or is catching up')
+    if (!fence.isOpenNow) throw new Error('this member has stopped, or is catching up')
     const offer = this.#offers.get(id)
     let batch: PackedBatch | undefined
     if (id !== 0) {
