@@ -61,7 +61,7 @@ export function openChannel<Request, Response> (
     const text = JSON.stringify(request)
     checkKey(text)
     const caller = new Cancellation()
-    const fetching = network.peer(peerId.toString()).fetch(name, text, 'load', { caller, waits: 'briefly' })
+    const fetching = network.peer(peerId).fetch(name, text, 'load', { caller, waits: 'briefly' })
     const onLate = (): never => { throw new TimeoutError(`no response within ${timeout} ms`) }
     try {
       const response = await untilAborted(signal, within(systemClock, timeout, fetching, onLate))

@@ -103,7 +103,7 @@ export class Peer {
       onOpen: () => {
         this.wasMet = true
         this.firstAskedAt = Math.min(this.firstAskedAt, this.#now)
-        this.#tried(settings.clock.now(), false)
+        this.#tried(this.#now, false)
         settings.active.add(this)
       },
       onFailed: (since, isRefused) => { this.#tried(since, isRefused) },

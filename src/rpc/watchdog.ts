@@ -60,7 +60,7 @@ export class Watchdog {
 
   /** Whether the peer has been silent for longer than a request waits, so that its caller should go elsewhere. */
   isOverdue (waits: SilenceLimit): boolean {
-    return this.#silentSince > this.quietSince && (waits === 'briefly' || (waits === 'long' && this.#isLong))
+    return this.isSilent && (waits === 'briefly' || (waits === 'long' && this.#isLong))
   }
 
   /** To be called after each request. */

@@ -8,7 +8,8 @@
 // Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or a
 // member dies, the newcomer takes a position of its own.
 
-import { within, type Timer } from '../util/clock.js'
+import { Timers } from '../util/timers.js'
+import { within } from '../util/clock.js'
 import { LEAVE_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
 import { ESTABLISHED, NOMINATE, SUCCEED, type ClusterAge } from '../rpc/messages/transfer.js'
 import type { MemberRecord } from '../membership/member-record.js'
@@ -58,12 +59,14 @@ export class Succession {
   #meeting = Promise.resolve()
   /** The member that this node is to replace. */
   #predecessor: string | undefined
-  #timer: Timer | undefined
+  /** Has at most one timer, whose key is this object. */
+  readonly #timers: Timers
 
   /** @param onOwnPosition - gets a promise that resolves when the others have been told of the position */
   constructor (node: SuccessionContext, onOwnPosition: (announced: Promise<void>) => void) {
     this.#onOwnPosition = onOwnPosition
     this.#node = node
+    this.#timers = new Timers(node.clock)
     this.#position = node.self
   }
 
@@ -92,7 +95,7 @@ export class Succession {
     // nobody goes on waiting
     this.#started.resolve()
     this.#started = Promise.withResolvers<void>()
-    this.#stopTimer()
+    this.#timers.clear()
   }
 
   /**
@@ -181,7 +184,7 @@ export class Succession {
   findReplacement (): Promise<string | undefined> {
     this.#hasPosition = this.#state === 'positioned'
     this.#state = 'leaves'
-    this.#stopTimer()
+    this.#timers.clear()
     return this.#first(NOMINATE, this.#position.weight, this.#waiting)
   }
 
@@ -199,11 +202,9 @@ export class Succession {
   }
 
   get #waiting (): string[] {
-    const { mayReplace, view, self } = this.#node
+    const { mayReplace, view } = this.#node
     if (!mayReplace || !this.#hasPosition) return []
-    return view.members
-      .flatMap(({ weight, peerId }) => (weight === 0 && peerId.toString() !== self.id ? peerId.toString() : []))
-      .slice(0, MAX_ASKED)
+    return view.others().filter(id => view.get(id)?.weight === 0).slice(0, MAX_ASKED)
   }
 
   /** Asks the members one after the other, and returns the first that says yes. */
@@ -234,7 +235,7 @@ export class Succession {
     if (this.#predecessor !== undefined && !view.has(this.#predecessor)) this.#predecessor = undefined
     if (this.#state === 'waits' && (how === 'fail' || (how === 'leave' && view.ownerCount === 0))) {
       this.#onOwnPosition(this.#take(this.#node.self))
-    } else if (this.#state === 'positioned' && this.#timer === undefined && !this.#isOnRing) {
+    } else if (this.#state === 'positioned' && !this.#timers.has(this) && !this.#isOnRing) {
       // a process that had this position is there again
       this.#takeOwnAfter(HANDED_OVER)
     }
@@ -250,30 +251,22 @@ export class Succession {
    * node saw them.
    */
   #wait (): void {
-    this.#stopTimer()
-    this.#timer = this.#node.clock.setTimeout(() => {
+    this.#timers.after(HANDED_OVER, () => {
       this.#takeOwnAfter(this.#node.view.ownerCount > 0 ? PATIENCE - HANDED_OVER : 0)
-    }, HANDED_OVER)
+    }, this)
   }
 
   /** After `ms`, this node takes a position of its own if it has none by then. */
   #takeOwnAfter (ms: number): void {
-    this.#stopTimer()
-    this.#timer = this.#node.clock.setTimeout(() => {
-      this.#timer = undefined
+    this.#timers.after(ms, () => {
       if (this.#state === 'waits' || !this.#isOnRing) this.#onOwnPosition(this.#take(this.#node.self))
-    }, ms)
+    }, this)
   }
 
   async #take ({ name, weight }: RingPosition): Promise<void> {
-    this.#stopTimer()
+    this.#timers.clear()
     this.#state = 'positioned'
     this.#position = { name, weight }
     await this.#node.membership().take?.(this.#position)
-  }
-
-  #stopTimer (): void {
-    this.#node.clock.clearTimeout(this.#timer)
-    this.#timer = undefined
   }
 }

@@ -18,6 +18,7 @@ export interface GossipLinks { start: () => void, stop: () => void }
 
 interface LinksContext {
   components: Pick<GroupcacheComponents, 'connectionManager' | 'events' | 'peerStore' | 'registrar' | 'pubsub'>
+  dialler: { isConnected: (peer: PeerId) => boolean, connectionsTo: (peer: PeerId) => Connection[] }
   clock: Clock
   random: () => number
   log: Logger
@@ -30,16 +31,12 @@ interface LinksContext {
  * 2. The one that carries their gossip ends.
  * 3. gossipsub takes the peer for gone, and opens streams on new connections only. No gossip passes between the two.
  */
-export function gossipLinks ({ components, clock, random, log }: LinksContext): GossipLinks {
+export function gossipLinks ({ components, dialler, clock, random, log }: LinksContext): GossipLinks {
   const { connectionManager, events, peerStore, registrar, pubsub } = components
   const timers = new Timers(clock)
 
-  function connectionTo (peer: PeerId): Connection | undefined {
-    return connectionManager.getConnections(peer).find(({ status }) => status === 'open')
-  }
-
   function onClose ({ detail: { remotePeer } }: CustomEvent<Connection>): void {
-    if (connectionTo(remotePeer) !== undefined) timers.after(SETTLED_AFTER, () => { void renew(remotePeer) })
+    if (dialler.isConnected(remotePeer)) timers.after(SETTLED_AFTER, () => { void renew(remotePeer) })
   }
 
   /**
@@ -59,7 +56,7 @@ export function gossipLinks ({ components, clock, random, log }: LinksContext): 
   async function renew (peer: PeerId): Promise<void> {
     try {
       const { protocols } = await peerStore.get(peer)
-      const connection = connectionTo(peer)
+      const [connection] = dialler.connectionsTo(peer)
       if (connection === undefined) return
       // a Set, because all versions of the protocol share one topology
       const topologies = new Set(

@@ -2,6 +2,7 @@
 
 import { InvalidParametersError, type ConnectionEncrypter, type Upgrader } from '@libp2p/interface'
 import { hkdfSync, scrypt } from 'node:crypto'
+import { promisify } from 'node:util'
 import { isUint8Array } from 'node:util/types'
 
 /** Two are enough for a rotation; each costs a key derivation at the start. */
@@ -78,13 +79,8 @@ function kindOf (value: unknown): string {
  * another thread.
  */
 export async function stretch (secret: Uint8Array, cluster: string): Promise<SecretKey> {
-  const key = await new Promise<Buffer>((resolve, reject) => {
-    scrypt(secret, `groupcache secret 1\0${cluster}`, KEY_BYTES, STRETCHING, (err, derived) => {
-      // Bun says undefined where Node says null
-      if (err instanceof Error) reject(err)
-      else resolve(derived)
-    })
-  })
+  const scryptAsync = promisify<Uint8Array, string, number, typeof STRETCHING, Buffer>(scrypt)
+  const key = await scryptAsync(secret, `groupcache secret 1\0${cluster}`, KEY_BYTES, STRETCHING)
   const derive = (purpose: string, bytes: number): Uint8Array =>
     new Uint8Array(hkdfSync('sha256', key, '', `groupcache ${purpose} 1`, bytes))
   return { id: Buffer.from(derive('key id', ID_BYTES)).toString('hex'), prologue: derive('noise prologue', KEY_BYTES) }

@@ -14,7 +14,7 @@
 
 import { getOrInsert } from '../../util/limits.js'
 import { MISSED_MARGIN } from '../../util/constants.js'
-import { EVERY_GROUP, concerns, type Announced, type Ticket } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, concerns, namesOf, type Announced, type Ticket } from '../../rpc/wire/removal.js'
 
 /** One run of a process. Starts and ends are numbered in their order, because clocks may be set. */
 export interface Run {
@@ -184,13 +184,13 @@ type KnownRemoval = Announced & { readonly by: EndedRun, readonly ago: number }
 
 /** What was removed, as far as those knew that have stopped. */
 export class Removed {
-  /** By each key or tag that they name; by '' if they remove all of a group. */
+  /** By each key or tag that they name; by the group if they remove all of it. */
   readonly #byName = new Map<string, KnownRemoval[]>()
 
   constructor (ended: readonly EndedRun[]) {
     for (const by of ended) {
       for (const [i, { ticket, removal }] of by.removals.entries()) {
-        for (const name of removal.kind === 'keys' ? removal.keys : [removal.kind === 'tag' ? removal.tag : '']) {
+        for (const name of namesOf(removal)) {
           getOrInsert(this.#byName, name, () => []).push({ ticket, removal, by, ago: by.removedAgo?.[i] ?? 0 })
         }
       }
@@ -207,7 +207,7 @@ export class Removed {
     run: EndedRun,
     heard: ReadonlySet<Ticket>
   ): boolean {
-    return ['', key, ...tags].some(name =>
+    return [group, EVERY_GROUP, key, ...tags].some(name =>
       this.#byName
         .get(name)
         ?.some(
