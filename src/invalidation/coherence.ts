@@ -17,7 +17,7 @@ import { Remover } from './remover.js'
 import { Resync } from './resync.js'
 import { SetGate } from './set-gate.js'
 import { ageOf, withAge, type Announced } from '../rpc/wire/removal.js'
-import type { Answerers } from '../rpc/answerers.js'
+import type { Answerers, Handler } from '../rpc/answerers.js'
 import type { Ports } from './ports.js'
 import type { ReadFence } from './read-fence.js'
 
@@ -48,7 +48,7 @@ export class Coherence {
       this.fence.isOpenNow && clock.now() >= this.resync.wokenAt + REMOVALS_KEPT_FOR)
     this.notifier = new Notifier(ports)
     this.coordinator = new Coordinator(ports, this.log, this.notifier)
-    this.missed = new MissedRemovals(ports, this.log, this.notifier, this.coordinator, id => this.resync.mayLack(id))
+    this.missed = new MissedRemovals(ports, this)
     this.catchUp = new CatchUp(ports, this.log, this.missed)
     this.resync = new Resync(ports, this.catchUp, () => { this.coordinator.onWoken() })
     this.fence = this.resync.fence
@@ -74,15 +74,13 @@ export class Coherence {
       answerers.on(kind, (peer, request, stream) =>
         this.#unlessAbandoned(peer, request, stream, () => sets.remove(peer, request, request.hop)))
     }
-    for (const kind of [INVALIDATE, INVALIDATE_EXPIRED]) {
-      answerers.on(kind, (peer, announced, stream) =>
-        this.#unlessAbandoned(peer, announced, stream, () => coordinator.onNotified(peer, announced)))
-    }
+    const onNotified: Handler<Announced, void> = (peer, announced, stream) =>
+      this.#unlessAbandoned(peer, announced, stream, () => coordinator.onNotified(peer, announced))
     answerers
-      .on(INVALIDATE_DELAYED, (peer, delayed, stream) => {
-        const announced = withAge(delayed, delayed.age, clock.now())
-        return this.#unlessAbandoned(peer, announced, stream, () => coordinator.onNotified(peer, announced))
-      })
+      .on(INVALIDATE, onNotified)
+      .on(INVALIDATE_EXPIRED, onNotified)
+      .on(INVALIDATE_DELAYED, (peer, delayed, stream) =>
+        onNotified(peer, withAge(delayed, delayed.age, clock.now()), stream))
       .on(SET, (peer, setting) => sets.set(peer, setting, 'all'))
       .on(STORE, async (peer, setting) => { await sets.set(peer, setting, 'owner') })
       .on(REPLACE, (peer, setting, stream) => {

@@ -14,39 +14,38 @@ import type { Ports } from './ports.js'
  */
 const MANY = 100
 
+interface MissedRemovalsParts {
+  readonly log: RemovalLog
+  readonly notifier: Notifier
+  readonly coordinator: Coordinator
+  /** Says whether a peer may have missed the same removals as this member. */
+  readonly resync: { mayLack: (id: string) => boolean }
+}
+
 export class MissedRemovals {
   readonly #ports: Ports
-  readonly #removals: RemovalLog
-  readonly #notifier: Notifier
-  readonly #coordinator: Coordinator
-  readonly #mayLack: (id: string) => boolean
+  readonly #parts: MissedRemovalsParts
 
-  /** @param mayLack - whether a peer may have missed the same removals as this member */
-  constructor (
-    ports: Ports, removals: RemovalLog, notifier: Notifier, coordinator: Coordinator, mayLack: (id: string) => boolean
-  ) {
-    this.#mayLack = mayLack
+  constructor (ports: Ports, parts: MissedRemovalsParts) {
     this.#ports = ports
-    this.#removals = removals
-    this.#notifier = notifier
-    this.#coordinator = coordinator
+    this.#parts = parts
   }
 
   /** @param missed - a part of the log of member `from`, in its order */
   apply (missed: readonly Announced[], from: string): void {
     const { view } = this.#ports
-    const isDue = (id: string): boolean => id !== from && this.#mayLack(id)
+    const isDue = (id: string): boolean => id !== from && this.#parts.resync.mayLack(id)
     /** By member, the removals of which it is notified unless it has heard of them. */
     const unlessHeard = new Map<string, Set<Announced>>()
     for (const announced of missed) {
       const { ticket, removal } = announced
-      if (this.#removals.isApplied(ticket)) continue
+      if (this.#parts.log.isApplied(ticket)) continue
       const peers = this.#peersFor(removal, from)
       const isOwner = peers.delete(view.self)
-      this.#coordinator.apply(announced, 'missed', isOwner)
+      this.#parts.coordinator.apply(announced, 'missed', isOwner)
       for (const id of peers) if (!isDue(id)) peers.delete(id)
       // a peer with a copy from this member has to invalidate it, even if it has heard of the removal
-      if (isOwner || missed.length < MANY) void this.#notifier.notify(peers, announced)
+      if (isOwner || missed.length < MANY) void this.#parts.notifier.notify(peers, announced)
       else for (const id of peers) addTo(unlessHeard, id, announced)
       // every member owns some of the keys of a tag or a group, and may be asked for the removed values
       if (removal.kind !== 'keys') for (const id of view.others()) if (isDue(id)) addTo(unlessHeard, id, announced)
@@ -59,7 +58,9 @@ export class MissedRemovals {
     const tickets = removals.map(({ ticket }) => ticket)
     const asking = this.#ports.network.peer(id).call(PULL, { id: 0, group: '', mark: 0, tickets })
     const unheard = new Set(await asking.then(({ unheard }) => unheard, () => tickets))
-    for (const announced of removals) if (unheard.has(announced.ticket)) void this.#notifier.notify([id], announced)
+    for (const announced of removals) {
+      if (unheard.has(announced.ticket)) void this.#parts.notifier.notify([id], announced)
+    }
   }
 
   /**
@@ -81,7 +82,8 @@ export class MissedRemovals {
       return (ring.owner(key) === from ? ring.successor(key) : ring.owner(key)) ?? view.self
     }
     const owners = new Set(removal.kind === 'keys' ? removal.keys.map(answerer) : [view.self])
-    const hasHolders = owners.has(view.self) && this.#coordinator.groupsOf(removal).some(group => group.hasAnswered)
+    const hasHolders = owners.has(view.self) &&
+      this.#parts.coordinator.groupsOf(removal).some(group => group.hasAnswered)
     return hasHolders ? new Set([...owners, ...network.holders().keys()]) : owners
   }
 }
