@@ -63,9 +63,12 @@ export class HandOver {
 
   /** Whether values wait for their new owners. False in the long pauses after the first retries have failed. */
   get isPending (): boolean {
-    const { clock, groups } = this.#context
-    return clock.now() <= (this.#run?.activeAt ?? -Infinity) + HAND_OVER_DELAY + SHORT_BACKOFF_MS &&
-      groups().some(({ memory }) => memory.count('moving') > 0)
+    return this.#context.clock.now() <= (this.#run?.activeAt ?? -Infinity) + HAND_OVER_DELAY + SHORT_BACKOFF_MS &&
+      this.#hasMoving
+  }
+
+  get #hasMoving (): boolean {
+    return this.#context.groups().some(({ memory }) => memory.count('moving') > 0)
   }
 
   /** The replacement has lost the values that it was sent, or does not take this member's keys. */
@@ -112,7 +115,7 @@ export class HandOver {
     // The others' caches may be full too, and values that this member hardly used would evict ones that they use. But
     // a member that has just joined has room
     const { groups, view } = this.#context
-    const hasNewcomer = groups().some(({ memory }) => memory.count('moving') > 0)
+    const hasNewcomer = this.#hasMoving
     for (const group of hasNewcomer ? [] : groups()) {
       if (group.memory.isFull) run.room.set(group, group.memory.share * (1 - 1 / view.size))
     }

@@ -138,7 +138,7 @@ export class TransferGroup {
       members: view.ids,
       ownerAt: hash => ring.owner(hash),
       lease: id => network.peer(id).lease,
-      isSought: id => !wasAlone && network.peer(id).isSought === true,
+      isSought: id => !wasAlone && network.peer(id).isSought,
       hasLeft,
       inquire: since => {
         if (inquiry === 'pending') this.doubtSince = Math.min(this.doubtSince, since)

@@ -32,13 +32,14 @@ export class HotKeys {
     const known = this.#counts.get(id)
     if (known !== undefined) {
       known.gets += gets
-    } else if (this.#counts.size < COUNTERS) {
-      this.#counts.set(id, { group, key: shown, gets })
-    } else {
+      return
+    }
+    if (this.#counts.size >= COUNTERS) {
       const [leastId, least] = [...this.#counts].reduce((a, b) => b[1].gets < a[1].gets ? b : a)
       this.#counts.delete(leastId)
-      this.#counts.set(id, { group, key: shown, gets: least.gets + gets })
+      gets += least.gets
     }
+    this.#counts.set(id, { group, key: shown, gets })
   }
 
   /** The `count` hottest keys, the hottest first. */

@@ -46,9 +46,9 @@ const sources = new WeakMap<AbortSignal, readonly AbortSignal[]>()
  * alive: an AbortSignal.timeout() that nobody else holds is collected before its time, and its waiters wait forever
  * (nodejs/node#57736).
  */
-export function firstOf (...signals: readonly AbortSignal[]): AbortSignal {
+export function firstOf (...signals: AbortSignal[]): AbortSignal {
   // eslint-disable-next-line no-restricted-properties -- this is the replacement that the rule recommends
-  const first = AbortSignal.any([...signals])
+  const first = AbortSignal.any(signals)
   sources.set(first, signals)
   return first
 }

@@ -51,9 +51,10 @@ export class LongFrames {
   /** Drops a frame, unless its first part was sent already. @returns whether it did */
   drop (id: number): boolean {
     const at = this.#waiting.findIndex(frame => frame.id === id)
-    const [frame] = at === -1 ? [] : this.#waiting.splice(at, 1)
-    if (frame !== undefined) this.#add(-frame.left)
-    return frame !== undefined
+    if (at === -1) return false
+    const [{ left }] = this.#waiting.splice(at, 1) as [LongFrame]
+    this.#add(-left)
+    return true
   }
 
   /** Drops all frames, including the one being sent. */
