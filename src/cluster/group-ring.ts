@@ -33,32 +33,32 @@ export interface RingSource {
 }
 
 export class GroupRing {
-  readonly #view: RingSource
-  readonly #group: string
-  readonly #tag: string
+  private readonly view: RingSource
+  private readonly group: string
+  private readonly tag: string
   /** The version of the view for which the next three fields hold. */
-  #version = -1
-  #ring = new HashRing()
+  private version = -1
+  private ring = new HashRing()
   /** The terms of a member that says that it loads the group. */
-  #loaderTerms: GroupTerms | undefined
-  #memoized: GroupTerms['memoized']
+  private loaderTerms: GroupTerms | undefined
+  private lastMemoized: GroupTerms['memoized']
 
   constructor (view: RingSource, group: string) {
-    this.#view = view
-    this.#group = group
-    this.#tag = tagOf(group)
+    this.view = view
+    this.group = group
+    this.tag = tagOf(group)
   }
 
   /** The present ring. It stays the same object until the peers on it change. */
   get current (): HashRing {
-    if (this.#version !== this.#view.version) this.#update()
-    return this.#ring
+    if (this.version !== this.view.version) this.update()
+    return this.ring
   }
 
   /** See {@link GroupTerms.memoized}. It stays while no member loads the group: a store outlives its applications. */
   get memoized (): GroupTerms['memoized'] {
-    if (this.#version !== this.#view.version) this.#update()
-    return this.#memoized
+    if (this.version !== this.view.version) this.update()
+    return this.lastMemoized
   }
 
   /** The member that is responsible for a key; undefined when no member is, not even this node. */
@@ -78,10 +78,10 @@ export class GroupRing {
 
   /** Whether a member has the group, as far as this node knows. */
   isAt (member: string): boolean {
-    const { self, own } = this.#view
-    if (member === self) return own.groups?.has(this.#group) !== false
-    return this.#view.groupsOf(member)?.has(this.#group, this.#tag) !== false &&
-      own.isOther?.(member, this.#group) !== true
+    const { self, own } = this.view
+    if (member === self) return own.groups?.has(this.group) !== false
+    return this.view.groupsOf(member)?.has(this.group, this.tag) !== false &&
+      own.isOther?.(member, this.group) !== true
   }
 
   /**
@@ -89,9 +89,9 @@ export class GroupRing {
    * whoever loads.
    */
   termsOf (member: string): GroupTerms | undefined {
-    const { self, own } = this.#view
-    if (member !== self) return this.#view.groupsOf(member)?.announced?.get(this.#tag)
-    return own.isStore === true ? undefined : own.groups?.get(this.#group)?.terms
+    const { self, own } = this.view
+    if (member !== self) return this.view.groupsOf(member)?.announced?.get(this.tag)
+    return own.isStore === true ? undefined : own.groups?.get(this.group)?.terms
   }
 
   /**
@@ -99,7 +99,7 @@ export class GroupRing {
    * that makes its values. Since the first counts, a deploy's new settings apply only at its end.
    */
   termsElsewhere (): GroupTerms | undefined {
-    const all = this.#view.others()
+    const all = this.view.others()
       .flatMap(id => this.termsOf(id) ?? [])
       .filter(({ isOnlyNamed, makesValues }) => isOnlyNamed !== true || makesValues === true)
     const first =
@@ -113,16 +113,16 @@ export class GroupRing {
    * terms, those of another member that loads.
    */
   loadedUnder (key: string): GroupTerms | undefined {
-    const { self } = this.#view
+    const { self } = this.view
     const owner = this.termsOf(self)?.hasLoader === false ? this.owner(key) : undefined
     if (owner === undefined || owner === self) return undefined
     const terms = this.termsOf(owner)
-    return terms?.hasLoader === true ? terms : this.#loaderTerms
+    return terms?.hasLoader === true ? terms : this.loaderTerms
   }
 
   /** Other members that load the group, and those that may load it but whose announcement has not arrived yet. */
   mayLoad (): string[] {
-    return this.#view.others().filter(id => this.termsOf(id)?.hasLoader ?? this.#isAwaited(id))
+    return this.view.others().filter(id => this.termsOf(id)?.hasLoader ?? this.isAwaited(id))
   }
 
   /**
@@ -132,14 +132,14 @@ export class GroupRing {
    * @param asker - the member that wants the value. It comes first if it may load the group
    */
   loaders (asker?: string): readonly string[] {
-    const view = this.#view
+    const view = this.view
     // 1. This node hears that B loads the group, so that B owns the key now.
     // 2. B has not heard that this node has no loader, and asks it for the value.
     // 3. If B loaded the value for this node, B would not keep it, and would load it again as the owner.
     // So this node answers that it has nothing, from which B learns who the owner is.
     if (!this.current.has(view.self)) return []
     const isStore = view.own.isStore === true
-    const mayLoad = (id: string): boolean => asker !== undefined && ((isStore && id === asker) || this.#isAwaited(id))
+    const mayLoad = (id: string): boolean => asker !== undefined && ((isStore && id === asker) || this.isAwaited(id))
     return view.others()
       .filter(id => (isStore || view.get(id)?.weight === 0) && (this.termsOf(id)?.hasLoader ?? mayLoad(id)))
       .sort((a, b) => Number(b === asker) - Number(a === asker))
@@ -150,10 +150,10 @@ export class GroupRing {
    * the others.
    */
   lacksGroup (member: string): void {
-    const groups = this.#view.groupsOf(member)
-    if (groups?.assumed.get(this.#group) !== 'expected') return
-    groups.assumed.set(this.#group, 'denied')
-    if (!groups.has(this.#group, this.#tag)) this.#view.groupsChanged()
+    const groups = this.view.groupsOf(member)
+    if (groups?.assumed.get(this.group) !== 'expected') return
+    groups.assumed.set(this.group, 'denied')
+    if (!groups.has(this.group, this.tag)) this.view.groupsChanged()
   }
 
   /**
@@ -162,33 +162,33 @@ export class GroupRing {
    * keys
    */
   lacksLoader (member: string): boolean {
-    const groups = this.#view.groupsOf(member)
+    const groups = this.view.groupsOf(member)
     if (groups?.announced === undefined) return false
     // if no other member on the ring may load the group, this one goes on keeping its values
-    if (this.#view.ring.peers.some(({ id }) => id !== member && this.termsOf(id)?.hasLoader !== false)) {
-      if (groups.has(this.#group, this.#tag)) this.#view.groupsChanged()
-      groups.assumed.set(this.#group, 'no loader')
+    if (this.view.ring.peers.some(({ id }) => id !== member && this.termsOf(id)?.hasLoader !== false)) {
+      if (groups.has(this.group, this.tag)) this.view.groupsChanged()
+      groups.assumed.set(this.group, 'no loader')
     }
     return true
   }
 
-  #isAwaited (member: string): boolean {
-    return this.#view.groupsOf(member)?.isAwaited(this.#group) === true
+  private isAwaited (member: string): boolean {
+    return this.view.groupsOf(member)?.isAwaited(this.group) === true
   }
 
-  #update (): void {
-    const view = this.#view
-    this.#version = view.version
+  private update (): void {
+    const view = this.view
+    this.version = view.version
     const holders = view.ring.peers.filter(({ id }) => this.isAt(id))
     const loading = holders.map(({ id }) => this.termsOf(id)).find(terms => terms?.hasLoader)
     const terms = loading ?? this.termsElsewhere()
-    this.#loaderTerms = terms?.hasLoader === true ? terms : undefined
+    this.loaderTerms = terms?.hasLoader === true ? terms : undefined
     const loaders = [view.self, ...view.others()].map(id => this.termsOf(id)).filter(terms => terms?.hasLoader)
-    if (loaders.length > 0) this.#memoized = loaders.find(terms => terms?.memoized)?.memoized
+    if (loaders.length > 0) this.lastMemoized = loaders.find(terms => terms?.memoized)?.memoized
     const next = view.subRing(
       holders.filter(({ id }) => loading === undefined || this.termsOf(id)?.hasLoader !== false)
     )
-    const before = this.#ring.peers
-    if (next.size !== before.length || next.peers.some((peer, i) => peer !== before[i])) this.#ring = next
+    const before = this.ring.peers
+    if (next.size !== before.length || next.peers.some((peer, i) => peer !== before[i])) this.ring = next
   }
 }

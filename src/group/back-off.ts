@@ -66,22 +66,22 @@ interface Breaker { keys: Set<string>, error: Error, opensAt: number, probeAt: n
 interface FailedKey { count: number, error: Error, since: number, retryAt: number, hasStale: boolean }
 
 export class BackOff<V> {
-  readonly #group: GroupState<V>
-  readonly #renew: (key: string) => boolean
-  readonly #failures = new Map<string, FailedKey>()
+  private readonly group: GroupState<V>
+  private readonly renew: (key: string) => boolean
+  private readonly failures = new Map<string, FailedKey>()
   /** Holds only the failures since the last success. */
-  readonly #breakers = new Map<Kind, Breaker>()
+  private readonly breakers = new Map<Kind, Breaker>()
   /** The keys to retry in the background: once for each refused get, and once more after a success. */
-  readonly #refused = new Map<string, { isKnown: boolean, at: number, gets: number }>()
+  private readonly refused = new Map<string, { isKnown: boolean, at: number, gets: number }>()
   /** The loads that have failed or were refused since the last success, and the count of gets at the first of them. */
-  #streak = { loads: 0, gets: 0 }
-  #isStale = false
-  #timer: Timer | undefined
+  private streak = { loads: 0, gets: 0 }
+  private isStale = false
+  private timer: Timer | undefined
 
   /** @param renew - loads a key for which nobody waits, and says whether a load has begun */
   constructor (group: GroupState<V>, renew: (key: string) => boolean) {
-    this.#group = group
-    this.#renew = renew
+    this.group = group
+    this.renew = renew
   }
 
   /**
@@ -89,74 +89,74 @@ export class BackOff<V> {
    * not exist, so it counts only if its failure interrupts a steady flow of new keys.
    */
   get outage (): { keys: number, since: number } | undefined {
-    const [widest] = [...this.#breakers]
-      .filter(([kind, { opensAt }]) => kind === 'new' ? this.#group.times.flow.hadNewKeys(opensAt) : kind === 'known')
+    const [widest] = [...this.breakers]
+      .filter(([kind, { opensAt }]) => kind === 'new' ? this.group.times.flow.hadNewKeys(opensAt) : kind === 'known')
       .map(([, { keys, opensAt }]) => ({ keys: keys.size, since: opensAt - OPEN_AFTER }))
       .sort((a, b) => b.keys - a.keys)
-    return this.#streak.loads >= FEW * (this.#gets - this.#streak.gets) ? widest : undefined
+    return this.streak.loads >= FEW * (this.gets - this.streak.gets) ? widest : undefined
   }
 
-  get #gets (): number {
-    return this.#group.counts.gets + this.#group.counts.serverGets
+  private get gets (): number {
+    return this.group.counts.gets + this.group.counts.serverGets
   }
 
   /** Returns the error with which to refuse a load now; undefined = the caller may load the key. */
   refusal (key: string, reason: LoadReason): Error | undefined {
     const { earlier } = reason
-    if (earlier === undefined && this.#failures.size + this.#breakers.size === 0) return undefined
-    const now = this.#group.clock.now()
-    const { isKnown, hasStale } = this.#historyOf(key, reason, now)
+    if (earlier === undefined && this.failures.size + this.breakers.size === 0) return undefined
+    const now = this.group.clock.now()
+    const { isKnown, hasStale } = this.historyOf(key, reason, now)
     // the stack of each error keeps some 8 KiB alive, so drop those that have expired
-    for (const oldest of this.#failures.keys()) {
-      if (this.#failureOf(oldest, now) !== undefined) break
-      this.#failures.delete(oldest)
+    for (const oldest of this.failures.keys()) {
+      if (this.failureOf(oldest, now) !== undefined) break
+      this.failures.delete(oldest)
     }
-    const failure = this.#failureOf(key, now)
-    if (earlier !== undefined) this.#count('failover', key, earlier, now + OPEN_AFTER_OWNERS)
+    const failure = this.failureOf(key, now)
+    if (earlier !== undefined) this.count('failover', key, earlier, now + OPEN_AFTER_OWNERS)
     else if (failure === undefined && !hasStale) return undefined
-    const breaker = this.#openBreaker(earlier === undefined ? kindOf(isKnown, failure) : 'failover', now)
+    const breaker = this.openBreaker(earlier === undefined ? kindOf(isKnown, failure) : 'failover', now)
     if (isDue(failure, breaker, now)) {
       if (breaker !== undefined) breaker.probeAt = now + PROBE_INTERVAL
       return undefined
     }
     if (earlier === undefined && (hasStale || breaker !== undefined)) {
-      const gets = Math.max(0, this.#refused.get(key)?.gets ?? 0) + 1
-      putLast(this.#refused, key, { isKnown, at: now, gets }, MAX_REMEMBERED_FAILURES)
-      this.#timer ??= this.#group.clock.setTimeout(this.#retry, RETRY_INTERVAL)
+      const gets = Math.max(0, this.refused.get(key)?.gets ?? 0) + 1
+      putLast(this.refused, key, { isKnown, at: now, gets }, MAX_REMEMBERED_FAILURES)
+      this.timer ??= this.group.clock.setTimeout(this.retry, RETRY_INTERVAL)
     }
-    this.#streak.loads++
+    this.streak.loads++
     return failure?.error ?? earlier ?? breaker?.error
   }
 
   failed (key: string, error: Error, reason: LoadReason): void {
-    const { clock, settings: { errorTtl } } = this.#group
+    const { clock, settings: { errorTtl } } = this.group
     const now = clock.now()
-    const { isKnown, hasStale } = this.#historyOf(key, reason, now)
-    const before = this.#failureOf(key, now)
+    const { isKnown, hasStale } = this.historyOf(key, reason, now)
+    const before = this.failureOf(key, now)
     const kind = kindOf(isKnown, before)
     // after a 404, or a value that cannot be encoded, the source is known to be up
     const count = error instanceof LoadError && !isAnswer(error) ? (before?.count ?? 0) + 1 : 0
     if (count === 0) this.succeeded(key)
-    else for (const each of [kind, 'failover'] as const) this.#count(each, key, error, now + OPEN_AFTER)
-    this.#streak.loads++
+    else for (const each of [kind, 'failover'] as const) this.count(each, key, error, now + OPEN_AFTER)
+    this.streak.loads++
     const since = before?.since ?? now
     const backoff = count <= FREE_TRIES ? 0 : Math.min(MAX_BACKOFF, MIN_BACKOFF * 2 ** (count - FREE_TRIES - 1))
     const retryAt = now + Math.max(backoff, errorTtl)
-    putLast(this.#failures, key, { count, error, since, retryAt, hasStale }, MAX_REMEMBERED_FAILURES)
-    if (hasStale && !this.#isStale && (count > 1 || this.#openBreaker(kind, now) !== undefined)) {
-      this.#isStale = true
-      this.#group.host.onStale?.({ since: Date.now() - (now - since), reason: error })
+    putLast(this.failures, key, { count, error, since, retryAt, hasStale }, MAX_REMEMBERED_FAILURES)
+    if (hasStale && !this.isStale && (count > 1 || this.openBreaker(kind, now) !== undefined)) {
+      this.isStale = true
+      this.group.host.onStale?.({ since: Date.now() - (now - since), reason: error })
     }
   }
 
   succeeded (key: string): void {
-    if (this.#failures.size + this.#refused.size > 0) this.#drop(key)
-    if (this.#isStale) {
-      const now = this.#group.clock.now()
-      const isFailing = (other: string): boolean => this.#failureOf(other, now)?.hasStale === true
-      if (this.#openBreaker('known', now) !== undefined || ![...this.#failures.keys()].some(isFailing)) this.#endStale()
+    if (this.failures.size + this.refused.size > 0) this.drop(key)
+    if (this.isStale) {
+      const now = this.group.clock.now()
+      const isFailing = (other: string): boolean => this.failureOf(other, now)?.hasStale === true
+      if (this.openBreaker('known', now) !== undefined || ![...this.failures.keys()].some(isFailing)) this.endStale()
     }
-    if (this.#breakers.size > 0) this.#breakers.clear()
+    if (this.breakers.size > 0) this.breakers.clear()
   }
 
   /**
@@ -164,76 +164,78 @@ export class BackOff<V> {
    * removal of a tag clears all failures.
    */
   invalidate (removal?: Removal): void {
-    if (removal?.kind === 'keys') for (const key of removal.keys) this.#drop(key)
-    else for (const keys of [this.#failures, this.#refused]) keys.clear()
+    if (removal?.kind === 'keys') for (const key of removal.keys) this.drop(key)
+    else for (const keys of [this.failures, this.refused]) keys.clear()
   }
 
   /** For tests: makes the failures `ms` older. */
   age (ms: number): void {
-    for (const failure of this.#failures.values()) failure.retryAt -= ms
+    for (const failure of this.failures.values()) failure.retryAt -= ms
   }
 
   /** Call this when the group closes or gets another loader. */
   stop (): void {
     this.invalidate()
-    this.#breakers.clear()
-    this.#group.clock.clearTimeout(this.#timer)
-    this.#timer = undefined
-    if (this.#isStale) this.#endStale()
+    this.breakers.clear()
+    this.group.clock.clearTimeout(this.timer)
+    this.timer = undefined
+    if (this.isStale) this.endStale()
   }
 
-  #drop (key: string): void {
-    this.#failures.delete(key)
-    this.#refused.delete(key)
+  private drop (key: string): void {
+    this.failures.delete(key)
+    this.refused.delete(key)
   }
 
   /** Whether a key has loaded before, and whether there is a stale value to answer with. */
-  #historyOf (key: string, { isKnown = false }: LoadReason, now: number): { isKnown: boolean, hasStale: boolean } {
-    const { memory } = this.#group
+  private historyOf (
+    key: string, { isKnown = false }: LoadReason, now: number
+  ): { isKnown: boolean, hasStale: boolean } {
+    const { memory } = this.group
     const role = memory.roleOf(key)
     if (role === undefined || role === 'copy' || role === 'fallback') return { isKnown, hasStale: false }
     const stale = memory.describe(key, now, 'ifError') ?? memory.describe(key, now, 'servable')
     return { isKnown: true, hasStale: stale?.ttl === 0 }
   }
 
-  #endStale (): void {
-    this.#isStale = false
-    this.#group.host.onStale?.(undefined)
+  private endStale (): void {
+    this.isStale = false
+    this.group.host.onStale?.(undefined)
   }
 
-  #failureOf (key: string, now: number): FailedKey | undefined {
-    const failure = this.#failures.get(key)
+  private failureOf (key: string, now: number): FailedKey | undefined {
+    const failure = this.failures.get(key)
     return failure !== undefined && now < failure.retryAt + (failure.count > 0 ? MEMORY : 0) ? failure : undefined
   }
 
-  #count (kind: Kind, key: string, error: Error, opensAt: number): void {
-    if (this.#breakers.size === 0) this.#streak = { loads: 0, gets: this.#gets }
-    const breaker = this.#breakers.get(kind) ?? { keys: new Set(), error, opensAt, probeAt: -Infinity }
+  private count (kind: Kind, key: string, error: Error, opensAt: number): void {
+    if (this.breakers.size === 0) this.streak = { loads: 0, gets: this.gets }
+    const breaker = this.breakers.get(kind) ?? { keys: new Set(), error, opensAt, probeAt: -Infinity }
     if (breaker.keys.size < KEYS_TO_OPEN) breaker.keys.add(key)
-    this.#breakers.set(kind, { ...breaker, error, opensAt: Math.min(opensAt, breaker.opensAt) })
+    this.breakers.set(kind, { ...breaker, error, opensAt: Math.min(opensAt, breaker.opensAt) })
   }
 
-  #openBreaker (kind: Kind, now: number): Breaker | undefined {
-    const breaker = this.#breakers.get(kind)
+  private openBreaker (kind: Kind, now: number): Breaker | undefined {
+    const breaker = this.breakers.get(kind)
     return breaker?.keys.size === KEYS_TO_OPEN && now >= breaker.opensAt ? breaker : undefined
   }
 
-  readonly #retry = (): void => {
-    const { clock } = this.#group
+  private readonly retry = (): void => {
+    const { clock } = this.group
     const now = clock.now()
     let left = MAX_RETRIES
-    for (const [key, refused] of this.#refused) {
-      const failure = this.#failureOf(key, now)
-      const breaker = this.#openBreaker(kindOf(refused.isKnown, failure), now)
-      if (refused.gets < 0 || now - refused.at >= MEMORY) this.#refused.delete(key)
-      else if (isDue(failure, breaker, now) && (refused.gets > 0 || this.#breakers.size === 0)) {
+    for (const [key, refused] of this.refused) {
+      const failure = this.failureOf(key, now)
+      const breaker = this.openBreaker(kindOf(refused.isKnown, failure), now)
+      if (refused.gets < 0 || now - refused.at >= MEMORY) this.refused.delete(key)
+      else if (isDue(failure, breaker, now) && (refused.gets > 0 || this.breakers.size === 0)) {
         refused.gets--
-        if (!this.#renew(key)) continue
+        if (!this.renew(key)) continue
         if (breaker !== undefined) breaker.probeAt = now + PROBE_INTERVAL
         if (--left === 0) break
       }
     }
-    this.#timer = this.#refused.size > 0 ? clock.setTimeout(this.#retry, RETRY_INTERVAL) : undefined
+    this.timer = this.refused.size > 0 ? clock.setTimeout(this.retry, RETRY_INTERVAL) : undefined
   }
 }
 

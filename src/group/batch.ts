@@ -49,31 +49,31 @@ export function reportHit<V> (report: GetReport, { memory: { hit } }: GroupState
 }
 
 export class Batch<V> {
-  readonly #reader: GroupReader<V>
-  readonly #group: GroupState<V>
-  readonly #keys: readonly unknown[]
-  readonly #yields: 'value' | 'values' | 'outcomes'
-  readonly #report: GetReport | undefined
-  readonly #values: V[]
-  #failures: Map<number, unknown> | undefined
+  private readonly reader: GroupReader<V>
+  private readonly group: GroupState<V>
+  private readonly keys: readonly unknown[]
+  private readonly yields: 'value' | 'values' | 'outcomes'
+  private readonly report: GetReport | undefined
+  private readonly values: V[]
+  private failures: Map<number, unknown> | undefined
   /** Holds, at a key's index, the flight that the batch is waiting for. */
-  readonly #flights: Array<Flight | undefined>
+  private readonly flights: Array<Flight | undefined>
   /** The index of the first key that has not begun, and those of keys that were refused for overload. */
-  #next = 0
-  readonly #refused: number[] = []
-  #underWay = 0
+  private next = 0
+  private readonly refused: number[] = []
+  private underWay = 0
   /** Limits the keys under way at a time. It shrinks when a key is refused for overload. */
-  #window = MAX_BATCH_KEYS
+  private window = MAX_BATCH_KEYS
   /** Keys are beginning, or will in the next round of the event loop. */
-  #isBeginning = false
-  #isOver = false
+  private isBeginning = false
+  private isOver = false
   /** When the batch began, and for how many keys it has started a flight. */
-  #begunAt = 0
-  #started = 0
-  #timer: Timer | undefined
-  #stopListening: (() => void) | undefined
-  #resolve!: (result: unknown) => void
-  #reject!: (err: unknown) => void
+  private begunAt = 0
+  private started = 0
+  private timer: Timer | undefined
+  private stopListening: (() => void) | undefined
+  private resolve!: (result: unknown) => void
+  private reject!: (err: unknown) => void
 
   /**
    * @param keys - an invalid key fails like any other key
@@ -86,72 +86,72 @@ export class Batch<V> {
     yields: 'value' | 'values' | 'outcomes',
     report?: GetReport
   ) {
-    this.#reader = reader
-    this.#group = reader.group
-    this.#keys = keys
-    this.#yields = yields
-    this.#report = report
-    this.#values = new Array<V>(keys.length)
-    this.#flights = new Array<undefined>(keys.length)
+    this.reader = reader
+    this.group = reader.group
+    this.keys = keys
+    this.yields = yields
+    this.report = report
+    this.values = new Array<V>(keys.length)
+    this.flights = new Array<undefined>(keys.length)
   }
 
   /** Call this once. @param asked - how many keys the caller has passed, repeated ones included */
   run (options: WaitOptions | undefined, now: number, asked = 1): Promise<unknown> {
     const promise = new Promise((resolve, reject) => {
-      this.#resolve = resolve
-      this.#reject = reject
+      this.resolve = resolve
+      this.reject = reject
     })
-    this.#begunAt = now
-    this.#begin(now)
-    if (this.#isOver) return promise
-    if (options !== undefined) this.#limitWait(options, asked)
+    this.begunAt = now
+    this.begin(now)
+    if (this.isOver) return promise
+    if (options !== undefined) this.limitWait(options, asked)
     return releasingSlot(promise)
   }
 
-  #limitWait ({ signal, timeout }: WaitOptions, asked: number): void {
-    this.#stopListening = onAbortOf(signal, () => { this.#abort(abortReason(signal)) })
+  private limitWait ({ signal, timeout }: WaitOptions, asked: number): void {
+    this.stopListening = onAbortOf(signal, () => { this.abort(abortReason(signal)) })
     if (timeout === undefined) return
-    this.#timer = this.#group.clock.setTimeout(() => {
-      const what = this.#yields === 'value' ? 'no value' : `not all of ${asked} values`
-      this.#abort(new TimeoutError(`${what} within ${timeout} ms`))
+    this.timer = this.group.clock.setTimeout(() => {
+      const what = this.yields === 'value' ? 'no value' : `not all of ${asked} values`
+      this.abort(new TimeoutError(`${what} within ${timeout} ms`))
     }, timeout)
   }
 
   /** Begins as many keys as the window allows, and at most MAX_BATCH_KEYS in one round of the event loop. */
-  #begin (now: number): void {
-    const counts = this.#report?.counts ?? this.#group.counts
+  private begin (now: number): void {
+    const counts = this.report?.counts ?? this.group.counts
     const missing: number[] = []
-    this.#isBeginning = true
-    for (let left = MAX_BATCH_KEYS; left > 0 && this.#underWay < this.#window && !this.#isOver; left--) {
-      const index = this.#refused.pop() ?? (this.#next < this.#keys.length ? this.#next++ : undefined)
+    this.isBeginning = true
+    for (let left = MAX_BATCH_KEYS; left > 0 && this.underWay < this.window && !this.isOver; left--) {
+      const index = this.refused.pop() ?? (this.next < this.keys.length ? this.next++ : undefined)
       if (index === undefined) break
       try {
-        const key = this.#keys[index]
+        const key = this.keys[index]
         checkKey(key)
-        const value = this.#yields === 'value' ? MISS : this.#reader.lookUp(key, now, counts)
+        const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, counts)
         if (value === MISS) {
           missing.push(index)
-          this.#underWay++
-        } else this.#values[index] = value
+          this.underWay++
+        } else this.values[index] = value
       } catch (err) {
-        this.#fail(index, err)
+        this.fail(index, err)
       }
     }
-    if (missing.length > 0) this.#fetch(missing, now, counts)
-    this.#isBeginning = false
-    this.#goOn()
+    if (missing.length > 0) this.fetch(missing, now, counts)
+    this.isBeginning = false
+    this.goOn()
   }
 
   /** Joins the flight of each missing key, or starts one. The new flights leave together. */
-  #fetch (missing: readonly number[], now: number, counts: GroupCounts): void {
-    const group = this.#group
+  private fetch (missing: readonly number[], now: number, counts: GroupCounts): void {
+    const group = this.group
     const { gets, cycles } = group
     const resyncing = group.resync(now)
     const load = currentLoad()
     const started: Flight[] = []
-    const waiter: Waiter = (result, err, index) => { this.#settle(index, result, err) }
+    const waiter: Waiter = (result, err, index) => { this.settle(index, result, err) }
     for (const index of missing) {
-      const key = this.#keys[index] as string
+      const key = this.keys[index] as string
       // if no member loads the group, a get waits for no load and cannot close a cycle
       const isNested = load !== undefined && (group.isReadThrough || group.ring.loadedUnder(key) !== undefined)
       try {
@@ -160,7 +160,7 @@ export class Batch<V> {
         }
         if (isNested) cycles.check(load, key)
       } catch (err) {
-        this.#settle(index, undefined, err)
+        this.settle(index, undefined, err)
         continue
       }
       let flight = gets.joinable(key)
@@ -168,103 +168,103 @@ export class Batch<V> {
         started.push(flight = gets.start(key))
         flight.isCounted = counts === group.counts
       } else counts.joined++
-      flight.needsLoader ||= this.#report?.makesValue !== true
-      this.#flights[index] = flight
+      flight.needsLoader ||= this.report?.makesValue !== true
+      this.flights[index] = flight
       flight.join(waiter, undefined, index)
       if (isNested) cycles.follow(load, flight)
     }
-    if (this.#report !== undefined) this.#report.from = started.length === 0 ? 'joined' : 'begun'
-    this.#started += started.length
+    if (this.report !== undefined) this.report.from = started.length === 0 ? 'joined' : 'begun'
+    this.started += started.length
     // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
     if (now < group.peers.fence.leasedFrom) rightAfter(() => { for (const flight of started) flight.isDetached = true })
-    if (resyncing === undefined) this.#reader.fetch(started)
+    if (resyncing === undefined) this.reader.fetch(started)
     else {
       void resyncing.then(() => {
-        this.#reader.fetch(started.filter(flight => group.isMissing(flight, group.clock.now())))
+        this.reader.fetch(started.filter(flight => group.isMissing(flight, group.clock.now())))
       })
     }
   }
 
-  #settle (index: number, result: FlightResult | undefined, err?: unknown): void {
-    this.#flights[index] = undefined
-    this.#underWay--
-    if (this.#isOver) return
+  private settle (index: number, result: FlightResult | undefined, err?: unknown): void {
+    this.flights[index] = undefined
+    this.underWay--
+    if (this.isOver) return
     if (result !== undefined) {
-      if (this.#window < MAX_BATCH_KEYS) this.#window++
-      if (this.#report !== undefined) {
-        this.#report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
+      if (this.window < MAX_BATCH_KEYS) this.window++
+      if (this.report !== undefined) {
+        this.report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
       }
       try {
-        this.#values[index] = this.#group.decode(this.#keys[index] as string, result)
+        this.values[index] = this.group.decode(this.keys[index] as string, result)
       } catch (err) {
-        this.#fail(index, err)
+        this.fail(index, err)
       }
-    } else if (err instanceof OverloadedError && this.#underWay > 0) {
+    } else if (err instanceof OverloadedError && this.underWay > 0) {
       // the batch's other keys are work enough: retry this key when some of them have ended
-      this.#window = Math.min(this.#window, this.#underWay)
-      this.#refused.push(index)
+      this.window = Math.min(this.window, this.underWay)
+      this.refused.push(index)
     } else {
-      this.#group.times.failedGets++
-      this.#fail(index, err)
+      this.group.times.failedGets++
+      this.fail(index, err)
     }
     // keys that begin a few at a time would each cost a request
-    if (this.#underWay <= (this.#next < this.#keys.length || this.#refused.length > 0 ? this.#window / 2 : 0)) {
-      this.#goOn()
+    if (this.underWay <= (this.next < this.keys.length || this.refused.length > 0 ? this.window / 2 : 0)) {
+      this.goOn()
     }
   }
 
   /** When the first failure rejects the batch, the flights of the other keys go on, and their values are kept. */
-  #fail (index: number, err: unknown): void {
-    if (this.#yields === 'outcomes') (this.#failures ??= new Map()).set(index, err)
+  private fail (index: number, err: unknown): void {
+    if (this.yields === 'outcomes') (this.failures ??= new Map()).set(index, err)
     else {
-      this.#end()
-      this.#reject(err)
+      this.end()
+      this.reject(err)
     }
   }
 
   /** Begins more keys in the next round of the event loop, or ends the batch if all keys have an outcome. */
-  #goOn (): void {
-    if (this.#isBeginning || this.#isOver) return
-    const { clock } = this.#group
-    if (this.#next < this.#keys.length || this.#refused.length > 0) {
-      this.#isBeginning = this.#underWay <= this.#window / 2
-      if (this.#isBeginning) inNextRound(clock, () => { this.#begin(clock.now()) })
-    } else if (this.#underWay === 0) this.#finish()
+  private goOn (): void {
+    if (this.isBeginning || this.isOver) return
+    const { clock } = this.group
+    if (this.next < this.keys.length || this.refused.length > 0) {
+      this.isBeginning = this.underWay <= this.window / 2
+      if (this.isBeginning) inNextRound(clock, () => { this.begin(clock.now()) })
+    } else if (this.underWay === 0) this.finish()
   }
 
-  #finish (): void {
-    const now = this.#end()
-    const values = this.#values
-    if (this.#yields === 'value') {
-      this.#resolve(values[0])
+  private finish (): void {
+    const now = this.end()
+    const values = this.values
+    if (this.yields === 'value') {
+      this.resolve(values[0])
       return
     }
-    const failures = this.#failures
-    const result = this.#yields === 'values'
+    const failures = this.failures
+    const result = this.yields === 'values'
       ? values
       : Array.from(values, (value, i) =>
         failures?.has(i) === true ? { status: 'rejected', reason: failures.get(i) } : { status: 'fulfilled', value })
-    this.#resolve(this.#group.round.giveWay(now)?.then(() => result) ?? result)
+    this.resolve(this.group.round.giveWay(now)?.then(() => result) ?? result)
   }
 
   /** Fails all keys that have no outcome yet, and leaves their flights. */
-  #abort (reason: Error): void {
-    const flights = this.#flights
-    const open = [...flights.keys()].filter(i => i >= this.#next || flights[i] !== undefined).concat(this.#refused)
-    this.#group.times.givenUp(reason, open.length, this.#group.clock.now())
-    for (const index of open) if (!this.#isOver) this.#fail(index, reason)
-    if (!this.#isOver) this.#finish()
+  private abort (reason: Error): void {
+    const flights = this.flights
+    const open = [...flights.keys()].filter(i => i >= this.next || flights[i] !== undefined).concat(this.refused)
+    this.group.times.givenUp(reason, open.length, this.group.clock.now())
+    for (const index of open) if (!this.isOver) this.fail(index, reason)
+    if (!this.isOver) this.finish()
     for (const flight of flights) flight?.leave()
   }
 
   /** @returns {@link Clock.now} */
-  #end (): number {
-    const { clock, host } = this.#group
+  private end (): number {
+    const { clock, host } = this.group
     const now = clock.now()
-    this.#isOver = true
-    this.#stopListening?.()
-    if (this.#timer !== undefined) clock.clearTimeout(this.#timer)
-    if (this.#started > 0) host.usage.waits.add(now - this.#begunAt, this.#started)
+    this.isOver = true
+    this.stopListening?.()
+    if (this.timer !== undefined) clock.clearTimeout(this.timer)
+    if (this.started > 0) host.usage.waits.add(now - this.begunAt, this.started)
     return now
   }
 }

@@ -50,18 +50,18 @@ let claimsAsked = 0
 export class Claimant<V> {
   /** How many claims this member is asking for. */
   claiming = 0
-  readonly #group: GroupState<V>
-  readonly #reader: GroupReader<V>
-  readonly #loader: Loader<V>
-  readonly #claims: Claims<V>
+  private readonly group: GroupState<V>
+  private readonly reader: GroupReader<V>
+  private readonly loader: Loader<V>
+  private readonly claims: Claims<V>
   /** Flights whose outcome is only for the caller that started them. */
-  readonly #unshared = new WeakSet<Flight>()
+  private readonly unshared = new WeakSet<Flight>()
 
   constructor (reader: GroupReader<V>, loader: Loader<V>, claims: Claims<V>) {
-    this.#group = reader.group
-    this.#reader = reader
-    this.#loader = loader
-    this.#claims = claims
+    this.group = reader.group
+    this.reader = reader
+    this.loader = loader
+    this.claims = claims
   }
 
   /**
@@ -73,13 +73,13 @@ export class Claimant<V> {
    * @throws LoadError when `make` failed, or may not be tried now
    */
   getOrMake (key: string, maker: Maker<V>, caller: Cancellation, report: GetReport = {}): Promise<V> {
-    const group = this.#group
+    const group = this.group
     report.makesValue = !group.isReadThrough
-    return this.#waitingFor(key, async () => {
+    return this.waitingFor(key, async () => {
       for (let looks = 0, misses = 0; ;) {
         if (!group.isReadThrough) {
           // a failed load or an unreachable owner counts as a miss, so that the caller may make the value itself
-          const value = await this.#look(key, looks++, report).catch((err: unknown) => {
+          const value = await this.look(key, looks++, report).catch((err: unknown) => {
             if (!isLoadFailure(err) && !(err instanceof OwnerUnreachableError)) throw err
             report.found = 'nothing'
           })
@@ -89,10 +89,10 @@ export class Claimant<V> {
         if (caller.reason !== undefined) throw caller.reason
         void group.resync(group.clock.now())
         const joined = group.gets.joinable(separately(key))
-        const isOfOther = (): boolean => joined !== undefined && this.#unshared.has(joined)
+        const isOfOther = (): boolean => joined !== undefined && this.unshared.has(joined)
         let made
         try {
-          made = await (joined ?? this.#start(key, maker, misses > MAX_MISSES)).wait(caller)
+          made = await (joined ?? this.start(key, maker, misses > MAX_MISSES)).wait(caller)
         } catch (err) {
           if (!isOfOther()) {
             if (caller.reason === undefined) group.times.failedGets++
@@ -108,7 +108,7 @@ export class Claimant<V> {
           if (group.hasLoader && report.from !== 'joined') group.counts[joined === undefined ? 'loaded' : 'joined']++
           return group.decode(key, made)
         }
-        if (group.isReadThrough) return this.#look(key, looks, report)
+        if (group.isReadThrough) return this.look(key, looks, report)
         misses++
       }
     })
@@ -116,26 +116,26 @@ export class Claimant<V> {
 
   /** Makes a new value after a stale one was answered, unless the loader or another caller of this node does. */
   renew (key: string, maker: Maker<V>): void {
-    const { gets, isReadThrough, host } = this.#group
+    const { gets, isReadThrough, host } = this.group
     if (isReadThrough || gets.joinable(separately(key)) !== undefined) return
-    this.#start(key, maker).join((result, err) => {
+    this.start(key, maker).join((result, err) => {
       if (result === undefined) host.log('a stale value could not be renewed - %e', err)
     })
   }
 
   /** Obtains the right to make the value of a key, or the value, which another caller may have made meanwhile. */
   claim (key: string): Promise<{ value: V } | ObtainedClaim> {
-    const group = this.#group
+    const group = this.group
     const report: GetReport = {}
-    return this.#waitingFor(key, async () => {
+    return this.waitingFor(key, async () => {
       for (let looks = 0; ;) {
-        const value = group.isReadThrough ? undefined : await this.#look(key, looks++, report)
+        const value = group.isReadThrough ? undefined : await this.look(key, looks++, report)
         if (report.found === 'fresh') return { value: value as V }
-        const held = looks > MAX_MISSES + 1 ? 'unclaimed' : await this.#ask(key, 'lock')
+        const held = looks > MAX_MISSES + 1 ? 'unclaimed' : await this.ask(key, 'lock')
         if (held !== 'look again' && group.isEnded) void this.end(held)
         group.checkOpen()
         if (held !== 'look again') return held
-        if (group.isReadThrough) return { value: await this.#look(key, looks, report) }
+        if (group.isReadThrough) return { value: await this.look(key, looks, report) }
       }
     })
   }
@@ -143,12 +143,12 @@ export class Claimant<V> {
   /** @param made - undefined = the claimant made no value @returns whether the owner keeps the value */
   async end (held: ObtainedClaim, made?: Content): Promise<boolean> {
     if (held === 'unclaimed') return false
-    const { name, encoder, peers, host } = this.#group
+    const { name, encoder, peers, host } = this.group
     const { owner, id } = held
     const value = made && { ...made, format: encoder.format }
     try {
       return owner === peers.self
-        ? this.#claims.settle(id, owner, value)
+        ? this.claims.settle(id, owner, value)
         : await peers.network.peer(owner).call(SETTLE, { group: name, id, made: value })
     } catch (err) {
       // the owner passes the claim on when this member is gone, or the claim times out
@@ -161,12 +161,12 @@ export class Claimant<V> {
    * Runs `work`, which waits for the maker of a key's value, and records that wait if the caller is a loader.
    * @throws LoadError when the wait closes a cycle
    */
-  async #waitingFor<T> (key: string, work: () => Promise<T>): Promise<T> {
+  private async waitingFor<T> (key: string, work: () => Promise<T>): Promise<T> {
     const load = currentLoad()
     const wait = { isOver: false }
     if (load !== undefined) {
-      this.#group.cycles.check(load, key)
-      this.#group.cycles.record(load, key, wait)
+      this.group.cycles.check(load, key)
+      this.group.cycles.record(load, key, wait)
     }
     try {
       return await releasingSlot(work())
@@ -176,34 +176,34 @@ export class Claimant<V> {
   }
 
   /** @param looks - how often the same call has looked before: only the first look counts in the statistics */
-  #look (key: string, looks: number, report: GetReport): Promise<V> {
-    const { counts } = this.#group
+  private look (key: string, looks: number, report: GetReport): Promise<V> {
+    const { counts } = this.group
     // the call itself was counted when it began
     if (looks === 0) counts.gets--
     else report.counts = { ...counts }
-    return getOne(this.#reader, key, undefined, report)
+    return getOne(this.reader, key, undefined, report)
   }
 
   /**
    * Starts the flight in which callers of this node make a value. Its result is NOTHING if somebody else has made it.
    * @param isAlone - the value is for callers of this node only, and not kept
    */
-  #start (key: string, maker: Maker<V>, isAlone = false): Flight {
-    const flight = this.#group.gets.start(key, separately(key))
+  private start (key: string, maker: Maker<V>, isAlone = false): Flight {
+    const flight = this.group.gets.start(key, separately(key))
     // this member may lose contact with the owner while the value is made
-    flight.strayedAt = this.#group.clock.now()
-    this.#make(flight, maker, isAlone)
+    flight.strayedAt = this.group.clock.now()
+    this.make(flight, maker, isAlone)
       .then(result => { flight.settle(result) }, (err: unknown) => { flight.settle(undefined, err) })
     return flight
   }
 
-  async #make (flight: Flight, maker: Maker<V>, isAlone: boolean): Promise<FlightResult> {
-    const group = this.#group
+  private async make (flight: Flight, maker: Maker<V>, isAlone: boolean): Promise<FlightResult> {
+    const group = this.group
     const { name, memory, clock, peers, settings } = group
     const { key } = flight
     const owner = group.remoteOwner(key)
     const lease = owner === undefined ? undefined : peers.network.peer(owner).lease
-    const held = await (isAlone ? 'unclaimed' : this.#ask(key, 'make'))
+    const held = await (isAlone ? 'unclaimed' : this.ask(key, 'make'))
     if (held === 'look again') return NOTHING
     const isOfOwner = held !== 'unclaimed' && held.owner === owner
     const hasStale = held !== 'unclaimed' && held.hasStale
@@ -213,7 +213,7 @@ export class Claimant<V> {
     const end = async (value?: Content): Promise<boolean> =>
       held !== 'unclaimed' && await group.unlessStalled(held.owner, this.end(held, value)) === true
     const unshare = (): void => {
-      this.#unshared.add(flight)
+      this.unshared.add(flight)
       flight.isDetached = true
     }
     let made: FlightResult
@@ -222,7 +222,7 @@ export class Claimant<V> {
       made = await resultOf(done => {
         flight.whenAborted(reason => { done(undefined, reason) })
         if (flight.isOver) return
-        this.#loader.make({
+        this.loader.make({
           flight,
           reason: { isKnown: hasStale },
           enter: maker.keepsContext === true ? insideThisContext() : outsideButTraced(),
@@ -252,7 +252,7 @@ export class Claimant<V> {
     }
     const madeAt = clock.now()
     group.host.usage.waits.add(madeAt - (flight.strayedAt as number), 1)
-    const isKept = await end(made.isUncacheable === true || this.#unshared.has(flight) ? undefined : made)
+    const isKept = await end(made.isUncacheable === true || this.unshared.has(flight) ? undefined : made)
     // the lease is older than the claim, so while it runs, every removal since then has reached the flight
     const mayCopy = isKept && isOfOwner && flight.mayKeep(made.tags) && group.remoteOwner(key) === owner
     if (mayCopy && group.isMemoized && settings.hot !== false && settings.hot.promote === 'always') {
@@ -262,8 +262,8 @@ export class Claimant<V> {
   }
 
   /** Asks for the claim of a key, and waits while somebody else holds it. */
-  async #ask (key: string, purpose: ClaimPurpose): Promise<ObtainedClaim | 'look again'> {
-    const group = this.#group
+  private async ask (key: string, purpose: ClaimPurpose): Promise<ObtainedClaim | 'look again'> {
+    const group = this.group
     const { name, peers } = group
     let owner = group.ring.owner(key) ?? peers.self
     this.claiming++
@@ -271,7 +271,7 @@ export class Claimant<V> {
       for (let asked = 1; ; asked++) {
         const number = ++claimsAsked
         try {
-          const held = await this.#askAt(owner, { group: name, key, number, purpose })
+          const held = await this.askAt(owner, { group: name, key, number, purpose })
           if (held !== 'stalled') return held
           // a get finds the replica. In other groups, one has come before this claim, and was counted as hedged
           if (group.isReadThrough && group.settings.copies === 2) return 'look again'
@@ -284,7 +284,7 @@ export class Claimant<V> {
           group.host.log('a key could not be claimed - %e', err)
           if (err instanceof GroupNotFoundError) group.ring.lacksGroup(owner)
           if (asked >= MAX_ASKED || !(err instanceof GroupNotFoundError || peers.network.peer(owner).isGone)) {
-            if (err instanceof ConnectionLostError) void this.#giveBack(owner, key, number)
+            if (err instanceof ConnectionLostError) void this.giveBack(owner, key, number)
             return 'unclaimed'
           }
         }
@@ -295,18 +295,20 @@ export class Claimant<V> {
     }
   }
 
-  async #askAt (owner: string, question: Required<ClaimQuestion>): Promise<ObtainedClaim | 'look again' | 'stalled'> {
-    const group = this.#group
+  private async askAt (
+    owner: string, question: Required<ClaimQuestion>
+  ): Promise<ObtainedClaim | 'look again' | 'stalled'> {
+    const group = this.group
     const { key, number, purpose } = question
     if (purpose !== 'lock' && group.hasStalled(owner)) return 'stalled'
     const peer = owner === group.peers.self ? undefined : group.peers.network.peer(owner)
-    const asking = peer?.call(peer.isLegacy ? CLAIM : CLAIM_FOR, question) ?? this.#claims.grant(key, owner, purpose)
+    const asking = peer?.call(peer.isLegacy ? CLAIM : CLAIM_FOR, question) ?? this.claims.grant(key, owner, purpose)
     const grant = await (purpose === 'lock' ? asking : group.unlessStalled(owner, asking))
     if (grant === 'stalled') {
       // others would wait for a claim that arrives late
       asking
         .then(late => late === 'look again' || this.end({ ...late, owner }))
-        .catch(() => this.#giveBack(owner, key, number))
+        .catch(() => this.giveBack(owner, key, number))
     }
     return typeof grant === 'string' ? grant : { ...grant, owner }
   }
@@ -318,8 +320,8 @@ export class Claimant<V> {
    * 3. The caller goes on without a claim.
    * 4. All others wait for that claim until `loadTimeout`.
    */
-  async #giveBack (owner: string, key: string, number: number): Promise<void> {
-    const { name, peers, clock, host } = this.#group
+  private async giveBack (owner: string, key: string, number: number): Promise<void> {
+    const { name, peers, clock, host } = this.group
     // the owner ends the claims of a member that it has lost
     for (let tries = 1; tries <= GIVE_BACK_TRIES && peers.members.isOpen && peers.members.has(owner); tries++) {
       try {

@@ -22,14 +22,14 @@ class HolderStalledError extends NotMadeError {}
 export class Claims<V> {
   /** Whether this member has ever granted a claim. */
   hasGranted = false
-  readonly #group: GroupState<V>
-  readonly #loads: Loads<V>
+  private readonly group: GroupState<V>
+  private readonly loads: Loads<V>
   /** The open claims. For `number`, see {@link CLAIM}. */
-  readonly #granted = new Map<ClaimId, ClaimedLoad & { holder: string, number: number | undefined }>()
+  private readonly granted = new Map<ClaimId, ClaimedLoad & { holder: string, number: number | undefined }>()
 
   constructor (group: GroupState<V>, loads: Loads<V>) {
-    this.#group = group
-    this.#loads = loads
+    this.group = group
+    this.loads = loads
   }
 
   /**
@@ -44,7 +44,7 @@ export class Claims<V> {
     stream?: { readonly isClosed: boolean },
     number?: number
   ): Promise<ClaimAnswer> {
-    const group = this.#group
+    const group = this.group
     const { memory, loads, clock } = group
     const wasOwner = group.isOwner(key)
     let mayPassOn = purpose !== 'lock'
@@ -55,7 +55,7 @@ export class Claims<V> {
       const flight = loads.joinable(key)
       if (flight === undefined) break
       if (flight.claim !== undefined && number !== undefined) {
-        const granted = this.#granted.get(flight.claim.id)
+        const granted = this.granted.get(flight.claim.id)
         if (granted?.number === number && granted.holder === holder) return flight.claim
       }
       flight.onAsked?.(holder)
@@ -67,7 +67,7 @@ export class Claims<V> {
     // 1. A member waits for the key.
     // 2. Its stream breaks, or its process restarts.
     // 3. It asks again. Its first request would get a claim that nobody knows of.
-    if (stream?.isClosed === true || this.#isAbsent(holder)) throw new AbortError('whoever claimed the key has left')
+    if (stream?.isClosed === true || this.isAbsent(holder)) throw new AbortError('whoever claimed the key has left')
     // the key went to another member meanwhile, which now grants its claims
     if (wasOwner && !group.isOwner(key)) return 'look again'
     const now = clock.now()
@@ -75,15 +75,15 @@ export class Claims<V> {
     // ids are random, not counted: a process that restarted under the same peer id would take the result of an earlier
     // claim for that of a later claim
     const grant = newGrant(group.host.random(), memory.describe(key, now, 'expired') !== undefined)
-    const { flight, contact } = this.#loads.startClaim(key, purpose === 'hedge')
+    const { flight, contact } = this.loads.startClaim(key, purpose === 'hedge')
     flight.claim = grant
     this.hasGranted = true
     const timer = clock.setTimeout(() => { end(flight) }, group.settings.loadTimeout)
-    this.#granted.set(grant.id, { holder, number, flight, contact })
+    this.granted.set(grant.id, { holder, number, flight, contact })
     if (mayPassOn) group.watchMaker(flight, holder, () => { flight.settle(undefined, new HolderStalledError()) })
     flight.join(result => {
       if (result !== undefined) group.times.took(clock.now() - now)
-      this.#granted.delete(grant.id)
+      this.granted.delete(grant.id)
       clock.clearTimeout(timer)
     })
     return grant
@@ -91,34 +91,34 @@ export class Claims<V> {
 
   /** @returns whether this member keeps the value as its owner */
   settle (id: ClaimId, holder: string, made: Settlement['made']): boolean {
-    const granted = this.#granted.get(id)
+    const granted = this.granted.get(id)
     if (granted?.holder !== holder) return false
     const { flight } = granted
-    if (made === undefined || !this.#group.encoder.isReadable(made.format, made.bytes)) {
+    if (made === undefined || !this.group.encoder.isReadable(made.format, made.bytes)) {
       end(flight)
       return false
     }
-    const isKept = this.#group.isOwner(flight.key) && flight.mayKeep(made.tags)
-    this.#loads.finish(granted, { ...made, bytes: new Uint8Array(made.bytes) })
+    const isKept = this.group.isOwner(flight.key) && flight.mayKeep(made.tags)
+    this.loads.finish(granted, { ...made, bytes: new Uint8Array(made.bytes) })
     return isKept
   }
 
   /** Ends the claims of members that have gone. */
   endOfAbsent (): void {
-    for (const { holder, flight } of this.#granted.values()) if (this.#isAbsent(holder)) end(flight)
+    for (const { holder, flight } of this.granted.values()) if (this.isAbsent(holder)) end(flight)
   }
 
   /** Ends the claims on removed keys: their values would not be kept, so nobody should wait for them. */
   invalidate (removal: Removal): void {
     // the tags of a value are not known until it is made
-    if (removal.kind === 'tag' || this.#granted.size === 0) return
+    if (removal.kind === 'tag' || this.granted.size === 0) return
     // a key has several claims if a tag was removed between them
     const keys = removal.kind === 'all' ? undefined : new Set(removal.keys)
-    for (const { flight } of this.#granted.values()) if (keys?.has(flight.key) !== false) end(flight)
+    for (const { flight } of this.granted.values()) if (keys?.has(flight.key) !== false) end(flight)
   }
 
-  #isAbsent (holder: string): boolean {
-    const { peers } = this.#group
+  private isAbsent (holder: string): boolean {
+    const { peers } = this.group
     return holder !== peers.self && !peers.members.has(holder)
   }
 }

@@ -57,15 +57,15 @@ export function releasingSlot<T> (get: Promise<T>): Promise<T> {
 }
 
 export class CycleDetector {
-  readonly #group: string
-  readonly #peers: Peers
-  readonly #host: DetectorHost
-  #loadsToWatch = QUIET_LOADS
+  private readonly group: string
+  private readonly peers: Peers
+  private readonly host: DetectorHost
+  private loadsToWatch = QUIET_LOADS
 
   constructor (group: string, peers: Peers, host: DetectorHost) {
-    this.#group = group
-    this.#peers = peers
-    this.#host = host
+    this.group = group
+    this.peers = peers
+    this.host = host
   }
 
   /**
@@ -73,8 +73,8 @@ export class CycleDetector {
    * release its slot, so unwatched loads get at most half of the slots.
    */
   begin (keys: readonly string[], slot: LoadSlot): WatchedLoad | undefined {
-    if (this.#loadsToWatch === 0 && !slot.queue.isBusy) return undefined
-    const load: WatchedLoad = { keys: keys.map(key => this.#keyOf(key)), slot, waits: new Map(), hasAsked: false }
+    if (this.loadsToWatch === 0 && !slot.queue.isBusy) return undefined
+    const load: WatchedLoad = { keys: keys.map(key => this.keyOf(key)), slot, waits: new Map(), hasAsked: false }
     for (const key of load.keys) addTo(running, nameOf(key), load)
     return load
   }
@@ -86,7 +86,7 @@ export class CycleDetector {
 
   /** @param isLate - the load timed out, as loads in an undetected cycle do */
   end (load: WatchedLoad | undefined, isLate: boolean): void {
-    this.#loadsToWatch = isLate || load?.hasAsked === true ? QUIET_LOADS : Math.max(0, this.#loadsToWatch - 1)
+    this.loadsToWatch = isLate || load?.hasAsked === true ? QUIET_LOADS : Math.max(0, this.loadsToWatch - 1)
     if (load === undefined) return
     for (const name of load.keys.map(nameOf)) {
       const loads = running.get(name)
@@ -98,10 +98,10 @@ export class CycleDetector {
   /** Call this before a loader waits for a key. @throws LoadError when that closes a cycle within this process */
   check (load: WatchedLoad, key: string): void {
     load.hasAsked = true
-    const search = searchFrom(load, this.#keyOf(key))
+    const search = searchFrom(load, this.keyOf(key))
     let step = search.next()
     while (step.done !== true) step = search.next([])
-    if (step.value !== undefined) throw this.#error(key, step.value)
+    if (step.value !== undefined) throw this.error(key, step.value)
   }
 
   /** Records that a loader waits for a key until `work` is over. */
@@ -111,7 +111,7 @@ export class CycleDetector {
       if (!wait.work.isOver) break
       load.waits.delete(name)
     }
-    const target = this.#keyOf(key)
+    const target = this.keyOf(key)
     load.waits.set(nameOf(target), { target, work })
   }
 
@@ -120,11 +120,11 @@ export class CycleDetector {
    * but only if two searches in a row find one.
    */
   follow (load: WatchedLoad, flight: Flight, ms = FOLLOW_AFTER): void {
-    const { clock, log } = this.#host
+    const { clock, log } = this.host
     this.record(load, flight.key, flight)
     const look = async (): Promise<void> => {
-      const cycle = await this.#search(load, flight) && await this.#search(load, flight)
-      if (cycle !== undefined) flight.settle(undefined, this.#error(flight.key, cycle))
+      const cycle = await this.search(load, flight) && await this.search(load, flight)
+      if (cycle !== undefined) flight.settle(undefined, this.error(flight.key, cycle))
       else if (!flight.isOver) this.follow(load, flight, 2 * ms)
     }
     const timer = clock.setTimeout(() => {
@@ -135,13 +135,13 @@ export class CycleDetector {
 
   /** Lists the keys that this member's loads of `key` wait for. */
   waitsOf (key: string): KeyOfGroup[] {
-    return waitsOf(this.#keyOf(key)).slice(0, MAX_WAITS).map(({ group, key }) => ({ group, key }))
+    return waitsOf(this.keyOf(key)).slice(0, MAX_WAITS).map(({ group, key }) => ({ group, key }))
   }
 
-  async #search (load: WatchedLoad, flight: Flight): Promise<ClusterKey[] | undefined> {
+  private async search (load: WatchedLoad, flight: Flight): Promise<ClusterKey[] | undefined> {
     if (flight.isOver) return undefined
-    const { ring, self, network } = this.#peers
-    const search = searchFrom(load, this.#keyOf(flight.key))
+    const { ring, self, network } = this.peers
+    const search = searchFrom(load, this.keyOf(flight.key))
     let step = search.next()
     for (let visited = 0; step.done !== true; visited++) {
       if (visited === MAX_WAITS) return undefined
@@ -149,20 +149,20 @@ export class CycleDetector {
       const owner = ring.owner(key) ?? self
       // an owner that has left names no keys
       const keys = owner === self ? [] : await network.peer(owner).call(WAITS, { group, key }).catch(() => [])
-      step = search.next(keys.map(next => ({ cluster: this.#host.cluster, ...next })))
+      step = search.next(keys.map(next => ({ cluster: this.host.cluster, ...next })))
     }
     return step.value
   }
 
-  #keyOf (key: string): ClusterKey {
-    return { cluster: this.#host.cluster, group: this.#group, key }
+  private keyOf (key: string): ClusterKey {
+    return { cluster: this.host.cluster, group: this.group, key }
   }
 
-  #error (key: string, cycle: ClusterKey[]): LoadError {
-    const { isMemoized } = this.#host
+  private error (key: string, cycle: ClusterKey[]): LoadError {
+    const { isMemoized } = this.host
     const shown = cycle.map(step => isMemoized?.(step.group) === true ? { ...step, key: '…' } : step)
     const cause = new LoadCircleError(shown)
-    return new LoadError({ group: this.#group, key, isPrivate: isMemoized?.(this.#group), cause })
+    return new LoadError({ group: this.group, key, isPrivate: isMemoized?.(this.group), cause })
   }
 }
 

@@ -10,35 +10,35 @@ import type { GroupSettings } from './settings.js'
 export class Encoder<V> {
   /** Names the format in which this group writes values. The name travels with each value. */
   format: string
-  readonly #group: string
-  readonly #settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes' | 'memoized'>
-  #codec: GroupSettings<V>['codec']
+  private readonly group: string
+  private readonly settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes' | 'memoized'>
+  private codec: GroupSettings<V>['codec']
 
   constructor (group: string, settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes' | 'memoized'>) {
-    this.#group = group
-    this.#settings = settings
-    this.#codec = settings.codec
+    this.group = group
+    this.settings = settings
+    this.codec = settings.codec
     this.format = formatOf(settings.codec)
   }
 
   /** Call this after the settings have changed. @returns whether the format is the same as before */
   reconfigure (): boolean {
     const before = this.format
-    const { codec } = this.#settings
+    const { codec } = this.settings
     // a store's new codec has no format yet, which looks like a format without a name: it would pass off the old values
     // as those of the format that it adopts
-    const isYetToLearn = codec instanceof AnyCodec && codec !== this.#codec
-    this.#codec = codec
+    const isYetToLearn = codec instanceof AnyCodec && codec !== this.codec
+    this.codec = codec
     this.format = formatOf(codec)
     return this.format === before && !isYetToLearn
   }
 
   /** @throws CodecError | ValueTooLargeError */
   encode (key: string, value: V): Uint8Array {
-    const { codec, maxValueBytes: limit } = this.#settings
+    const { codec, maxValueBytes: limit } = this.settings
     const budget = new SizeBudget(limit)
     try {
-      const encoded: unknown = encodeWith(codec, value, this.#warn, budget)
+      const encoded: unknown = encodeWith(codec, value, this.warn, budget)
       if (!(encoded instanceof Uint8Array)) {
         throw new TypeError(`the codec returned ${show(encoded)} instead of a Uint8Array`)
       }
@@ -49,25 +49,25 @@ export class Encoder<V> {
       return isFresh(codec, encoded) ? encoded : new Uint8Array(encoded)
     } catch (cause) {
       throw budget.isExceeded
-        ? new ValueTooLargeError({ ...this.#subject(key), bytes: budget.bytes, limit })
-        : new CodecError({ action: 'encode', ...this.#subject(key), cause })
+        ? new ValueTooLargeError({ ...this.subject(key), bytes: budget.bytes, limit })
+        : new CodecError({ action: 'encode', ...this.subject(key), cause })
     }
   }
 
   /** Warns once per group, so that a user who counts on a class learns that it is lost. */
-  readonly #warn = (what: string): void => {
+  private readonly warn = (what: string): void => {
     const advice = 'Its methods and decorators are lost, so a field that the class hides, such as a password hash ' +
       'with @Exclude, may be sent to clients. List the class in the option `classes`, or return plain data'
-    warnOnce('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.#group)}: ${what}. ${advice}`, this.#group)
+    warnOnce('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.group)}: ${what}. ${advice}`, this.group)
   }
 
-  #subject (key: string): KeyErrorInit {
-    return { group: this.#group, key, isPrivate: this.#settings.memoized !== undefined }
+  private subject (key: string): KeyErrorInit {
+    return { group: this.group, key, isPrivate: this.settings.memoized !== undefined }
   }
 
   /** Whether another member's format is this group's. A store adopts the first format that it expects. */
   acceptFormat (format: string): boolean {
-    const { codec } = this.#settings
+    const { codec } = this.settings
     if (!(codec instanceof AnyCodec)) return format === this.format
     const isTaken = codec.takes(format)
     this.format = codec.format
@@ -77,9 +77,9 @@ export class Encoder<V> {
   /** Whether another member's value can be stored here. If the format has no name, this tries to decode the value. */
   isReadable (format: string, bytes: Uint8Array): boolean {
     if (!this.acceptFormat(format)) return false
-    if (format !== '' || this.#settings.codec instanceof AnyCodec) return true
+    if (format !== '' || this.settings.codec instanceof AnyCodec) return true
     try {
-      this.#settings.codec.decode(new Uint8Array(bytes))
+      this.settings.codec.decode(new Uint8Array(bytes))
       return true
     } catch {
       return false

@@ -64,16 +64,16 @@ export class Flight extends Cancellation {
   request: { cancel (flight: Flight, reason: Error): void } | undefined
   /** Of a get whose member has stalled: the flight that seeks the value elsewhere meanwhile. */
   hedge: Flight | undefined
-  readonly #table: Flights
+  private readonly table: Flights
   /** Most flights have one waiter, which needs no list. */
-  #first: Waiter | undefined
-  #firstIndex = 0
-  #others: Array<[Waiter, index: number]> | undefined
-  #waiters = 0
+  private first: Waiter | undefined
+  private firstIndex = 0
+  private others: Array<[Waiter, index: number]> | undefined
+  private waiters = 0
 
   constructor (table: Flights, key: string, name: string) {
     super()
-    this.#table = table
+    this.table = table
     this.key = key
     this.name = name
   }
@@ -93,12 +93,12 @@ export class Flight extends Cancellation {
    * @param caller - the waiter leaves when this aborts
    */
   join (callback: Waiter, caller?: Abortable, index = 0): void {
-    if (this.#first === undefined) {
-      this.#first = callback
-      this.#firstIndex = index
-    } else (this.#others ??= []).push([callback, index])
-    this.#waiters++
-    this.#table.waiting++
+    if (this.first === undefined) {
+      this.first = callback
+      this.firstIndex = index
+    } else (this.others ??= []).push([callback, index])
+    this.waiters++
+    this.table.waiting++
     caller?.whenAborted(() => { this.leave() })
   }
 
@@ -109,20 +109,20 @@ export class Flight extends Cancellation {
 
   leave (): void {
     if (this.isOver) return
-    this.#table.waiting--
-    if (--this.#waiters === 0) this.abort(new AbortError('nobody waits for the value any more'))
+    this.table.waiting--
+    if (--this.waiters === 0) this.abort(new AbortError('nobody waits for the value any more'))
   }
 
   /** Ends the flight with a result or an error, unless it is over. The waiters hear of it in this tick. */
   settle (result: FlightResult | undefined, err?: unknown): void {
     if (this.isOver) return
     this.isOver = this.isDetached = true
-    this.#table.waiting -= this.#waiters
-    this.#table.delete(this, result)
+    this.table.waiting -= this.waiters
+    this.table.delete(this, result)
     this.stopWatching?.()
     this.hedge?.leave()
-    this.#first?.(result, err, this.#firstIndex)
-    if (this.#others !== undefined) for (const [callback, index] of this.#others) callback(result, err, index)
+    this.first?.(result, err, this.firstIndex)
+    if (this.others !== undefined) for (const [callback, index] of this.others) callback(result, err, index)
   }
 
   /** Stops the flight's work, and fails its waiters. */
@@ -152,78 +152,78 @@ export class Flights {
   /** The number of waiters, over all flights. */
   waiting = 0
   /** The newest flight of each name that is not over. */
-  #newest = new Map<string, Flight>()
-  /** Older flights that are not over. They are detached, except those in {@link #earliest}. */
-  readonly #superseded = new Set<Flight>()
+  private byName = new Map<string, Flight>()
+  /** Older flights that are not over. They are detached, except those in {@link earliest}. */
+  private readonly superseded = new Set<Flight>()
   /**
    * One superseded flight of each name, which removals still reach, so that its result may be kept. Otherwise:
    * 1. A slow load begins.
    * 2. Some tag is removed, so the next get starts another load, which supersedes the first.
    * 3. Step 2 repeats before each load ends. The value is never cached.
    */
-  readonly #earliest = new Map<string, Flight>()
-  #deletions = 0
-  readonly #mayJoinStrayed: (key: string, strayedAt: number) => boolean
+  private readonly earliest = new Map<string, Flight>()
+  private deletions = 0
+  private readonly mayJoinStrayed: (key: string, strayedAt: number) => boolean
 
   /** @param mayJoinStrayed - decides for a flight that has a {@link Flight.strayedAt} */
   constructor (mayJoinStrayed: (key: string, strayedAt: number) => boolean) {
-    this.#mayJoinStrayed = mayJoinStrayed
+    this.mayJoinStrayed = mayJoinStrayed
   }
 
   /** The flight that a new caller may join. The tags of a result are not known yet, so any removed tag forbids it. */
   joinable (name: string): Flight | undefined {
-    const flight = this.#newest.get(name)
+    const flight = this.byName.get(name)
     if (flight?.isUntouched !== true) return undefined
-    if (flight.strayedAt === undefined || this.#mayJoinStrayed(flight.key, flight.strayedAt)) return flight
+    if (flight.strayedAt === undefined || this.mayJoinStrayed(flight.key, flight.strayedAt)) return flight
     flight.isDetached = true
     return undefined
   }
 
   /** The newest flight of a name, even if it is detached. */
   newest (name: string): Flight | undefined {
-    return this.#newest.get(name)
+    return this.byName.get(name)
   }
 
   /** The flights that removals reach. */
   all (): Flight[] {
-    return [...this.#earliest.values(), ...this.#newest.values()]
+    return [...this.earliest.values(), ...this.byName.values()]
   }
 
   /** Adds a flight. The caller joins it, and then starts its work. */
   start (key: string, name = key): Flight {
-    const older = this.#newest.get(name)
+    const older = this.byName.get(name)
     if (older !== undefined) {
-      if (this.#earliest.get(name)?.isDetached === false) older.isDetached = true
-      else this.#earliest.set(name, older)
-      this.#superseded.add(older)
+      if (this.earliest.get(name)?.isDetached === false) older.isDetached = true
+      else this.earliest.set(name, older)
+      this.superseded.add(older)
     }
     const flight = new Flight(this, key, name)
-    this.#newest.set(name, flight)
+    this.byName.set(name, flight)
     return flight
   }
 
   /** Called by a flight that is over. */
   delete (flight: Flight, result: FlightResult | undefined): void {
-    if (this.#superseded.size > 0) {
-      const earliest = this.#earliest.get(flight.name)
-      if (earliest === flight) this.#earliest.delete(flight.name)
-      if (this.#superseded.delete(flight)) return
+    if (this.superseded.size > 0) {
+      const earliest = this.earliest.get(flight.name)
+      if (earliest === flight) this.earliest.delete(flight.name)
+      if (this.superseded.delete(flight)) return
       // an earlier result must not overwrite this one
       if (earliest !== undefined && result !== undefined) earliest.isDetached = true
     }
-    this.#newest.delete(flight.name)
-    if (++this.#deletions < RENEW_AFTER + this.#newest.size) return
-    this.#deletions = 0
-    this.#newest = new Map(this.#newest)
+    this.byName.delete(flight.name)
+    if (++this.deletions < RENEW_AFTER + this.byName.size) return
+    this.deletions = 0
+    this.byName = new Map(this.byName)
   }
 
   /** Detaches the flights that a removal concerns; without a removal, all flights. */
   detach (removal?: Removal): void {
-    if (this.#newest.size + this.#earliest.size === 0) return
+    if (this.byName.size + this.earliest.size === 0) return
     const flights = removal?.kind === 'keys'
       ? removal.keys
         .flatMap(key => [key, separately(key)])
-        .flatMap(name => [this.#earliest.get(name), this.#newest.get(name)])
+        .flatMap(name => [this.earliest.get(name), this.byName.get(name)])
       : this.all()
     for (const flight of flights) {
       if (flight === undefined) continue
@@ -233,6 +233,6 @@ export class Flights {
   }
 
   abort (reason: Error): void {
-    for (const flight of [...this.#superseded, ...this.#newest.values()]) flight.abort(reason)
+    for (const flight of [...this.superseded, ...this.byName.values()]) flight.abort(reason)
   }
 }

@@ -13,25 +13,25 @@ import type { GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
 export class GetServer<V> {
-  readonly #group: GroupState<V>
-  readonly #loads: Loads<V>
+  private readonly group: GroupState<V>
+  private readonly loads: Loads<V>
 
   constructor (group: GroupState<V>, loads: Loads<V>) {
-    this.#group = group
-    this.#loads = loads
+    this.group = group
+    this.loads = loads
   }
 
   serve (request: ServedGet): void | Promise<void> {
-    const group = this.#group
+    const group = this.group
     const now = group.clock.now()
     const resyncing = group.resync(now)
     return resyncing === undefined
-      ? this.#serve(request, now)
-      : resyncing.then(() => this.#serve(request, group.clock.now()))
+      ? this.serveNow(request, now)
+      : resyncing.then(() => this.serveNow(request, group.clock.now()))
   }
 
-  #serve (request: ServedGet, now: number): void | Promise<void> {
-    const group = this.#group
+  private serveNow (request: ServedGet, now: number): void | Promise<void> {
+    const group = this.group
     const { memory } = group
     const { ask, keys, peer } = request
     // an asker that has only just opened the group may know a ttl that this member has not applied yet
@@ -42,41 +42,41 @@ export class GetServer<V> {
       let callers: Cancellation[] | undefined
       for (let i = 0; i < keys.length; i++) {
         const hit = memory.serve(keys[i] as string, now, request, i, group.encoder.format)
-        if (hit === 'stale' && !isCachedOnly(ask)) this.#loads.refresh(keys[i] as string)
+        if (hit === 'stale' && !isCachedOnly(ask)) this.loads.refresh(keys[i] as string)
         else if (hit === undefined && request.isOpen(i)) {
-          this.#missing(request, i, (callers ??= callersOf(request))[i] = new Cancellation(), now)
+          this.missing(request, i, (callers ??= callersOf(request))[i] = new Cancellation(), now)
         }
       }
     } else if (ask === 'load' || ask === 'reload') {
       const callers = callersOf(request)
       for (const [i, key] of keys.entries()) {
         if (!request.isOpen(i)) continue
-        loadForOwner(group, this.#loads.loader, request.peer, key, ask === 'reload', callers[i] = new Cancellation())
+        loadForOwner(group, this.loads.loader, request.peer, key, ask === 'reload', callers[i] = new Cancellation())
           // `mayKeep` distinguishes a group's ttl of 0, whose values serve as stale ones, from a loader's
-          .then(loaded => { request.answer(i, loaded && this.#valueOf(loaded, loaded.isUncacheable !== true)) })
+          .then(loaded => { request.answer(i, loaded && this.valueOf(loaded, loaded.isUncacheable !== true)) })
           .catch((err: unknown) => { request.fail(i, err) })
       }
     } else if (ask === 'look' || ask === 'outdated') {
       for (const [i, key] of keys.entries()) {
-        request.answer(i, ask === 'look' ? locationOf(group, key, now) : this.#expired(key, now))
+        request.answer(i, ask === 'look' ? locationOf(group, key, now) : this.expired(key, now))
       }
     } else return group.transfer.serve(request, now)
   }
 
-  #missing (request: ServedGet, index: number, caller: Cancellation, now: number): void {
-    const group = this.#group
+  private missing (request: ServedGet, index: number, caller: Cancellation, now: number): void {
+    const group = this.group
     const key = request.keys[index] as string
     const cachedOnly = isCachedOnly(request.ask)
     /** @param isRacing - the get was passed on to an owner that has stalled, and may still have a better answer */
     const load = (isRacing = false): void => {
-      this.#loads.load(key, caller, (result, err) => {
+      this.loads.load(key, caller, (result, err) => {
         if (isRacing && !cachedOnly && (result ?? NOTHING) === NOTHING) return
         if (result === undefined) request.fail(index, err)
         else if (result === NOTHING) request.answer(index, undefined)
         else {
           // only the owner notifies the asker of removals, so only its answer may be kept
           const isOwner = group.isOwner(key)
-          const value = this.#valueOf(result, isOwner, isOwner && group.memory.asked(key, now))
+          const value = this.valueOf(result, isOwner, isOwner && group.memory.asked(key, now))
           // the last answer brings the load time, which the default of `hedge` follows: the asker may never load itself
           if (request.open === 1 && !group.peers.network.peer(request.peer).isLegacy) {
             value.loadTime = Math.ceil(group.times.typical) || undefined
@@ -85,34 +85,34 @@ export class GetServer<V> {
         }
       }, { asker: request.peer, isCachedOnly: cachedOnly, isHedge: isRacing || request.ask.endsWith('hedged') })
     }
-    const owner = this.#ownerToAsk(key, request.peer)
+    const owner = this.ownerToAsk(key, request.peer)
     if (owner === undefined || !request.ask.endsWith('get')) {
       load()
       return
     }
-    this.#forward(key, request, caller).then(value => {
-      if (value !== 'load') request.answer(index, value && this.#valueOf(value, false, false, value.format))
+    this.forward(key, request, caller).then(value => {
+      if (value !== 'load') request.answer(index, value && this.valueOf(value, false, false, value.format))
       else if (request.isOpen(index)) load()
     }).catch((err: unknown) => { request.fail(index, err) }).finally(group.whenStalled(owner, () => { load(true) }))
   }
 
   /** The member that owns a key on this member's ring, if that differs from the asker's ring. */
-  #ownerToAsk (key: string, asker: string): string | undefined {
-    const owner = this.#group.remoteOwner(key)
-    return owner === asker && !this.#group.hasLoader ? undefined : owner
+  private ownerToAsk (key: string, asker: string): string | undefined {
+    const owner = this.group.remoteOwner(key)
+    return owner === asker && !this.group.hasLoader ? undefined : owner
   }
 
   /** Passes a get on to the owner, once. @returns 'load' if this member has to load */
-  async #forward (
+  private async forward (
     key: string,
     request: ServedGet,
     caller: Cancellation,
     isAgain = false
   ): Promise<Value | undefined | 'load'> {
-    const group = this.#group
+    const group = this.group
     const { name, peers, ring, counts } = group
     const cachedOnly = isCachedOnly(request.ask)
-    const owner = this.#ownerToAsk(key, request.peer)
+    const owner = this.ownerToAsk(key, request.peer)
     if (owner === undefined) return 'load'
     counts.peerGets++
     try {
@@ -129,7 +129,7 @@ export class GetServer<V> {
       counts.peerErrors++
       if (err instanceof GroupNotFoundError) {
         ring.lacksGroup(owner)
-        if (ring.owner(key) !== owner) return this.#forward(key, request, caller, true)
+        if (ring.owner(key) !== owner) return this.forward(key, request, caller, true)
       }
       checkFailOver(group, err)
       if (!isGone(err) && peers.members.has(owner)) return 'load'
@@ -150,17 +150,17 @@ export class GetServer<V> {
   }
 
   /** Answers the mode 'outdated'; see {@link Ask}. */
-  #expired (key: string, now: number): Value | undefined {
-    const { memory } = this.#group
+  private expired (key: string, now: number): Value | undefined {
+    const { memory } = this.group
     const entry = memory.peek(key, now, 'expired')
-    return entry && this.#valueOf({ ...entry, ttl: entry.age }, memory.describe(key, now, 'ifError') !== undefined)
+    return entry && this.valueOf({ ...entry, ttl: entry.age }, memory.describe(key, now, 'ifError') !== undefined)
   }
 
-  #valueOf (
+  private valueOf (
     { bytes, ttl, tags }: Content,
     mayKeep: boolean,
     isPopular = false,
-    format = this.#group.encoder.format
+    format = this.group.encoder.format
   ): Value {
     return { bytes, ttl, tags, format, mayKeep, isPopular, loadTime: undefined, age: undefined }
   }

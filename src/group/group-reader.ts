@@ -31,16 +31,16 @@ const MIN_HALF = 8
 
 export class GroupReader<V> implements ReadHandler<V> {
   readonly group: GroupState<V>
-  readonly #loads: Loads<V>
+  private readonly loads: Loads<V>
   /** The request to each owner that the gets of this tick share, and the number of keys in them all. */
-  #unsent = new Map<string, RemoteRead<V>>()
-  #unsentKeys = 0
+  private unsent = new Map<string, RemoteRead<V>>()
+  private unsentKeys = 0
   /** How many gets were waiting at the end of the last tick that sent requests. */
-  #lastWaiting = 0
+  private lastWaiting = 0
 
   constructor (group: GroupState<V>, loads: Loads<V>) {
     this.group = group
-    this.#loads = loads
+    this.loads = loads
   }
 
   /** Counts a get of a valid key, and looks it up in memory. @throws NotStartedError | CodecError */
@@ -61,7 +61,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     else counts.mainHits++
     if (memory.hit === 'stale') {
       counts.staleHits++
-      if (!group.isMemoized) this.#loads.refresh(key)
+      if (!group.isMemoized) this.loads.refresh(key)
     }
     return value
   }
@@ -75,19 +75,19 @@ export class GroupReader<V> implements ReadHandler<V> {
    */
   fetch (flights: readonly Flight[]): void {
     const { group } = this
-    const half = Math.max(this.#lastWaiting, group.gets.waiting) / 2
-    const maySplit = this.#lastWaiting >= 2 * MIN_HALF && group.settings.loadMany === undefined
-    if (this.#unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
+    const half = Math.max(this.lastWaiting, group.gets.waiting) / 2
+    const maySplit = this.lastWaiting >= 2 * MIN_HALF && group.settings.loadMany === undefined
+    if (this.unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
     for (const flight of flights) {
       const owner = group.remoteOwner(flight.key)
       if (owner === undefined) {
-        this.#loadHere(flight)
+        this.loadHere(flight)
         continue
       }
-      const read = this.#addTo(this.#unsent, owner, 'get', 1, flight)
-      if (this.#unsentKeys++ === 0) rightAfter(this.sendAll)
+      const read = this.addTo(this.unsent, owner, 'get', 1, flight)
+      if (this.unsentKeys++ === 0) rightAfter(this.sendAll)
       if (maySplit && read.flights.length >= half && flight === flights.at(-1)) {
-        this.#unsent.delete(owner)
+        this.unsent.delete(owner)
         read.send().sendNow()
       }
     }
@@ -97,16 +97,16 @@ export class GroupReader<V> implements ReadHandler<V> {
 
   /** Sends the requests of this tick now. Call it before a write, which must not overtake an earlier get. */
   readonly sendAll = (): void => {
-    if (this.#unsentKeys === 0) return
-    const reads = this.#unsent
-    this.#unsent = new Map()
-    this.#unsentKeys = 0
-    this.#lastWaiting = this.group.gets.waiting
+    if (this.unsentKeys === 0) return
+    const reads = this.unsent
+    this.unsent = new Map()
+    this.unsentKeys = 0
+    this.lastWaiting = this.group.gets.waiting
     for (const read of reads.values()) read.send()
   }
 
   /** Adds a flight to the request that takes its route. */
-  #addTo (
+  private addTo (
     reads: Map<string, RemoteRead<V>>, member: string, ask: GetRoute, turn: number, flight: Flight
   ): RemoteRead<V> {
     const route = ask === 'get' ? member : `${ask} ${member}`
@@ -124,7 +124,7 @@ export class GroupReader<V> implements ReadHandler<V> {
         const err = withoutLoader(group, member)
         return { flight, err, isFinal: !(err instanceof GroupNotFoundError) }
       }
-      void this.#askLoaders(flight)
+      void this.askLoaders(flight)
       return undefined
     }
     const { memory, encoder, settings: { hot } } = group
@@ -168,7 +168,7 @@ export class GroupReader<V> implements ReadHandler<V> {
   onStall (read: RemoteRead<V>): void {
     const { gets, counts } = this.group
     const err = new PeerUnreachableError(read.member, 'it has stalled')
-    this.#failOver(read, read.flights.flatMap(flight => {
+    this.failOver(read, read.flights.flatMap(flight => {
       if (flight?.isOver !== false) return []
       const hedge = flight.hedge = gets.start(flight.key, separately(separately(flight.key)))
       hedge.isCounted = flight.isCounted
@@ -197,20 +197,20 @@ export class GroupReader<V> implements ReadHandler<V> {
     if (failures.some(({ err }) => err instanceof GroupNotFoundError)) ring.lacksGroup(read.member)
     const isSilent = failures.some(({ err }) => err instanceof PeerUnreachableError && !err.refused)
     if (read.turn > 1 || !isSilent || peers.members.has(read.member)) {
-      this.#failOver(read, failures)
+      this.failOver(read, failures)
       return
     }
     // Wait a moment. Otherwise:
     // 1. This node declares the owner dead.
     // 2. The successor has not done so yet, and loads a fallback value.
     // 3. The successor declares the owner dead too, and loads the value a second time.
-    const timer = clock.setTimeout(() => { this.#failOver(read, failures) }, VERDICTS_WITHIN)
+    const timer = clock.setTimeout(() => { this.failOver(read, failures) }, VERDICTS_WITHIN)
     let waiting = failures.length
     for (const { flight } of failures) flight.whenAborted(() => { if (--waiting === 0) clock.clearTimeout(timer) })
   }
 
   /** Sends each flight to the next member in line, or loads its key here. */
-  #failOver (read: RemoteRead<V>, failures: readonly FailedRead[]): void {
+  private failOver (read: RemoteRead<V>, failures: readonly FailedRead[]): void {
     const { group } = this
     const { member, turn } = read
     const now = group.clock.now()
@@ -220,7 +220,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       if (flight.isOver) continue
       if (flight.hedge?.isOver === false) {
         // the hedge has taken this route already
-        flight.hedge.join(() => { this.#failOver(read, [failure]) }, flight)
+        flight.hedge.join(() => { this.failOver(read, [failure]) }, flight)
         continue
       }
       try {
@@ -229,17 +229,17 @@ export class GroupReader<V> implements ReadHandler<V> {
         flight.settle(undefined, reason)
         continue
       }
-      const next = isFinal === true ? undefined : this.#next(member, turn, flight.key, err)
+      const next = isFinal === true ? undefined : this.next(member, turn, flight.key, err)
       const isOwner = next !== undefined && next === group.ring.owner(flight.key)
       flight.strayedAt = isOwner ? undefined : flight.strayedAt ?? now
       // the value may have been loaded here for others, while this get waited for a member that could not answer
       if (!group.isMissing(flight, now)) continue
-      if (next === undefined || next === group.peers.self) this.#loadHere(flight, err)
+      if (next === undefined || next === group.peers.self) this.loadHere(flight, err)
       else {
         // as in onStall(). If the owner is gone, its successor notifies this member, and so hears of a removal first
         if (!isOwner && !isGone(err)) flight.isDetached = true
         const inPlace = isHedge(flight) ? 'hedged' : 'forwarded'
-        this.#addTo(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : inPlace, turn + 1, flight)
+        this.addTo(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : inPlace, turn + 1, flight)
       }
     }
     for (const read of reads.values()) read.send()
@@ -250,7 +250,7 @@ export class GroupReader<V> implements ReadHandler<V> {
    * vain for a third member would take longer than a load. If `member` is off the ring by now, the key's new owner is
    * asked, because that owner's successor must not load.
    */
-  #next (member: string, turn: number, key: string, err: unknown): string | undefined {
+  private next (member: string, turn: number, key: string, err: unknown): string | undefined {
     const { group } = this
     if (isLoadFailure(err) || turn === MAX_ASKED) return undefined
     if (turn === 1 || !group.peers.members.has(member)) return group.inPlaceOf(key, member)
@@ -258,11 +258,11 @@ export class GroupReader<V> implements ReadHandler<V> {
   }
 
   /** @param earlier - why the members asked before could not answer */
-  #loadHere (flight: Flight, earlier?: Error): void {
-    this.#loads.load(flight.key, flight, (result, err) => {
+  private loadHere (flight: Flight, earlier?: Error): void {
+    this.loads.load(flight.key, flight, (result, err) => {
       if (flight.isOver) return
       if (result === NOTHING) {
-        void this.#askLoaders(flight, earlier)
+        void this.askLoaders(flight, earlier)
         return
       }
       if (result !== undefined && flight.isCounted) this.group.counts.loaded++
@@ -282,7 +282,7 @@ export class GroupReader<V> implements ReadHandler<V> {
    *
    * @param earlier - why the members asked before could not answer
    */
-  async #askLoaders (flight: Flight, earlier?: Error): Promise<void> {
+  private async askLoaders (flight: Flight, earlier?: Error): Promise<void> {
     const { name, peers, ring, encoder, counts } = this.group
     const { key } = flight
     if (this.group.isMemoized || isHedge(flight)) {

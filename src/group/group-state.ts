@@ -61,7 +61,7 @@ export class GroupState<V> {
   /** The values in memory. The store checks the read fence: while that is closed, it finds nothing. */
   readonly memory: GroupStore<V>
   /** The gets of this node's callers. They may wait for other members. */
-  readonly gets = new Flights((key, since) => this.#mayJoinStrayed(key, since))
+  readonly gets = new Flights((key, since) => this.mayJoinStrayed(key, since))
   /**
    * The loads in this process. They wait for no member's get, so a request of another member can join them safely. If
    * it joined {@link gets} instead:
@@ -69,7 +69,7 @@ export class GroupState<V> {
    * 2. B asks A, the owner in its own view.
    * 3. A joins its get of step 1, and both hang.
    */
-  readonly loads = new Flights((key, since) => this.#mayJoinStrayed(key, since))
+  readonly loads = new Flights((key, since) => this.mayJoinStrayed(key, since))
   declare readonly transfer: TransferHooks
   readonly cycles: CycleDetector
   readonly round: Round
@@ -180,13 +180,13 @@ export class GroupState<V> {
   }
 
   /** Milliseconds that this group waits for a member that shows no sign of life; false = it never hedges. */
-  #hedgeDelay (member: string): number | false {
+  private hedgeDelay (member: string): number | false {
     const { hedge = Math.max(DEFAULT_HEDGE, HEDGE_LOADS * this.times.typical) } = this.settings
     return member !== this.peers.self && hedge
   }
 
   hasStalled (member: string): boolean {
-    const delay = this.#hedgeDelay(member)
+    const delay = this.hedgeDelay(member)
     return delay !== false && this.peers.network.peer(member).stalls.silentFor(this.clock.now()) >= delay
   }
 
@@ -195,7 +195,7 @@ export class GroupState<V> {
    * @returns a function that ends the wait, unless nothing is watched
    */
   whenStalled (member: string, onStall: () => void): (() => void) | undefined {
-    const delay = this.#hedgeDelay(member)
+    const delay = this.hedgeDelay(member)
     return delay === false ? undefined : this.peers.network.peer(member).stalls.watch(delay, onStall)
   }
 
@@ -267,7 +267,7 @@ export class GroupState<V> {
    * So a get joins such a flight in its first moment, and later only if this member would have been notified of a
    * removal. A member without a lease is not waited for, and never joins.
    */
-  #mayJoinStrayed (key: string, strayedAt: number): boolean {
+  private mayJoinStrayed (key: string, strayedAt: number): boolean {
     const { self, fence, network } = this.peers
     const now = this.clock.now()
     if (now < fence.leasedFrom) return false

@@ -54,16 +54,16 @@ export interface LoadCall<V> extends QueuedLoad {
 
 export class LoadCalls<V> {
   readonly queue: LoadQueue
-  readonly #group: GroupState<V>
-  readonly #backOff: BackOff<V>
-  #probesLeft = MAX_PROBES
+  private readonly group: GroupState<V>
+  private readonly backOff: BackOff<V>
+  private probesLeft = MAX_PROBES
   /** A key of the latest call that returned. Unlike the key of a probe, it is known not to be a bad key. */
-  #goodKey: string | undefined
+  private goodKey: string | undefined
 
   constructor (group: GroupState<V>, backOff: BackOff<V>) {
     this.queue = new LoadQueue(group.settings, group.clock)
-    this.#group = group
-    this.#backOff = backOff
+    this.group = group
+    this.backOff = backOff
   }
 
   /** Returns a call to {@link add} tasks to, and then to queue. It runs in the async context of its first task. */
@@ -73,10 +73,10 @@ export class LoadCalls<V> {
       tasks: new Map(),
       callers: new Cancellation(),
       isOpen: true,
-      run: () => { first.enter(() => { this.#run(call, isForMany) }) },
+      run: () => { first.enter(() => { this.run(call, isForMany) }) },
       refuse: err => {
         call.isOpen = false
-        for (const key of call.tasks.keys()) this.#deliver(call, key, undefined, err)
+        for (const key of call.tasks.keys()) this.deliver(call, key, undefined, err)
       }
     }
     return call
@@ -94,18 +94,18 @@ export class LoadCalls<V> {
     })
   }
 
-  #run (call: LoadCall<V>, isForMany: boolean): void {
-    const group = this.#group
+  private run (call: LoadCall<V>, isForMany: boolean): void {
+    const group = this.group
     const keys = [...call.tasks.keys()]
     const [key = ''] = keys
     const begunAt = group.clock.now()
     call.isOpen = false
     for (const { flight } of call.tasks.values()) flight.isQueued = false
-    this.#probesLeft = Math.min(MAX_PROBES, this.#probesLeft + keys.length / KEYS_PER_PROBE)
+    this.probesLeft = Math.min(MAX_PROBES, this.probesLeft + keys.length / KEYS_PER_PROBE)
     const slot = call.slot = new LoadSlot(this.queue, group.clock)
     const done = (): void => { slot.leave('ended') }
     const load = (): void => {
-      this.#loadOrSplit(call, keys, begunAt + group.settings.loadTimeout).then(done, (err: unknown) => {
+      this.loadOrSplit(call, keys, begunAt + group.settings.loadTimeout).then(done, (err: unknown) => {
         // keys that have no outcome yet must not wait forever
         call.refuse(err as Error)
         done()
@@ -131,40 +131,40 @@ export class LoadCalls<V> {
    * @param deadline - no retry begins after this time
    * @returns whether the first call returned
    */
-  async #loadOrSplit (call: LoadCall<V>, keys: string[], deadline: number): Promise<boolean> {
-    const { clock, host } = this.#group
+  private async loadOrSplit (call: LoadCall<V>, keys: string[], deadline: number): Promise<boolean> {
+    const { clock, host } = this.group
     const rest = keys.filter(key => call.tasks.has(key))
     if (rest.length === 0) return false
-    const failure = await this.#load(call, rest)
+    const failure = await this.load(call, rest)
     if (failure === undefined) return true
     const mayRetry = (): boolean => keys.length > 1 && rest.length > 0 && failure.isThrown && clock.now() < deadline
     const retry = (from: number, count: number): Promise<boolean> =>
-      this.#loadOrSplit(call, rest.splice(from, count), deadline)
+      this.loadOrSplit(call, rest.splice(from, count), deadline)
     let isUp = false
-    while (!isUp && mayRetry() && (this.#probesLeft > 0 || await this.#loadsGoodKey(call))) {
+    while (!isUp && mayRetry() && (this.probesLeft > 0 || await this.loadsGoodKey(call))) {
       isUp = await retry(Math.floor(host.random() * rest.length), 1)
-      if (!isUp) this.#probesLeft--
+      if (!isUp) this.probesLeft--
     }
     for (const count of [Math.ceil(rest.length / 2), Infinity]) if (isUp && mayRetry()) await retry(0, count)
     for (const key of rest) {
-      this.#deliver(call, key, undefined, new LoadError({ ...this.#group.subject(key), cause: failure.cause }))
+      this.deliver(call, key, undefined, new LoadError({ ...this.group.subject(key), cause: failure.cause }))
     }
     return false
   }
 
   /** Distinguishes a run of bad keys from a source that is down. A key that fails here is not used again. */
-  async #loadsGoodKey (call: LoadCall<V>): Promise<boolean> {
-    const key = this.#goodKey
+  private async loadsGoodKey (call: LoadCall<V>): Promise<boolean> {
+    const key = this.goodKey
     if (key === undefined || call.tasks.size === 0) return false
-    const failure = await this.#load(call, [key])
-    if (failure?.isThrown === true && this.#goodKey === key) this.#goodKey = undefined
+    const failure = await this.load(call, [key])
+    if (failure?.isThrown === true && this.goodKey === key) this.goodKey = undefined
     return failure === undefined
   }
 
   /** Calls the loader once, and settles the keys. @returns why the call failed as a whole, if it did */
-  async #load (call: LoadCall<V>, keys: string[]): Promise<{ cause: unknown, isThrown: boolean } | undefined> {
-    const { round, clock } = this.#group
-    const run = new LoadRun(this.#group, keys, call.callers)
+  private async load (call: LoadCall<V>, keys: string[]): Promise<{ cause: unknown, isThrown: boolean } | undefined> {
+    const { round, clock } = this.group
+    const run = new LoadRun(this.group, keys, call.callers)
     let hasReturned = false
     try {
       const result = await run.call(call.slot as LoadSlot, () => call.loader.invoke(run))
@@ -174,8 +174,8 @@ export class LoadCalls<V> {
       run.end({ cause })
       return { cause, isThrown: !hasReturned && run.abortedWith === undefined }
     }
-    this.#probesLeft = MAX_PROBES
-    this.#goodKey = keys[0]
+    this.probesLeft = MAX_PROBES
+    this.goodKey = keys[0]
     let failure: Error | undefined
     let hasValues = false
     for (const key of keys) {
@@ -188,21 +188,21 @@ export class LoadCalls<V> {
       } catch (err) {
         failure = err as Error
       }
-      this.#deliver(call, key, result, failure)
+      this.deliver(call, key, result, failure)
     }
     run.end(failure && { cause: failure.cause ?? failure }, hasValues)
     return undefined
   }
 
-  #deliver (call: LoadCall<V>, key: string, result: FlightResult | undefined, err: unknown): void {
+  private deliver (call: LoadCall<V>, key: string, result: FlightResult | undefined, err: unknown): void {
     const task = call.tasks.get(key)
     if (task === undefined) return
     call.tasks.delete(key)
-    if (result !== undefined) this.#backOff.succeeded(key)
+    if (result !== undefined) this.backOff.succeeded(key)
     else {
       call.failure ??= err as Error
       const isOfSource = isLoadFailure(err) && !(err.cause instanceof UnknownArgumentsError)
-      if (isOfSource && task.flight.isUntouched) this.#backOff.failed(key, err, task.reason)
+      if (isOfSource && task.flight.isUntouched) this.backOff.failed(key, err, task.reason)
     }
     if (call.tasks.size === 0) call.onEnd?.()
     task.done(result, err)

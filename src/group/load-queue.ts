@@ -29,39 +29,39 @@ export interface QueuedLoad {
 }
 
 export class LoadQueue {
-  readonly #settings: { readonly maxConcurrentLoads: number }
-  readonly #clock: Clock
-  #running = 0
+  private readonly settings: { readonly maxConcurrentLoads: number }
+  private readonly clock: Clock
+  private running = 0
   /** The waiting loads in order of arrival, each with its time of arrival. */
-  readonly #waiting = new Map<QueuedLoad, number>()
+  private readonly waiting = new Map<QueuedLoad, number>()
   /** Loads that have begun, and want a slot again; see load-slot.ts. They go before the waiting ones. */
-  readonly #resuming: Array<() => void> = []
+  private readonly resuming: Array<() => void> = []
   /** Set while any load waits. It fires when the oldest load may have waited too long. */
-  #timer: Timer | undefined
+  private timer: Timer | undefined
   /** Milliseconds that a load takes; undefined = none has ended yet. */
-  #average: number | undefined
-  #isOverloaded = false
+  private average: number | undefined
+  private isOverloaded = false
   /** When the present span began, how many loads waited then, and in how many spans before it the queue grew. */
-  #span: { since: number, size: number, grown: number } | undefined
+  private span: { since: number, size: number, grown: number } | undefined
   /** The times of the first and the latest refusal since the queue was last healthy. */
-  #refusesSince: number | undefined
-  #refusedAt = -Infinity
+  private refusesSince: number | undefined
+  private refusedAt = -Infinity
 
   constructor (settings: { readonly maxConcurrentLoads: number }, clock: Clock) {
-    this.#settings = settings
-    this.#clock = clock
+    this.settings = settings
+    this.clock = clock
   }
 
   /** More than half of the slots are taken. */
   get isBusy (): boolean {
-    return this.#running > this.#settings.maxConcurrentLoads / 2
+    return this.running > this.settings.maxConcurrentLoads / 2
   }
 
   /** Offers the next free slot to a load that has begun. @param take - returns whether the load takes the slot */
   resume (take: () => boolean): Promise<void> {
     return new Promise(resolve => {
-      this.#resuming.push(() => {
-        if (take()) this.#running++
+      this.resuming.push(() => {
+        if (take()) this.running++
         resolve()
       })
       this.runWaiting()
@@ -70,92 +70,92 @@ export class LoadQueue {
 
   /** Runs a load now or in its turn. Refuses it if too many wait, or if its turn would come, or has come, too late. */
   add (load: QueuedLoad): void {
-    if (this.#running < this.#settings.maxConcurrentLoads && this.#waiting.size === 0) {
-      this.#running++
+    if (this.running < this.settings.maxConcurrentLoads && this.waiting.size === 0) {
+      this.running++
       load.run()
-    } else this.#enqueue(load)
+    } else this.enqueue(load)
   }
 
   /** Takes out a load that nobody wants any more, if it waits. */
   delete (load: QueuedLoad): void {
-    if (!this.#waiting.delete(load) || this.#waiting.size > 0) return
-    this.#clock.clearTimeout(this.#timer)
-    this.#timer = undefined
+    if (!this.waiting.delete(load) || this.waiting.size > 0) return
+    this.clock.clearTimeout(this.timer)
+    this.timer = undefined
   }
 
   /** Frees the slot of a load that ran for `ms`, whatever its outcome. */
   done (ms: number): void {
-    this.#average = this.#average === undefined ? ms : this.#average + (ms - this.#average) * WEIGHT
-    this.#running--
+    this.average = this.average === undefined ? ms : this.average + (ms - this.average) * WEIGHT
+    this.running--
     this.runWaiting()
   }
 
   /** Gives the free slots to the loads that have waited longest. Call this when the limit has changed. */
   runWaiting (): void {
-    while (this.#resuming.length > 0 && this.#running < this.#settings.maxConcurrentLoads) this.#resuming.shift()?.()
-    for (const load of this.#waiting.keys()) {
-      if (this.#running >= this.#settings.maxConcurrentLoads) return
+    while (this.resuming.length > 0 && this.running < this.settings.maxConcurrentLoads) this.resuming.shift()?.()
+    for (const load of this.waiting.keys()) {
+      if (this.running >= this.settings.maxConcurrentLoads) return
       this.delete(load)
-      this.#running++
+      this.running++
       load.run()
     }
   }
 
-  #enqueue (load: QueuedLoad): void {
-    const now = this.#clock.now()
-    const { size } = this.#waiting
+  private enqueue (load: QueuedLoad): void {
+    const now = this.clock.now()
+    const { size } = this.waiting
     // an empty queue ends an overload only if nothing was refused for a while: a short queue also empties now and then
-    if (size === 0 && now - this.#refusedAt >= OVERLOAD_PATIENCE) {
-      this.#isOverloaded = false
-      this.#span = this.#refusesSince = undefined
+    if (size === 0 && now - this.refusedAt >= OVERLOAD_PATIENCE) {
+      this.isOverloaded = false
+      this.span = this.refusesSince = undefined
     }
-    const wait = this.#waitAt(size + 1)
-    if (size >= MAX_QUEUED_LOADS || (size > 0 && wait > (this.#isOverloaded ? OVERLOADED_WAIT : MAX_LOAD_WAIT))) {
-      this.#refusedAt = now
-      load.refuse(this.#error())
-      if (now - (this.#refusesSince ??= now) >= OVERLOAD_PATIENCE) this.#shorten()
+    const wait = this.waitAt(size + 1)
+    if (size >= MAX_QUEUED_LOADS || (size > 0 && wait > (this.isOverloaded ? OVERLOADED_WAIT : MAX_LOAD_WAIT))) {
+      this.refusedAt = now
+      load.refuse(this.error())
+      if (now - (this.refusesSince ??= now) >= OVERLOAD_PATIENCE) this.shorten()
       return
     }
-    this.#waiting.set(load, now)
-    this.#timer ??= this.#clock.setTimeout(this.#refuseLate, MAX_LOAD_WAIT)
-    const span = this.#span ??= { since: now, size: 0, grown: 0 }
+    this.waiting.set(load, now)
+    this.timer ??= this.clock.setTimeout(this.refuseLate, MAX_LOAD_WAIT)
+    const span = this.span ??= { since: now, size: 0, grown: 0 }
     if (now - span.since < OVERLOAD_PATIENCE) return
     const grown = wait > 2 * OVERLOADED_WAIT && size + 1 >= span.size * (1 + GROWTH) ? span.grown + 1 : 0
-    this.#span = { since: now, size: size + 1, grown }
-    if (grown >= SPANS) this.#shorten()
+    this.span = { since: now, size: size + 1, grown }
+    if (grown >= SPANS) this.shorten()
   }
 
   /** Milliseconds until the load at a position in the queue, counted from 1, has its turn. */
-  #waitAt (position: number): number {
-    return position * (this.#average ?? 0) / this.#settings.maxConcurrentLoads
+  private waitAt (position: number): number {
+    return position * (this.average ?? 0) / this.settings.maxConcurrentLoads
   }
 
   /** Begins an overload: refuses the end of the queue. The loads before it have waited longer, and run soon. */
-  #shorten (): void {
-    if (this.#isOverloaded) return
-    this.#isOverloaded = true
-    const err = this.#error()
-    for (const load of [...this.#waiting.keys()].slice(Math.max(1, OVERLOADED_WAIT / this.#waitAt(1)))) {
+  private shorten (): void {
+    if (this.isOverloaded) return
+    this.isOverloaded = true
+    const err = this.error()
+    for (const load of [...this.waiting.keys()].slice(Math.max(1, OVERLOADED_WAIT / this.waitAt(1)))) {
       this.delete(load)
       load.refuse(err)
     }
   }
 
-  #error (): OverloadedError {
-    return new OverloadedError(`${this.#running} loads are running and ${this.#waiting.size} wait`)
+  private error (): OverloadedError {
+    return new OverloadedError(`${this.running} loads are running and ${this.waiting.size} wait`)
   }
 
-  readonly #refuseLate = (): void => {
-    const now = this.#clock.now()
-    for (const [load, since] of this.#waiting) {
+  private readonly refuseLate = (): void => {
+    const now = this.clock.now()
+    for (const [load, since] of this.waiting) {
       if (now < since + MAX_LOAD_WAIT) {
-        this.#clock.clearTimeout(this.#timer)
-        this.#timer = this.#clock.setTimeout(this.#refuseLate, since + MAX_LOAD_WAIT - now)
+        this.clock.clearTimeout(this.timer)
+        this.timer = this.clock.setTimeout(this.refuseLate, since + MAX_LOAD_WAIT - now)
         return
       }
       this.delete(load)
       load.refuse(
-        new OverloadedError(`a load did not have its turn within ${MAX_LOAD_WAIT} ms: ${this.#running} are running`)
+        new OverloadedError(`a load did not have its turn within ${MAX_LOAD_WAIT} ms: ${this.running} are running`)
       )
     }
   }

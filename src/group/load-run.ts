@@ -29,36 +29,36 @@ export function jittered (ttl: number, random: () => number): number {
 
 export class LoadRun<V> {
   abortedWith: Error | undefined
-  readonly #group: GroupState<V>
+  private readonly group: GroupState<V>
   readonly keys: readonly string[]
-  readonly #rows = new Map<string, LoadedRow>()
-  readonly #callers: Abortable
-  readonly #begunAt: number
+  private readonly rows = new Map<string, LoadedRow>()
+  private readonly callers: Abortable
+  private readonly begunAt: number
   /** Milliseconds that the loader took for each of its keys. */
-  #took = 0
+  private took = 0
   /** This member has no earlier value of the first key, which stands for all keys. */
-  readonly #isNew: boolean
+  private readonly isNew: boolean
   /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
-  #controller: AbortController | undefined
+  private controller: AbortController | undefined
 
   /** The caller must {@link call} the loader, and then {@link end} the run. */
   constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable) {
-    this.#group = group
+    this.group = group
     this.keys = keys
-    this.#callers = callers
-    for (const key of keys) this.#rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
-    this.#begunAt = group.clock.now()
-    this.#isNew = group.memory.roleOf(keys[0] as string) === undefined
+    this.callers = callers
+    for (const key of keys) this.rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
+    this.begunAt = group.clock.now()
+    this.isNew = group.memory.roleOf(keys[0] as string) === undefined
     group.counts.loads++
-    group.times.begun(keys, this.#begunAt)
+    group.times.begun(keys, this.begunAt)
   }
 
   get signal (): AbortSignal {
-    if (this.#controller === undefined) {
-      this.#controller = new AbortController()
-      if (this.abortedWith !== undefined) this.#controller.abort(this.abortedWith)
+    if (this.controller === undefined) {
+      this.controller = new AbortController()
+      if (this.abortedWith !== undefined) this.controller.abort(this.abortedWith)
     }
-    return this.#controller.signal
+    return this.controller.signal
   }
 
   /** Adds the signal to the loader's context. A loader may destructure that, so no function in it may need `this`. */
@@ -71,9 +71,9 @@ export class LoadRun<V> {
     if (typeof key !== 'string' && typeof key !== 'number' && typeof key !== 'bigint') {
       throw new TypeError(`loadMany: expected keys that are strings or numbers, got ${show(key)}`)
     }
-    const row = this.#rows.get(String(key))
+    const row = this.rows.get(String(key))
     if (row !== undefined) return row
-    warnOfLoader('GROUPCACHE_UNASKED_KEY', this.#group.name, `returned the key ${show(key)}, which was not asked for`)
+    warnOfLoader('GROUPCACHE_UNASKED_KEY', this.group.name, `returned the key ${show(key)}, which was not asked for`)
     return {}
   }
 
@@ -82,7 +82,7 @@ export class LoadRun<V> {
    * @throws what the loader throws, which may be anything
    */
   call<T> (slot: LoadSlot, loader: () => T | Promise<T>): Promise<T> {
-    const { clock, cycles, settings: { loadTimeout } } = this.#group
+    const { clock, cycles, settings: { loadTimeout } } = this.group
     const watched = cycles.begin(this.keys, slot)
     let isOver = false
     return new Promise<T>((resolve, reject) => {
@@ -91,22 +91,22 @@ export class LoadRun<V> {
         isOver = true
         clock.clearTimeout(timer)
         cycles.end(watched, this.abortedWith instanceof TimeoutError)
-        const ms = clock.now() - this.#begunAt
-        this.#took = ms / this.keys.length
-        if (settle !== reject) this.#group.times.took(ms)
+        const ms = clock.now() - this.begunAt
+        this.took = ms / this.keys.length
+        if (settle !== reject) this.group.times.took(ms)
         settle(outcome)
       }
       const fail = ending(reject)
       const stop = (reason: Error): void => {
         this.abortedWith = reason
         // the signal's listeners are the loader's code, so they run outside any caller's async context
-        if (this.#controller !== undefined) outside(() => this.#controller?.abort(reason))
+        if (this.controller !== undefined) outside(() => this.controller?.abort(reason))
         fail(reason)
       }
       const timer = clock.setTimeout(() => {
         stop(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
       }, loadTimeout)
-      this.#callers.whenAborted(stop)
+      this.callers.whenAborted(stop)
       try {
         // Promise.resolve() guards against a foreign thenable, which may call back more than once
         if (!isOver) Promise.resolve(cycles.runIn(watched, loader)).then(ending(resolve), fail)
@@ -118,25 +118,25 @@ export class LoadRun<V> {
 
   /** @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key */
   encode (key: string): FlightResult {
-    const { name, encoder, settings, host } = this.#group
-    let { value, isError, ttl, tags = NO_TAGS } = this.#rows.get(key) as LoadedRow
+    const { name, encoder, settings, host } = this.group
+    let { value, isError, ttl, tags = NO_TAGS } = this.rows.get(key) as LoadedRow
     if (isError === true) throw new LoadError({ group: name, key, cause: value })
     const bytes = encoder.encode(key, value as V)
     if (tags.length > MAX_TAGS || tags.some(isLongTag)) {
       const excess = tags.length > MAX_TAGS ? `${tags.length} tags` : 'a tag that is too long'
-      const problem = `gave ${this.#group.isMemoized ? 'a result' : show(key)} ${excess}, so it is not cached: ` +
+      const problem = `gave ${this.group.isMemoized ? 'a result' : show(key)} ${excess}, so it is not cached: ` +
         `the limit is ${MAX_TAGS} tags of ${MAX_TAG_BYTES} bytes`
       warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', name, problem)
       ttl = 0
       tags = NO_TAGS
     }
     const isUncacheable = ttl === 0
-    return { bytes, ttl: jittered(ttl ?? settings.ttl, host.random), tags, took: this.#took, isUncacheable, id: 0 }
+    return { bytes, ttl: jittered(ttl ?? settings.ttl, host.random), tags, took: this.took, isUncacheable, id: 0 }
   }
 
   /** @param hasValues - the run has brought some values in spite of its failure */
   end (failure: { cause: unknown } | undefined, hasValues = false): void {
-    const group = this.#group
+    const group = this.group
     const { times } = group
     const key = this.keys[0] as string
     const now = group.clock.now()
@@ -147,8 +147,8 @@ export class LoadRun<V> {
       group.counts.loadErrors++
       if (outcome !== 'left') times.failed(rootCauseOf(failure.cause), now)
     }
-    times.add(key, now - this.#begunAt, now, hasValues ? 'ok' : outcome, this.#isNew)
-    group.host.observer?.loadEnded(group.isOwner(key), outcome, now - this.#begunAt)
+    times.add(key, now - this.begunAt, now, hasValues ? 'ok' : outcome, this.isNew)
+    group.host.observer?.loadEnded(group.isOwner(key), outcome, now - this.begunAt)
   }
 }
 

@@ -8,41 +8,41 @@ import type { LoadQueue } from './load-queue.js'
 
 export class LoadSlot {
   readonly queue: LoadQueue
-  readonly #clock: Clock
-  #state: 'held' | 'released' | 'ended' = 'held'
-  #heldSince: number
+  private readonly clock: Clock
+  private state: 'held' | 'released' | 'ended' = 'held'
+  private heldSince: number
   /** The load's gets that have no outcome yet. */
-  #waits = 0
+  private waits = 0
 
   constructor (queue: LoadQueue, clock: Clock) {
     this.queue = queue
-    this.#clock = clock
-    this.#heldSince = clock.now()
+    this.clock = clock
+    this.heldSince = clock.now()
   }
 
   /** Settles as `get` does. The last of the load's gets also waits until the load has a slot again. */
   async releaseDuring<T> (get: Promise<T>): Promise<T> {
-    this.#waits++
+    this.waits++
     this.leave('released')
     try {
       return await get
     } finally {
-      if (--this.#waits === 0) await this.queue.resume(() => this.#take())
+      if (--this.waits === 0) await this.queue.resume(() => this.take())
     }
   }
 
   leave (next: 'released' | 'ended'): void {
-    const ms = this.#clock.now() - this.#heldSince
+    const ms = this.clock.now() - this.heldSince
     // deferred, because the next load would otherwise run on the stack of this one
-    if (this.#state === 'held') rightAfter(() => { this.queue.done(ms) })
-    if (this.#state !== 'ended') this.#state = next
+    if (this.state === 'held') rightAfter(() => { this.queue.done(ms) })
+    if (this.state !== 'ended') this.state = next
   }
 
   /** @returns false if the load needs no slot any more, because it has ended or waits again */
-  #take (): boolean {
-    if (this.#state !== 'released' || this.#waits > 0) return false
-    this.#state = 'held'
-    this.#heldSince = this.#clock.now()
+  private take (): boolean {
+    if (this.state !== 'released' || this.waits > 0) return false
+    this.state = 'held'
+    this.heldSince = this.clock.now()
     return true
   }
 }

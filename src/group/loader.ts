@@ -25,38 +25,38 @@ const MAX_ROUNDS = 16
 
 export class Loader<V> {
   readonly backOff: BackOff<V>
-  readonly #group: GroupState<V>
-  readonly #singles: LoadCalls<V>
+  private readonly group: GroupState<V>
+  private readonly singles: LoadCalls<V>
   /** Calls of `loadMany` have a queue of their own, because a closure of `getOrSet` may wait for one. */
-  readonly #batches: LoadCalls<V>
+  private readonly batches: LoadCalls<V>
   /** The latest call of `loadMany`, until it begins. */
-  #gathering: LoadCall<V> | undefined
+  private gathering: LoadCall<V> | undefined
 
   /** @param renew - loads a key for which nobody waits, and says whether a load has begun */
   constructor (group: GroupState<V>, renew: (key: string) => boolean) {
-    this.#group = group
+    this.group = group
     this.backOff = new BackOff(group, renew)
-    this.#singles = new LoadCalls(group, this.backOff)
-    this.#batches = new LoadCalls(group, this.backOff)
+    this.singles = new LoadCalls(group, this.backOff)
+    this.batches = new LoadCalls(group, this.backOff)
   }
 
   /** Call this after the loader was replaced: the failures and the queued loads of the previous one no longer count. */
   reconfigure (): void {
-    for (const flight of this.#group.loads.all()) flight.isQueued = false
+    for (const flight of this.group.loads.all()) flight.isQueued = false
     this.backOff.stop()
-    this.#singles.queue.runWaiting()
-    this.#batches.queue.runWaiting()
+    this.singles.queue.runWaiting()
+    this.batches.queue.runWaiting()
   }
 
   /** Runs the group's loader for a task. It fails with LoadError, CodecError, ValueTooLargeError or OverloadedError. */
   load (task: LoadTask<V>): void {
-    const { load, loadMany, source, maxBatch } = this.#group.settings
+    const { load, loadMany, source, maxBatch } = this.group.settings
     const { key } = task.flight
     if (load !== undefined) this.make(task, context => load(key, context), {}, source)
-    else if (loadMany !== undefined && this.#admit(task)) {
-      const call = this.#gathering
+    else if (loadMany !== undefined && this.admit(task)) {
+      const call = this.gathering
       const hasRoom = call?.isOpen === true && call.tasks.size < maxBatch && !call.tasks.has(key)
-      this.#batches.add(hasRoom ? call : this.#gather(task, loadMany), task)
+      this.batches.add(hasRoom ? call : this.gather(task, loadMany), task)
     }
   }
 
@@ -66,13 +66,13 @@ export class Loader<V> {
    * @param source - the function as the application wrote it, if `make` wraps it
    */
   make (task: LoadTask<V>, make: Make<V>, options: ValueOptions, source?: GroupSettings<V>['source']): void {
-    if (!this.#admit(task)) return
-    const group = this.#group
+    if (!this.admit(task)) return
+    const group = this.group
     const { key } = task.flight
-    const call = this.#singles.create(task, false, {
+    const call = this.singles.create(task, false, {
       invoke: run => {
         const row = Object.assign(run.rowOf(key), options)
-        const previous = task.previous?.() ?? this.#previous(key)
+        const previous = task.previous?.() ?? this.previous(key)
         return make(run.context({
           ...previous && { previous },
           setTtl: ms => { row.ttl = lifetime('setTtl', ms) },
@@ -84,17 +84,17 @@ export class Loader<V> {
         run.rowOf(key).value = value
       }
     })
-    this.#singles.add(call, task)
-    this.#singles.queue.add(call)
+    this.singles.add(call, task)
+    this.singles.queue.add(call)
   }
 
   /** Opens a call of `loadMany`. It accepts keys until it begins, in the next round of the event loop or its turn. */
-  #gather (first: LoadTask<V>, loadMany: NonNullable<GroupSettings<V>['loadMany']>): LoadCall<V> {
-    const { clock, peers, settings } = this.#group
-    const call = this.#gathering = this.#batches.create(first, true, {
+  private gather (first: LoadTask<V>, loadMany: NonNullable<GroupSettings<V>['loadMany']>): LoadCall<V> {
+    const { clock, peers, settings } = this.group
+    const call = this.gathering = this.batches.create(first, true, {
       invoke: run => {
         // a call that has begun holds its values
-        if (this.#gathering === call) this.#gathering = undefined
+        if (this.gathering === call) this.gathering = undefined
         // the loader may have been replaced meanwhile
         return (settings.loadMany ?? loadMany)([...run.keys], run.context({
           setTtl: (key, ms) => { run.rowOf(key).ttl = lifetime('setTtl', ms) },
@@ -108,25 +108,25 @@ export class Loader<V> {
       if (peers.network.waiting > 0 && call.tasks.size > size && ++rounds < MAX_ROUNDS) {
         size = call.tasks.size
         inNextRound(clock, enqueue)
-      } else if (call.isOpen) this.#batches.queue.add(call)
+      } else if (call.isOpen) this.batches.queue.add(call)
     }
     inNextRound(clock, enqueue)
     return call
   }
 
   /** Builds a loader's `previous`, the value that it renews. The value is decoded only when the loader reads it. */
-  #previous (key: string): LoadContext<V>['previous'] {
-    const group = this.#group
+  private previous (key: string): LoadContext<V>['previous'] {
+    const group = this.group
     const entry = group.memory.peek(key, group.clock.now(), 'expired')
     return entry && { get value () { return group.decode(key, entry) }, age: entry.age }
   }
 
   /** Fails a task whose key failed a moment ago, or whose source has failed so often that it must wait. */
-  #admit ({ flight: { key }, reason, done }: LoadTask<V>): boolean {
+  private admit ({ flight: { key }, reason, done }: LoadTask<V>): boolean {
     const failure = reason.isAdmitted === true ? undefined : this.backOff.refusal(key, reason)
     if (failure === undefined) return true
     const isOfOtherKey = failure instanceof LoadError && failure.key !== key
-    done(undefined, isOfOtherKey ? new LoadError({ ...this.#group.subject(key), cause: failure.cause }) : failure)
+    done(undefined, isOfOtherKey ? new LoadError({ ...this.group.subject(key), cause: failure.cause }) : failure)
     return false
   }
 }

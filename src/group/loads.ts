@@ -36,20 +36,20 @@ export type ClaimedLoad = Pick<OwnLoad<unknown>, 'flight' | 'contact'>
 export class Loads<V> {
   readonly loader: Loader<V>
   readonly remote: RemoteLoaders<V>
-  readonly #group: GroupState<V>
+  private readonly group: GroupState<V>
   /** The loads that begin at the end of this tick. */
-  readonly #starting: Array<OwnLoad<V>> = []
+  private readonly starting: Array<OwnLoad<V>> = []
 
   constructor (group: GroupState<V>) {
-    this.#group = group
+    this.group = group
     // only its callers have the arguments of a memoized function, so it is not retried in the background
-    this.loader = new Loader(group, key => !group.isMemoized && this.#renew(key))
+    this.loader = new Loader(group, key => !group.isMemoized && this.renew(key))
     this.remote = new RemoteLoaders(group)
   }
 
   /** Whether this member has a loader, or may ask a member that has. */
-  get #canLoad (): boolean {
-    return this.#group.hasLoader || this.#group.ring.loaders().length > 0
+  private get canLoad (): boolean {
+    return this.group.hasLoader || this.group.ring.loaders().length > 0
   }
 
   /**
@@ -57,12 +57,12 @@ export class Loads<V> {
    * @param caller - stops waiting when it is aborted
    */
   load (key: string, caller: Abortable, callback: OnResult, reason: LoadReason): void {
-    const flight = this.#group.loads.joinable(key) ?? this.#start(key, reason)
-    if (flight.claim === undefined || this.#canLoad) flight.onAsked?.(reason.asker)
+    const flight = this.group.loads.joinable(key) ?? this.start(key, reason)
+    if (flight.claim === undefined || this.canLoad) flight.onAsked?.(reason.asker)
     if (reason.isCachedOnly !== true) flight.needsLoader = true
     if (flight.claim === undefined) flight.join(callback, caller)
     // there is no value yet, and without a loader only claimants wait for a claimed key
-    else if (reason.isCachedOnly === true || !this.#canLoad) callback(NOTHING)
+    else if (reason.isCachedOnly === true || !this.canLoad) callback(NOTHING)
     else {
       // a set that ends the claim stores its own value right afterwards, which the next load finds
       flight.join((result, err) => {
@@ -74,21 +74,21 @@ export class Loads<V> {
 
   /** Reloads a value in the background, while the stale value is served. */
   refresh (key: string): void {
-    if (this.#group.loads.joinable(key) !== undefined || !this.#canLoad) return
-    if (this.loader.backOff.refusal(key, NO_REASON) === undefined) this.#renew(key)
+    if (this.group.loads.joinable(key) !== undefined || !this.canLoad) return
+    if (this.loader.backOff.refusal(key, NO_REASON) === undefined) this.renew(key)
   }
 
   /** @returns whether a load has begun */
-  #renew (key: string): boolean {
-    const group = this.#group
+  private renew (key: string): boolean {
+    const group = this.group
     if (
-      !this.#canLoad ||
+      !this.canLoad ||
       !group.peers.members.isOpen ||
       !group.isOwner(key) ||
       group.loads.joinable(key) !== undefined ||
       group.memory.describe(key, group.clock.now(), 'owned') !== undefined
     ) { return false }
-    const flight = this.#start(key, { isAdmitted: true })
+    const flight = this.start(key, { isAdmitted: true })
     flight.needsLoader = true
     flight.join((result, err) => {
       if (result === undefined) group.host.log('a value could not be reloaded - %e', err)
@@ -105,7 +105,7 @@ export class Loads<V> {
    * changes for one of them first.
    */
   onRingChange (): void {
-    const { loads, ring, peers } = this.#group
+    const { loads, ring, peers } = this.group
     for (const flight of loads.all()) {
       const owner = ring.owner(flight.key)
       const isOwnLoad = flight.name === flight.key
@@ -115,8 +115,8 @@ export class Loads<V> {
     }
   }
 
-  #start (key: string, reason: LoadReason): Flight {
-    const group = this.#group
+  private start (key: string, reason: LoadReason): Flight {
+    const group = this.group
     const queued = group.loads.newest(key)
     if (queued?.isQueued === true && queued.strayedAt === undefined && group.isOwner(key)) {
       // a load that has not begun is new enough for any caller. Else each removal of a popular key would queue a load
@@ -126,7 +126,7 @@ export class Loads<V> {
     }
     // failed and slow loads are remembered by their keys
     const flight = group.loads.start(detached(key))
-    this.#noteOwner(flight)
+    this.noteOwner(flight)
     const load: OwnLoad<V> = {
       flight,
       reason,
@@ -134,7 +134,7 @@ export class Loads<V> {
       done: (result, err) => { this.finish(load, result, err) },
       contact: undefined
     }
-    if (this.#starting.push(load) === 1) rightAfter(this.#beginAll)
+    if (this.starting.push(load) === 1) rightAfter(this.beginAll)
     return flight
   }
 
@@ -143,28 +143,28 @@ export class Loads<V> {
    * with a loader: elsewhere it could hide a value that was set.
    */
   startClaim (key: string, isHedge: boolean): ClaimedLoad {
-    const flight = this.#group.loads.start(key)
-    if (this.#canLoad) this.#noteOwner(flight)
-    return { flight, contact: flight.inPlaceOf === undefined ? undefined : this.#touch(flight.inPlaceOf, isHedge) }
+    const flight = this.group.loads.start(key)
+    if (this.canLoad) this.noteOwner(flight)
+    return { flight, contact: flight.inPlaceOf === undefined ? undefined : this.touch(flight.inPlaceOf, isHedge) }
   }
 
   /** A stalled owner would not answer, so only a lease that is running already counts. */
-  #touch (owner: string, hasStalled: boolean): OwnLoad<V>['contact'] {
-    const { peers, clock } = this.#group
+  private touch (owner: string, hasStalled: boolean): OwnLoad<V>['contact'] {
+    const { peers, clock } = this.group
     const peer = peers.network.peer(owner)
     if (hasStalled) return Promise.resolve(peer.lease ?? 'lost')
     return within(clock, TOUCH_TIMEOUT, peer.touch(), () => 'lost' as const)
   }
 
-  #noteOwner (flight: Flight): void {
-    flight.inPlaceOf = this.#group.remoteOwner(flight.key)
-    if (flight.inPlaceOf !== undefined) flight.strayedAt ??= this.#group.clock.now()
+  private noteOwner (flight: Flight): void {
+    flight.inPlaceOf = this.group.remoteOwner(flight.key)
+    if (flight.inPlaceOf !== undefined) flight.strayedAt ??= this.group.clock.now()
   }
 
-  readonly #beginAll = (): void => { this.#begin(this.#starting.splice(0)) }
+  private readonly beginAll = (): void => { this.begin(this.starting.splice(0)) }
 
-  #begin (all: ReadonlyArray<OwnLoad<V>>): void {
-    const group = this.#group
+  private begin (all: ReadonlyArray<OwnLoad<V>>): void {
+    const group = this.group
     const now = group.clock.now()
     // a get that asked the owner in vain may continue here in the very tick in which this member gets the value
     const loads = all.filter(({ flight }) => group.isMissing(flight, now))
@@ -174,7 +174,7 @@ export class Loads<V> {
     // 2. A get that has asked the owner in vain continues here, and misses the value.
     const isResyncing = group.peers.members.isOpen && !group.peers.fence.isOpen(now)
     if (isResyncing && loads.some(({ flight }) => group.memory.roleOf(flight.key) === 'owned')) {
-      void group.peers.fence.resync().then(() => { this.#begin(loads) })
+      void group.peers.fence.resync().then(() => { this.begin(loads) })
       return
     }
     // ask for the leases now, so that the answers come while the loads run
@@ -186,45 +186,45 @@ export class Loads<V> {
       const owner = load.flight.inPlaceOf
       if (owner !== undefined) {
         if (load.reason.isHedge === true) stalled.add(owner)
-        if (!contacts.has(owner)) contacts.set(owner, this.#touch(owner, stalled.has(owner)))
+        if (!contacts.has(owner)) contacts.set(owner, this.touch(owner, stalled.has(owner)))
       }
       load.contact = owner === undefined ? undefined : contacts.get(owner)
     }
     const isSettled = contacts.size === 0 && group.transfer.isSettled()
     const fetching = isSettled ? undefined : group.transfer.fetch(keys, now, stalled)
-    if (fetching === undefined) for (const load of loads) this.#run(load)
-    else void fetching.then(values => { this.#fetched(loads, values) })
+    if (fetching === undefined) for (const load of loads) this.run(load)
+    else void fetching.then(values => { this.fetched(loads, values) })
   }
 
-  #fetched (loads: ReadonlyArray<OwnLoad<V>>, values: FetchedValues): void {
-    const { ring, clock } = this.#group
+  private fetched (loads: ReadonlyArray<OwnLoad<V>>, values: FetchedValues): void {
+    const { ring, clock } = this.group
     const now = clock.now()
     const moved: Array<OwnLoad<V>> = []
     for (const [i, load] of loads.entries()) {
       const { flight } = load
       const value = values[i]
       if (value?.isHeld === true) flight.settle(value)
-      else if (!this.#group.isMissing(flight, now)) continue
-      else if (value !== undefined && !this.#group.hasExpired(value)) this.finish(load, value)
-      else if (flight.inPlaceOf === undefined || flight.inPlaceOf === ring.owner(flight.key)) this.#run(load)
+      else if (!this.group.isMissing(flight, now)) continue
+      else if (value !== undefined && !this.group.hasExpired(value)) this.finish(load, value)
+      else if (flight.inPlaceOf === undefined || flight.inPlaceOf === ring.owner(flight.key)) this.run(load)
       else {
         // 1. The others are asked whether a replica counts.
         // 2. Its owner is declared dead, as one of many on a machine.
         // 3. The replica is this member's own now, or waits for the next owner. So look for it again.
-        this.#noteOwner(flight)
+        this.noteOwner(flight)
         moved.push(load)
       }
     }
-    this.#begin(moved)
+    this.begin(moved)
   }
 
-  #run (load: OwnLoad<V>, hasContact = false): void {
-    const group = this.#group
+  private run (load: OwnLoad<V>, hasContact = false): void {
+    const group = this.group
     const { flight, contact } = load
     if (contact !== undefined && !hasContact && group.memory.roleOf(flight.key) === 'moving') {
       // the new owner may not have the group yet, and this member still has the value: it only needs contact with that
       // owner to serve it
-      void contact.then(() => { if (group.isMissing(flight, group.clock.now())) this.#run(load, true) })
+      void contact.then(() => { if (group.isMissing(flight, group.clock.now())) this.run(load, true) })
     } else if (!flight.needsLoader) flight.settle(NOTHING)
     else if (group.hasLoader) this.loader.load(load)
     else this.remote.load(load)
@@ -232,7 +232,7 @@ export class Loads<V> {
 
   /** Ends a load with its result or its error. */
   finish ({ flight, contact }: ClaimedLoad, result: FlightResult | undefined, err?: unknown): void {
-    const group = this.#group
+    const group = this.group
     if (result === undefined) {
       const mayBeStale = (isLoadFailure(err) || err instanceof OverloadedError) && !flight.isDetached
       flight.settle(mayBeStale ? group.memory.peek(flight.key, group.clock.now(), 'ifError') : undefined, err)
@@ -252,7 +252,7 @@ export class Loads<V> {
 
   /** Stores the result of a load, unless it was removed meanwhile, and answers all who wait. */
   land (flight: Flight, result: FlightResult, role: 'owned' | 'fallback', lease?: Lease): void {
-    const { memory, clock } = this.#group
+    const { memory, clock } = this.group
     const { key } = flight
     const now = clock.now()
     try {

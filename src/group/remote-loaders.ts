@@ -20,26 +20,26 @@ import type { LoadTask } from './load-calls.js'
 import type { Loader } from './loader.js'
 
 export class RemoteLoaders<V> {
-  readonly #group: GroupState<V>
+  private readonly group: GroupState<V>
   /** Maps a key to the member that is loading it. */
-  readonly #loading = new Map<string, string>()
+  private readonly loading = new Map<string, string>()
 
   constructor (group: GroupState<V>) {
-    this.#group = group
+    this.group = group
   }
 
   /** The task ends with NOTHING if no member has a loader, and fails if the loader did or no member could be asked. */
   load ({ flight, reason, done }: LoadTask<V>): void {
-    const group = this.#group
+    const group = this.group
     const members = group.ring.loaders(reason.asker)
     const [first] = members
     if (first === undefined) {
       done(NOTHING)
       return
     }
-    this.#load(flight, members).then(done, (err: unknown) => { done(undefined, err) })
+    this.loadAt(flight, members).then(done, (err: unknown) => { done(undefined, err) })
     group.watchMaker(flight, first, asker => {
-      this.#load(flight, group.ring.loaders(asker).filter(id => id !== first)).then(
+      this.loadAt(flight, group.ring.loaders(asker).filter(id => id !== first)).then(
         result => { if (result !== NOTHING) done(result) },
         (err: unknown) => { group.host.log('a hedged load failed - %e', err) }
       )
@@ -47,15 +47,15 @@ export class RemoteLoaders<V> {
     flight.onAsked?.(reason.asker)
   }
 
-  async #load (flight: Flight, members: readonly string[]): Promise<FlightResult> {
-    const { name, memory, encoder, peers, clock, times, host } = this.#group
+  private async loadAt (flight: Flight, members: readonly string[]): Promise<FlightResult> {
+    const { name, memory, encoder, peers, clock, times, host } = this.group
     const { key } = flight
     const begunAt = clock.now()
     // only this member knows that it had evicted the value
     times.evicted.loaded(key, begunAt)
     let failure: Error | undefined
     for (const id of members.slice(0, MAX_ASKED)) {
-      this.#loading.set(key, id)
+      this.loading.set(key, id)
       try {
         const ask = memory.describe(key, clock.now(), 'expired') === undefined ? 'load' : 'reload'
         const value = await peers.network.peer(id).fetch(name, key, ask, { caller: flight })
@@ -67,14 +67,14 @@ export class RemoteLoaders<V> {
       } catch (err) {
         if (flight.isOver || isLoadFailure(err)) throw err
         if (err instanceof GroupNotFoundError) {
-          this.#group.ring.lacksGroup(id)
+          this.group.ring.lacksGroup(id)
           continue
         }
         host.log('%s could not be asked to load a value - %e', id, err)
         const isTyped = err instanceof OverloadedError || err instanceof PeerUnreachableError
         failure = isTyped ? err : new PeerUnreachableError(id, messageOf(err), err)
       } finally {
-        this.#loading.delete(key)
+        this.loading.delete(key)
       }
     }
     if (failure !== undefined) throw failure
@@ -83,8 +83,8 @@ export class RemoteLoaders<V> {
 
   /** Asks the member that loads `key` for this member which keys its load waits for. */
   waitsOf (key: string): Promise<KeyOfGroup[]> | undefined {
-    const { name, peers } = this.#group
-    const id = this.#loading.get(key)
+    const { name, peers } = this.group
+    const id = this.loading.get(key)
     return id === undefined ? undefined : peers.network.peer(id).call(WAITS, { group: name, key }).catch(() => [])
   }
 }

@@ -33,77 +33,77 @@ export class RemoteRead<V> implements GetReceiver {
   readonly waits: SilenceLimit
   /** The flight of each key, until the key has an outcome. */
   readonly flights: Array<Flight | undefined> = []
-  readonly #keys: string[] = []
-  readonly #handler: ReadHandler<V>
-  readonly #ask: GetRoute
-  readonly #failures: FailedRead[] = []
-  #open = 0
-  #sent: SentGet | undefined
+  private readonly keys: string[] = []
+  private readonly handler: ReadHandler<V>
+  private readonly ask: GetRoute
+  private readonly failures: FailedRead[] = []
+  private open = 0
+  private sent: SentGet | undefined
   /** When the present run of answers arrived. */
-  #answeredAt: number | undefined
-  #stopWatching: (() => void) | undefined
+  private answeredAt: number | undefined
+  private stopWatching: (() => void) | undefined
   /** Runs in the get's trace context, not in the context of the code that opened the stream. */
-  readonly #failOver = inThisContext(() => { this.#handler.onFailures(this, this.#failures.splice(0)) })
+  private readonly failOver = inThisContext(() => { this.handler.onFailures(this, this.failures.splice(0)) })
 
   constructor (handler: ReadHandler<V>, member: string, ask: GetRoute, turn: number) {
-    this.#handler = handler
+    this.handler = handler
     this.member = member
-    this.#ask = ask
+    this.ask = ask
     this.turn = turn
     this.isOnlyThere = !handler.group.hasLoader
     this.waits = turn > 1 ? 'briefly' : 'long'
   }
 
   add (flight: Flight): void {
-    this.#keys.push(flight.key)
-    this.#open = this.flights.push(flight)
+    this.keys.push(flight.key)
+    this.open = this.flights.push(flight)
   }
 
   send (): SentGet {
-    const { group } = this.#handler
-    const ask = askFor(this.#ask, group.isMemoized)
-    group.counts.peerGets += this.#open
-    this.#sent = group.peers.network.peer(this.member).get(group.name, this.#keys, ask, this)
+    const { group } = this.handler
+    const ask = askFor(this.ask, group.isMemoized)
+    group.counts.peerGets += this.open
+    this.sent = group.peers.network.peer(this.member).get(group.name, this.keys, ask, this)
     for (const flight of this.flights) {
       if (flight?.reason !== undefined) this.cancel(flight, flight.reason)
       else if (flight !== undefined) flight.request = this
     }
-    if (this.#open > 0) {
-      this.#stopWatching = group.whenStalled(this.member, inThisContext(() => { this.#handler.onStall(this) }))
+    if (this.open > 0) {
+      this.stopWatching = group.whenStalled(this.member, inThisContext(() => { this.handler.onStall(this) }))
     }
-    return this.#sent
+    return this.sent
   }
 
   /** Withdraws a key that has no outcome yet. */
   cancel (flight: Flight, reason: Error): void {
-    const { counts, times } = this.#handler.group
+    const { counts, times } = this.handler.group
     const index = this.flights.indexOf(flight)
     if (index < 0) return
-    this.#take(index)
+    this.take(index)
     counts.peerErrors++
     times.unreached++
-    this.#sent?.cancel(index, reason)
+    this.sent?.cancel(index, reason)
   }
 
   answered (index: number, value: Value | undefined): void {
-    this.#answeredAt ??= this.#handler.group.clock.now()
-    const failure = this.#handler.onAnswer(this.member, this.#take(index), value, this.#answeredAt)
-    if (failure !== undefined) this.#failures.push(failure)
+    this.answeredAt ??= this.handler.group.clock.now()
+    const failure = this.handler.onAnswer(this.member, this.take(index), value, this.answeredAt)
+    if (failure !== undefined) this.failures.push(failure)
   }
 
   failed (index: number, err: Error): void {
-    this.#failures.push({ flight: this.#take(index), err })
+    this.failures.push({ flight: this.take(index), err })
   }
 
   flush (): void {
-    this.#answeredAt = undefined
-    if (this.#failures.length > 0) this.#failOver()
+    this.answeredAt = undefined
+    if (this.failures.length > 0) this.failOver()
   }
 
-  #take (index: number): Flight {
+  private take (index: number): Flight {
     const flight = this.flights[index] as Flight
     this.flights[index] = undefined
-    if (--this.#open === 0) this.#stopWatching?.()
+    if (--this.open === 0) this.stopWatching?.()
     return flight
   }
 }

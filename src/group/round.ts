@@ -12,23 +12,23 @@ const LONG_ROUND = 10
 const TIMED_EVERY = 5
 
 export class Round {
-  readonly #clock: Clock
-  #since = -Infinity
+  private readonly clock: Clock
+  private since = -Infinity
   /** Set while the current round is timed. */
-  #next: Promise<void> | undefined
+  private next: Promise<void> | undefined
 
   constructor (clock: Clock) {
-    this.#clock = clock
+    this.clock = clock
   }
 
   /** @returns a promise of the next round, if the current round has taken long */
   giveWay (now: number): Promise<void> | undefined {
-    if (this.#next !== undefined) return now - this.#since >= LONG_ROUND ? this.#next : undefined
-    if (now - this.#since < TIMED_EVERY) return undefined
-    this.#since = now
-    this.#next = new Promise(resolve => {
-      inNextRound(this.#clock, () => {
-        this.#next = undefined
+    if (this.next !== undefined) return now - this.since >= LONG_ROUND ? this.next : undefined
+    if (now - this.since < TIMED_EVERY) return undefined
+    this.since = now
+    this.next = new Promise(resolve => {
+      inNextRound(this.clock, () => {
+        this.next = undefined
         resolve()
       })
     })

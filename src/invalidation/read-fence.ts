@@ -23,44 +23,44 @@ export class ReadFence {
   leasedFrom = -Infinity
   /** How often this process had to ask what it missed. */
   lapses = 0
-  readonly #init: ReadFenceInit
+  private readonly init: ReadFenceInit
   /** The fence is open until this {@link Clock.now}. A timer keeps moving it, unless the process is frozen. */
-  #until = -Infinity
-  #timer: Timer | undefined
+  private until = -Infinity
+  private timer: Timer | undefined
   /** How many catch-ups must finish before the fence opens again, and the promise of that. */
-  #pending = 0
-  #reopened = Promise.withResolvers<void>()
+  private pending = 0
+  private reopened = Promise.withResolvers<void>()
 
   constructor (init: ReadFenceInit) {
-    this.#init = init
+    this.init = init
   }
 
   start (): void {
     this.leasedFrom = -Infinity
-    this.#until = this.#init.clock.now() + MAX_STANDSTILL
-    this.#tick()
+    this.until = this.init.clock.now() + MAX_STANDSTILL
+    this.tick()
   }
 
   stop (): void {
-    this.#until = -Infinity
-    this.#init.clock.clearTimeout(this.#timer)
-    this.#timer = undefined
+    this.until = -Infinity
+    this.init.clock.clearTimeout(this.timer)
+    this.timer = undefined
   }
 
   /** Whether this process may answer from memory at `now`, a {@link Clock.now}. If not, call {@link resync}. */
   isOpen (now: number): boolean {
-    return now < this.#until
+    return now < this.until
   }
 
   /** As {@link isOpen}, for callers that have not read the clock. */
   get isOpenNow (): boolean {
-    return this.isOpen(this.#init.clock.now())
+    return this.isOpen(this.init.clock.now())
   }
 
   /** Notes that this process is running, so that a later freeze counts from now. @returns whether the fence is open */
   renew (): boolean {
-    const now = this.#init.clock.now()
-    if (this.isOpen(now)) this.#until = now + MAX_STANDSTILL
+    const now = this.init.clock.now()
+    if (this.isOpen(now)) this.until = now + MAX_STANDSTILL
     return this.isOpen(now)
   }
 
@@ -69,25 +69,25 @@ export class ReadFence {
    * something else has suspended it meanwhile.
    */
   resync (): Promise<void> {
-    if (this.#pending === 0) {
-      const elapsed = this.#init.clock.now() - (this.#until - MAX_STANDSTILL)
-      void this.#closeFor(() => this.#init.catchUp(elapsed))
+    if (this.pending === 0) {
+      const elapsed = this.init.clock.now() - (this.until - MAX_STANDSTILL)
+      void this.closeFor(() => this.init.catchUp(elapsed))
     }
-    return this.#reopened.promise
+    return this.reopened.promise
   }
 
   /** Closes the fence until `work` is done, which must not reject. */
   suspendFor (work: () => Promise<unknown>): void {
     // this process may have been frozen, which nothing has noticed yet
     if (!this.isOpenNow) void this.resync()
-    void this.#closeFor(work)
+    void this.closeFor(work)
   }
 
-  async #closeFor (work: () => Promise<unknown>): Promise<void> {
-    const { clock, catchUp, onLapse } = this.#init
-    this.#until = -Infinity
+  private async closeFor (work: () => Promise<unknown>): Promise<void> {
+    const { clock, catchUp, onLapse } = this.init
+    this.until = -Infinity
     this.lapses++
-    this.#pending++
+    this.pending++
     onLapse()
     let since = clock.now()
     await work()
@@ -97,14 +97,14 @@ export class ReadFence {
       since = clock.now()
       await catchUp(elapsed)
     }
-    if (--this.#pending > 0) return
-    if (this.#timer !== undefined) this.#until = clock.now() + MAX_STANDSTILL
-    this.#reopened.resolve()
-    this.#reopened = Promise.withResolvers()
+    if (--this.pending > 0) return
+    if (this.timer !== undefined) this.until = clock.now() + MAX_STANDSTILL
+    this.reopened.resolve()
+    this.reopened = Promise.withResolvers()
   }
 
-  readonly #tick = (): void => {
+  private readonly tick = (): void => {
     if (!this.renew()) void this.resync()
-    this.#timer = this.#init.clock.setTimeout(this.#tick, MAX_STANDSTILL / 4)
+    this.timer = this.init.clock.setTimeout(this.tick, MAX_STANDSTILL / 4)
   }
 }

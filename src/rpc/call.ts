@@ -11,22 +11,22 @@ import type { KeyOfGroup } from './messages/read.js'
 
 export class Call<Question, Answer> extends PendingRequest {
   readonly kind: Message<Question, Answer>
-  readonly #question: Question
-  readonly #answer = Promise.withResolvers<Answer>()
-  readonly answer = this.#answer.promise
+  private readonly question: Question
+  private readonly outcome = Promise.withResolvers<Answer>()
+  readonly answer = this.outcome.promise
 
   constructor (message: Message<Question, Answer>, question: Question) {
     super()
     this.kind = message
-    this.#question = question
+    this.question = question
   }
 
   get mayBeLarge (): boolean {
-    return this.kind.mayBeLarge?.(this.#question) === true
+    return this.kind.mayBeLarge?.(this.question) === true
   }
 
   write ({ frames }: Outbox): void {
-    writeFrame(frames, this.id, this.kind, this.#question)
+    writeFrame(frames, this.id, this.kind, this.question)
   }
 
   settle (index: number, answer: Buffer | Failure, lease: Lease, peer: PeerId): void {
@@ -34,10 +34,10 @@ export class Call<Question, Answer> extends PendingRequest {
     if (answer instanceof Uint8Array) {
       const value = readFrame(this.kind.answer, answer)
       this.kind.answer.onLease?.(value, lease)
-      this.#answer.resolve(value)
+      this.outcome.resolve(value)
     } else {
       const { group = '', key = '' } =
-        this.kind.subject?.(this.#question) ?? Object(this.#question) as Partial<KeyOfGroup>
+        this.kind.subject?.(this.question) ?? Object(this.question) as Partial<KeyOfGroup>
       this.hasFailed = true
       this.fail(toError(answer, group, key, peer))
     }
@@ -46,6 +46,6 @@ export class Call<Question, Answer> extends PendingRequest {
 
   fail (err: Error): void {
     this.isLastTry = true
-    this.#answer.reject(err)
+    this.outcome.reject(err)
   }
 }

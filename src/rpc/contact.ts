@@ -25,30 +25,30 @@ export class Contact {
   lease: Lease
   /** {@link Clock.now} when the newest answered request was sent. */
   provenAt: number | undefined
-  readonly #peer: string
-  readonly #pingAfter: number
+  private readonly peer: string
+  private readonly pingAfter: number
   /** Whether an answer has proven the current lease. */
-  #isProven = false
+  private isProven = false
 
   /** @param timeout - milliseconds that the peer may be silent with a request open */
   constructor (peer: string, timeout: number) {
-    this.#peer = peer
-    this.#pingAfter = Math.min(timeout, LEASE) / 2
+    this.peer = peer
+    this.pingAfter = Math.min(timeout, LEASE) / 2
     this.lease = new Lease(peer, -Infinity)
   }
 
   /** The current lease, once an answer has proven contact. */
   get provenLease (): Lease | undefined {
-    return this.#isProven ? this.lease : undefined
+    return this.isProven ? this.lease : undefined
   }
 
   /** A request is about to be sent with no other one open: rule 1. */
   begin (now: number): void {
     // an ageing lease that no copy needs is replaced: it could lapse before a slow answer comes
-    const isOfUse = now < this.lease.until && (now < this.lease.neededUntil || this.#age(now) < this.#pingAfter)
+    const isOfUse = now < this.lease.until && (now < this.lease.neededUntil || this.age(now) < this.pingAfter)
     if (isOfUse) return
-    this.lease = new Lease(this.#peer, now + LEASE)
-    this.#isProven = false
+    this.lease = new Lease(this.peer, now + LEASE)
+    this.isProven = false
   }
 
   /** Whether the lease has lapsed. With requests open, rule 2 applies. */
@@ -58,7 +58,7 @@ export class Contact {
 
   /** A request that was sent at `sentAt` has been answered. Only to be called while contact is not lost. */
   prove (sentAt: number): void {
-    this.#isProven = true
+    this.isProven = true
     if (this.provenAt === undefined || sentAt > this.provenAt) this.provenAt = sentAt
     this.lease.until = Math.max(this.lease.until, sentAt + LEASE)
   }
@@ -70,7 +70,7 @@ export class Contact {
 
   /** Rule 3. A ping is due at half time: it has to be answered before the lease ends. */
   isPingDue (now: number): boolean {
-    return this.#age(now) >= this.#pingAfter
+    return this.age(now) >= this.pingAfter
   }
 
   /** Rule 4. */
@@ -79,7 +79,7 @@ export class Contact {
   }
 
   /** Milliseconds since contact was last proven, or begun. */
-  #age (now: number): number {
+  private age (now: number): number {
     return now - (this.lease.until - LEASE)
   }
 }

@@ -15,18 +15,18 @@ export class DialOrder {
    * How many dials to a peer have run out of time, by its id: each further dial starts one address later. At most
    * MAX_MEMBERS.
    */
-  readonly #late = new Map<string, number>()
-  readonly #interfaces: typeof networkInterfaces
+  private readonly late = new Map<string, number>()
+  private readonly interfaces: typeof networkInterfaces
 
   /** @param interfaces - lists the network interfaces of this host */
   constructor (interfaces: typeof networkInterfaces = networkInterfaces) {
-    this.#interfaces = interfaces
+    this.interfaces = interfaces
   }
 
   /** Sorts addresses by how likely they lead anywhere, the best first. */
   sort (addresses: readonly Multiaddr[]): Multiaddr[] {
     if (addresses.length < 2) return [...addresses]
-    const cidrs = interfaceAddresses(this.#interfaces).flatMap(({ cidr }) => cidr ?? [])
+    const cidrs = interfaceAddresses(this.interfaces).flatMap(({ cidr }) => cidr ?? [])
     const [subnets, routed] = [listOf(cidrs), listOf(cidrs.map(routedNetworkOf))]
     return addresses
       .map(address => ({ address, rank: rank(address, subnets, routed) }))
@@ -36,7 +36,7 @@ export class DialOrder {
 
   /** Orders all of a peer's addresses for the next dial. @returns also the `turn` to pass to {@link ranOutOfTime} */
   of (peer: PeerId, addresses: readonly Multiaddr[]): { addresses: Multiaddr[], turn: number } {
-    const turn = this.#late.get(peer.toString()) ?? 0
+    const turn = this.late.get(peer.toString()) ?? 0
     const sorted = this.sort(addresses)
     const from = turn % Math.max(1, sorted.length)
     return { addresses: [...sorted.slice(from), ...sorted.slice(0, from)], turn }
@@ -45,7 +45,7 @@ export class DialOrder {
   /** Notes that a dial timed out. It counts once, however many callers waited for it. */
   ranOutOfTime (peer: PeerId, turn: number): void {
     const id = peer.toString()
-    if ((this.#late.get(id) ?? 0) === turn) putLast(this.#late, id, turn + 1, MAX_MEMBERS)
+    if ((this.late.get(id) ?? 0) === turn) putLast(this.late, id, turn + 1, MAX_MEMBERS)
   }
 }
 

@@ -17,41 +17,41 @@ const MAX_PAUSES = 20
 const LATE = { after: 40, for: 1_000 }
 
 export class DialQueue {
-  readonly #clock: Clock
-  readonly #slots = new Concurrency(MAX_DIALS)
-  #lateUntil = -Infinity
+  private readonly clock: Clock
+  private readonly slots = new Concurrency(MAX_DIALS)
+  private lateUntil = -Infinity
 
   constructor (clock: Clock) {
-    this.#clock = clock
+    this.clock = clock
   }
 
   /** Dials wait because this process lacks time: a slow answer then says nothing about the peer. */
   get isCrowded (): boolean {
-    return this.#isLate && this.#slots.waiting > 0
+    return this.isLate && this.slots.waiting > 0
   }
 
-  get #isLate (): boolean {
-    return this.#clock.now() < this.#lateUntil
+  private get isLate (): boolean {
+    return this.clock.now() < this.lateUntil
   }
 
   /** Runs `dial` in its turn. @param isUrgent - the dial goes before all that are not urgent */
   run<T> (dial: () => Promise<T>, isUrgent = false): Promise<T> {
     return new Promise<T>(resolve => {
-      void this.#slots.run(async () => {
+      void this.slots.run(async () => {
         const dialling = new Promise<T>(resolve => { resolve(dial()) })
         resolve(dialling)
-        await this.#holdSlot(dialling.then(() => true, () => true))
+        await this.holdSlot(dialling.then(() => true, () => true))
       }, isUrgent)
     })
   }
 
-  async #holdSlot (over: Promise<boolean>): Promise<void> {
-    const clock = this.#clock
+  private async holdSlot (over: Promise<boolean>): Promise<void> {
+    const clock = this.clock
     for (let i = 0; i < MAX_PAUSES; i++) {
       const begin = clock.now()
       const isOver = await Promise.race([over, pause(clock, PAUSE)]) === true
-      if (clock.now() - begin > LATE.after) this.#lateUntil = clock.now() + LATE.for
-      if (isOver || !this.#isLate) return
+      if (clock.now() - begin > LATE.after) this.lateUntil = clock.now() + LATE.for
+      if (isOver || !this.isLate) return
     }
   }
 }

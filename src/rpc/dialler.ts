@@ -43,26 +43,26 @@ interface OpenStreamOptions extends AbortOptions {
 }
 
 export class Dialler {
-  readonly #init: DiallerInit
-  readonly #order = new DialOrder()
-  readonly #queue: DialQueue
+  private readonly init: DiallerInit
+  private readonly order = new DialOrder()
+  private readonly queue: DialQueue
 
   /** By peer id, the remote host of its last connection, whichever side made it. At most MAX_MEMBERS. */
-  readonly #hosts = new Map<string, string>()
+  private readonly hosts = new Map<string, string>()
   /** By peer id, the connection that is being made. All callers share it. */
-  readonly #underWay = new Map<string, Promise<Connection>>()
+  private readonly underWay = new Map<string, Promise<Connection>>()
 
   constructor (init: DiallerInit) {
-    this.#init = init
-    this.#queue = init.queue ?? dialQueue
+    this.init = init
+    this.queue = init.queue ?? dialQueue
     init.events.addEventListener('connection:open', ({ detail: { remotePeer, remoteAddr } }) => {
-      putLast(this.#hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS)
+      putLast(this.hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS)
     })
   }
 
   /** See {@link DialQueue.isCrowded}. */
   get isCrowded (): boolean {
-    return this.#queue.isCrowded
+    return this.queue.isCrowded
   }
 
   /**
@@ -73,13 +73,13 @@ export class Dialler {
   async connect (target: PeerId | Multiaddr, signal?: AbortSignal): Promise<Connection> {
     if (!isPeerId(target)) {
       const dialAddress = (): Promise<Connection> =>
-        this.#dial(target, dial => dial(target, either(AbortSignal.timeout(CONNECT_TIMEOUT), signal)))
-      return untilAborted(signal, this.#queue.run(dialAddress, true))
+        this.dial(target, dial => dial(target, either(AbortSignal.timeout(CONNECT_TIMEOUT), signal)))
+      return untilAborted(signal, this.queue.run(dialAddress, true))
     }
     const id = target.toString()
-    const connection = this.#connectionTo(target)
+    const connection = this.connectionTo(target)
     if (connection !== undefined) return connection
-    return untilAborted(signal, getOrInsert(this.#underWay, id, () => this.#firstConnectionTo(target)))
+    return untilAborted(signal, getOrInsert(this.underWay, id, () => this.firstConnectionTo(target)))
   }
 
   /**
@@ -117,44 +117,44 @@ export class Dialler {
       await this.connect(peer, signal)
       return 'connected'
     } catch (err) {
-      this.#init.log('cannot connect to %p - %e', peer, err)
+      this.init.log('cannot connect to %p - %e', peer, err)
       return isRefusal(err) ? 'refused' : 'failed'
     }
   }
 
   /** The address at which a peer is dialled first, as an operator writes it; undefined = no address is known. */
   triedAt (peer: PeerId): string | undefined {
-    const [first] = this.#order.sort(this.#init.addressesOf(peer))
+    const [first] = this.order.sort(this.init.addressesOf(peer))
     return first === undefined ? undefined : hostAndPort(first)
   }
 
   isConnected (peer: PeerId): boolean {
-    return this.#connectionTo(peer) !== undefined
+    return this.connectionTo(peer) !== undefined
   }
 
   /** The open connections to a peer, the oldest first. */
   connectionsTo (peer: PeerId): Connection[] {
-    return this.#init.connectionManager.getConnections(peer).filter(({ status }) => status === 'open')
+    return this.init.connectionManager.getConnections(peer).filter(({ status }) => status === 'open')
   }
 
   /** Opens an additional connection to a peer, preferably to the host of its last one. */
   async connectAnew (peer: PeerId, timeout: number): Promise<Connection> {
-    const addresses = this.#order.sort(this.#init.addressesOf(peer))
-    const host = this.#hosts.get(peer.toString())
+    const addresses = this.order.sort(this.init.addressesOf(peer))
+    const host = this.hosts.get(peer.toString())
     const address = addresses.find(address => hostIn(address) === host) ?? addresses[0] ?? peer
-    return this.#init.connectionManager.openConnection(address, { signal: AbortSignal.timeout(timeout), force: true })
+    return this.init.connectionManager.openConnection(address, { signal: AbortSignal.timeout(timeout), force: true })
   }
 
   /** Cuts only the connection that carries this stream, if it is still open: the peer may have a newer one. */
   abortConnectionOf (stream: Stream, peer: PeerId, reason: Error): void {
-    for (const connection of this.#init.connectionManager.getConnections(peer)) {
+    for (const connection of this.init.connectionManager.getConnections(peer)) {
       if (connection.streams.includes(stream)) hangUp(connection, reason)
     }
   }
 
   /** Cuts all connections to a peer at once. */
   abort (peer: PeerId, reason: Error): void {
-    for (const connection of this.#init.connectionManager.getConnections(peer)) hangUp(connection, reason)
+    for (const connection of this.init.connectionManager.getConnections(peer)) hangUp(connection, reason)
   }
 
   /**
@@ -162,8 +162,8 @@ export class Dialler {
    * while a cable was cut keeps waiting after the repair, and all who share it would take the peer for unreachable. Our
    * dial is not cancelled: if both sides dialled at once and both cancelled, neither connection would be left.
    */
-  async #firstConnectionTo (peer: PeerId): Promise<Connection> {
-    const { events, isMember } = this.#init
+  private async firstConnectionTo (peer: PeerId): Promise<Connection> {
+    const { events, isMember } = this.init
     const first = Promise.withResolvers<Connection>()
     let isQueued = true
     const onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
@@ -173,50 +173,50 @@ export class Dialler {
       }
     }
     events.addEventListener('connection:open', onOpen)
-    const isStranger = isMember?.(peer.toString()) === false && !this.#hosts.has(peer.toString())
+    const isStranger = isMember?.(peer.toString()) === false && !this.hosts.has(peer.toString())
     try {
-      this.#queue.run(async () => {
+      this.queue.run(async () => {
         isQueued = false
-        return this.#connectionTo(peer) ?? this.#dialPeer(peer)
+        return this.connectionTo(peer) ?? this.dialPeer(peer)
       }, isStranger).then(first.resolve, first.reject)
       return await first.promise
     } finally {
-      this.#underWay.delete(peer.toString())
+      this.underWay.delete(peer.toString())
       events.removeEventListener('connection:open', onOpen)
     }
   }
 
-  async #dialPeer (peer: PeerId): Promise<Connection> {
-    const { addressesOf, self } = this.#init
+  private async dialPeer (peer: PeerId): Promise<Connection> {
+    const { addressesOf, self } = this.init
     const signal = AbortSignal.timeout(CONNECT_TIMEOUT)
-    const { addresses, turn } = this.#order.of(peer, addressesOf(peer))
-    const host = this.#hosts.get(peer.toString())
+    const { addresses, turn } = this.order.of(peer, addressesOf(peer))
+    const host = this.hosts.get(peer.toString())
     // a refusal by the host that the peer was last on is final: its other addresses may be in networks that this host
     // is not on, and stay silent
     const isGone = (address: Multiaddr, err: unknown): boolean =>
       hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
     try {
-      return await this.#dial(peer, dial =>
+      return await this.dial(peer, dial =>
         addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone)
       )
     } catch (err) {
-      if (signal.aborted) this.#order.ranOutOfTime(peer, turn)
+      if (signal.aborted) this.order.ranOutOfTime(peer, turn)
       throw err
     }
   }
 
-  async #dial (who: PeerId | Multiaddr, work: (dial: Dial) => Promise<Connection>): Promise<Connection> {
+  private async dial (who: PeerId | Multiaddr, work: (dial: Dial) => Promise<Connection>): Promise<Connection> {
     try {
-      return await work((where, signal) => this.#init.connectionManager.openConnection(where, { signal }))
+      return await work((where, signal) => this.init.connectionManager.openConnection(where, { signal }))
     } catch (err) {
       const reason = refusalReason(err)
       throw reason === undefined
-        ? withoutOwnAnswers(err, this.#init.self)
+        ? withoutOwnAnswers(err, this.init.self)
         : new HandshakeRefusedError(who.toString(), reason, err)
     }
   }
 
-  #connectionTo (peer: PeerId): Connection | undefined {
+  private connectionTo (peer: PeerId): Connection | undefined {
     return this.connectionsTo(peer)[0]
   }
 }

@@ -21,28 +21,28 @@ type Backlog = () => boolean
 
 export class FairTurns {
   /** In the order of their turns. */
-  readonly #backlogs: Backlog[] = []
-  #isScheduled = false
+  private readonly backlogs: Backlog[] = []
+  private isScheduled = false
 
   /** How many streams have something waiting: one of them has a turn in each round of the event loop. */
   get waiting (): number {
-    return this.#backlogs.length
+    return this.backlogs.length
   }
 
   /** Queues a backlog for a later turn. */
   wait (backlog: Backlog): void {
-    this.#backlogs.push(backlog)
-    this.#schedule()
+    this.backlogs.push(backlog)
+    this.schedule()
   }
 
-  #schedule (): void {
-    if (this.#isScheduled || this.waiting === 0) return
-    this.#isScheduled = true
+  private schedule (): void {
+    if (this.isScheduled || this.waiting === 0) return
+    this.isScheduled = true
     nextRound(() => {
-      this.#isScheduled = false
-      const backlog = this.#backlogs.shift() as Backlog
-      if (backlog()) this.#backlogs.push(backlog)
-      this.#schedule()
+      this.isScheduled = false
+      const backlog = this.backlogs.shift() as Backlog
+      if (backlog()) this.backlogs.push(backlog)
+      this.schedule()
     })
   }
 }

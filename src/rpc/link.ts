@@ -53,22 +53,22 @@ export class Link {
   /** The member that relays the open stream; undefined = the stream is on a direct connection. */
   via: string | undefined
   /** {@link Clock.now} when this node began to open the stream. */
-  #openedAt = Infinity
-  readonly #peer: PeerId
-  readonly #settings: LinkSettings
-  readonly #events: LinkEvents
-  #state: State | undefined
+  private openedAt = Infinity
+  private readonly peer: PeerId
+  private readonly settings: LinkSettings
+  private readonly events: LinkEvents
+  private state: State | undefined
   /** Streams that were opened lately. */
-  readonly #opened = new LeakyCount(OPENINGS.perSecond)
+  private readonly opened = new LeakyCount(OPENINGS.perSecond)
   /** Set while a peer that is marked unreachable is tried all the same. */
-  #reaching: Promise<Requester> | undefined
+  private reaching: Promise<Requester> | undefined
   /** How often this node has found that a connection to the peer works. */
-  #connections = 0
+  private connections = 0
 
   constructor (peer: PeerId, settings: LinkSettings, events: LinkEvents) {
-    this.#peer = peer
-    this.#settings = settings
-    this.#events = events
+    this.peer = peer
+    this.settings = settings
+    this.events = events
   }
 
   /**
@@ -76,7 +76,7 @@ export class Link {
    * = there is none.
    */
   get openSince (): number {
-    return this.open === undefined ? Infinity : this.#openedAt
+    return this.open === undefined ? Infinity : this.openedAt
   }
 
   /** The stream is on a direct connection, and the peer has not answered for a second or more. */
@@ -86,14 +86,14 @@ export class Link {
 
   /** There is no stream, and none is being opened or avoided. */
   get isIdle (): boolean {
-    return this.open === undefined && this.#state === undefined && this.#reaching === undefined
+    return this.open === undefined && this.state === undefined && this.reaching === undefined
   }
 
   /** Opens the stream where there is none. @throws PeerUnreachableError, OverloadedError when too many wait for it */
   async requester (): Promise<Requester> {
-    if (!this.#settings.isStarted) throw notStarted()
+    if (!this.settings.isStarted) throw notStarted()
     if (this.open !== undefined) return this.open
-    const state = this.#state
+    const state = this.state
     if (state?.name === 'failed') throw state.error
     if (state?.name === 'opening') {
       if (state.waiting >= MAX_PENDING_REQUESTS) {
@@ -102,11 +102,11 @@ export class Link {
       state.waiting++
       return state.requester
     }
-    if (this.#isRateLimited) throw this.#rateLimitError()
+    if (this.isRateLimited) throw this.rateLimitError()
     const givenUp = Promise.withResolvers<never>()
-    const requester = Promise.race([this.#connect(() => this.#state === opening), givenUp.promise])
+    const requester = Promise.race([this.connect(() => this.state === opening), givenUp.promise])
     const opening: State = { name: 'opening', waiting: 1, requester, giveUp: givenUp.reject }
-    this.#state = opening
+    this.state = opening
     return requester
   }
 
@@ -120,9 +120,9 @@ export class Link {
    */
   async reach (): Promise<Requester> {
     try {
-      return await this.#reach()
+      return await this.attempt()
     } catch (err) {
-      if (err instanceof PeerUnreachableError && err.refused) return this.#reach()
+      if (err instanceof PeerUnreachableError && err.refused) return this.attempt()
       throw err
     }
   }
@@ -131,32 +131,32 @@ export class Link {
    * While this tries a peer that is marked unreachable, gets to it still fail at once: their callers are better served
    * by another member than by waiting.
    */
-  #reach (): Promise<Requester> {
-    if (this.#state?.name !== 'failed' || this.#state.hasEnded) return this.requester()
-    if (this.#isRateLimited && this.#reaching === undefined) return Promise.reject(this.#rateLimitError())
+  private attempt (): Promise<Requester> {
+    if (this.state?.name !== 'failed' || this.state.hasEnded) return this.requester()
+    if (this.isRateLimited && this.reaching === undefined) return Promise.reject(this.rateLimitError())
     const isWanted = (): boolean =>
-      this.#settings.isStarted && this.open === undefined && this.#state?.name !== 'opening'
-    this.#reaching ??= this.#connect(isWanted).finally(() => {
-      this.#reaching = undefined
+      this.settings.isStarted && this.open === undefined && this.state?.name !== 'opening'
+    this.reaching ??= this.connect(isWanted).finally(() => {
+      this.reaching = undefined
     })
-    return this.#reaching
+    return this.reaching
   }
 
-  get #isRateLimited (): boolean {
-    return this.#opened.left(this.#settings.clock.now()) >= OPENINGS.burst
+  private get isRateLimited (): boolean {
+    return this.opened.left(this.settings.clock.now()) >= OPENINGS.burst
   }
 
-  #rateLimitError (): PeerUnreachableError {
-    return new PeerUnreachableError(this.#peer.toString(), 'it has ended one stream after the other')
+  private rateLimitError (): PeerUnreachableError {
+    return new PeerUnreachableError(this.peer.toString(), 'it has ended one stream after the other')
   }
 
   /** Ends the stream, also one that is being opened: requests that wait for it fail. */
   end (reason: Error): void {
     this.open?.close(reason)
-    const state = this.#state
+    const state = this.state
     if (state?.name !== 'opening') return
     // the stream that is being opened is not wanted any more
-    this.#state = undefined
+    this.state = undefined
     state.giveUp(reason)
   }
 
@@ -165,7 +165,7 @@ export class Link {
    * again.
    */
   avoid (reason: Error): void {
-    this.#shut(reason, false)
+    this.shut(reason, false)
   }
 
   /**
@@ -173,16 +173,16 @@ export class Link {
    * that they could be about, or the peer is back.
    */
   ended (reason: Error): void {
-    this.#shut(reason, true)
+    this.shut(reason, true)
   }
 
-  #shut (reason: Error, hasEnded: boolean): void {
+  private shut (reason: Error, hasEnded: boolean): void {
     const { open } = this
-    const state = this.#state
-    const error = new PeerUnreachableError(this.#peer.toString(), reason.message, reason, hasEnded)
+    const state = this.state
+    const error = new PeerUnreachableError(this.peer.toString(), reason.message, reason, hasEnded)
     // set the state first: the requests rejected below must see it, and the closed stream must not count as the current
     // one
-    this.#fail(error, hasEnded ? LEASE : this.#settings.timeout, hasEnded)
+    this.fail(error, hasEnded ? LEASE : this.settings.timeout, hasEnded)
     open?.close(hasEnded ? error : reason)
     if (state?.name === 'opening') state.giveUp(error)
   }
@@ -190,66 +190,66 @@ export class Link {
   /** The node stops. A stream that is being opened is not wanted any more. */
   stop (reason: Error): void {
     const { open } = this
-    this.open = this.#state = undefined
+    this.open = this.state = undefined
     open?.close(reason)
   }
 
   /** The peer is connected again: it may be asked again, whatever failed before. */
   retry (): void {
-    if (this.#state?.name === 'failed') this.#state = undefined
+    if (this.state?.name === 'failed') this.state = undefined
   }
 
   /** Makes requests fail at once for a while, so that they go elsewhere instead of waiting in vain. */
-  #fail (error: Error, ms: number, hasEnded = false): void {
+  private fail (error: Error, ms: number, hasEnded = false): void {
     const failed: State = { name: 'failed', error, hasEnded }
     this.open = undefined
-    this.#state = failed
-    this.#settings.clock.setTimeout(() => { if (this.#state === failed) this.#state = undefined }, ms)
+    this.state = failed
+    this.settings.clock.setTimeout(() => { if (this.state === failed) this.state = undefined }, ms)
   }
 
   /** @param isWanted - the peer was not cut off, nor this node stopped, while its stream was being opened */
-  async #connect (isWanted: () => boolean): Promise<Requester> {
-    const since = this.#settings.clock.now()
-    const connections = this.#connections
-    let route = await this.#openStream(isWanted)
+  private async connect (isWanted: () => boolean): Promise<Requester> {
+    const since = this.settings.clock.now()
+    const connections = this.connections
+    let route = await this.openStream(isWanted)
     // 1. The peer has no open port, and is not connected yet.
     // 2. This node looks for a relay to it.
     // 3. The peer connects.
     // 4. The relay is found, and would be used despite the direct connection.
-    if (route.via !== undefined && connections !== this.#connections && isWanted()) {
+    if (route.via !== undefined && connections !== this.connections && isWanted()) {
       route.stream.abort(new ConnectionLostError('there is a connection to the peer by now'))
-      route = await this.#openStream(isWanted)
+      route = await this.openStream(isWanted)
     }
     const { stream, via } = route
     if (!isWanted()) {
       const err =
-        this.#state?.name === 'failed'
-          ? this.#state.error
-          : new ConnectionLostError(this.#settings.isStarted ? 'the peer was given up' : 'this node was stopped')
+        this.state?.name === 'failed'
+          ? this.state.error
+          : new ConnectionLostError(this.settings.isStarted ? 'the peer was given up' : 'this node was stopped')
       stream.abort(err)
       throw err
     }
-    const requester = this.#requesterOn(route)
+    const requester = this.requesterOn(route)
     this.open = requester
     this.via = via
-    this.#opened.add(1, since)
-    this.#openedAt = since
-    this.#state = undefined
-    this.#events.onOpen()
+    this.opened.add(1, since)
+    this.openedAt = since
+    this.state = undefined
+    this.events.onOpen()
     return requester
   }
 
   /** Closes a relayed stream, because there is a direct connection now. Open requests are sent again. */
   preferDirect (): void {
-    this.#connections++
+    this.connections++
     if (this.via !== undefined) this.open?.close(new ConnectionLostError('there is a connection to the peer again'))
   }
 
-  async #openStream (isWanted: () => boolean): Promise<Route> {
-    const { opener, timeout, clock } = this.#settings
+  private async openStream (isWanted: () => boolean): Promise<Route> {
+    const { opener, timeout, clock } = this.settings
     const connectTimeout = Math.min(timeout, CONNECT_TIMEOUT)
     const start = clock.now()
-    const opening = opener.open(this.#peer, connectTimeout, () => { this.preferDirect() })
+    const opening = opener.open(this.peer, connectTimeout, () => { this.preferDirect() })
     try {
       // each step has its own timeout, but callers must not depend on libp2p keeping to those
       return await within(clock, 2 * connectTimeout, opening, () => {
@@ -259,30 +259,30 @@ export class Link {
       })
     } catch (err) {
       const refused = isRefusal(err)
-      this.#events.onFailed(start, refused)
-      if (err instanceof Error && err.name === 'UnsupportedProtocolError') this.#events.onUnserved(err)
-      const error = new PeerUnreachableError(this.#peer.toString(), messageOf(err), err, refused)
+      this.events.onFailed(start, refused)
+      if (err instanceof Error && err.name === 'UnsupportedProtocolError') this.events.onUnserved(err)
+      const error = new PeerUnreachableError(this.peer.toString(), messageOf(err), err, refused)
       // a peer that did not answer for so long is frozen, or cut off: spare the next caller the same wait
-      if (isWanted()) this.#fail(error, clock.now() - start < connectTimeout ? CONNECT_PAUSE : timeout)
+      if (isWanted()) this.fail(error, clock.now() - start < connectTimeout ? CONNECT_PAUSE : timeout)
       throw error
     }
   }
 
-  #requesterOn ({ stream, via }: Route): Requester {
+  private requesterOn ({ stream, via }: Route): Requester {
     const requester: Requester = new Requester({
       stream,
-      peer: this.#peer,
-      onSilence: () => { if (via === undefined) this.#events.onSilent() },
+      peer: this.peer,
+      onSilence: () => { if (via === undefined) this.events.onSilent() },
       onClose: err => {
-        this.#settings.log('stream to %p closed - %e', this.#peer, err)
+        this.settings.log('stream to %p closed - %e', this.peer, err)
         const isCurrent = this.open === requester
         if (isCurrent) this.open = this.via = undefined
-        this.#events.onEnd(err, requester.contact.provenAt)
+        this.events.onEnd(err, requester.contact.provenAt)
         // a peer that was silent for so long will not answer on another stream either, unless it was the member in the
         // middle that was silent
-        if (isCurrent && via === undefined && err.name === 'TimeoutError') this.#events.onSilence(err)
+        if (isCurrent && via === undefined && err.name === 'TimeoutError') this.events.onSilence(err)
       }
-    }, this.#settings)
+    }, this.settings)
     return requester
   }
 }

@@ -38,17 +38,17 @@ const FEW = 64
 
 export class Network {
   readonly reach: Reachability
-  readonly #relay: Relay | undefined
-  readonly #init: NetworkInit
-  readonly #peers = new Map<string, Peer>()
+  private readonly relay: Relay | undefined
+  private readonly init: NetworkInit
+  private readonly peers = new Map<string, Peer>()
   /** Peers that have a stream to or from this node, or a lease that it granted. Some may have neither any more. */
-  readonly #active = new Set<Peer>()
-  readonly #settings: PeerSettings
-  /** The number of peers at which #evictIdle runs next. */
-  #limit = FEW
+  private readonly active = new Set<Peer>()
+  private readonly settings: PeerSettings
+  /** The number of peers at which evictIdle runs next. */
+  private limit = FEW
 
   constructor (init: NetworkInit) {
-    this.#init = init
+    this.init = init
     const { dialler, relayProtocol } = init
     const reach = this.reach = new Reachability({
       ...init,
@@ -64,42 +64,42 @@ export class Network {
       reach.setRelay(peer.toString(), via)
       this.peer(peer).accept(stream)
     }
-    this.#relay = relayProtocol === undefined ? undefined : new Relay({ ...init, protocol: relayProtocol, accept })
-    this.#settings = {
+    this.relay = relayProtocol === undefined ? undefined : new Relay({ ...init, protocol: relayProtocol, accept })
+    this.settings = {
       ...init,
-      opener: new StreamOpener({ ...init, reach, relay: this.#relay }),
+      opener: new StreamOpener({ ...init, reach, relay: this.relay }),
       outgoing: new ByteBudget(MAX_ALL_LONG_BYTES),
       incoming: new ByteBudget(MAX_ALL_INCOMING_BYTES),
       turns: new FairTurns(),
       reach,
-      active: this.#active,
+      active: this.active,
       isStarted: false
     }
   }
 
   /** How many rounds of the event loop it takes until each stream with waiting requests has had a turn. */
   get waiting (): number {
-    return this.#settings.turns.waiting
+    return this.settings.turns.waiting
   }
 
   async start (): Promise<void> {
-    this.#settings.isStarted = true
-    const { protocols, registrar } = this.#init
+    this.settings.isStarted = true
+    const { protocols, registrar } = this.init
     const onStream: StreamHandler = (stream, { remotePeer }) => { this.peer(remotePeer).accept(stream) }
     await Promise.all([
       ...protocols.map(protocol => registrar.handle(protocol, onStream, STREAM_LIMITS)),
-      this.#relay?.start()
+      this.relay?.start()
     ])
   }
 
   /** Rejects all pending requests. */
   async stop (): Promise<void> {
-    this.#settings.isStarted = false
+    this.settings.isStarted = false
     const reason = new ConnectionLostError('this node was stopped')
-    for (const peer of this.#peers.values()) peer.stop(reason)
-    const { protocols, registrar } = this.#init
+    for (const peer of this.peers.values()) peer.stop(reason)
+    const { protocols, registrar } = this.init
     this.reach.clear()
-    await Promise.all([...protocols.map(protocol => registrar.unhandle(protocol)), this.#relay?.stop()])
+    await Promise.all([...protocols.map(protocol => registrar.unhandle(protocol)), this.relay?.stop()])
   }
 
   /**
@@ -108,12 +108,12 @@ export class Network {
    */
   peer (who: string | PeerId): Peer {
     const id = who.toString()
-    return this.#peers.get(id) ?? this.#add(id, who)
+    return this.peers.get(id) ?? this.add(id, who)
   }
 
   /** Whether this node remembers that it has reached a process, or was reached by it. */
   hasMet (id: string): boolean {
-    return this.#peers.get(id)?.wasMet === true
+    return this.peers.get(id)?.wasMet === true
   }
 
   /**
@@ -137,7 +137,7 @@ export class Network {
    * member.
    */
   async hears (id: string, timeout: number): Promise<Probed> {
-    const { dialler, clock } = this.#init
+    const { dialler, clock } = this.init
     const { peerId } = this.peer(id)
     if (dialler.isConnected(peerId)) {
       if (await this.ping(id, timeout)) return 'answers'
@@ -151,51 +151,51 @@ export class Network {
 
   /** The peers that this node has a stream to, except those that `unless` names. */
   asked (unless?: (id: string) => boolean): Peer[] {
-    return [...this.#active].filter(peer => unless?.(peer.id) !== true && peer.isAsked)
+    return [...this.active].filter(peer => unless?.(peer.id) !== true && peer.isAsked)
   }
 
   /**
    * Peers that count on being notified of removals, by id, each with the latest {@link Clock.now} until which it does.
    */
   holders (): ReadonlyMap<string, number> {
-    const now = this.#init.clock.now()
+    const now = this.init.clock.now()
     const holders = new Map<string, number>()
-    for (const { id, notifiedUntil } of this.#pruneActive()) if (notifiedUntil > now) holders.set(id, notifiedUntil)
+    for (const { id, notifiedUntil } of this.pruneActive()) if (notifiedUntil > now) holders.set(id, notifiedUntil)
     return holders
   }
 
   /** Ends every lease that this node has granted. The peers then open new streams. */
   endLeases (reason: Error): void {
-    for (const peer of this.#pruneActive()) peer.endLeases(reason)
+    for (const peer of this.pruneActive()) peer.endLeases(reason)
   }
 
-  #add (id: string, who: string | PeerId): Peer {
-    if (this.#peers.size >= this.#limit) this.#evictIdle()
-    const peer = new Peer(id, typeof who === 'string' ? peerIdOf(who) : who, this.#settings)
-    this.#peers.set(id, peer)
+  private add (id: string, who: string | PeerId): Peer {
+    if (this.peers.size >= this.limit) this.evictIdle()
+    const peer = new Peer(id, typeof who === 'string' ? peerIdOf(who) : who, this.settings)
+    this.peers.set(id, peer)
     return peer
   }
 
-  #pruneActive (): Peer[] {
-    for (const peer of this.#active) if (peer.silentSince !== undefined) this.#active.delete(peer)
-    return [...this.#active]
+  private pruneActive (): Peer[] {
+    for (const peer of this.active) if (peer.silentSince !== undefined) this.active.delete(peer)
+    return [...this.active]
   }
 
   /**
    * Evicts peers that have no stream or lease. Of those that were ever heard, the MAX_MEMBERS heard last stay: when
    * one of them comes back, this node has to know for how long it may have missed removals.
    */
-  #evictIdle (): void {
-    // this call drops silent peers from #active; otherwise only a removal does, and there may never be one
-    this.#pruneActive()
+  private evictIdle (): void {
+    // this call drops silent peers from active; otherwise only a removal does, and there may never be one
+    this.pruneActive()
     const heard: Array<{ id: string, at: number }> = []
-    for (const { id, silentSince: at } of this.#peers.values()) {
-      if (at === -Infinity) this.#peers.delete(id)
+    for (const { id, silentSince: at } of this.peers.values()) {
+      if (at === -Infinity) this.peers.delete(id)
       else if (at !== undefined) heard.push({ id, at })
     }
     heard.sort((a, b) => b.at - a.at)
-    for (const { id } of heard.slice(MAX_MEMBERS)) this.#peers.delete(id)
+    for (const { id } of heard.slice(MAX_MEMBERS)) this.peers.delete(id)
     // doubled, so that this does not run for each newcomer when most peers stay
-    this.#limit = Math.max(FEW, 2 * this.#peers.size)
+    this.limit = Math.max(FEW, 2 * this.peers.size)
   }
 }

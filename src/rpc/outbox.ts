@@ -21,33 +21,33 @@ export interface OutboxOwner {
 
 export class Outbox {
   readonly frames: FrameWriter
-  readonly #fast: FastStream
-  readonly #owner: OutboxOwner
-  readonly #clock: Clock
-  #isScheduled = false
-  #isBlocked = false
-  #isContinued = false
+  private readonly fast: FastStream
+  private readonly owner: OutboxOwner
+  private readonly clock: Clock
+  private isScheduled = false
+  private isBlocked = false
+  private isContinued = false
 
   /** @param budget - for large values; shared by all streams of the node */
   constructor (stream: Stream, owner: OutboxOwner, budget?: ByteBudget, clock = systemClock) {
-    this.#clock = clock
+    this.clock = clock
     this.frames = new FrameWriter(budget)
-    this.#fast = new FastStream(stream, owner.onData)
-    this.#owner = owner
+    this.fast = new FastStream(stream, owner.onData)
+    this.owner = owner
     // the stream sends its own buffer in a microtask; our frames must come after that
-    stream.addEventListener('drain', () => { rightAfter(() => { this.#onDrain() }) })
+    stream.addEventListener('drain', () => { rightAfter(() => { this.onDrain() }) })
   }
 
   /**
    * Bytes that were written and not handed to the transport, not counting large values: those hold up no other frame.
    */
   get waiting (): number {
-    return this.frames.byteLength + this.#fast.stream.writeBufferLength
+    return this.frames.byteLength + this.fast.stream.writeBufferLength
   }
 
   /** To be called after each get: sends when this tick's work is done. */
   flushSoon (): void {
-    this.#schedule(rightAfter)
+    this.schedule(rightAfter)
   }
 
   /**
@@ -55,49 +55,49 @@ export class Outbox {
    * promises, and their answers leave in one send.
    */
   flushSettled (): void {
-    this.#schedule(afterPromises)
+    this.schedule(afterPromises)
   }
 
-  #schedule (later: (task: () => void) => void): void {
-    if (this.#isScheduled) return
-    this.#isScheduled = true
-    later(this.#flushScheduled)
+  private schedule (later: (task: () => void) => void): void {
+    if (this.isScheduled) return
+    this.isScheduled = true
+    later(this.flushScheduled)
   }
 
-  readonly #flushScheduled = (): void => {
-    this.#isScheduled = false
+  private readonly flushScheduled = (): void => {
+    this.isScheduled = false
     this.flush()
   }
 
   /** Sends what was written, unless the stream has to drain first. */
   flush (): void {
-    if (this.#isBlocked || this.frames.byteLength + this.frames.long.byteLength === 0) return
+    if (this.isBlocked || this.frames.byteLength + this.frames.long.byteLength === 0) return
     try {
       // 'drain' comes in a later tick than the send that asked for it
-      this.#isBlocked = !this.#fast.send(this.frames.take())
-      if (this.#fast.hasCopiedAll) this.frames.rewind()
-      this.#owner.onSent?.()
-      if (this.frames.long.byteLength > 0) this.#flushLater()
+      this.isBlocked = !this.fast.send(this.frames.take())
+      if (this.fast.hasCopiedAll) this.frames.rewind()
+      this.owner.onSent?.()
+      if (this.frames.long.byteLength > 0) this.flushLater()
     } catch (err) {
-      this.#owner.close(err as Error)
+      this.owner.close(err as Error)
     }
   }
 
   /** Sends the next part of a large value in the next round of the event loop, so that other work gets a turn. */
-  #flushLater (): void {
-    if (this.#isContinued || this.#isBlocked) return
-    this.#isContinued = true
-    void untilNextRound(this.#clock).then(() => {
-      this.#isContinued = false
+  private flushLater (): void {
+    if (this.isContinued || this.isBlocked) return
+    this.isContinued = true
+    void untilNextRound(this.clock).then(() => {
+      this.isContinued = false
       this.flush()
     })
   }
 
-  #onDrain (): void {
-    if (this.#isBlocked && this.#fast.stream.writeBufferLength === 0) {
-      this.#isBlocked = false
+  private onDrain (): void {
+    if (this.isBlocked && this.fast.stream.writeBufferLength === 0) {
+      this.isBlocked = false
       this.flush()
     }
-    this.#owner.onDrained?.()
+    this.owner.onDrained?.()
   }
 }

@@ -41,32 +41,32 @@ const LARGE = new Uint8Array(16 * 1024)
 const LIMITS = { maxDataLength: LARGE.byteLength, maxWaiting: 2 * LARGE.byteLength }
 
 export class PathProbe extends ProtocolHandler<PathProbeInit> {
-  readonly #checking = new Set<string>()
+  private readonly checking = new Set<string>()
 
   /** Called when a member does not answer on a direct connection. Never rejects. */
   async check (peer: Peer): Promise<void> {
     const { dialler, log, onLargeLost } = this.init
-    if (this.#checking.has(peer.id) || this.#checking.size >= MAX_CHECKS) return
-    this.#checking.add(peer.id)
+    if (this.checking.has(peer.id) || this.checking.size >= MAX_CHECKS) return
+    this.checking.add(peer.id)
     try {
-      const fresh = await this.#reconnect(peer)
+      const fresh = await this.reconnect(peer)
       if (fresh === undefined) return
       const trial = await dialler.connectAnew(peer.peerId, PROBE_TIMEOUT)
-      const isEchoed = await this.#echo(trial, LARGE).then(() => true, () => false)
+      const isEchoed = await this.echo(trial, LARGE).then(() => true, () => false)
       hangUpAll([trial])
       if (isEchoed) return
       onLargeLost(peer.id)
       // if both ends have reconnected, the other one may have ended `fresh`
-      await this.#fallBack(peer, dialler.connectionsTo(peer.peerId)[0] ?? fresh, LONG_FALLBACK)
+      await this.fallBack(peer, dialler.connectionsTo(peer.peerId)[0] ?? fresh, LONG_FALLBACK)
     } catch (err) {
       log('the connection to %s could not be replaced - %e', peer.id, err)
     } finally {
-      this.#checking.delete(peer.id)
+      this.checking.delete(peer.id)
     }
   }
 
   /** @returns the connection that has replaced the silent ones; undefined = none has */
-  async #reconnect (peer: Peer): Promise<Connection | undefined> {
+  private async reconnect (peer: Peer): Promise<Connection | undefined> {
     const { dialler, network, clock } = this.init
     const old = dialler.connectionsTo(peer.peerId)
     const fresh = await dialler.connectAnew(peer.peerId, PROBE_TIMEOUT).catch(async (err: unknown) => {
@@ -74,25 +74,25 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
       throw err
     })
     // a handshake takes a single turn of the member's event loop, so it does not show that the member has caught up
-    const isEchoed = await this.#echo(fresh, new Uint8Array(1)).then(() => true, () => false)
+    const isEchoed = await this.echo(fresh, new Uint8Array(1)).then(() => true, () => false)
     await pause(clock, GRACE)
     if (!isEchoed || !peer.isSilent) {
       if (dialler.connectionsTo(peer.peerId).length > 1) hangUpAll([fresh])
       return undefined
     }
-    await this.#fallBack(peer, fresh, BRIEF_FALLBACK)
+    await this.fallBack(peer, fresh, BRIEF_FALLBACK)
     hangUpAll(old)
     return fresh
   }
 
   /** Makes both ends fall back. Otherwise the peer's requests would hold up the new connection as well. */
-  async #fallBack (peer: Peer, connection: Connection, ms: number): Promise<void> {
+  private async fallBack (peer: Peer, connection: Connection, ms: number): Promise<void> {
     peer.avoidLarge(ms)
-    await this.#echo(connection, uint32Bytes(ms))
+    await this.echo(connection, uint32Bytes(ms))
   }
 
   /** Rejects unless the peer echoes the message in time. */
-  async #echo (connection: Connection, message: Uint8Array): Promise<void> {
+  private async echo (connection: Connection, message: Uint8Array): Promise<void> {
     const signal = AbortSignal.timeout(PROBE_TIMEOUT)
     const stream = await connection.newStream(this.init.protocol, { signal })
     await abortOnFailure(stream, signal, async () => {

@@ -69,48 +69,48 @@ export class Peer {
   /** {@link Clock.now} when the first stream to the peer's present process opened. */
   firstAskedAt = Infinity
   readonly stalls: StallDetector
-  readonly #settings: PeerSettings
-  readonly #link: Link
+  private readonly settings: PeerSettings
+  private readonly link: Link
   /** The streams on which the peer asks this node, the oldest first. */
-  readonly #responders = new Set<Responder>()
-  readonly #quotas: RequestQuotas = { requests: new RequestQuota(), removals: new RequestQuota() }
+  private readonly responders = new Set<Responder>()
+  private readonly quotas: RequestQuotas = { requests: new RequestQuota(), removals: new RequestQuota() }
   /** Calls of {@link touch} that wait for an answer. */
-  #touches = 0
+  private touches = 0
   /** {@link Clock.now} when the peer was last heard on streams that have ended. */
-  #heardAt = -Infinity
+  private heardAt = -Infinity
   /** The latest {@link Responder.leasedAt} of the inbound streams that have ended. */
-  #notifiedAt = -Infinity
+  private notifiedAt = -Infinity
   /** {@link Clock.now} when the last failed attempt to open a stream began, or when the peer was reached after that. */
-  #triedAt = -Infinity
+  private triedAt = -Infinity
   /** Whether the peer's host refused that attempt. */
-  #wasRefused = false
-  #goneAt = Infinity
+  private wasRefused = false
+  private goneAt = Infinity
   /** Set from the peer's goodbye until a moment after it has {@link ended}, which resolves it. */
-  #leaving: PromiseWithResolvers<void> | undefined
+  private leaving: PromiseWithResolvers<void> | undefined
   /** Until this time, the peer is asked for nothing that may be large; 0 = no restriction. */
-  #largeAgainAt = 0
+  private largeAgainAt = 0
 
   constructor (id: string, peerId: PeerId, settings: PeerSettings) {
     this.id = id
     this.peerId = peerId
-    this.#settings = settings
+    this.settings = settings
     this.stalls = new StallDetector({
-      answeredAt: () => this.#link.open?.answeredAt ?? -Infinity,
+      answeredAt: () => this.link.open?.answeredAt ?? -Infinity,
       ping: () => this.call(PING, undefined),
       witnesses: () => settings.witnesses?.().flatMap(peer => peer === this ? [] : peer.stalls) ?? []
     }, settings.clock)
-    this.#link = new Link(peerId, settings, {
+    this.link = new Link(peerId, settings, {
       onOpen: () => {
         this.wasMet = true
-        this.firstAskedAt = Math.min(this.firstAskedAt, this.#now)
-        this.#tried(this.#now, false)
+        this.firstAskedAt = Math.min(this.firstAskedAt, this.now)
+        this.tried(this.now, false)
         settings.active.add(this)
       },
-      onFailed: (since, isRefused) => { this.#tried(since, isRefused) },
-      onUnserved: err => { if (this.#leaving !== undefined) this.ended(err) },
+      onFailed: (since, isRefused) => { this.tried(since, isRefused) },
+      onUnserved: err => { if (this.leaving !== undefined) this.ended(err) },
       onEnd: (reason, contactAt) => {
         // see lastContact
-        if (this.#activeAt !== -Infinity) this.#heardAt = Math.max(this.#heardAt, contactAt ?? -Infinity)
+        if (this.activeAt !== -Infinity) this.heardAt = Math.max(this.heardAt, contactAt ?? -Infinity)
         this.logViolation(reason)
       },
       onSilence: err => { this.cutOff(err) },
@@ -126,7 +126,7 @@ export class Peer {
    */
   get (group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver): SentGet {
     const request = new PendingGet(this.id, group, keys, ask, receiver)
-    this.#send(request)
+    this.send(request)
     return request
   }
 
@@ -150,8 +150,8 @@ export class Peer {
       waits
     })
     caller?.whenAborted(reason => { request.fail(reason) })
-    if (timeout !== undefined) this.#failAfter(timeout, request, promise)
-    this.#send(request)
+    if (timeout !== undefined) this.failAfter(timeout, request, promise)
+    this.send(request)
     return promise
   }
 
@@ -164,8 +164,8 @@ export class Peer {
     const call = new Call(message, question)
     call.reachesGivenUp = options?.evenIfGivenUp ?? message.reachesGivenUp ?? false
     call.isOutdated = options?.isOutdated
-    if (options?.timeout !== undefined) this.#failAfter(options.timeout, call, call.answer)
-    this.#send(call)
+    if (options?.timeout !== undefined) this.failAfter(options.timeout, call, call.answer)
+    this.send(call)
     return call.answer
   }
 
@@ -174,9 +174,9 @@ export class Peer {
    * may have died with that member. 'unheard' = the peer does not answer.
    */
   async probe (member: string, timeout: number): Promise<Probed | 'unheard'> {
-    const { open } = this.#link
+    const { open } = this.link
     const asking = open === undefined ? this.call(PROBE, member) : open.call(PROBE, member)
-    return within(this.#settings.clock, timeout, asking, () => 'unheard' as const).catch(() => 'unheard')
+    return within(this.settings.clock, timeout, asking, () => 'unheard' as const).catch(() => 'unheard')
   }
 
   /**
@@ -188,46 +188,46 @@ export class Peer {
     const known = this.lease ?? (this.isGone ? 'dead' : this.isSilent ? 'lost' : undefined)
     if (known !== undefined) return known
     const ping = (): Promise<unknown> => this.call(PING, undefined).catch((err: unknown) => err)
-    this.#touches++
+    this.touches++
     // a stream breaks when a process dies, and only a new one finds that nobody is there
     if (await ping() instanceof ConnectionLostError && !this.isGone) await ping()
-    this.#touches--
+    this.touches--
     return this.lease ?? (this.isGone ? 'dead' : 'lost')
   }
 
   /** A call of {@link touch} waits for the peer's answer. */
   get isSought (): boolean {
-    return this.#touches > 0
+    return this.touches > 0
   }
 
   /** Opens the stream, so that the first request does not wait for it. @throws PeerUnreachableError */
   async connect (): Promise<void> {
-    await this.#link.requester()
+    await this.link.requester()
   }
 
-  #send (request: PendingRequest): void {
-    request.onUnanswered = this.#onUnanswered
-    const { open } = this.#link
-    if (open === undefined || this.#largeAgainAt > 0 || (request.kind.isSince14 === true && this.isLegacy)) {
-      void this.#sendWhenAble(request)
-    } else this.#sendOn(open, request)
+  private send (request: PendingRequest): void {
+    request.onUnanswered = this.onUnanswered
+    const { open } = this.link
+    if (open === undefined || this.largeAgainAt > 0 || (request.kind.isSince14 === true && this.isLegacy)) {
+      void this.sendWhenAble(request)
+    } else this.sendOn(open, request)
   }
 
-  #sendOn (requester: Requester, request: PendingRequest): void {
+  private sendOn (requester: Requester, request: PendingRequest): void {
     if (this.isLegacy) request.downgrade()
     if (request.isOutdated?.() === true) request.reject(new AbortError('the request is outdated'))
     else requester.send(request)
   }
 
-  async #sendWhenAble (request: PendingRequest): Promise<void> {
-    const link = this.#link
+  private async sendWhenAble (request: PendingRequest): Promise<void> {
+    const link = this.link
     try {
-      if (request.mayBeLarge) this.#checkLarge()
+      if (request.mayBeLarge) this.checkLarge()
       const requester = link.open ?? await (request.reachesGivenUp ? link.reach() : link.requester())
       if (request.kind.isSince14 === true && this.isLegacy) {
         throw new UnsupportedProtocolError(`${this.id} runs version 0.2, which does not know ${request.kind.name}`)
       }
-      this.#sendOn(requester, request)
+      this.sendOn(requester, request)
     } catch (err) {
       request.reject(err as Error)
     }
@@ -237,21 +237,21 @@ export class Peer {
    * A stream can be lost although its peer is healthy: when both sides dialled at once, libp2p closes one of the two
    * connections. So a request that was cut off is sent once more; every kind may be repeated.
    */
-  readonly #onUnanswered = (request: PendingRequest, err: Error): void => {
+  private readonly onUnanswered = (request: PendingRequest, err: Error): void => {
     const fail = (): void => { request.fail(err) }
-    if (err instanceof ConnectionLostError && !request.isLastTry && this.#settings.isStarted) {
+    if (err instanceof ConnectionLostError && !request.isLastTry && this.settings.isStarted) {
       request.isLastTry = true
       // deferred: whoever has closed the stream may go on to end the one that is being opened
-      rightAfter(() => { this.#send(request) })
-    } else if (this.#leaving !== undefined && request instanceof Call) {
+      rightAfter(() => { this.send(request) })
+    } else if (this.leaving !== undefined && request instanceof Call) {
       // a peer that stops ends its streams a moment before its connections. The caller then finds it gone, and need
       // not back off and ask again
-      void within(this.#settings.clock, CLOSING_TIME, this.#leaving.promise, () => {}).then(fail)
+      void within(this.settings.clock, CLOSING_TIME, this.leaving.promise, () => {}).then(fail)
     } else fail()
   }
 
-  #failAfter (timeout: number, request: PendingRequest, answer: Promise<unknown>): void {
-    const { clock } = this.#settings
+  private failAfter (timeout: number, request: PendingRequest, answer: Promise<unknown>): void {
+    const { clock } = this.settings
     const timer = clock.setTimeout(() => { request.fail(new AbortError(`no answer within ${timeout} ms`)) }, timeout)
     whenSettled(answer, () => { clock.clearTimeout(timer) })
   }
@@ -260,23 +260,23 @@ export class Peer {
    * For at least `ms` milliseconds, sends no request whose question or answer may be large: the network may lose it.
    */
   avoidLarge (ms: number): void {
-    this.#largeAgainAt = Math.max(this.#largeAgainAt, this.#now + ms)
+    this.largeAgainAt = Math.max(this.largeAgainAt, this.now + ms)
   }
 
   /** @throws LargePacketsLostError; PeerUnreachableError while that is not known */
-  #checkLarge (): void {
-    const left = this.#largeAgainAt - this.#now
+  private checkLarge (): void {
+    const left = this.largeAgainAt - this.now
     if (left > BRIEF_FALLBACK) throw new LargePacketsLostError(this.id, 'large packets between the two are lost')
     if (left > 0) throw new PeerUnreachableError(this.id, 'its connection has just been replaced')
-    this.#largeAgainAt = 0
+    this.largeAgainAt = 0
   }
 
   // ---- the state of contact ----
 
   /** The peer runs version 0.2: by the protocol of a direct stream, or else by its member record. */
   get isLegacy (): boolean {
-    const { open, via } = this.#link
-    if (open === undefined || via !== undefined) return this.#settings.isLegacy(this.id)
+    const { open, via } = this.link
+    if (open === undefined || via !== undefined) return this.settings.isLegacy(this.id)
     return !open.protocol.endsWith(VERSIONS[0])
   }
 
@@ -284,8 +284,8 @@ export class Peer {
    * The lease that contact with the peer gives. While it runs, this node may answer from copies of the peer's values.
    */
   get lease (): Lease | undefined {
-    const lease = this.#link.open?.contact.provenLease
-    return lease?.isRunning(this.#now) === true ? lease : undefined
+    const lease = this.link.open?.contact.provenLease
+    return lease?.isRunning(this.now) === true ? lease : undefined
   }
 
   /**
@@ -297,45 +297,45 @@ export class Peer {
    * 3. The peer opens its stream. This node asks only for the removals since step 2, and keeps the value.
    */
   get lastContact (): number | undefined {
-    const inboundAt = this.#activeAt
+    const inboundAt = this.activeAt
     const at =
-      inboundAt === -Infinity ? this.#heardAt : Math.max(inboundAt, this.#link.open?.contact.provenAt ?? -Infinity)
+      inboundAt === -Infinity ? this.heardAt : Math.max(inboundAt, this.link.open?.contact.provenAt ?? -Infinity)
     return at === -Infinity ? undefined : at
   }
 
   /** The peer has {@link ended}, or its host refused the last attempt to reach it; and it has not been heard since. */
   get isGone (): boolean {
-    return this.#wasRefused && this.#triedAt >= (this.lastContact ?? -Infinity)
+    return this.wasRefused && this.triedAt >= (this.lastContact ?? -Infinity)
   }
 
   /** {@link Clock.now} from which {@link isGone} has been true. */
   get goneSince (): number {
-    return this.isGone ? this.#goneAt : Infinity
+    return this.isGone ? this.goneAt : Infinity
   }
 
   /** Records the outcome of an attempt, unless the peer was reached, or tried again, after that attempt began. */
-  #tried (since: number, isRefused: boolean): void {
-    if (since < this.#triedAt) return
-    if (!this.isGone) this.#goneAt = this.#now
+  private tried (since: number, isRefused: boolean): void {
+    if (since < this.triedAt) return
+    if (!this.isGone) this.goneAt = this.now
     if (isRefused) this.firstAskedAt = Infinity
-    this.#triedAt = since
-    this.#wasRefused = isRefused
+    this.triedAt = since
+    this.wasRefused = isRefused
   }
 
   /** The peer has not answered on a direct connection for a second or more. */
   get isSilent (): boolean {
-    return this.#link.isSilent
+    return this.link.isSilent
   }
 
   /** There is a stream to the peer. */
   get isAsked (): boolean {
-    return this.#link.open !== undefined
+    return this.link.open !== undefined
   }
 
   /** {@link Clock.now} when the oldest stream to or from the peer was opened; Infinity = there is none. */
   get openSince (): number {
-    const [oldest] = this.#responders
-    return Math.min(this.#link.openSince, oldest?.openedAt ?? Infinity)
+    const [oldest] = this.responders
+    return Math.min(this.link.openSince, oldest?.openedAt ?? Infinity)
   }
 
   /**
@@ -343,36 +343,36 @@ export class Peer {
    * has just caught up. May be in the past.
    */
   get notifiedUntil (): number {
-    let at = this.#notifiedAt
-    for (const { leasedAt } of this.#responders) at = Math.max(at, leasedAt)
+    let at = this.notifiedAt
+    for (const { leasedAt } of this.responders) at = Math.max(at, leasedAt)
     return at + LEASE
   }
 
   /** When the peer was last active on an inbound stream that is open and ready; −Infinity = never. */
-  get #activeAt (): number {
+  private get activeAt (): number {
     let at = -Infinity
-    for (const { activeAt } of this.#responders) at = Math.max(at, activeAt)
+    for (const { activeAt } of this.responders) at = Math.max(at, activeAt)
     return at
   }
 
-  get #now (): number {
-    return this.#settings.clock.now()
+  private get now (): number {
+    return this.settings.clock.now()
   }
 
   // ---- ending and resuming contact ----
 
   /** The peer is connected again, or said to be healthy: it may be asked again, whatever failed before. */
   reached (): void {
-    this.#tried(this.#now, false)
-    this.#link.retry()
+    this.tried(this.now, false)
+    this.link.retry()
   }
 
   /** Called when a connection to the peer has opened. */
   connected (): void {
     this.wasMet = true
-    this.#settings.reach.delete(this.id)
+    this.settings.reach.delete(this.id)
     this.reached()
-    this.#link.preferDirect()
+    this.link.preferDirect()
   }
 
   /**
@@ -381,8 +381,8 @@ export class Peer {
    */
   disconnected (reason: Error): void {
     this.wasMet = true
-    if (this.#leaving !== undefined) this.ended(reason)
-    else if (this.#link.via === undefined) this.#link.open?.close(reason)
+    if (this.leaving !== undefined) this.ended(reason)
+    else if (this.link.via === undefined) this.link.open?.close(reason)
   }
 
   /**
@@ -390,7 +390,7 @@ export class Peer {
    * closes its connections, or takes no streams any more.
    */
   setLeaving (isLeaving: boolean): void {
-    this.#leaving = isLeaving ? Promise.withResolvers() : undefined
+    this.leaving = isLeaving ? Promise.withResolvers() : undefined
   }
 
   /**
@@ -399,26 +399,26 @@ export class Peer {
    * container does, each removal would wait for the end of the lease.
    */
   ended (reason: Error): void {
-    const leaving = this.#leaving
+    const leaving = this.leaving
     leaving?.resolve()
     // a process that stops may connect once more. Whoever comes later under its id has not said goodbye
     if (leaving !== undefined) {
-      this.#settings.clock.setTimeout(() => {
-        if (this.#leaving === leaving) this.#leaving = undefined
+      this.settings.clock.setTimeout(() => {
+        if (this.leaving === leaving) this.leaving = undefined
       }, CLOSING_TIME)
     }
-    this.#link.ended(reason)
-    this.#closeInbound(reason)
-    this.#notifiedAt = -Infinity
-    this.#tried(this.#now, true)
+    this.link.ended(reason)
+    this.closeInbound(reason)
+    this.notifiedAt = -Infinity
+    this.tried(this.now, true)
   }
 
   /**
    * Ends the streams in both directions. Each side may open new ones, which begin by catching up on missed removals.
    */
   endStreams (reason: Error): void {
-    this.#link.end(reason)
-    this.#closeInbound(reason)
+    this.link.end(reason)
+    this.closeInbound(reason)
   }
 
   /**
@@ -433,31 +433,31 @@ export class Peer {
    */
   avoid (reason: Error, since = Infinity): void {
     if (this.openSince > since) return
-    this.#link.avoid(reason)
-    this.#closeInbound(reason)
+    this.link.avoid(reason)
+    this.closeInbound(reason)
   }
 
   /** Like {@link avoid}, but cuts the connections too: the peer is frozen, or gone. */
   cutOff (reason: Error): void {
     this.avoid(reason)
-    this.#settings.dialler.abort(this.peerId, reason)
+    this.settings.dialler.abort(this.peerId, reason)
   }
 
   /** Ends the leases that the peer may hold from this node. The peer then opens a new stream. */
   endLeases (reason: Error): void {
-    for (const responder of this.#responders) if (responder.activeAt !== -Infinity) responder.close(reason)
+    for (const responder of this.responders) if (responder.activeAt !== -Infinity) responder.close(reason)
   }
 
   /** Called when the node stops. Rejects all pending requests. */
   stop (reason: Error): void {
-    this.#leaving?.resolve()
-    this.#leaving = undefined
-    this.#link.stop(reason)
-    this.#closeInbound(reason)
+    this.leaving?.resolve()
+    this.leaving = undefined
+    this.link.stop(reason)
+    this.closeInbound(reason)
   }
 
-  #closeInbound (reason: Error): void {
-    for (const responder of this.#responders) responder.close(reason)
+  private closeInbound (reason: Error): void {
+    for (const responder of this.responders) responder.close(reason)
   }
 
   // ---- answering the peer ----
@@ -471,16 +471,16 @@ export class Peer {
     const responder: Responder = new Responder({
       stream,
       peer: this.id,
-      quotas: this.#quotas,
-      ready: this.#settings.onPeer(this.id),
+      quotas: this.quotas,
+      ready: this.settings.onPeer(this.id),
       contactBefore,
-      onClose: reason => { this.#ended(responder, reason) }
-    }, this.#settings)
-    this.#responders.add(responder)
-    this.#settings.active.add(this)
-    if (this.#responders.size <= MAX_PEER_STREAMS) return
+      onClose: reason => { this.onInboundEnd(responder, reason) }
+    }, this.settings)
+    this.responders.add(responder)
+    this.settings.active.add(this)
+    if (this.responders.size <= MAX_PEER_STREAMS) return
     // the oldest stream is the likeliest to be on a connection that has died unnoticed
-    const [oldest] = this.#responders
+    const [oldest] = this.responders
     oldest?.close(new ConnectionLostError(`more than ${MAX_PEER_STREAMS} streams for requests`))
   }
 
@@ -488,16 +488,16 @@ export class Peer {
    * Remembers the times of an inbound stream that has ended: the peer may still hold a lease that was renewed on it,
    * and counts on being notified of removals.
    */
-  #ended (responder: Responder, reason: Error): void {
+  private onInboundEnd (responder: Responder, reason: Error): void {
     this.logViolation(reason)
-    this.#heardAt = Math.max(this.#heardAt, responder.activeAt)
-    this.#notifiedAt = Math.max(this.#notifiedAt, responder.leasedAt)
-    this.#responders.delete(responder)
+    this.heardAt = Math.max(this.heardAt, responder.activeAt)
+    this.notifiedAt = Math.max(this.notifiedAt, responder.leasedAt)
+    this.responders.delete(responder)
   }
 
   /** Logs an error that has ended a stream or a connection, if the peer broke the protocol. */
   logViolation (err: unknown): void {
-    if (err instanceof ProtocolViolationError) this.#settings.log.error('cutting off %s: %s', this.id, err.message)
+    if (err instanceof ProtocolViolationError) this.settings.log.error('cutting off %s: %s', this.id, err.message)
   }
 
   // ---- evicting the peer ----
@@ -507,9 +507,9 @@ export class Peer {
    * matters, such as a stream or a lease.
    */
   get silentSince (): number | undefined {
-    if (!this.#link.isIdle || this.#responders.size > 0 || this.notifiedUntil > this.#now) {
+    if (!this.link.isIdle || this.responders.size > 0 || this.notifiedUntil > this.now) {
       return undefined
     }
-    return this.#heardAt
+    return this.heardAt
   }
 }

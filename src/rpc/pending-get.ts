@@ -38,17 +38,17 @@ const CLOSED = 2
 export class PendingGet extends PendingRequest {
   readonly kind: PendingRequest['kind']
   readonly mayBeLarge: boolean
-  readonly #group: string
-  readonly #keys: readonly string[]
-  #ask: Ask
-  readonly #receiver: GetReceiver
-  readonly #states: number[] = []
+  private readonly group: string
+  private readonly keys: readonly string[]
+  private ask: Ask
+  private readonly receiver: GetReceiver
+  private readonly states: number[] = []
   /** Set only while requests are traced. */
-  #trace: RpcTrace | undefined
+  private trace: RpcTrace | undefined
   /** The first error of any key, for the trace. */
-  #error: Error | undefined
+  private error: Error | undefined
   /** Set while the request is open on a stream. */
-  #outbox: Outbox | undefined
+  private outbox: Outbox | undefined
 
   constructor (peer: string, group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver) {
     super()
@@ -56,88 +56,88 @@ export class PendingGet extends PendingRequest {
     this.waits = receiver.waits
     this.mayBeLarge = receiver.isOnlyThere !== true
     this.left = keys.length
-    this.#group = group
-    this.#keys = keys.slice()
-    this.#ask = ask
-    this.#receiver = receiver
+    this.group = group
+    this.keys = keys.slice()
+    this.ask = ask
+    this.receiver = receiver
     // map() returns another kind of array once it is optimised, and V8 would compile all its readers again
-    for (let i = 0; i < keys.length; i++) this.#states.push(WANTED)
-    if (RPC.start.hasSubscribers) begin(RPC, this.#trace = traceOf(peer, group, this.#keys, ask))
+    for (let i = 0; i < keys.length; i++) this.states.push(WANTED)
+    if (RPC.start.hasSubscribers) begin(RPC, this.trace = traceOf(peer, group, this.keys, ask))
   }
 
   override downgrade (): void {
-    if (isCachedOnly(this.#ask)) this.#ask = 'second'
-    else if (this.#ask === 'hedged') this.#ask = 'forwarded'
+    if (isCachedOnly(this.ask)) this.ask = 'second'
+    else if (this.ask === 'hedged') this.ask = 'forwarded'
   }
 
   /** Nobody waits for a key any more: the peer is notified, and the receiver hears nothing more of it. */
   cancel (index: number, reason: Error): void {
-    if (this.#states[index] !== WANTED) return
-    this.#error ??= reason
-    if (this.#outbox === undefined) {
-      this.#close(index)
+    if (this.states[index] !== WANTED) return
+    this.error ??= reason
+    if (this.outbox === undefined) {
+      this.close(index)
       return
     }
-    this.#states[index] = CANCELLED
-    this.#outbox.frames.frame(FrameType.cancel, this.id + index)
-    this.#outbox.flushSoon()
+    this.states[index] = CANCELLED
+    this.outbox.frames.frame(FrameType.cancel, this.id + index)
+    this.outbox.flushSoon()
   }
 
   /** Sends what was written without waiting for the end of the tick. */
   sendNow (): void {
-    this.#outbox?.flush()
+    this.outbox?.flush()
   }
 
   /** Writes each run of keys that are still wanted; on the first try that is usually all of them. */
   write (outbox: Outbox): void {
-    const states = this.#states
+    const states = this.states
     for (let from = states.indexOf(WANTED), to; from >= 0; from = states.indexOf(WANTED, to)) {
       to = states.indexOf(CLOSED, from)
       if (to < 0) to = states.length
-      outbox.frames.get(this.id + from, this.#ask, this.#group, this.#keys.slice(from, to), this.#trace?.carrier)
+      outbox.frames.get(this.id + from, this.ask, this.group, this.keys.slice(from, to), this.trace?.carrier)
     }
-    this.#outbox = outbox
+    this.outbox = outbox
   }
 
   settle (index: number, answer: Buffer | Failure, lease: Lease, peer: PeerId): void {
-    const state = this.#states[index] ?? CLOSED
+    const state = this.states[index] ?? CLOSED
     if (state === CLOSED) throw notOpen(this.id + index)
     if (answer instanceof Uint8Array) {
       const value = answer[0] === FrameType.value ? readValue(answer, lease) : readMiss(answer)
-      this.#close(index)
-      if (state === WANTED) this.#receiver.answered(index, value)
+      this.close(index)
+      if (state === WANTED) this.receiver.answered(index, value)
       return
     }
-    const err = toError(answer, this.#group, this.#keys[index] as string, peer)
+    const err = toError(answer, this.group, this.keys[index] as string, peer)
     this.hasFailed = true
-    this.#error ??= err
-    this.#close(index)
-    if (state === WANTED) this.#receiver.failed(index, err)
+    this.error ??= err
+    this.close(index)
+    if (state === WANTED) this.receiver.failed(index, err)
   }
 
   override flush (): void {
-    this.#receiver.flush()
+    this.receiver.flush()
   }
 
   override reject (err: Error): void {
-    this.#outbox = undefined
-    for (const [index, state] of this.#states.entries()) if (state === CANCELLED) this.#close(index)
+    this.outbox = undefined
+    for (const [index, state] of this.states.entries()) if (state === CANCELLED) this.close(index)
     super.reject(err)
   }
 
   fail (err: Error): void {
-    if (!this.#states.includes(WANTED)) return
-    for (const [index, state] of this.#states.entries()) {
+    if (!this.states.includes(WANTED)) return
+    for (const [index, state] of this.states.entries()) {
       if (state !== WANTED) continue
       this.cancel(index, err)
-      this.#receiver.failed(index, err)
+      this.receiver.failed(index, err)
     }
     this.flush()
   }
 
-  #close (index: number): void {
-    this.#states[index] = CLOSED
-    if (--this.left === 0 && this.#trace !== undefined) finish(RPC, this.#trace, this.#error)
+  private close (index: number): void {
+    this.states[index] = CLOSED
+    if (--this.left === 0 && this.trace !== undefined) finish(RPC, this.trace, this.error)
   }
 }
 

@@ -41,10 +41,10 @@ export class Relay extends ProtocolHandler<RelayInit> {
    * cannot relay.
    */
   open (via: string, peer: string): Promise<Stream> {
-    return this.#open(peerIdOf(via), `to ${peer}`)
+    return this.openAt(peerIdOf(via), `to ${peer}`)
   }
 
-  async #open (at: PeerId, request: string): Promise<Stream> {
+  private async openAt (at: PeerId, request: string): Promise<Stream> {
     const { dialler, protocol, clock } = this.init
     const stream = await dialler.openStream(at, protocol, { timeout: OPENED_WITHIN })
     try {
@@ -67,7 +67,7 @@ export class Relay extends ProtocolHandler<RelayInit> {
       if (peer === undefined || (word !== 'to' && word !== 'from')) {
         throw new ProtocolViolationError('a stream that is for nobody')
       }
-      if (word === 'to') await this.#forward(stream, remotePeer, peer)
+      if (word === 'to') await this.forward(stream, remotePeer, peer)
       else if (isWelcome(peer.toString())) {
         sendText(stream, '')
         accept(peer, stream, remotePeer.toString())
@@ -79,12 +79,12 @@ export class Relay extends ProtocolHandler<RelayInit> {
   }
 
   /** Relays a stream. Does not dial `to`: another member may already be connected to it. */
-  async #forward (stream: Stream, from: PeerId, to: PeerId): Promise<void> {
+  private async forward (stream: Stream, from: PeerId, to: PeerId): Promise<void> {
     const { dialler } = this.init
     let next: Stream
     try {
       if (!dialler.isConnected(to)) throw new Error('it is not connected to that member either')
-      next = await this.#open(to, `from ${from.toString()}`)
+      next = await this.openAt(to, `from ${from.toString()}`)
     } catch (err) {
       sendText(stream, messageOf(err))
       return

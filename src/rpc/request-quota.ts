@@ -9,7 +9,7 @@ export type RequestQuotas = Readonly<Record<'requests' | 'removals', RequestQuot
 export class RequestQuota {
   /** How many requests are being worked on; each key of a GET counts as one. At 0 any request is admitted. */
   open = 0
-  #bytes = 0
+  private bytes = 0
 
   /**
    * Counts requests in, or refuses them. This node refuses a request rather than leave it unread: behind it come the
@@ -19,17 +19,17 @@ export class RequestQuota {
    */
   admit (count: number, bytes: number): Failure | undefined {
     // keys that fit only in part are admitted: a batch fails if all its keys are refused
-    if (this.open >= MAX_SERVED_REQUESTS || (this.open > 0 && this.#bytes + bytes > MAX_SERVED_BYTES)) {
-      const message = `${this.open} requests with ${this.#bytes} bytes of one peer are being worked on`
+    if (this.open >= MAX_SERVED_REQUESTS || (this.open > 0 && this.bytes + bytes > MAX_SERVED_BYTES)) {
+      const message = `${this.open} requests with ${this.bytes} bytes of one peer are being worked on`
       return { status: Status.overloaded, message }
     }
     this.open += count
-    this.#bytes += bytes
+    this.bytes += bytes
     return undefined
   }
 
   release (count: number, bytes: number): void {
     this.open -= count
-    this.#bytes -= bytes
+    this.bytes -= bytes
   }
 }

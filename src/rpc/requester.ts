@@ -54,98 +54,98 @@ export class Requester implements Watched {
   pending = 0
   /** {@link Clock.now} when the last bytes arrived. */
   answeredAt = -Infinity
-  readonly #init: RequesterInit
-  readonly #settings: RequesterSettings
-  readonly #outbox: Outbox
-  readonly #reader: FrameReader
-  readonly #watchdog: Watchdog
+  private readonly init: RequesterInit
+  private readonly settings: RequesterSettings
+  private readonly outbox: Outbox
+  private readonly reader: FrameReader
+  private readonly watchdog: Watchdog
   /** The open requests, by the high bits of their ids. Not a Map, whose deleted entries would burden the collector. */
-  readonly #slots: Array<PendingRequest | undefined> = []
-  readonly #freeSlots: number[] = []
+  private readonly slots: Array<PendingRequest | undefined> = []
+  private readonly freeSlots: number[] = []
   /**
    * GETs that wait until the peer has answered enough keys. It refuses keys beyond its quota, and refusing them
    * here would fail a burst of lists that are all in memory.
    */
-  readonly #queue: PendingGet[] = []
+  private readonly queue: PendingGet[] = []
   /** The requests that the present chunk has answers for. */
-  readonly #answered: PendingRequest[] = []
-  #lastPing: PendingRequest | undefined
+  private readonly answered: PendingRequest[] = []
+  private lastPing: PendingRequest | undefined
   /** When the stream opened, or the last request but a ping was sent. */
-  #usedAt: number
-  #closedWith: Error | undefined
+  private usedAt: number
+  private closedWith: Error | undefined
 
   constructor (init: RequesterInit, settings: RequesterSettings) {
-    const { stream, peer } = this.#init = init
-    const { clock, timeout, outgoing, incoming } = this.#settings = settings
-    this.#usedAt = clock.now()
+    const { stream, peer } = this.init = init
+    const { clock, timeout, outgoing, incoming } = this.settings = settings
+    this.usedAt = clock.now()
     this.protocol = stream.protocol
     this.contact = new Contact(peer.toString(), timeout)
-    this.#watchdog = new Watchdog(this, clock, timeout)
-    this.#outbox = new Outbox(stream, this, outgoing, clock)
-    this.#reader = new FrameReader(incoming, (id, failure) => { this.#onAnswer(id, failure) })
+    this.watchdog = new Watchdog(this, clock, timeout)
+    this.outbox = new Outbox(stream, this, outgoing, clock)
+    this.reader = new FrameReader(incoming, (id, failure) => { this.onAnswer(id, failure) })
     onEnd(stream, err => { this.close(err) })
   }
 
   /** The peer has not answered for a second or more. */
   get isSilent (): boolean {
-    return this.#watchdog.isSilent
+    return this.watchdog.isSilent
   }
 
   get isPinged (): boolean {
-    return this.#lastPing?.left === 1
+    return this.lastPing?.left === 1
   }
 
   /** Sends a request, now or when its keys fit, or rejects it. */
   send (request: PendingRequest): void {
     const { kind, left } = request
-    if (this.#watchdog.isOverdue(request.waits)) {
-      request.reject(this.#silent())
+    if (this.watchdog.isOverdue(request.waits)) {
+      request.reject(this.silent())
       return
     }
-    const now = this.#settings.clock.now()
+    const now = this.settings.clock.now()
     if (this.pending > 0 && this.contact.isLost(now)) this.close(lostContact(this.pending))
-    const requests = this.#slots.length - this.#freeSlots.length + this.#queue.length
-    const { waiting } = this.#outbox
+    const requests = this.slots.length - this.freeSlots.length + this.queue.length
+    const { waiting } = this.outbox
     const isUrgent = kind.isUrgent === true
     const max = kind.quota === 'requests' && !isUrgent ? MAX_PENDING_REQUESTS : MAX_SLOTS
-    if (this.#closedWith !== undefined) this.#reject(request, this.#closedWith)
+    if (this.closedWith !== undefined) this.reject(request, this.closedWith)
     else if (requests >= max || left > max || (waiting > MAX_OUTBOX_BYTES && !isUrgent)) {
-      this.#reject(request, new OverloadedError(`${requests} requests and ${waiting} bytes wait for one peer`))
-    } else if (request instanceof PendingGet && (this.#queue.length > 0 || !this.#fits(request))) {
-      this.#queue.push(request)
-    } else this.#write(request, now)
+      this.reject(request, new OverloadedError(`${requests} requests and ${waiting} bytes wait for one peer`))
+    } else if (request instanceof PendingGet && (this.queue.length > 0 || !this.fits(request))) {
+      this.queue.push(request)
+    } else this.write(request, now)
   }
 
-  #fits (request: PendingRequest | undefined): boolean {
+  private fits (request: PendingRequest | undefined): boolean {
     return request !== undefined && this.pending + request.left <= MAX_SERVED_REQUESTS
   }
 
-  #write (request: PendingRequest, now: number): void {
+  private write (request: PendingRequest, now: number): void {
     const { kind, left } = request
     // all its keys were cancelled while it waited
     if (left === 0) return
-    const slot = this.#freeSlots.at(-1) ?? this.#slots.length
+    const slot = this.freeSlots.at(-1) ?? this.slots.length
     request.id = slot * 2 ** INDEX_BITS
     request.sentAt = now
     try {
-      request.write(this.#outbox)
+      request.write(this.outbox)
     } catch (err) {
-      this.#reject(request, err as Error)
+      this.reject(request, err as Error)
       return
     }
-    if (kind === PING) this.#lastPing = request
-    else this.#usedAt = now
+    if (kind === PING) this.lastPing = request
+    else this.usedAt = now
     if (this.pending === 0) {
-      this.#watchdog.quietSince = now
+      this.watchdog.quietSince = now
       this.contact.begin(now)
     }
-    this.#freeSlots.pop()
-    this.#slots[slot] = request
+    this.freeSlots.pop()
+    this.slots[slot] = request
     this.pending += left
-    this.#watchdog.start(now, this.#init.onSilence !== undefined)
+    this.watchdog.start(now, this.init.onSilence !== undefined)
     // writes and claims come from chains of promises of different lengths, and would each cost a system call
-    if (request instanceof PendingGet) this.#outbox.flushSoon()
-    else this.#outbox.flushSettled()
+    if (request instanceof PendingGet) this.outbox.flushSoon()
+    else this.outbox.flushSettled()
   }
 
   /** Sends any request but a GET, on this stream only. */
@@ -162,77 +162,77 @@ export class Requester implements Watched {
 
   /** Rejects everything pending and lets go of the stream. */
   close (err: Error): void {
-    if (this.#closedWith !== undefined) return
-    this.#closedWith = err
+    if (this.closedWith !== undefined) return
+    this.closedWith = err
     this.contact.end()
-    this.#watchdog.stop()
-    this.#reader.close()
-    this.#outbox.frames.long.dropAll()
-    this.#init.stream.abort(err)
+    this.watchdog.stop()
+    this.reader.close()
+    this.outbox.frames.long.dropAll()
+    this.init.stream.abort(err)
     // before the rejections below: their callers ask again, and must not find this stream
-    this.#init.onClose(err)
-    this.pending = this.#freeSlots.length = 0
+    this.init.onClose(err)
+    this.pending = this.freeSlots.length = 0
     // writes that are sent again must keep their order
-    const open = this.#slots.splice(0).filter(request => request !== undefined).sort((a, b) => a.sentAt - b.sentAt)
-    for (const request of [...open, ...this.#queue.splice(0)]) {
-      if (request.left > 0) this.#reject(request, err)
+    const open = this.slots.splice(0).filter(request => request !== undefined).sort((a, b) => a.sentAt - b.sentAt)
+    for (const request of [...open, ...this.queue.splice(0)]) {
+      if (request.left > 0) this.reject(request, err)
     }
   }
 
   onSilence (): void {
-    for (const request of [...this.#slots, ...this.#queue]) {
-      if (request !== undefined && this.#watchdog.isOverdue(request.waits)) request.fail(this.#silent())
+    for (const request of [...this.slots, ...this.queue]) {
+      if (request !== undefined && this.watchdog.isOverdue(request.waits)) request.fail(this.silent())
     }
-    this.#init.onSilence?.()
+    this.init.onSilence?.()
   }
 
-  #silent (): PeerUnreachableError {
-    return new PeerUnreachableError(this.#init.peer.toString(), 'it is silent')
+  private silent (): PeerUnreachableError {
+    return new PeerUnreachableError(this.init.peer.toString(), 'it is silent')
   }
 
-  #reject (request: PendingRequest, err: Error): void {
-    this.#settings.observer?.unanswered(request.kind.name)
+  private reject (request: PendingRequest, err: Error): void {
+    this.settings.observer?.unanswered(request.kind.name)
     request.reject(err)
   }
 
   readonly onData = (data: BytesOrList): void => {
-    const now = this.#watchdog.quietSince = this.#settings.clock.now()
-    const reader = this.#reader
+    const now = this.watchdog.quietSince = this.settings.clock.now()
+    const reader = this.reader
     this.answeredAt = now
     try {
       if (this.pending > 0 && this.contact.isLost(now)) throw lostContact(this.pending)
       reader.add(data)
       for (let frame = reader.next(); frame !== undefined; frame = reader.next()) {
         const answer = frame[0] === FrameType.failed
-          ? { ...readFailure(frame), displayName: this.#settings.nameOf?.(this.#init.peer.toString()) }
+          ? { ...readFailure(frame), displayName: this.settings.nameOf?.(this.init.peer.toString()) }
           : frame
-        this.#onAnswer(frame.readUInt32BE(1), answer)
+        this.onAnswer(frame.readUInt32BE(1), answer)
       }
     } catch (err) {
       this.close(err as Error)
     }
-    for (const request of this.#answered.splice(0)) request.flush()
-    while (this.#fits(this.#queue[0])) this.#write(this.#queue.shift() as PendingGet, now)
+    for (const request of this.answered.splice(0)) request.flush()
+    while (this.fits(this.queue[0])) this.write(this.queue.shift() as PendingGet, now)
   }
 
-  #onAnswer (id: number, answer: Buffer | Failure): void {
+  private onAnswer (id: number, answer: Buffer | Failure): void {
     const slot = id >>> INDEX_BITS
-    const request = this.#slots[slot]
+    const request = this.slots[slot]
     if (request === undefined) throw notOpen(id)
-    if (request !== this.#answered.at(-1)) {
-      this.#answered.push(request)
+    if (request !== this.answered.at(-1)) {
+      this.answered.push(request)
       this.contact.prove(request.sentAt)
     }
     // settle before freeing the slot: if the frame is no valid answer, close() must still find the request
-    request.settle(id - request.id, answer, this.contact.lease, this.#init.peer)
-    if (this.#closedWith !== undefined) return
+    request.settle(id - request.id, answer, this.contact.lease, this.init.peer)
+    if (this.closedWith !== undefined) return
     this.pending--
     if (request.left > 0) return
-    this.#slots[slot] = undefined
-    this.#freeSlots.push(slot)
-    this.#settings.observer?.answered(request.kind.name, request.hasFailed, this.#watchdog.quietSince - request.sentAt)
+    this.slots[slot] = undefined
+    this.freeSlots.push(slot)
+    this.settings.observer?.answered(request.kind.name, request.hasFailed, this.watchdog.quietSince - request.sentAt)
     // an idle process should not wake for nothing. On a stream in use the timer stays, for the next request
-    if (this.pending === 0 && request.sentAt - this.#usedAt >= IDLE_AFTER) this.#watchdog.rest()
+    if (this.pending === 0 && request.sentAt - this.usedAt >= IDLE_AFTER) this.watchdog.rest()
   }
 }
 

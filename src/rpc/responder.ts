@@ -67,32 +67,32 @@ export class Responder implements ReplyStream, OutboxOwner {
   leasedAt = -Infinity
   /** No answer reaches the peer any more. */
   isClosed = false
-  readonly #init: ResponderInit
-  readonly #settings: ResponderSettings
-  readonly #reader: FrameReader
-  readonly #pressure: BackPressure
+  private readonly init: ResponderInit
+  private readonly settings: ResponderSettings
+  private readonly reader: FrameReader
+  private readonly pressure: BackPressure
   /** GETs that are handed to the handler before another frame is read. */
-  #queue: ServedGet[] = []
+  private queue: ServedGet[] = []
   /** The trace context for the next GET. */
-  #trace: ReturnType<typeof readTrace> | undefined
-  #isReady: boolean
+  private trace: ReturnType<typeof readTrace> | undefined
+  private isReady: boolean
   /** Something is left for another turn. */
-  #isWaiting = false
+  private isWaiting = false
   /** The stream gets no turn until the peer has read its answers. */
-  #isStalled = false
+  private isStalled = false
 
   constructor (init: ResponderInit, settings: ResponderSettings) {
-    const { stream, ready } = this.#init = init
-    this.#settings = settings
+    const { stream, ready } = this.init = init
+    this.settings = settings
     this.peer = init.peer
     this.quotas = init.quotas
     this.openedAt = settings.clock.now()
     this.outbox = new Outbox(stream, this, settings.outgoing, settings.clock)
-    this.#reader = new FrameReader(settings.incoming, (id, failure) => { this.outbox.frames.failed(id, failure) })
-    this.#pressure = new BackPressure(stream, () => this.#isWaiting || this.#isBehind, err => { this.close(err) })
-    this.#isReady = ready === undefined
+    this.reader = new FrameReader(settings.incoming, (id, failure) => { this.outbox.frames.failed(id, failure) })
+    this.pressure = new BackPressure(stream, () => this.isWaiting || this.isBehind, err => { this.close(err) })
+    this.isReady = ready === undefined
     ready?.then(
-      () => { this.#onReady() },
+      () => { this.onReady() },
       (err: unknown) => { this.close(err instanceof Error ? err : new Error(messageOf(err))) }
     )
     onEnd(stream, err => { this.close(err) })
@@ -100,7 +100,7 @@ export class Responder implements ReplyStream, OutboxOwner {
 
   /** As {@link leasedAt}, but −Infinity until this node knows which of the peer's removals it has missed. */
   get activeAt (): number {
-    return this.#isReady ? this.leasedAt : -Infinity
+    return this.isReady ? this.leasedAt : -Infinity
   }
 
   /**
@@ -110,96 +110,96 @@ export class Responder implements ReplyStream, OutboxOwner {
   close (reason: Error): void {
     if (this.isClosed) return
     this.isClosed = true
-    for (const get of this.#isReady ? this.#queue.splice(0) : this.gets.values()) get.failAll(reason)
+    for (const get of this.isReady ? this.queue.splice(0) : this.gets.values()) get.failAll(reason)
     const cancelAll = (): void => {
       for (const get of this.gets.values()) for (const index of get.keys.keys()) get.cancel(index, reason)
     }
-    if (this.gets.size > 0) this.#settings.clock.setTimeout(cancelAll, ORPHANED_FOR)
-    this.#reader.close()
+    if (this.gets.size > 0) this.settings.clock.setTimeout(cancelAll, ORPHANED_FOR)
+    this.reader.close()
     this.outbox.frames.long.dropAll()
-    this.#init.stream.abort(reason)
-    this.#init.onClose(reason)
+    this.init.stream.abort(reason)
+    this.init.onClose(reason)
   }
 
   readonly onData = (data: BytesOrList): void => {
-    if (this.#isReady) this.onSent()
-    this.#reader.add(data)
-    if (!this.#isWaiting && this.#takeTurn()) this.#waitForTurn()
-    this.#pressure.pauseIfBehind()
+    if (this.isReady) this.onSent()
+    this.reader.add(data)
+    if (!this.isWaiting && this.takeTurn()) this.waitForTurn()
+    this.pressure.pauseIfBehind()
   }
 
   /** Notes activity on the stream, in either direction. */
   onSent (): void {
-    if (!this.isClosed) this.leasedAt = this.#settings.clock.now()
+    if (!this.isClosed) this.leasedAt = this.settings.clock.now()
   }
 
   onDrained (): void {
     if (this.isClosed) return
-    if (this.#isStalled && !this.#isBehind) this.#waitForTurn()
-    this.#pressure.resumeIfAble()
+    if (this.isStalled && !this.isBehind) this.waitForTurn()
+    this.pressure.resumeIfAble()
   }
 
   // ---- turns ----
 
   /** So much waits to be sent that no more requests are read. */
-  get #isBehind (): boolean {
+  private get isBehind (): boolean {
     return this.outbox.waiting > MAX_OUTBOX_BYTES
   }
 
   /** Releases the GETs that waited. There may be thousands, so they run in the peer's turns, as if they came now. */
-  #onReady (): void {
-    this.#isReady = true
+  private onReady (): void {
+    this.isReady = true
     this.onSent()
-    this.#queue = [...this.gets.values()]
-    if (this.#queue.length > 0 && !this.#isWaiting) this.#waitForTurn()
+    this.queue = [...this.gets.values()]
+    if (this.queue.length > 0 && !this.isWaiting) this.waitForTurn()
   }
 
-  #waitForTurn (): void {
-    this.#isWaiting = true
-    this.#isStalled = false
-    this.#settings.turns.wait(() => {
-      this.#isStalled = this.#isBehind
-      if (this.#isStalled) return false
-      if (this.#takeTurn()) return true
-      this.#isWaiting = false
+  private waitForTurn (): void {
+    this.isWaiting = true
+    this.isStalled = false
+    this.settings.turns.wait(() => {
+      this.isStalled = this.isBehind
+      if (this.isStalled) return false
+      if (this.takeTurn()) return true
+      this.isWaiting = false
       // deferred: what the resumed stream delivers needs a turn of its own
-      rightAfter(() => { this.#pressure.resumeIfAble() })
+      rightAfter(() => { this.pressure.resumeIfAble() })
       return false
     })
   }
 
   /** @returns whether something is left for another turn */
-  #takeTurn (): boolean {
+  private takeTurn (): boolean {
     try {
       for (let spent = 0; spent < FRAMES_PER_TURN;) {
-        const get = this.#queue.shift()
-        const frame = get === undefined ? this.#reader.next() : undefined
-        if (get !== undefined) spent += this.#serve(get)
-        else if (frame !== undefined) spent += this.#onFrame(frame)
+        const get = this.queue.shift()
+        const frame = get === undefined ? this.reader.next() : undefined
+        if (get !== undefined) spent += this.serve(get)
+        else if (frame !== undefined) spent += this.onFrame(frame)
         else break
       }
       this.outbox.flush()
     } catch (err) {
       this.close(err as Error)
     }
-    return this.#queue.length > 0 || this.#reader.hasMore
+    return this.queue.length > 0 || this.reader.hasMore
   }
 
   /** @returns how many frames of the turn this has used */
-  #onFrame (frame: Buffer): number {
+  private onFrame (frame: Buffer): number {
     const id = idOf(frame)
     switch (frame[0] as number) {
       case FrameType.get:
-        return this.#admit(frame, id)
+        return this.admit(frame, id)
       case FrameType.trace:
-        this.#trace = readTrace(frame)
+        this.trace = readTrace(frame)
         return framesForHits(1, frame.length)
       case FrameType.cancel:
         readBare(frame)
-        this.#cancel(id)
+        this.cancel(id)
         return 1
       default:
-        this.#answer(frame, id)
+        this.answer(frame, id)
         return 1
     }
   }
@@ -210,10 +210,10 @@ export class Responder implements ReplyStream, OutboxOwner {
    * Queues a GET, in slices.
    * @returns how many frames of the turn this has used: one for each key that is not queued
    */
-  #admit (frame: Buffer, id: number): number {
+  private admit (frame: Buffer, id: number): number {
     const { ask, group, keys } = readGet(frame)
-    const carrier = this.#trace?.id === id ? this.#trace.carrier : undefined
-    this.#trace = undefined
+    const carrier = this.trace?.id === id ? this.trace.carrier : undefined
+    this.trace = undefined
     let spent = 0
     for (let from = 0; from < keys.length; from += MAX_SLICE) {
       const first = (id + from) >>> 0
@@ -221,7 +221,7 @@ export class Responder implements ReplyStream, OutboxOwner {
         throw new ProtocolViolationError(`a second request ${first} while the first one is open`)
       }
       const get = new ServedGet(this, first, ask, group, keys.slice(from, from + MAX_SLICE), carrier)
-      if (get.open > 0 && this.#isReady) this.#queue.push(get)
+      if (get.open > 0 && this.isReady) this.queue.push(get)
       else {
         if (get.open > 0) get.defer()
         spent += get.keys.length
@@ -231,21 +231,21 @@ export class Responder implements ReplyStream, OutboxOwner {
   }
 
   /** @returns how many frames of the turn this has used */
-  #serve (get: ServedGet): number {
+  private serve (get: ServedGet): number {
     const { frames } = this.outbox
     const before = frames.byteLength + frames.long.byteLength
     const asked = get.open
-    if (asked > 0) get.start(this.#settings.answers.serveGet)
+    if (asked > 0) get.start(this.settings.answers.serveGet)
     if (get.open > 0) get.defer()
     return get.open + framesForHits(asked - get.open, frames.byteLength + frames.long.byteLength - before)
   }
 
   /** Cancels one key. If there is nothing left to cancel, the answer and the CANCEL frame crossed on the way. */
-  #cancel (id: number): void {
+  private cancel (id: number): void {
     // created only when needed: an error costs a hundred times as much as the frame, of which a peer may send thousands
     const reason = (): Error => new AbortError('nobody waits for the value any more')
     // a dropped answer needs a failure in its place: the peer keeps the id taken until it gets a reply
-    if (this.outbox.frames.long.drop(id)) this.#fail(id, reason())
+    if (this.outbox.frames.long.drop(id)) this.fail(id, reason())
     for (let index = 0; index < MAX_SLICE && this.gets.size > 0; index++) {
       const get = this.gets.get((id - index) >>> 0)
       if (get === undefined) continue
@@ -256,12 +256,12 @@ export class Responder implements ReplyStream, OutboxOwner {
 
   // ---- all other requests ----
 
-  #answer (frame: Buffer, id: number): void {
-    const handler = this.#settings.answers.byType.get(frame[0] as number)
+  private answer (frame: Buffer, id: number): void {
+    const handler = this.settings.answers.byType.get(frame[0] as number)
     if (handler === undefined) throw new ProtocolViolationError(`a frame of type ${frame[0]} where a request belongs`)
     const { message, handle } = handler
     let question = readFrame(message, frame)
-    if (message.name === CATCH_UP.name) question = this.#timeApart(question as number)
+    if (message.name === CATCH_UP.name) question = this.timeApart(question as number)
     const quota = message.quota === undefined ? undefined : this.quotas[message.quota]
     const { length } = frame
     const refusal = quota?.admit(1, length)
@@ -270,21 +270,21 @@ export class Responder implements ReplyStream, OutboxOwner {
       return
     }
     try {
-      const result = this.#isReady || message.awaitsCatchUp !== true
+      const result = this.isReady || message.awaitsCatchUp !== true
         ? handle(this.peer, question, this)
-        : this.#init.ready?.then(() => this.isClosed ? undefined : handle(this.peer, question, this))
+        : this.init.ready?.then(() => this.isClosed ? undefined : handle(this.peer, question, this))
       if (result instanceof Promise) {
-        void this.#answerLater(id, message, result, quota, length)
+        void this.answerLater(id, message, result, quota, length)
         return
       }
       writeFrame(this.outbox.frames, id, message.answer, result)
     } catch (err) {
-      this.#fail(id, err)
+      this.fail(id, err)
     }
     quota?.release(1, length)
   }
 
-  async #answerLater (
+  private async answerLater (
     id: number,
     { answer }: Message<unknown, unknown>,
     result: Promise<unknown>,
@@ -295,13 +295,13 @@ export class Responder implements ReplyStream, OutboxOwner {
       const value = await result
       if (!this.isClosed) writeFrame(this.outbox.frames, id, answer, value)
     } catch (err) {
-      this.#fail(id, err)
+      this.fail(id, err)
     }
     quota?.release(1, bytes)
     this.outbox.flushSettled()
   }
 
-  #fail (id: number, err: unknown): void {
+  private fail (id: number, err: unknown): void {
     if (!this.isClosed) this.outbox.frames.failed(id, toFailure(err))
   }
 
@@ -312,10 +312,10 @@ export class Responder implements ReplyStream, OutboxOwner {
    * 2. The others declare it dead, and remove values that it has.
    * 3. It wakes, takes an hour for a moment, and does not hear of those removals.
    */
-  #timeApart (elapsed: number): number {
+  private timeApart (elapsed: number): number {
     // the report covers the time until now, even if it has to wait in the outbox
-    const now = this.leasedAt = this.#settings.clock.now()
-    const { contactBefore } = this.#init
+    const now = this.leasedAt = this.settings.clock.now()
+    const { contactBefore } = this.init
     if (contactBefore === undefined || now > this.openedAt + REJOIN_TIME) return elapsed
     return Math.max(elapsed, now - contactBefore)
   }

@@ -38,29 +38,29 @@ export class ServedGet {
   sendsAge = false
   /** To be set by a handler that leaves keys open. Called for each key that the peer does not want any more. */
   onCancel: ((index: number, reason: Error) => void) | undefined
-  readonly #stream: ReplyStream
-  readonly #carrier: Carrier | undefined
-  readonly #isOpen: boolean[] = []
+  private readonly stream: ReplyStream
+  private readonly carrier: Carrier | undefined
+  private readonly openKeys: boolean[] = []
   /** What the keys count in the peer's quota, until the last one is answered. */
-  #bytes = 0
+  private bytes = 0
   /** The request has outlasted its turn, at whose end the stream would have been flushed. */
-  #isDeferred = false
+  private isDeferred = false
   /** Ends the trace, if there is one. */
-  #traced: PromiseWithResolvers<void> | undefined
-  #firstFailure: { err: unknown } | undefined
+  private traced: PromiseWithResolvers<void> | undefined
+  private firstFailure: { err: unknown } | undefined
 
   /** Counts the keys in the peer's quota, or refuses them all. @param carrier - the peer's trace context */
   constructor (stream: ReplyStream, id: number, ask: Ask, group: string, keys: readonly string[], carrier?: Carrier) {
-    this.#stream = stream
+    this.stream = stream
     this.id = id
     this.peer = stream.peer
     this.ask = ask
     this.group = group
     this.keys = keys
-    this.#carrier = carrier
-    for (const { length } of keys) this.#bytes += KEY_OVERHEAD + length
-    const refusal = stream.quotas.requests.admit(keys.length, this.#bytes)
-    for (let i = 0; i < keys.length; i++) this.#isOpen.push(refusal === undefined)
+    this.carrier = carrier
+    for (const { length } of keys) this.bytes += KEY_OVERHEAD + length
+    const refusal = stream.quotas.requests.admit(keys.length, this.bytes)
+    for (let i = 0; i < keys.length; i++) this.openKeys.push(refusal === undefined)
     this.open = refusal === undefined ? keys.length : 0
     if (refusal !== undefined) for (const index of keys.keys()) stream.outbox.frames.failed((id + index) >>> 0, refusal)
   }
@@ -69,7 +69,7 @@ export class ServedGet {
 
   /** Whether a key still waits for its answer. */
   isOpen (index: number): boolean {
-    return this.#isOpen[index] === true
+    return this.openKeys[index] === true
   }
 
   /**
@@ -77,8 +77,8 @@ export class ServedGet {
    * @param value - undefined = a miss. It is not kept; see {@link FrameWriter} for which bytes are copied
    */
   answer (index: number, value: Value | undefined): void {
-    if (this.#isOpen[index] !== true) return
-    const { isClosed, outbox } = this.#stream
+    if (this.openKeys[index] !== true) return
+    const { isClosed, outbox } = this.stream
     const id = (this.id + index) >>> 0
     try {
       if (!isClosed && value === undefined) outbox.frames.frame(FrameType.miss, id)
@@ -87,15 +87,15 @@ export class ServedGet {
       this.fail(index, err)
       return
     }
-    this.#close(index)
+    this.close(index)
   }
 
   /** As {@link answer}, with an error. */
   fail (index: number, err: unknown): void {
-    if (this.#isOpen[index] !== true) return
-    this.#firstFailure ??= { err }
-    if (!this.#stream.isClosed) this.#stream.outbox.frames.failed((this.id + index) >>> 0, toFailure(err))
-    this.#close(index)
+    if (this.openKeys[index] !== true) return
+    this.firstFailure ??= { err }
+    if (!this.stream.isClosed) this.stream.outbox.frames.failed((this.id + index) >>> 0, toFailure(err))
+    this.close(index)
   }
 
   /** Fails all keys that are still open. */
@@ -108,32 +108,32 @@ export class ServedGet {
   /** Hands the request to the handler. */
   start (handle: GetHandler): void {
     if (!SERVE.start.hasSubscribers) {
-      this.#run(handle)
+      this.run(handle)
       return
     }
-    const { promise } = this.#traced = Promise.withResolvers()
+    const { promise } = this.traced = Promise.withResolvers()
     const work = (): Promise<void> => {
-      this.#run(handle)
+      this.run(handle)
       return promise
     }
     // the peer has been sent the error
-    traced(SERVE, work, traceOf(this.peer, this.group, this.keys, this.ask, this.#carrier)).catch(() => {})
+    traced(SERVE, work, traceOf(this.peer, this.group, this.keys, this.ask, this.carrier)).catch(() => {})
   }
 
   /** Keeps a request with open keys beyond this turn. */
   defer (): void {
-    this.#isDeferred = true
-    this.#stream.gets.set(this.id, this)
+    this.isDeferred = true
+    this.stream.gets.set(this.id, this)
   }
 
   /** Fails a key that nobody waits for, and notifies the handler. */
   cancel (index: number, reason: Error): void {
-    if (this.#isOpen[index] !== true) return
+    if (this.openKeys[index] !== true) return
     this.fail(index, reason)
     this.onCancel?.(index, reason)
   }
 
-  #run (handle: GetHandler): void {
+  private run (handle: GetHandler): void {
     try {
       handle(this)?.catch((err: unknown) => { this.failAll(err) })
     } catch (err) {
@@ -141,15 +141,15 @@ export class ServedGet {
     }
   }
 
-  #close (index: number): void {
-    const { quotas, outbox, gets } = this.#stream
-    this.#isOpen[index] = false
+  private close (index: number): void {
+    const { quotas, outbox, gets } = this.stream
+    this.openKeys[index] = false
     quotas.requests.open--
-    if (this.#isDeferred) outbox.flushSettled()
+    if (this.isDeferred) outbox.flushSettled()
     if (--this.open > 0) return
-    quotas.requests.release(0, this.#bytes)
-    if (this.#isDeferred) gets.delete(this.id)
-    if (this.#firstFailure === undefined) this.#traced?.resolve()
-    else this.#traced?.reject(this.#firstFailure.err)
+    quotas.requests.release(0, this.bytes)
+    if (this.isDeferred) gets.delete(this.id)
+    if (this.firstFailure === undefined) this.traced?.resolve()
+    else this.traced?.reject(this.firstFailure.err)
   }
 }

@@ -25,21 +25,21 @@ interface Wait {
 }
 
 export class StallDetector {
-  readonly #peer: WatchedPeer
-  readonly #clock: Clock
-  readonly #waits: Wait[] = []
+  private readonly peer: WatchedPeer
+  private readonly clock: Clock
+  private readonly waits: Wait[] = []
   /** Milliseconds for which the peer had been silent at the last check, while the rest of the cluster was healthy. */
-  #silentFor = 0
+  private silence = 0
   /** Silence before this time does not count. */
-  #countsFrom = 0
+  private countsFrom = 0
   /** When the open ping was sent, if there is one. */
-  #pingedAt: number | undefined
+  private pingedAt: number | undefined
   /** The next check. Checks go on while somebody waits or a ping is open, so later waits know of a stall at once. */
-  #next: { readonly timer: Timer, readonly at: number, readonly interval: number } | undefined
+  private next: { readonly timer: Timer, readonly at: number, readonly interval: number } | undefined
 
   constructor (peer: WatchedPeer, clock: Clock) {
-    this.#peer = peer
-    this.#clock = clock
+    this.peer = peer
+    this.clock = clock
   }
 
   /**
@@ -47,15 +47,15 @@ export class StallDetector {
    * @returns a function that ends the wait. A call that is due in this tick still happens
    */
   watch (delay: number, onStall: () => void): () => void {
-    const now = this.#clock.now()
+    const now = this.clock.now()
     const wait: Wait = { since: now, delay, onStall }
     const interval = Math.ceil(delay / CHECKS)
     if (this.silentFor(now) >= delay) rightAfter(onStall)
-    else this.#waits.push(wait)
-    if (this.#next === undefined || now + interval < this.#next.at) this.#schedule(now, interval)
+    else this.waits.push(wait)
+    if (this.next === undefined || now + interval < this.next.at) this.schedule(now, interval)
     return () => {
-      const index = this.#waits.indexOf(wait)
-      if (index >= 0) this.#waits.splice(index, 1)
+      const index = this.waits.indexOf(wait)
+      if (index >= 0) this.waits.splice(index, 1)
     }
   }
 
@@ -64,52 +64,52 @@ export class StallDetector {
    * late, because the peer's answers may then be waiting to be read.
    */
   silentFor (now: number): number {
-    const next = this.#next
-    if (next === undefined || this.#isIdle || now - next.at > Math.max(next.interval, TIMER_SLACK)) {
-      this.#countsFrom = now
+    const next = this.next
+    if (next === undefined || this.isIdle || now - next.at > Math.max(next.interval, TIMER_SLACK)) {
+      this.countsFrom = now
     }
-    this.#silentFor = Math.min(this.#silentFor, now - this.#countsFrom, now - this.#peer.answeredAt())
-    return this.#silentFor
+    this.silence = Math.min(this.silence, now - this.countsFrom, now - this.peer.answeredAt())
+    return this.silence
   }
 
-  get #isIdle (): boolean {
-    return this.#waits.length === 0 && this.#pingedAt === undefined
+  private get isIdle (): boolean {
+    return this.waits.length === 0 && this.pingedAt === undefined
   }
 
-  #schedule (now: number, interval: number): void {
-    this.#clock.clearTimeout(this.#next?.timer)
-    const timer = this.#clock.setTimeout(() => { this.#check(interval) }, interval)
-    this.#next = { timer, at: now + interval, interval }
+  private schedule (now: number, interval: number): void {
+    this.clock.clearTimeout(this.next?.timer)
+    const timer = this.clock.setTimeout(() => { this.check(interval) }, interval)
+    this.next = { timer, at: now + interval, interval }
   }
 
-  #check (interval: number): void {
-    if (this.#isIdle) {
-      this.#next = undefined
+  private check (interval: number): void {
+    if (this.isIdle) {
+      this.next = undefined
       return
     }
-    const now = this.#clock.now()
-    const witnesses = now - this.#peer.answeredAt() < interval ? [] : this.#peer.witnesses()
-    const silent = witnesses.filter(witness => now - (witness.#pingedAt ?? now) >= 2 * interval)
+    const now = this.clock.now()
+    const witnesses = now - this.peer.answeredAt() < interval ? [] : this.peer.witnesses()
+    const silent = witnesses.filter(witness => now - (witness.pingedAt ?? now) >= 2 * interval)
     // If most members are slow, their machines are saturated, and hedging would pass the load on to the source. In this
     // majority, the silent peer and this process cancel each other out.
-    if (silent.length > witnesses.length / 2) this.#countsFrom = now
-    this.#silentFor += interval
+    if (silent.length > witnesses.length / 2) this.countsFrom = now
+    this.silence += interval
     const quietChecks = Math.floor(this.silentFor(now) / interval)
-    this.#schedule(now, interval)
+    this.schedule(now, interval)
     if (quietChecks === 0) return
-    this.#ping(now)
-    if (quietChecks === 2) for (const witness of witnesses) witness.#ping(now)
-    for (const wait of this.#waits.splice(0)) {
+    this.ping(now)
+    if (quietChecks === 2) for (const witness of witnesses) witness.ping(now)
+    for (const wait of this.waits.splice(0)) {
       // a load that has been running for a while is not repeated because of a shorter pause, as for garbage collection
-      const loadedFor = Math.min(this.#peer.answeredAt() - wait.since, DEFAULT_HEDGE)
-      if (this.#silentFor >= Math.max(wait.delay, loadedFor)) rightAfter(wait.onStall)
-      else this.#waits.push(wait)
+      const loadedFor = Math.min(this.peer.answeredAt() - wait.since, DEFAULT_HEDGE)
+      if (this.silence >= Math.max(wait.delay, loadedFor)) rightAfter(wait.onStall)
+      else this.waits.push(wait)
     }
   }
 
-  #ping (now: number): void {
-    if (this.#pingedAt !== undefined) return
-    this.#pingedAt = now
-    whenSettled(this.#peer.ping(), () => { this.#pingedAt = undefined })
+  private ping (now: number): void {
+    if (this.pingedAt !== undefined) return
+    this.pingedAt = now
+    whenSettled(this.peer.ping(), () => { this.pingedAt = undefined })
   }
 }

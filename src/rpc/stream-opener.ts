@@ -48,11 +48,11 @@ const NO_RELAY: Readonly<Record<IndirectReport, string>> = {
 }
 
 export class StreamOpener {
-  readonly #init: StreamOpenerInit
-  readonly #searches = new Concurrency(MAX_SEARCHES)
+  private readonly init: StreamOpenerInit
+  private readonly searches = new Concurrency(MAX_SEARCHES)
 
   constructor (init: StreamOpenerInit) {
-    this.#init = init
+    this.init = init
   }
 
   /**
@@ -63,7 +63,7 @@ export class StreamOpener {
    * after all
    */
   async open (peer: PeerId, timeout: number, onDirect: () => void): Promise<Route> {
-    const { dialler, protocols, reach, clock } = this.#init
+    const { dialler, protocols, reach, clock } = this.init
     const id = peer.toString()
     const search = { isOver: false }
     const wantedUntil = clock.now() + 2 * timeout
@@ -83,7 +83,7 @@ export class StreamOpener {
         isSlow = true
       } while (dialler.isCrowded)
     }
-    const relayed = isSlow ? this.#searches.run(() => this.#viaRelay(id, search)) : this.#viaRelay(id, search)
+    const relayed = isSlow ? this.searches.run(() => this.viaRelay(id, search)) : this.viaRelay(id, search)
     try {
       const route = await Promise.any([direct, relayed])
       const { via } = route
@@ -106,8 +106,8 @@ export class StreamOpener {
   }
 
   /** Opens a stream through the first member that reaches the peer and relays streams. @throws one of NO_RELAY */
-  async #viaRelay (id: string, search: { readonly isOver: boolean }): Promise<Route> {
-    const { reach, relay, log } = this.#init
+  private async viaRelay (id: string, search: { readonly isOver: boolean }): Promise<Route> {
+    const { reach, relay, log } = this.init
     const relays = reach.relaysTo(id)
     let isHeard = false
     while (!search.isOver) {

@@ -44,10 +44,10 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
     signal?.throwIfAborted()
     const { dialler, protocol, beforeSending } = this.init
     await beforeSending(peer)
-    return untilAborted(signal, dialler.openStream(peer, protocol).then(stream => this.#swapOn(stream, peer)))
+    return untilAborted(signal, dialler.openStream(peer, protocol).then(stream => this.swapOn(stream, peer)))
   }
 
-  async #swapOn (stream: Stream, peer: PeerId): Promise<MemberRecord> {
+  private async swapOn (stream: Stream, peer: PeerId): Promise<MemberRecord> {
     const silence = AbortSignal.timeout(CONNECT_TIMEOUT)
     // a peer that does not answer this is frozen, or gone: the connection is of no use
     const stopListening = onAbortOf(silence, () => {
@@ -56,7 +56,7 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
     try {
       return await abortOnFailure(stream, silence, async () => {
         const answer = recordsOf(stream)
-        await this.#sendRecords(stream)
+        await this.sendRecords(stream)
         const records = await readRecords(answer, peer)
         this.init.onRecords(peer, records)
         return records[0] as MemberRecord
@@ -70,7 +70,7 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
     }
   }
 
-  async #sendRecords (stream: Stream): Promise<void> {
+  private async sendRecords (stream: Stream): Promise<void> {
     await sendMessages(stream, this.init.records().map(encodeRecord))
     await stream.close()
   }
@@ -83,7 +83,7 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
         const records = await readRecords(recordsOf(stream), peer)
         await beforeSending(peer)
         onRecords(peer, records)
-        await this.#sendRecords(stream)
+        await this.sendRecords(stream)
       })
     } catch (err) {
       network.peer(peer).logViolation(err)

@@ -34,74 +34,74 @@ const LONG_SILENCE = 4_000
 export class Watchdog {
   /** When the peer was last heard, or was sent a request while no other was open. Set by the asking end. */
   quietSince = 0
-  readonly #watched: Watched
-  readonly #clock: Clock
-  readonly #timeout: number
+  private readonly watched: Watched
+  private readonly clock: Clock
+  private readonly timeout: number
   /** Milliseconds between two checks of the timeout. */
-  readonly #interval: number
-  #timeoutTimer: Timer | undefined
-  #silenceTimer: Timer | undefined
-  #pingedAt = -Infinity
-  #silentSince = -Infinity
-  #isLong = false
+  private readonly interval: number
+  private timeoutTimer: Timer | undefined
+  private silenceTimer: Timer | undefined
+  private pingedAt = -Infinity
+  private silentSince = -Infinity
+  private isLong = false
 
   /** @param timeout - milliseconds that the peer may stay silent with a request open */
   constructor (watched: Watched, clock: Clock, timeout: number) {
-    this.#watched = watched
-    this.#clock = clock
-    this.#timeout = timeout
-    this.#interval = Math.min(timeout, LEASE) / 4
+    this.watched = watched
+    this.clock = clock
+    this.timeout = timeout
+    this.interval = Math.min(timeout, LEASE) / 4
   }
 
   /** The peer has not answered a ping, nor anything else since. */
   get isSilent (): boolean {
-    return this.#silentSince > this.quietSince
+    return this.silentSince > this.quietSince
   }
 
   /** Whether the peer has been silent for longer than a request waits, so that its caller should go elsewhere. */
   isOverdue (waits: SilenceLimit): boolean {
-    return this.isSilent && (waits === 'briefly' || (waits === 'long' && this.#isLong))
+    return this.isSilent && (waits === 'briefly' || (waits === 'long' && this.isLong))
   }
 
   /** To be called after each request. */
   start (now: number, checksSilence: boolean): void {
-    this.#timeoutTimer ??= this.#schedule(this.#checkTimeout, now, this.#interval)
-    if (checksSilence) this.#silenceTimer ??= this.#schedule(this.#checkSilence, now, SILENCE_CHECK)
+    this.timeoutTimer ??= this.schedule(this.checkTimeout, now, this.interval)
+    if (checksSilence) this.silenceTimer ??= this.schedule(this.checkSilence, now, SILENCE_CHECK)
   }
 
   /** Stops looking for silence until the next request. */
   rest (): void {
-    this.#clock.clearTimeout(this.#silenceTimer)
-    this.#silenceTimer = undefined
+    this.clock.clearTimeout(this.silenceTimer)
+    this.silenceTimer = undefined
   }
 
   stop (): void {
-    this.#clock.clearTimeout(this.#timeoutTimer)
+    this.clock.clearTimeout(this.timeoutTimer)
     this.rest()
   }
 
   /** The check is told the time, and by how many milliseconds it is late. */
-  #schedule (check: (now: number, late: number) => void, from: number, ms: number): Timer {
-    return this.#clock.setTimeout(() => {
-      const now = this.#clock.now()
-      check.call(this, now, now - from - ms)
+  private schedule (check: (now: number, late: number) => void, from: number, ms: number): Timer {
+    return this.clock.setTimeout(() => {
+      const now = this.clock.now()
+      check(now, now - from - ms)
     }, ms)
   }
 
   /** This sees every new copy: a copy is stored in the tick of its answer, and the timer was already running then. */
-  #checkTimeout (now: number, late: number): void {
-    const watched = this.#watched
+  private readonly checkTimeout = (now: number, late: number): void => {
+    const watched = this.watched
     const { contact, pending } = watched
-    this.#timeoutTimer = undefined
+    this.timeoutTimer = undefined
     if (pending === 0 && !contact.isNeeded(now)) return
     // this process stalled: the peer's answers may be in the buffers, to be read after this timer
-    if (late > this.#interval) this.quietSince = now
+    if (late > this.interval) this.quietSince = now
     const quiet = now - this.quietSince
-    if (pending > 0 && quiet >= this.#timeout) {
+    if (pending > 0 && quiet >= this.timeout) {
       watched.close(new TimeoutError(`the peer was silent for ${Math.round(quiet)} ms with ${pending} requests open`))
       return
     }
-    this.#timeoutTimer = this.#schedule(this.#checkTimeout, now, this.#interval)
+    this.timeoutTimer = this.schedule(this.checkTimeout, now, this.interval)
     // with the lease lapsed and a ping open, its answer, or the timeout, decides between a slow peer and one
     // that is gone. With no ping open, this process stalled: sending a ping detects that contact is lost.
     if ((!contact.isLost(now) || !watched.isPinged) && contact.isPingDue(now)) watched.ping()
@@ -112,24 +112,24 @@ export class Watchdog {
    * that has waited for another silent peer does not wait for this one as well. The connection may also be at fault;
    * see path-probe.ts.
    */
-  #checkSilence (now: number, late: number): void {
-    const watched = this.#watched
-    this.#silenceTimer = undefined
+  private readonly checkSilence = (now: number, late: number): void => {
+    const watched = this.watched
+    this.silenceTimer = undefined
     if (watched.pending === 0) return
-    this.#silenceTimer = this.#schedule(this.#checkSilence, now, SILENCE_CHECK)
+    this.silenceTimer = this.schedule(this.checkSilence, now, SILENCE_CHECK)
     const quiet = now - this.quietSince
     if (quiet < SILENCE_CHECK) return
     if (this.isSilent) {
-      if (this.#isLong || quiet < LONG_SILENCE) return
-      this.#isLong = true
-    } else if (late >= SILENCE_CHECK || this.#pingedAt <= this.quietSince) {
+      if (this.isLong || quiet < LONG_SILENCE) return
+      this.isLong = true
+    } else if (late >= SILENCE_CHECK || this.pingedAt <= this.quietSince) {
       // if this process stalled, the answer to an earlier ping may be waiting to be read
-      this.#pingedAt = now
+      this.pingedAt = now
       watched.ping()
       return
     } else {
-      this.#silentSince = now
-      this.#isLong = false
+      this.silentSince = now
+      this.isLong = false
     }
     watched.onSilence()
   }

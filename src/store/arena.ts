@@ -47,12 +47,12 @@ export class Arena {
   /** Bytes of the shared blocks that are in use. */
   bytes = 0
   /** Bytes of the allocations in them. */
-  #allocated = 0
-  readonly #blocks: Array<Block | undefined> = []
-  readonly #unusedNumbers: number[] = []
-  readonly #spare: Buffer[] = []
+  private allocated = 0
+  private readonly blocks: Array<Block | undefined> = []
+  private readonly unusedNumbers: number[] = []
+  private readonly spare: Buffer[] = []
   /** Numbers of the blocks that have room, by size class. */
-  readonly #open = new Map<number, number[]>()
+  private readonly open = new Map<number, number[]>()
 
   constructor (maxBytes: number) {
     this.maxBytes = maxBytes
@@ -65,23 +65,23 @@ export class Arena {
    */
   allocate (length: number): number {
     const size = allocatedBytes(length)
-    const open = this.#open.get(size)
+    const open = this.open.get(size)
     let number = open?.at(-1)
     if (number === undefined) {
       if (size > MAX_PACKED_BYTES || this.bytes + BLOCK_BYTES > this.maxBytes) {
-        return this.#addBlock(Buffer.alloc(length), 0) * BLOCK_BYTES
+        return this.addBlock(Buffer.alloc(length), 0) * BLOCK_BYTES
       }
-      number = this.#addBlock(this.#spare.pop() ?? Buffer.alloc(BLOCK_BYTES), size)
+      number = this.addBlock(this.spare.pop() ?? Buffer.alloc(BLOCK_BYTES), size)
       this.bytes += BLOCK_BYTES
-      this.#open.set(size, [number])
+      this.open.set(size, [number])
     }
-    const block = this.#blocks[number] as Block
+    const block = this.blocks[number] as Block
     let offset = block.free.pop()
     if (offset === undefined) {
       offset = block.unused
       block.unused += size
     }
-    this.#allocated += size
+    this.allocated += size
     // a new block has room for four allocations at least, so only a block that was in `open` can fill up
     block.used++
     if (isFull(block)) open?.pop()
@@ -90,31 +90,31 @@ export class Arena {
 
   free (address: number): void {
     const number = address / BLOCK_BYTES >>> 0
-    const block = this.#blocks[number] as Block
-    const open = this.#open.get(block.size)
+    const block = this.blocks[number] as Block
+    const open = this.open.get(block.size)
     if (open !== undefined) {
-      this.#allocated -= block.size
+      this.allocated -= block.size
       if (isFull(block)) open.push(number)
       block.free.push(address & OFFSET_MASK)
       if (--block.used > 0) return
       open.splice(open.indexOf(number), 1)
       this.bytes -= BLOCK_BYTES
-      if (this.#spare.length < MAX_SPARE_BLOCKS) this.#spare.push(block.bytes)
+      if (this.spare.length < MAX_SPARE_BLOCKS) this.spare.push(block.bytes)
     }
-    this.#blocks[number] = undefined
-    this.#unusedNumbers.push(number)
+    this.blocks[number] = undefined
+    this.unusedNumbers.push(number)
   }
 
   /** When the sizes of values drift, a few survivors keep each block of the earlier size classes alive. */
   get isFragmented (): boolean {
-    return this.bytes > MAX_OVERHEAD * this.#allocated + this.#open.size * BLOCK_BYTES
+    return this.bytes > MAX_OVERHEAD * this.allocated + this.open.size * BLOCK_BYTES
   }
 
   /** Moves an allocation from a partly used block to the one that is being filled. @returns its address afterwards */
   relocate (address: number): number {
     const block = this.blockAt(address)
-    const filling = this.#open.get(block.size)?.at(-1)
-    if (filling === undefined || this.#blocks[filling] === block || isFull(block)) return address
+    const filling = this.open.get(block.size)?.at(-1)
+    if (filling === undefined || this.blocks[filling] === block || isFull(block)) return address
     const moved = this.allocate(block.size)
     const from = address & OFFSET_MASK
     block.bytes.copy(this.blockAt(moved).bytes, moved & OFFSET_MASK, from, from + block.size)
@@ -124,12 +124,12 @@ export class Arena {
 
   /** The block that holds an address. Once the address is freed, others overwrite its bytes. */
   blockAt (address: number): Block {
-    return this.#blocks[address / BLOCK_BYTES >>> 0] as Block
+    return this.blocks[address / BLOCK_BYTES >>> 0] as Block
   }
 
-  #addBlock (bytes: Buffer, size: number): number {
-    const number = this.#unusedNumbers.pop() ?? this.#blocks.length
-    this.#blocks[number] = { bytes, buffer: bytes.buffer, size, free: [], unused: 0, used: 0 }
+  private addBlock (bytes: Buffer, size: number): number {
+    const number = this.unusedNumbers.pop() ?? this.blocks.length
+    this.blocks[number] = { bytes, buffer: bytes.buffer, size, free: [], unused: 0, used: 0 }
     return number
   }
 }

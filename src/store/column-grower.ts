@@ -24,39 +24,39 @@ const GROWN_WITHIN = 1 / 112
 export class ColumnGrower {
   /** The slot at which the next column grows. All columns cover the slots below it. */
   dueAt = 0
-  readonly #table: Record<string, NumberColumn>
-  readonly #names: readonly string[]
+  private readonly table: Record<string, NumberColumn>
+  private readonly names: readonly string[]
   /** Slots that all columns have. */
-  #size = FIRST_SLOTS
+  private size = FIRST_SLOTS
   /** The columns that are longer already. */
-  #grown = 0
+  private grown = 0
 
-  /** @param table - each of its public properties that is a typed array is a column of {@link FIRST_SLOTS} */
+  /** @param table - each of its properties that is a typed array is a column of {@link FIRST_SLOTS} */
   constructor (table: object) {
-    this.#table = table as Record<string, NumberColumn>
-    this.#names = Object.keys(table).filter(name => ArrayBuffer.isView(this.#table[name]))
-    this.#schedule()
+    this.table = table as Record<string, NumberColumn>
+    this.names = Object.keys(table).filter(name => ArrayBuffer.isView(this.table[name]))
+    this.schedule()
   }
 
   /** Grows the columns until all of them cover `slot`. */
   reach (slot: number): void {
     while (slot >= this.dueAt) {
-      const name = this.#names[this.#grown++] as string
-      const column = this.#table[name] as NumberColumn
-      const size = Math.max(this.#size + MIN_ADDED, Math.ceil(this.#size * GROWTH))
+      const name = this.names[this.grown++] as string
+      const column = this.table[name] as NumberColumn
+      const size = Math.max(this.size + MIN_ADDED, Math.ceil(this.size * GROWTH))
       const longer = new (column.constructor as new (size: number) => NumberColumn)(size)
       longer.set(column)
-      this.#table[name] = longer
+      this.table[name] = longer
       release(new Uint8Array(column.buffer))
-      if (this.#grown === this.#names.length) {
-        this.#size = size
-        this.#grown = 0
+      if (this.grown === this.names.length) {
+        this.size = size
+        this.grown = 0
       }
-      this.#schedule()
+      this.schedule()
     }
   }
 
-  #schedule (): void {
-    this.dueAt = Math.floor(this.#size * (1 - GROWN_WITHIN * (this.#names.length - this.#grown)))
+  private schedule (): void {
+    this.dueAt = Math.floor(this.size * (1 - GROWN_WITHIN * (this.names.length - this.grown)))
   }
 }

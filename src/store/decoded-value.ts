@@ -34,20 +34,20 @@ export class DecodedValue<V> {
   key = ''
   slot = 0
   index = 0
-  readonly #value: V
+  private readonly value: V
   /** How a caller's copy is made; 'none' = all get the value itself. */
-  #copy: 'none' | 'object' | 'list' | 'list with names or holes' = 'none'
+  private copy: 'none' | 'object' | 'list' | 'list with names or holes' = 'none'
   /** The names of the Dates of a row. */
-  #dates = NO_NAMES
+  private dates = NO_NAMES
 
   /** @param encoded - what the value was decoded from */
   constructor (value: V, clone: Exclude<Clone, true>, encoded: Uint8Array, keyBytes = 0) {
-    let size = clone === false ? undefined : this.#measureRow(value)
+    let size = clone === false ? undefined : this.measureRow(value)
     if (size === undefined) {
       size = freeze(value) ?? freeze(value = shareDates(value) as V) ?? Infinity
-      if (clone !== false) this.#chooseCopy(value, clone === 'top')
+      if (clone !== false) this.chooseCopy(value, clone === 'top')
     }
-    this.#value = value
+    this.value = value
     // the bytes() codec returns a long value without copying it, and those bytes are counted already
     if (value === encoded && encoded.length > MAX_PACKED_BYTES) size = 0
     this.cost = HEAP_FACTOR * (KEPT_BYTES + keyBytes + size)
@@ -55,20 +55,20 @@ export class DecodedValue<V> {
 
   /** Whether a caller has transferred the value's buffer to a byte stream or another thread, which empties it. */
   get isDetached (): boolean {
-    return this.#value instanceof Uint8Array && this.#value.length === 0
+    return this.value instanceof Uint8Array && this.value.length === 0
   }
 
   /** The value for one caller. Dates at the top level of its copy are its own as well. */
   read (): V {
-    const value = this.#value
-    switch (this.#copy) {
+    const value = this.value
+    switch (this.copy) {
       case 'none': return value
       // on a frozen array, slice() takes ten times as long
       case 'list': return [...value as unknown[]] as V
       case 'list with names or holes': return Object.assign([], value, { length: (value as unknown[]).length })
       case 'object': {
         const copy = { ...value } as Record<string, Date>
-        const dates = this.#dates
+        const dates = this.dates
         for (let i = 0; i < dates.length; i++) {
           copy[dates[i] as string] = new Date((copy[dates[i] as string] as Date).getTime())
         }
@@ -83,7 +83,7 @@ export class DecodedValue<V> {
    *
    * @returns its size as {@link freeze} measures it; undefined = the value is not a row
    */
-  #measureRow (value: V): number | undefined {
+  private measureRow (value: V): number | undefined {
     if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) {
       return undefined
     }
@@ -97,13 +97,13 @@ export class DecodedValue<V> {
       if (isDate) dates = [...dates, name]
       size += SLOT_BYTES + name.length + (isDate ? DATE_BYTES : freeze(part) as number)
     }
-    this.#copy = 'object'
-    this.#dates = dates
+    this.copy = 'object'
+    this.dates = dates
     return size
   }
 
   /** @param isAnySize - false = a top level that is slow to copy is shared too */
-  #chooseCopy (value: V, isAnySize: boolean): void {
+  private chooseCopy (value: V, isAnySize: boolean): void {
     if (typeof value !== 'object' || value === null) return
     const prototype: unknown = Object.getPrototypeOf(value)
     // an instance of a class cannot be copied part by part
@@ -111,6 +111,6 @@ export class DecodedValue<V> {
     const names = Object.keys(value)
     const isList = Array.isArray(value)
     if (!isAnySize && names.length > (isList ? LIGHT_LIST : LIGHT_OBJECT)) return
-    this.#copy = !isList ? 'object' : isPlainList(value, names) ? 'list' : 'list with names or holes'
+    this.copy = !isList ? 'object' : isPlainList(value, names) ? 'list' : 'list with names or holes'
   }
 }

@@ -147,19 +147,19 @@ export class EntryTable<V> {
    */
   readonly keptSlots = new Map<string, number>()
   readonly slotsByTag = new Map<string, Set<number>>()
-  readonly #node: NodeMemory
-  readonly #grower = new ColumnGrower(this)
-  /** By bucket: the first slot of its chain. The length is a power of two. */
+  private readonly node: NodeMemory
+  private readonly grower = new ColumnGrower(this)
+  /** By bucket: the first slot of its chain. The length is a power of two. The `#` hides it from ColumnGrower. */
   #first = new Int32Array(FIRST_SLOTS)
   /**
    * Buckets in use, at least one per entry. They are split one at a time (Litwin: Linear Hashing, 1980), so no call
    * rehashes a million keys.
    */
-  #buckets = FIRST_SLOTS
-  #free = NONE
+  private buckets = FIRST_SLOTS
+  private free = NONE
 
   constructor (node: NodeMemory) {
-    this.#node = node
+    this.node = node
     this.clear()
   }
 
@@ -170,19 +170,19 @@ export class EntryTable<V> {
    * @param key - undefined = any key with that hash
    */
   find (hash: number, isReplica: boolean, key?: string): number {
-    let slot = isReplica && this.itemsIn[REPLICA] === 0 ? NONE : this.#first[this.#bucket(hash)] as number
+    let slot = isReplica && this.itemsIn[REPLICA] === 0 ? NONE : this.#first[this.bucket(hash)] as number
     for (; slot !== NONE; slot = this.next[slot] as number) {
       if (this.hash[slot] !== hash || (this.list[slot] === REPLICA) !== isReplica) continue
-      if (key === undefined || this.#hasKey(slot, key)) break
+      if (key === undefined || this.hasKey(slot, key)) break
     }
     return slot
   }
 
-  #hasKey (slot: number, key: string): boolean {
+  private hasKey (slot: number, key: string): boolean {
     const form = this.keyForm[slot] as number
     if (form !== 2 * key.length) return (form & 1) === 1 && this.keyOf(slot) === key
     const address = this.address[slot] as number
-    const { bytes } = this.#node.arena.blockAt(address)
+    const { bytes } = this.node.arena.blockAt(address)
     const at = address & OFFSET_MASK
     for (let i = 0; i < key.length; i++) if (bytes[at + i] !== key.charCodeAt(i)) return false
     return true
@@ -190,7 +190,7 @@ export class EntryTable<V> {
 
   /** The last slot of the chain that a hash belongs to, if that chain is full. Delete it before adding the hash. */
   crowded (hash: number): number {
-    let slot = this.#first[this.#bucket(hash)] as number
+    let slot = this.#first[this.bucket(hash)] as number
     for (let length = 1; slot !== NONE && length < MAX_CHAIN; length++) slot = this.next[slot] as number
     return slot
   }
@@ -216,7 +216,7 @@ export class EntryTable<V> {
 
   keyOf (slot: number): string {
     const address = this.address[slot] as number
-    return readKey(this.#node.arena.blockAt(address).bytes, address & OFFSET_MASK, this.keyForm[slot] as number)
+    return readKey(this.node.arena.blockAt(address).bytes, address & OFFSET_MASK, this.keyForm[slot] as number)
   }
 
   /** The encoded value. Unless it is longer than {@link MAX_PACKED_BYTES}, the next write may overwrite it. */
@@ -225,7 +225,7 @@ export class EntryTable<V> {
     if (length > MAX_PACKED_BYTES) return this.longValue[slot] as Uint8Array
     const address = this.address[slot] as number
     const at = (address & OFFSET_MASK) + ((this.keyForm[slot] as number) >>> 1)
-    return new Uint8Array(this.#node.arena.blockAt(address).buffer, at, length)
+    return new Uint8Array(this.node.arena.blockAt(address).buffer, at, length)
   }
 
   /**
@@ -243,7 +243,7 @@ export class EntryTable<V> {
     const keyBytes = (this.keyForm[slot] as number) >>> 1
     const long = this.longValue[slot]
     const end = from + keyBytes + (long === undefined ? this.length[slot] as number : 0)
-    this.#node.arena.blockAt(address).bytes.copy(target, at, from, end)
+    this.node.arena.blockAt(address).bytes.copy(target, at, from, end)
     if (long !== undefined) target.set(long, at + keyBytes)
   }
 
@@ -263,23 +263,23 @@ export class EntryTable<V> {
     cost: number
   ): number {
     // first, because it throws if the process is out of memory
-    const address = this.#node.arena.allocate((keyForm >>> 1) + (length > MAX_PACKED_BYTES ? 0 : length))
-    let slot = this.#free
+    const address = this.node.arena.allocate((keyForm >>> 1) + (length > MAX_PACKED_BYTES ? 0 : length))
+    let slot = this.free
     // the next of NONE is NONE
-    this.#free = this.next[slot] as number
-    if (slot === NONE && (slot = this.end++) >= this.#grower.dueAt) this.#grower.reach(slot)
-    if (this.size === this.#buckets) this.#split()
+    this.free = this.next[slot] as number
+    if (slot === NONE && (slot = this.end++) >= this.grower.dueAt) this.grower.reach(slot)
+    if (this.size === this.buckets) this.split()
     this.address[slot] = address
     this.hash[slot] = hash
     this.keyForm[slot] = keyForm
     this.length[slot] = length
     this.cost[slot] = cost
     this.serial[slot] = (this.serial[slot] as number) + 1 & SERIAL_MASK
-    this.usedAt[slot] = ++this.#node.time
+    this.usedAt[slot] = ++this.node.time
     this.epoch[slot] = this.ringEpoch
     this.popularUntil[slot] = this.uses[slot] = this.chances[slot] = this.reads[slot] = 0
     this.isSent[slot] = this.isDated[slot] = 0
-    this.#chain(slot)
+    this.chain(slot)
     this.move(slot, list, lease)
     if (tags.length > 0) {
       setIn(this.tags, slot, tags)
@@ -291,7 +291,7 @@ export class EntryTable<V> {
   /** Writes the key and the value of a new entry. A long value that fills its buffer is not copied. */
   write (slot: number, key: string, value: Uint8Array): void {
     const address = this.address[slot] as number
-    const { bytes } = this.#node.arena.blockAt(address)
+    const { bytes } = this.node.arena.blockAt(address)
     const form = this.keyForm[slot] as number
     const at = address & OFFSET_MASK
     if ((form & 1) === 1) bytes.write(key, at, 'utf16le')
@@ -311,7 +311,7 @@ export class EntryTable<V> {
   copyFrom (slot: number, source: Buffer, at: number): void {
     const address = this.address[slot] as number
     const end = at + ((this.keyForm[slot] as number) >>> 1) + (this.length[slot] as number)
-    source.copy(this.#node.arena.blockAt(address).bytes, address & OFFSET_MASK, at, end)
+    source.copy(this.node.arena.blockAt(address).bytes, address & OFFSET_MASK, at, end)
   }
 
   delete (slot: number): void {
@@ -327,17 +327,17 @@ export class EntryTable<V> {
     if (this.longValue[slot] !== undefined) this.longValue[slot] = undefined
     this.dropDecoded(slot)
     this.move(slot, NONE, undefined)
-    this.#node.arena.free(this.address[slot] as number)
+    this.node.arena.free(this.address[slot] as number)
     const { next } = this
-    const bucket = this.#bucket(this.hash[slot] as number)
+    const bucket = this.bucket(this.hash[slot] as number)
     let before = this.#first[bucket] as number
     if (before === slot) this.#first[bucket] = next[slot] as number
     else {
       while (next[before] !== slot) before = next[before] as number
       next[before] = next[slot] as number
     }
-    next[slot] = this.#free
-    this.#free = slot
+    next[slot] = this.free
+    this.free = slot
   }
 
   /**
@@ -347,11 +347,11 @@ export class EntryTable<V> {
   clear (isArenaKept = true): void {
     const end = isArenaKept ? this.end : FIRST_SLOT
     for (let slot = FIRST_SLOT; slot < end; slot++) {
-      if (this.list[slot] !== NONE) this.#node.arena.free(this.address[slot] as number)
+      if (this.list[slot] !== NONE) this.node.arena.free(this.address[slot] as number)
     }
-    this.#node.bytes -= this.bytes
-    this.#node.size -= this.size
-    this.size = this.bytes = this.moving = this.#free = 0
+    this.node.bytes -= this.bytes
+    this.node.size -= this.size
+    this.size = this.bytes = this.moving = this.free = 0
     this.end = FIRST_SLOT
     for (const numbers of [this.list, this.#first, this.itemsIn, this.bytesIn]) numbers.fill(0)
     for (const column of [this.lease, this.tags, this.longValue, this.decoded, this.kept]) column.length = 0
@@ -363,7 +363,7 @@ export class EntryTable<V> {
   /** Moves the entries out of partly used blocks of the arena, one slot for each step. */
   * compact (): Generator<void> {
     for (let slot = FIRST_SLOT; slot < this.end; slot++) {
-      if (this.list[slot] !== NONE) this.address[slot] = this.#node.arena.relocate(this.address[slot] as number)
+      if (this.list[slot] !== NONE) this.address[slot] = this.node.arena.relocate(this.address[slot] as number)
       yield
     }
   }
@@ -383,9 +383,9 @@ export class EntryTable<V> {
     const bytes = (this.cost[slot] as number) + (this.decoded[slot]?.cost ?? 0)
     this.list[slot] = list
     if (before === NONE) this.older[slot] = this.newer[slot] = slot
-    else this.#count(before, -1, -bytes)
+    else this.count(before, -1, -bytes)
     this.touch(slot)
-    if (list !== NONE) this.#count(list, 1, bytes)
+    if (list !== NONE) this.count(list, 1, bytes)
   }
 
   /** Makes an entry the most recently used of its list, or else the one just before `next` in that list. */
@@ -405,13 +405,13 @@ export class EntryTable<V> {
     return slot === list ? NONE : slot
   }
 
-  #count (list: number, items: number, bytes: number): void {
+  private count (list: number, items: number, bytes: number): void {
     (this.itemsIn[list] as number) += items
     ;(this.bytesIn[list] as number) += bytes
     this.size += items
     this.bytes += bytes
-    this.#node.size += items
-    this.#node.bytes += bytes
+    this.node.size += items
+    this.node.bytes += bytes
   }
 
   // ---- decoded values ----
@@ -422,7 +422,7 @@ export class EntryTable<V> {
     decoded.index = this.kept.push(decoded) - 1
     setIn(this.decoded, slot, decoded)
     this.keptSlots.set(key, slot)
-    this.#count(this.list[slot] as number, 0, decoded.cost)
+    this.count(this.list[slot] as number, 0, decoded.cost)
   }
 
   dropDecoded (slot: number): void {
@@ -432,29 +432,29 @@ export class EntryTable<V> {
     if (last !== decoded) this.kept[last.index = decoded.index] = last
     this.decoded[slot] = undefined
     this.keptSlots.delete(decoded.key)
-    this.#count(this.list[slot] as number, 0, -decoded.cost)
+    this.count(this.list[slot] as number, 0, -decoded.cost)
   }
 
   // ---- the index ----
 
   /** A hash whose bucket is not in use yet maps to the bucket that it will be split from. */
-  #bucket (hash: number): number {
+  private bucket (hash: number): number {
     const { length } = this.#first
     // all keys of an owner lie in a few ranges of the ring, so every bit of the hash has to count
     let mixed = Math.imul(hash ^ SEED, 0x85ebca6b)
     mixed = Math.imul(mixed ^ mixed >>> 15, 0xc2b2ae35)
     const bucket = (mixed ^ mixed >>> 16) & (length - 1)
-    return bucket < this.#buckets ? bucket : bucket - (length >>> 1)
+    return bucket < this.buckets ? bucket : bucket - (length >>> 1)
   }
 
-  #chain (slot: number): void {
-    const bucket = this.#bucket(this.hash[slot] as number)
+  private chain (slot: number): void {
+    const bucket = this.bucket(this.hash[slot] as number)
     this.next[slot] = this.#first[bucket] as number
     this.#first[bucket] = slot
   }
 
-  #split (): void {
-    const added = this.#buckets++
+  private split (): void {
+    const added = this.buckets++
     if (added === this.#first.length) {
       const first = this.#first
       this.#first = new Int32Array(2 * added)
@@ -465,7 +465,7 @@ export class EntryTable<V> {
     this.#first[from] = NONE
     while (slot !== NONE) {
       const next = this.next[slot] as number
-      this.#chain(slot)
+      this.chain(slot)
       slot = next
     }
   }

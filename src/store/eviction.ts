@@ -66,35 +66,35 @@ export class Eviction<V> {
   /** Values that were fresh until before this time are too old to serve. */
   expiredBefore = -Infinity
   readonly table: EntryTable<V>
-  readonly #node: NodeMemory
-  readonly #onDropped: ((key: string, freshUntil: number) => void) | undefined
-  readonly #alone = [this]
-  readonly #ghosts = new GhostTable()
+  private readonly node: NodeMemory
+  private readonly onDropped: ((key: string, freshUntil: number) => void) | undefined
+  private readonly alone = [this]
+  private readonly ghosts = new GhostTable()
   /** The slot, and the index of the decoded value, that were checked last. */
-  #checkedSlot = FIRST_SLOT
-  #checkedDecoded = 0
+  private checkedSlot = FIRST_SLOT
+  private checkedDecoded = 0
   /** The entry whose decoded value needs the room. It is not evicted for that. */
-  #pinned = NONE
+  private pinned = NONE
   /** Owned values that were used after this {@link NodeMemory.time} are not evicted. */
-  #keepsUsedAfter = Infinity
+  private keepsUsedAfter = Infinity
   /** The {@link NodeMemory.time} of the last change of the ring, and the id of the entry that arrived last since. */
-  #ringChangedAt = 0
-  #lastArrival = 0
+  private ringChangedAt = 0
+  private lastArrival = 0
   /** The average duration of a load in milliseconds, and the number of loads in it. */
-  #usual = 0
-  #loads = 0
+  private usual = 0
+  private loads = 0
 
   /** @param onDropped - called for each owned or moving value that is evicted */
   constructor (table: EntryTable<V>, node: NodeMemory, onDropped?: (key: string, freshUntil: number) => void) {
     this.table = table
-    this.#node = node
-    this.#onDropped = onDropped
+    this.node = node
+    this.onDropped = onDropped
     this.onRingChange()
   }
 
   /** The most bytes that this group can hold. */
   get capacity (): number {
-    return Math.min(this.settings.maxBytes, this.#node.maxBytes)
+    return Math.min(this.settings.maxBytes, this.node.maxBytes)
   }
 
   /** Bytes of the owned values, and of the moving ones that are not delivered. */
@@ -129,48 +129,48 @@ export class Eviction<V> {
    * @param took - milliseconds that its load took; undefined = it was not loaded here
    */
   admit (slot: number, took?: number): void {
-    let uses = this.#ghosts.take(this.table.hash[slot] as number)
+    let uses = this.ghosts.take(this.table.hash[slot] as number)
     if (took !== undefined) {
-      if (took > MIN_SLOW && took > SLOW * this.#usual) uses = Math.max(uses, SLOW_USES)
-      this.#loads = Math.min(this.#loads + 1, LOADS_COMPARED)
-      this.#usual += (took - this.#usual) / this.#loads
+      if (took > MIN_SLOW && took > SLOW * this.usual) uses = Math.max(uses, SLOW_USES)
+      this.loads = Math.min(this.loads + 1, LOADS_COMPARED)
+      this.usual += (took - this.usual) / this.loads
     }
     if (uses === 0) return
-    this.#setUses(slot, uses)
+    this.setUses(slot, uses)
     this.table.move(slot, PROVEN, this.table.lease[slot])
   }
 
   onRingChange (): void {
-    this.#ringChangedAt = this.#node.time
-    this.#lastArrival = 0
+    this.ringChangedAt = this.node.time
+    this.lastArrival = 0
   }
 
   /** As {@link admit}, for a value that was handed over. It is colder than the one before, so it is evicted first. */
   admitArrival (slot: number): void {
     const { table } = this
-    const previous = table.slotOf(this.#lastArrival)
+    const previous = table.slotOf(this.lastArrival)
     if (table.list[previous] === NEW) table.touch(slot, previous)
-    this.#lastArrival = table.idOf(slot)
+    this.lastArrival = table.idOf(slot)
   }
 
   use (slot: number): void {
     const { table } = this
-    const { time } = this.#node
+    const { time } = this.node
     const elapsed = time - (table.usedAt[slot] as number)
     table.touch(slot)
     table.usedAt[slot] = time
     if (elapsed === 0 || (table.list[slot] as number) > PROVEN || elapsed <= SAME_USE * this.mainItems) return
     const uses = table.uses[slot] as number
-    this.#ghosts.used(uses)
-    this.#setUses(slot, Math.min(MAX_USES, uses + 1))
+    this.ghosts.used(uses)
+    this.setUses(slot, Math.min(MAX_USES, uses + 1))
   }
 
   /** Whether a {@link NodeMemory.time} is recent, measured by the entries of all groups. */
   isRecent (time: number): boolean {
-    return this.#node.time - time <= RECENT * this.#node.size
+    return this.node.time - time <= RECENT * this.node.size
   }
 
-  #setUses (slot: number, uses: number): void {
+  private setUses (slot: number, uses: number): void {
     this.table.uses[slot] = uses
     this.table.chances[slot] = uses - 1
   }
@@ -180,7 +180,7 @@ export class Eviction<V> {
     if (slot === NONE) return
     const { table } = this
     if ((table.list[slot] as number) <= PROVEN) {
-      this.#ghosts.add(table.hash[slot] as number, table.uses[slot] as number, isForRoom, this.mainItems)
+      this.ghosts.add(table.hash[slot] as number, table.uses[slot] as number, isForRoom, this.mainItems)
     }
     table.delete(slot)
   }
@@ -190,7 +190,7 @@ export class Eviction<V> {
     const { table } = this
     const list = table.list[slot] as number
     if (list !== DELIVERED && list !== REPLICA) this.count++
-    if (list <= PROVEN) this.#onDropped?.(table.keyOf(slot), table.freshUntil[slot] as number)
+    if (list <= PROVEN) this.onDropped?.(table.keyOf(slot), table.freshUntil[slot] as number)
     this.delete(slot, isForRoom)
   }
 
@@ -198,7 +198,7 @@ export class Eviction<V> {
 
   /** Whether `bytes` more fit into the part `fraction` of the limits of both the group and the process. */
   hasRoom (bytes: number, fraction = 1): boolean {
-    const node = this.#node
+    const node = this.node
     return this.table.bytes + bytes <= fraction * this.settings.maxBytes &&
       node.bytes + bytes <= fraction * node.maxBytes
   }
@@ -209,14 +209,14 @@ export class Eviction<V> {
    * @returns whether `bytes` more fit now
    */
   makeRoom (bytes: number, victims: Victims = 'any', pinned = NONE): boolean {
-    this.#pinned = pinned
+    this.pinned = pinned
     let hasRoom
     while (!(hasRoom = this.hasRoom(bytes))) {
       const groups =
-        this.table.bytes + bytes > this.settings.maxBytes ? this.#alone : this.#node.groups as Set<Eviction<V>>
-      if (!this.#dropOne(groups, victims)) break
+        this.table.bytes + bytes > this.settings.maxBytes ? this.alone : this.node.groups as Set<Eviction<V>>
+      if (!this.dropOne(groups, victims)) break
     }
-    this.#pinned = NONE
+    this.pinned = NONE
     return hasRoom
   }
 
@@ -225,58 +225,58 @@ export class Eviction<V> {
    * those that have arrived since the ring changed. Together they may replace up to half of the entries.
    */
   makeRoomForArrival (bytes: number): boolean {
-    const { time, size } = this.#node
-    this.#keepsUsedAfter = time - this.#ringChangedAt < size / 2 ? this.#ringChangedAt : -Infinity
+    const { time, size } = this.node
+    this.keepsUsedAfter = time - this.ringChangedAt < size / 2 ? this.ringChangedAt : -Infinity
     const hasRoom = this.makeRoom(bytes)
-    this.#keepsUsedAfter = Infinity
+    this.keepsUsedAfter = Infinity
     return hasRoom
   }
 
   /** @returns false = these groups have nothing that may be dropped */
-  #dropOne (groups: Iterable<Eviction<unknown>>, victims: Victims): boolean {
+  private dropOne (groups: Iterable<Eviction<unknown>>, victims: Victims): boolean {
     // summed over all groups: otherwise a group that is asked only for new keys would keep a share of its room for them
     let hotExcess = 0
     let newExcess = 0
     for (const group of groups) {
-      if (group.#dropUnreadDecoded()) return true
+      if (group.dropUnreadDecoded()) return true
       const { mainBytes } = group
       hotExcess += group.hotBytes - HOT_SHARE * mainBytes
-      newExcess += (group.table.bytesIn[NEW] as number) - group.#ghosts.newShare * mainBytes
+      newExcess += (group.table.bytesIn[NEW] as number) - group.ghosts.newShare * mainBytes
     }
-    if (this.#dropOldest(groups, SPARE[0])) return true
-    if (victims !== 'unneeded' && this.#dropOldest(groups, SPARE[1])) return true
+    if (this.dropOldest(groups, SPARE[0])) return true
+    if (victims !== 'unneeded' && this.dropOldest(groups, SPARE[1])) return true
     return victims === 'any' && (
-      (hotExcess > 0 && this.#dropOldest(groups, HOT)) ||
-      (newExcess > 0 && this.#dropOldest(groups, ONLY_NEW)) ||
-      this.#dropOldest(groups, OTHERS) ||
-      this.#dropOldest(groups, ONLY_NEW)
+      (hotExcess > 0 && this.dropOldest(groups, HOT)) ||
+      (newExcess > 0 && this.dropOldest(groups, ONLY_NEW)) ||
+      this.dropOldest(groups, OTHERS) ||
+      this.dropOldest(groups, ONLY_NEW)
     )
   }
 
   /** Evicts the least recently used entry of some lists of some groups. @returns false = they are empty */
-  #dropOldest (groups: Iterable<Eviction<unknown>>, lists: readonly number[]): boolean {
+  private dropOldest (groups: Iterable<Eviction<unknown>>, lists: readonly number[]): boolean {
     let victim: Eviction<unknown> | undefined
     let slot = NONE
     let usedAt = Infinity
     for (const group of groups) {
       for (const list of lists) {
-        const next = group.table.itemsIn[list] === 0 ? NONE : group.#next(list)
-        if (next === NONE || next === group.#pinned || (group.table.usedAt[next] as number) >= usedAt) continue
-        if (list <= PROVEN && (group.table.usedAt[next] as number) > this.#keepsUsedAfter) continue
+        const next = group.table.itemsIn[list] === 0 ? NONE : group.next(list)
+        if (next === NONE || next === group.pinned || (group.table.usedAt[next] as number) >= usedAt) continue
+        if (list <= PROVEN && (group.table.usedAt[next] as number) > this.keepsUsedAfter) continue
         victim = group
         slot = next
         usedAt = group.table.usedAt[next] as number
       }
     }
     if (victim === undefined) return false
-    const decoded = this.#pinned !== NONE && this.isRecent(usedAt) ? victim.#nextDecoded() : NONE
+    const decoded = this.pinned !== NONE && this.isRecent(usedAt) ? victim.nextDecoded() : NONE
     if (decoded !== NONE) victim.table.dropDecoded(decoded)
-    else if ((victim.table.list[slot] as number) > PROVEN || !victim.#evictExpired()) victim.evict(slot)
+    else if ((victim.table.list[slot] as number) > PROVEN || !victim.evictExpired()) victim.evict(slot)
     return true
   }
 
   /** The next entry of a list to evict. Entries that their uses save become the newest proven ones on the way. */
-  #next (list: number): number {
+  private next (list: number): number {
     const { table } = this
     for (let spared = 0; ; spared++) {
       const slot = table.oldest(list)
@@ -297,11 +297,11 @@ export class Eviction<V> {
    * Checks a few slots, further ones on each call, and evicts a value that is too old to serve. If the ttl is about as
    * long as entries stay, many would otherwise take up room until their turn.
    */
-  #evictExpired (): boolean {
+  private evictExpired (): boolean {
     const { table } = this
     for (let i = 0; i < CHECKED_FOR_EXPIRY; i++) {
-      const slot = this.#checkedSlot = this.#checkedSlot + 1 < table.end ? this.#checkedSlot + 1 : FIRST_SLOT
-      if (table.list[slot] === NONE || slot === this.#pinned) continue
+      const slot = this.checkedSlot = this.checkedSlot + 1 < table.end ? this.checkedSlot + 1 : FIRST_SLOT
+      if (table.list[slot] === NONE || slot === this.pinned) continue
       if ((table.freshUntil[slot] as number) >= this.expiredBefore) continue
       this.evict(slot, false)
       return true
@@ -310,10 +310,10 @@ export class Eviction<V> {
   }
 
   /** Checks a few decoded values, further ones on each call, and drops one that was not read again recently. */
-  #dropUnreadDecoded (): boolean {
+  private dropUnreadDecoded (): boolean {
     const { table } = this
     for (let left = Math.min(CHECKED_DECODED, table.kept.length); left > 0; left--) {
-      const slot = this.#nextDecoded()
+      const slot = this.nextDecoded()
       if (this.isRecent(table.decoded[slot]?.readAt as number)) continue
       table.dropDecoded(slot)
       return true
@@ -322,9 +322,9 @@ export class Eviction<V> {
   }
 
   /** The slot of the next decoded value in turn. */
-  #nextDecoded (): number {
+  private nextDecoded (): number {
     const { kept } = this.table
-    if (++this.#checkedDecoded >= kept.length) this.#checkedDecoded = 0
-    return kept[this.#checkedDecoded]?.slot ?? NONE
+    if (++this.checkedDecoded >= kept.length) this.checkedDecoded = 0
+    return kept[this.checkedDecoded]?.slot ?? NONE
   }
 }

@@ -37,7 +37,7 @@ const SHARE_FOR_USES = 2
 /** How far returns move the share. The return of a new entry counts more: once it is proven, it saves further loads. */
 const STEP_UP = 160
 const STEP_DOWN = 40
-/** `#secondUses` averages over this many recent uses, as a fraction of the number of marks. */
+/** `secondUses` averages over this many recent uses, as a fraction of the number of marks. */
 const USES_WEIGHED = 1 / 4
 
 export class GhostTable {
@@ -47,9 +47,9 @@ export class GhostTable {
    * One mark per key; one key in 250 is mistaken for another. In rows of {@link ROW_LENGTH}, the newest first. 0 =
    * none.
    */
-  #marks = new Uint16Array(0)
+  private marks = new Uint16Array(0)
   /** The fraction of recent uses that were a key's second use. */
-  #secondUses = FIRST_SHARE
+  private secondUses = FIRST_SHARE
 
   /**
    * Remembers a key that leaves.
@@ -61,12 +61,12 @@ export class GhostTable {
    * empty larger one replaces it
    */
   add (hash: number, uses: number, isDropped: boolean, entries: number): void {
-    if (this.#marks.length < 0.8 * MARKS_PER_ENTRY * entries) {
-      this.#marks = new Uint16Array(ROW_LENGTH * Math.ceil(MARKS_PER_ENTRY * entries / ROW_LENGTH))
+    if (this.marks.length < 0.8 * MARKS_PER_ENTRY * entries) {
+      this.marks = new Uint16Array(ROW_LENGTH * Math.ceil(MARKS_PER_ENTRY * entries / ROW_LENGTH))
     }
-    const marks = this.#marks
-    const row = this.#row(hash)
-    for (let at = this.#leastUsed(row); at > row; at--) marks[at] = marks[at - 1] as number
+    const marks = this.marks
+    const row = this.row(hash)
+    for (let at = this.leastUsed(row); at > row; at--) marks[at] = marks[at - 1] as number
     marks[row] = (isDropped ? DROPPED_BIT : 0) | uses << USES_SHIFT | markOf(hash)
   }
 
@@ -74,11 +74,11 @@ export class GhostTable {
    * Picks the position in a row that a new mark takes over, behind the {@link NEWEST}: an empty one, or else the oldest
    * of those with the fewest uses.
    */
-  #leastUsed (row: number): number {
+  private leastUsed (row: number): number {
     let found = row
     let fewest = Infinity
     for (let at = row + ROW_LENGTH - 1; at >= row + NEWEST; at--) {
-      const mark = this.#marks[at] as number
+      const mark = this.marks[at] as number
       if (mark === 0) return at
       if (usesOf(mark) >= fewest) continue
       found = at
@@ -89,8 +89,8 @@ export class GhostTable {
 
   /** Counts a use of a key. @param uses - its count before this use, not counting the first */
   used (uses: number): void {
-    const { length } = this.#marks
-    if (length > 0) this.#secondUses += ((uses === 0 ? 1 : 0) - this.#secondUses) / (USES_WEIGHED * length)
+    const { length } = this.marks
+    if (length > 0) this.secondUses += ((uses === 0 ? 1 : 0) - this.secondUses) / (USES_WEIGHED * length)
   }
 
   /**
@@ -98,31 +98,31 @@ export class GhostTable {
    * @returns its uses after the first one, this return included; 0 = it is not remembered
    */
   take (hash: number): number {
-    if (this.#marks.length === 0) return 0
-    const row = this.#row(hash)
+    if (this.marks.length === 0) return 0
+    const row = this.row(hash)
     const mark = markOf(hash)
     for (let newer = 0; newer < ROW_LENGTH; newer++) {
-      const found = this.#marks[row + newer] as number
+      const found = this.marks[row + newer] as number
       if ((found & HASH_BITS) !== mark) continue
-      this.#marks[row + newer] = 0
+      this.marks[row + newer] = 0
       const uses = usesOf(found)
       // a key that is written again and again, and never read, must not become popular by that
       if ((found & DROPPED_BIT) === 0) return Math.max(1, uses)
-      if (newer === 0) this.#learn(uses)
+      if (newer === 0) this.learn(uses)
       return Math.max(0, Math.ceil(USES_KEPT * uses - USES_FADED * newer)) + 1
     }
     return 0
   }
 
-  #learn (uses: number): void {
+  private learn (uses: number): void {
     this.used(uses)
-    const step = (uses === 0 ? STEP_UP : -STEP_DOWN) / this.#marks.length
-    this.newShare = Math.max(MIN_SHARE, Math.min(this.newShare + step, SHARE_FOR_USES * this.#secondUses, MAX_SHARE))
+    const step = (uses === 0 ? STEP_UP : -STEP_DOWN) / this.marks.length
+    this.newShare = Math.max(MIN_SHARE, Math.min(this.newShare + step, SHARE_FOR_USES * this.secondUses, MAX_SHARE))
   }
 
   /** The hash's upper bits pick the row, since its lower bits go into the mark. */
-  #row (hash: number): number {
-    return ROW_LENGTH * Math.floor((hash >>> 0) / 2 ** 32 * this.#marks.length / ROW_LENGTH)
+  private row (hash: number): number {
+    return ROW_LENGTH * Math.floor((hash >>> 0) / 2 ** 32 * this.marks.length / ROW_LENGTH)
   }
 }
 

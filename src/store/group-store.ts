@@ -1,7 +1,7 @@
 // One member's values of one group. Each has a role (entry-table.ts), which decides the order of eviction
 // (eviction.ts), and unless this member owns it, a lease (lease.ts).
 //
-// Every read goes through #find, which checks the read fence, the ttl and the lease. No slot and no view of the arena
+// Every read goes through find(), which checks the read fence, the ttl and the lease. No slot and no view of the arena
 // leaves this folder: a reader gets a decoded value or a copy, or passes a sink that copies the bytes at once.
 // `now` comes from the caller, so that a batch reads the clock once.
 
@@ -49,51 +49,51 @@ const FOR_DEAD_OWNER = { maxItems: MAX_FALLBACKS, ttl: Infinity }
 export class GroupStore<V> {
   /** What the last successful {@link get} has found. */
   hit: Hit = 'owned'
-  readonly #clock: Clock
-  readonly #fence: GroupStoreInit<V>['fence']
-  readonly #onOwned: GroupStoreInit<V>['onOwned']
-  readonly #node: NodeMemory
-  readonly #table: EntryTable<V>
-  readonly #eviction: Eviction<V>
-  #settings: StoreSettings<V>
-  #decoder!: ValueDecoder<V>
+  private readonly clock: Clock
+  private readonly fence: GroupStoreInit<V>['fence']
+  private readonly onOwned: GroupStoreInit<V>['onOwned']
+  private readonly node: NodeMemory
+  private readonly table: EntryTable<V>
+  private readonly eviction: Eviction<V>
+  private settings: StoreSettings<V>
+  private decoder!: ValueDecoder<V>
   /** The longest time after its ttl for which any value may be served; Infinity if a function decides. */
-  #maxStale = 0
+  private maxStale = 0
   /** The ttl for values that come with {@link UNSET_TTL}. They keep that while this is Infinity. */
-  #defaultTtl: number
+  private defaultTtl: number
   /** The last change of the ring, until the take-over ends. */
-  #change: RingChange<V> | undefined
+  private change: RingChange<V> | undefined
 
   constructor (init: GroupStoreInit<V>) {
-    this.#clock = init.clock
-    this.#fence = init.fence
-    this.#defaultTtl = init.ttl ?? Infinity
-    this.#onOwned = init.onOwned
-    this.#node = init.node ?? new NodeMemory(Infinity, 0)
-    this.#table = new EntryTable(this.#node)
-    this.#eviction = new Eviction(this.#table, this.#node, init.onDropped)
-    this.#node.groups.add(this.#eviction)
-    this.configure(this.#settings = init)
+    this.clock = init.clock
+    this.fence = init.fence
+    this.defaultTtl = init.ttl ?? Infinity
+    this.onOwned = init.onOwned
+    this.node = init.node ?? new NodeMemory(Infinity, 0)
+    this.table = new EntryTable(this.node)
+    this.eviction = new Eviction(this.table, this.node, init.onDropped)
+    this.node.groups.add(this.eviction)
+    this.configure(this.settings = init)
   }
 
   /** Applies new settings. Owned values stay; copies and decoded values are dropped. */
   configure (settings: StoreSettings<V>): void {
     this.sweep()
-    if (this.#settings.copies === 2 && settings.copies !== 2) this.#clearList(REPLICA)
-    this.#settings = { ...settings }
+    if (this.settings.copies === 2 && settings.copies !== 2) this.clearList(REPLICA)
+    this.settings = { ...settings }
     const times = [settings.staleWhileRevalidate, settings.staleIfError]
-    this.#maxStale = Math.max(...times.map(time => typeof time === 'number' ? time : Infinity))
-    this.#clearList(COPY)
-    this.#decoder = new ValueDecoder(settings.codec, settings.clone ?? false, this.#eviction, this.#node)
-    this.#eviction.settings = this.#settings
-    this.#eviction.makeRoom(0)
+    this.maxStale = Math.max(...times.map(time => typeof time === 'number' ? time : Infinity))
+    this.clearList(COPY)
+    this.decoder = new ValueDecoder(settings.codec, settings.clone ?? false, this.eviction, this.node)
+    this.eviction.settings = this.settings
+    this.eviction.makeRoom(0)
   }
 
   /** Frees all values and leaves the process's memory limit. Values that are still on their way find no room. */
   close (): void {
     this.clear()
-    this.#eviction.settings = { ...this.#settings, maxBytes: 0 }
-    this.#node.groups.delete(this.#eviction)
+    this.eviction.settings = { ...this.settings, maxBytes: 0 }
+    this.node.groups.delete(this.eviction)
   }
 
   // ---- reading ----
@@ -103,11 +103,11 @@ export class GroupStore<V> {
    * @throws what the codec throws. The entry is then removed
    */
   get (key: string, now: number): V | typeof MISS {
-    const slot = this.#find(key, now, 'servable')
+    const slot = this.find(key, now, 'servable')
     if (slot === NONE) return MISS
-    const table = this.#table
+    const table = this.table
     this.hit = table.lease[slot] !== undefined ? 'copy' : now < (table.freshUntil[slot] as number) ? 'owned' : 'stale'
-    return this.#decoder.read(key, slot)
+    return this.decoder.read(key, slot)
   }
 
   /**
@@ -123,15 +123,15 @@ export class GroupStore<V> {
     want: Want = 'servable'
   ): Hit | undefined {
     // V8 has not hashed a key from the network, so the index is faster than the Map of decoded values
-    const slot = this.#find(key, now, want, hash32(key))
+    const slot = this.find(key, now, want, hash32(key))
     if (slot === NONE) return undefined
-    const table = this.#table
+    const table = this.table
     const ttl = Math.max(0, (table.freshUntil[slot] as number) - now)
     const tags = table.tags[slot] ?? NO_TAGS
     // only the owner notifies the asker of removals
     const mayKeep = table.lease[slot] === undefined
-    const isPopular = mayKeep && this.#stamp(slot, now)
-    this.#eviction.use(slot)
+    const isPopular = mayKeep && this.stamp(slot, now)
+    this.eviction.use(slot)
     const age = now - (table.loadedAt[slot] as number)
     // all values have the same fields in the same order, or V8 would compile the code that sends them again for each
     sink.answer(index, { bytes: table.view(slot), ttl, tags, format, mayKeep, isPopular, loadTime: undefined, age })
@@ -140,12 +140,12 @@ export class GroupStore<V> {
 
   /** Records a request of another member that was answered without {@link serve}. @returns whether it is popular */
   asked (key: string, now: number): boolean {
-    const slot = this.#slotOf(key, false, hash32(key))
-    return slot !== NONE && this.#stamp(slot, now)
+    const slot = this.slotOf(key, false, hash32(key))
+    return slot !== NONE && this.stamp(slot, now)
   }
 
-  #stamp (slot: number, now: number): boolean {
-    const { popularUntil } = this.#table
+  private stamp (slot: number, now: number): boolean {
+    const { popularUntil } = this.table
     const isPopular = now / 1_000 < (popularUntil[slot] as number)
     popularUntil[slot] = now / 1_000 + POPULAR_WITHIN
     return isPopular
@@ -153,27 +153,27 @@ export class GroupStore<V> {
 
   /** A copy of an entry. It does not count as a use. */
   peek (key: string, now: number, want: Want): Entry | undefined {
-    const slot = this.#find(key, now, want)
+    const slot = this.find(key, now, want)
     if (slot === NONE) return undefined
-    const view = this.#table.view(slot)
-    return { ...this.#describe(slot, now), bytes: view.length > MAX_PACKED_BYTES ? view : view.slice() }
+    const view = this.table.view(slot)
+    return { ...this.describeSlot(slot, now), bytes: view.length > MAX_PACKED_BYTES ? view : view.slice() }
   }
 
   /** As {@link get}, for a value that is kept decoded. It does not count as a use. */
   peekDecoded (key: string, now: number): V | typeof MISS {
-    const slot = this.#find(key, now, 'servable')
-    const kept = slot === NONE ? undefined : this.#table.decoded[slot]
+    const slot = this.find(key, now, 'servable')
+    const kept = slot === NONE ? undefined : this.table.decoded[slot]
     return kept === undefined || kept.isDetached ? MISS : kept.read()
   }
 
   /** As {@link peek}, without the bytes. */
   describe (key: string, now: number, want: Want): Description | undefined {
-    const slot = this.#find(key, now, want)
-    return slot === NONE ? undefined : this.#describe(slot, now)
+    const slot = this.find(key, now, want)
+    return slot === NONE ? undefined : this.describeSlot(slot, now)
   }
 
-  #describe (slot: number, now: number): Description {
-    const table = this.#table
+  private describeSlot (slot: number, now: number): Description {
+    const table = this.table
     return {
       role: table.roleOf(slot),
       lease: table.lease[slot],
@@ -189,80 +189,80 @@ export class GroupStore<V> {
    */
   roleOf (key: string): Role | undefined {
     const hash = hash32(key)
-    const slot = this.#slotOf(key, false, hash) || this.#slotOf(key, true, hash)
-    return slot === NONE ? undefined : this.#table.roleOf(slot)
+    const slot = this.slotOf(key, false, hash) || this.slotOf(key, true, hash)
+    return slot === NONE ? undefined : this.table.roleOf(slot)
   }
 
   /** Whether this member has a value of a key that the key's owner has not received. */
   isInTransit (key: string): boolean {
     const role = this.roleOf(key)
-    return role === 'fallback' || (role === 'moving' && this.#table.list[this.#slotOf(key)] !== DELIVERED)
+    return role === 'fallback' || (role === 'moving' && this.table.list[this.slotOf(key)] !== DELIVERED)
   }
 
   /** Whether there is certainly no moving value and no replica. */
   get isSettled (): boolean {
-    const { moving, itemsIn } = this.#table
-    return this.#change?.isPending !== true && moving === 0 && itemsIn[DELIVERED] === 0 && itemsIn[REPLICA] === 0
+    const { moving, itemsIn } = this.table
+    return this.change?.isPending !== true && moving === 0 && itemsIn[DELIVERED] === 0 && itemsIn[REPLICA] === 0
   }
 
   hasReplica (key: string): boolean {
-    return this.#slotOf(key, true) !== NONE
+    return this.slotOf(key, true) !== NONE
   }
 
   /** The one way to a value: returns the slot of an entry that the reader may have, or {@link NONE}. */
-  #find (key: string, now: number, want: Want, hash?: number): number {
-    if (!this.#fence.isOpen(now) || this.#table.size === 0) return NONE
-    const first = this.#slotOf(key, want === 'replica', hash)
-    if (first !== NONE && this.#isWanted(first, now, want)) return first
+  private find (key: string, now: number, want: Want, hash?: number): number {
+    if (!this.fence.isOpen(now) || this.table.size === 0) return NONE
+    const first = this.slotOf(key, want === 'replica', hash)
+    if (first !== NONE && this.isWanted(first, now, want)) return first
     if (want !== 'replica' && want !== 'forOwner') return NONE
-    const second = this.#slotOf(key, want === 'forOwner')
-    return second !== NONE && this.#isWanted(second, now, want) ? second : NONE
+    const second = this.slotOf(key, want === 'forOwner')
+    return second !== NONE && this.isWanted(second, now, want) ? second : NONE
   }
 
   /** Deletes an entry that nobody will want again. A stale owned value stays, for the caller that renews it. */
-  #isWanted (slot: number, now: number, want: Want): boolean {
-    const table = this.#table
+  private isWanted (slot: number, now: number, want: Want): boolean {
+    const table = this.table
     const lease = table.lease[slot]
     const staleFor = now - (table.freshUntil[slot] as number)
     if (table.isDetached(slot) || (staleFor >= 0 && lease !== undefined)) {
-      this.#eviction.delete(slot)
+      this.eviction.delete(slot)
       return false
     }
     if (lease === undefined) {
       if (staleFor < 0) return want !== 'expired' && want !== 'ifError' && want !== 'replica'
       if (want !== 'servable' && want !== 'ifError') return want === 'expired'
-      const { staleWhileRevalidate, staleIfError } = this.#settings
-      return staleFor < this.#staleTime(want === 'servable' ? staleWhileRevalidate : staleIfError, table.view(slot))
+      const { staleWhileRevalidate, staleIfError } = this.settings
+      return staleFor < this.staleTime(want === 'servable' ? staleWhileRevalidate : staleIfError, table.view(slot))
     }
     const role = table.roleOf(slot)
     if (want === 'forOwner' && role === 'moving') return true
-    if (now < this.#fence.leasedFrom) return false
+    if (now < this.fence.leasedFrom) return false
     if (want === 'forOwner') return role === 'replica' && now < lease.notifiedUntil
     if (want === 'replica') return role === 'replica' || (role === 'moving' && table.list[slot] !== DELIVERED)
     if (want !== 'servable' && want !== 'fresh') return false
     if (lease.allowsServing(now)) return true
-    if (role !== 'moving') this.#eviction.delete(slot)
+    if (role !== 'moving') this.eviction.delete(slot)
     return false
   }
 
   /** If the user's function throws, the stale value is not served. */
-  #staleTime (option: number | StaleFor<V>, bytes: Uint8Array): number {
+  private staleTime (option: number | StaleFor<V>, bytes: Uint8Array): number {
     if (typeof option === 'number') return option
     try {
-      return option(this.#settings.codec.decode(bytes))
+      return option(this.settings.codec.decode(bytes))
     } catch {
       return 0
     }
   }
 
   /** The slot of a key's replica or of its other entry, after the last change of the ring was applied to both. */
-  #slotOf (key: string, isReplica = false, hash?: number): number {
-    const table = this.#table
-    if (this.#change?.isPending === true) {
+  private slotOf (key: string, isReplica = false, hash?: number): number {
+    const table = this.table
+    if (this.change?.isPending === true) {
       hash ??= hash32(key)
-      const now = this.#clock.now()
-      this.#change.settle(table.find(hash, true, key), now)
-      this.#change.settle(table.find(hash, false, key), now)
+      const now = this.clock.now()
+      this.change.settle(table.find(hash, true, key), now)
+      this.change.settle(table.find(hash, false, key), now)
     }
     const kept = isReplica || hash !== undefined ? undefined : table.keptSlots.get(key)
     return kept ?? table.find(hash ?? hash32(key), isReplica, key)
@@ -275,8 +275,8 @@ export class GroupStore<V> {
    * @throws what the codec throws. That entry is then removed
    */
   decode (key: string, bytes: Uint8Array, id = 0): V {
-    const slot = this.#table.slotOf(id)
-    return slot === NONE || this.#table.isDetached(slot) ? this.#decoder.decode(bytes) : this.#decoder.read(key, slot)
+    const slot = this.table.slotOf(id)
+    return slot === NONE || this.table.isDetached(slot) ? this.decoder.decode(bytes) : this.decoder.read(key, slot)
   }
 
   // ---- storing ----
@@ -289,11 +289,11 @@ export class GroupStore<V> {
    * @returns an id for {@link decode}; 0 = the value is not worth storing, or is larger than the cache
    */
   put (key: string, content: Content, now: number, role: 'owned' | 'copy' | 'fallback', lease?: Lease): number {
-    const table = this.#table
+    const table = this.table
     const { bytes, tags, age = 0 } = content
-    const { hot, staleWhileRevalidate, staleIfError } = this.#settings
+    const { hot, staleWhileRevalidate, staleIfError } = this.settings
     const list = role === 'owned' ? NEW : role === 'copy' ? COPY : FALLBACK
-    let ttl = this.#ttlOf(content.ttl, age)
+    let ttl = this.ttlOf(content.ttl, age)
     let maxItems = Infinity
     if (list !== NEW) {
       // fallback values are kept even without a hot cache: if each get of a dead owner's key loaded, its successor
@@ -305,42 +305,42 @@ export class GroupStore<V> {
       lease.need(now + ttl)
     }
     const hash = hash32(key)
-    const previous = this.#slotOf(key, false, hash)
+    const previous = this.slotOf(key, false, hash)
     // popularity belongs to the key
     const popularUntil = table.popularUntil[previous] as number
-    this.#eviction.delete(previous)
-    if (list === NEW) this.#eviction.delete(this.#slotOf(key, true, hash))
+    this.eviction.delete(previous)
+    if (list === NEW) this.eviction.delete(this.slotOf(key, true, hash))
     const isUseful =
-      ttl > 0 || this.#staleTime(staleWhileRevalidate, bytes) > 0 || this.#staleTime(staleIfError, bytes) > 0
+      ttl > 0 || this.staleTime(staleWhileRevalidate, bytes) > 0 || this.staleTime(staleIfError, bytes) > 0
     const keyForm = keyFormOf(key)
     const cost = entryCost(keyForm, bytes.length, tags)
     let id = 0
     if (isUseful && cost <= this.capacity) {
-      if ((table.itemsIn[list] as number) >= maxItems) this.#eviction.evict(table.oldest(list))
-      this.#makeRoom(hash, cost, now, 'any')
+      if ((table.itemsIn[list] as number) >= maxItems) this.eviction.evict(table.oldest(list))
+      this.makeRoom(hash, cost, now, 'any')
       const slot = table.add(list, list === NEW ? undefined : lease, hash, keyForm, bytes.length, tags, cost)
       table.write(slot, key, bytes)
       table.freshUntil[slot] = now + ttl
       table.loadedAt[slot] = now - age
       table.popularUntil[slot] = popularUntil
-      if (list === NEW) this.#eviction.admit(slot, content.took)
+      if (list === NEW) this.eviction.admit(slot, content.took)
       id = table.idOf(slot)
     }
-    if (list === NEW) this.#onOwned?.(key)
+    if (list === NEW) this.onOwned?.(key)
     return id
   }
 
   /** Stores one replica, as {@link append} does. */
   putReplica (key: string, { bytes, ttl, tags }: Content, now: number, lease: ReplicaLease): void {
-    const table = this.#table
+    const table = this.table
     const [hash, keyForm] = [hash32(key), keyFormOf(key)]
     const cost = entryCost(keyForm, bytes.length, tags)
-    const victims = this.#settings.copies === 2 ? 'replicas' : 'unneeded'
-    this.#eviction.delete(this.#slotOf(key, true, hash))
-    if (cost > this.capacity || !this.#makeRoom(hash, cost, now, victims)) return
+    const victims = this.settings.copies === 2 ? 'replicas' : 'unneeded'
+    this.eviction.delete(this.slotOf(key, true, hash))
+    if (cost > this.capacity || !this.makeRoom(hash, cost, now, victims)) return
     const slot = table.add(REPLICA, lease, hash, keyForm, bytes.length, tags, cost)
     table.write(slot, key, bytes)
-    table.freshUntil[slot] = now + this.#ttlOf(ttl, 0)
+    table.freshUntil[slot] = now + this.ttlOf(ttl, 0)
     table.loadedAt[slot] = now
   }
 
@@ -360,10 +360,10 @@ export class GroupStore<V> {
     accepts?: (hash: number, record: RecordReader) => boolean
   ): { refused: number[], stored: number } {
     this.sweep()
-    const table = this.#table
+    const table = this.table
     const { capacity } = this
     const isReplica = lease !== undefined
-    const hasReplicas = this.#settings.copies === 2
+    const hasReplicas = this.settings.copies === 2
     const victims = !isReplica ? 'colder' : hasReplicas ? 'replicas' : 'unneeded'
     const result = { refused: [] as number[], stored: 0 }
     const record = new RecordReader(batch)
@@ -374,48 +374,48 @@ export class GroupStore<V> {
         continue
       }
       // the key becomes a string only if some entry has its hash
-      if (table.find(hash, true) !== NONE) this.#eviction.delete(table.find(hash, true, record.key))
+      if (table.find(hash, true) !== NONE) this.eviction.delete(table.find(hash, true, record.key))
       if (!isReplica && table.find(hash, false) !== NONE) {
         const previous = table.find(hash, false, record.key)
         if (table.lease[previous] === undefined && now < (table.freshUntil[previous] as number) && previous !== NONE) {
           continue
         }
-        this.#eviction.delete(previous)
+        this.eviction.delete(previous)
       }
       const cost = entryCost(keyForm, length, tags)
-      if (cost > capacity || !this.#makeRoom(hash, cost, now, victims)) continue
+      if (cost > capacity || !this.makeRoom(hash, cost, now, victims)) continue
       const slot = table.add(isReplica ? REPLICA : NEW, lease, hash, keyForm, length, tags, cost)
       if (length > MAX_PACKED_BYTES) table.write(slot, record.key, record.value)
       else table.copyFrom(slot, record.bytes, record.keyAt)
-      table.freshUntil[slot] = now + this.#ttlOf(record.ttl, age)
+      table.freshUntil[slot] = now + this.ttlOf(record.ttl, age)
       table.loadedAt[slot] = now - age
       result.stored++
-      if (!isReplica) this.#eviction.admitArrival(slot)
-      if (!isReplica && hasReplicas) this.#onOwned?.(record.key)
+      if (!isReplica) this.eviction.admitArrival(slot)
+      if (!isReplica && hasReplicas) this.onOwned?.(record.key)
     }
     return result
   }
 
   /** Makes room for a new entry in memory and in the index. @returns whether it fits */
-  #makeRoom (hash: number, cost: number, now: number, victims: Victims | 'colder'): boolean {
-    const eviction = this.#eviction
-    const crowded = this.#table.crowded(hash)
+  private makeRoom (hash: number, cost: number, now: number, victims: Victims | 'colder'): boolean {
+    const eviction = this.eviction
+    const crowded = this.table.crowded(hash)
     if (crowded !== NONE) eviction.evict(crowded, false)
-    eviction.expiredBefore = now - this.#maxStale
-    this.#node.compact(cost)
+    eviction.expiredBefore = now - this.maxStale
+    this.node.compact(cost)
     return victims === 'colder' ? eviction.makeRoomForArrival(cost) : eviction.makeRoom(cost, victims)
   }
 
-  #ttlOf (ttl: number, age: number): number {
-    return ttl === UNSET_TTL ? Math.min(ttl, this.#defaultTtl - age) : ttl
+  private ttlOf (ttl: number, age: number): number {
+    return ttl === UNSET_TTL ? Math.min(ttl, this.defaultTtl - age) : ttl
   }
 
   /** Sets the group's ttl, also for the values that were stored before this member knew it. */
   applyTtl (ttl: number): void {
-    if (ttl === this.#defaultTtl) return
-    this.#defaultTtl = ttl
+    if (ttl === this.defaultTtl) return
+    this.defaultTtl = ttl
     if (ttl === Infinity) return
-    const { freshUntil, loadedAt, end } = this.#table
+    const { freshUntil, loadedAt, end } = this.table
     for (let slot = FIRST_SLOT; slot < end; slot++) {
       if (freshUntil[slot] === UNSET_TTL) freshUntil[slot] = (loadedAt[slot] as number) + ttl
     }
@@ -423,7 +423,7 @@ export class GroupStore<V> {
 
   /** For the test kit: makes all values `ms` older. */
   age (ms: number): void {
-    const { freshUntil, loadedAt, end } = this.#table
+    const { freshUntil, loadedAt, end } = this.table
     for (let slot = FIRST_SLOT; slot < end; slot++) {
       (freshUntil[slot] as number) -= ms
       ;(loadedAt[slot] as number) -= ms
@@ -434,8 +434,8 @@ export class GroupStore<V> {
 
   /** See {@link EntryTable.isDated}. @param id - what {@link put} has returned */
   markDated (id: number): void {
-    const slot = this.#table.slotOf(id)
-    if (slot !== NONE) this.#table.isDated[slot] = 1
+    const slot = this.table.slotOf(id)
+    if (slot !== NONE) this.table.isDated[slot] = 1
   }
 
   /**
@@ -443,35 +443,35 @@ export class GroupStore<V> {
    * @param begunBy - a removal of keys spares the dated values that were stored after this time
    */
   invalidate (removal: Invalidation, onlyCopies = false, begunBy = Infinity): void {
-    const table = this.#table
+    const table = this.table
     if (removal.kind === 'all') {
-      if (onlyCopies) this.#clearList(COPY)
+      if (onlyCopies) this.clearList(COPY)
       else this.clear()
     } else if (removal.kind === 'tag') {
       // an expiry depends on the role
       this.sweep()
-      for (const slot of [...table.slotsByTag.get(removal.tag) ?? []]) this.#drop(slot, onlyCopies, removal.isExpiry)
+      for (const slot of [...table.slotsByTag.get(removal.tag) ?? []]) this.drop(slot, onlyCopies, removal.isExpiry)
     } else {
       for (const key of removal.keys) {
         const hash = hash32(key)
-        const slot = this.#slotOf(key, false, hash)
+        const slot = this.slotOf(key, false, hash)
         const isNewer = table.isDated[slot] === 1 && (table.loadedAt[slot] as number) > begunBy
         // the new owner of a delivered value has no date, and drops it
-        if (!isNewer || table.list[slot] === DELIVERED) this.#drop(slot, onlyCopies, removal.isExpiry)
+        if (!isNewer || table.list[slot] === DELIVERED) this.drop(slot, onlyCopies, removal.isExpiry)
         // so does the holder of the replica
-        else if (table.lease[slot] === undefined) this.#onOwned?.(key)
-        this.#drop(table.find(hash, true, key), onlyCopies, removal.isExpiry)
+        else if (table.lease[slot] === undefined) this.onOwned?.(key)
+        this.drop(table.find(hash, true, key), onlyCopies, removal.isExpiry)
       }
     }
   }
 
-  #drop (slot: number, onlyCopies: boolean, isExpiry = false): void {
-    const table = this.#table
+  private drop (slot: number, onlyCopies: boolean, isExpiry = false): void {
+    const table = this.table
     if (table.list[slot] === NONE || (onlyCopies && table.list[slot] !== COPY)) return
     if (isExpiry && table.lease[slot] === undefined) {
-      table.freshUntil[slot] = Math.min(table.freshUntil[slot] as number, this.#clock.now())
+      table.freshUntil[slot] = Math.min(table.freshUntil[slot] as number, this.clock.now())
       table.dropDecoded(slot)
-    } else this.#eviction.delete(slot)
+    } else this.eviction.delete(slot)
   }
 
   remove (key: string): void {
@@ -479,12 +479,12 @@ export class GroupStore<V> {
   }
 
   clear (): void {
-    this.#table.clear()
+    this.table.clear()
     this.sweep()
   }
 
-  #clearList (list: number): void {
-    while (this.#table.itemsIn[list] !== 0) this.#table.delete(this.#table.oldest(list))
+  private clearList (list: number): void {
+    while (this.table.itemsIn[list] !== 0) this.table.delete(this.table.oldest(list))
   }
 
   // ---- changes of the ring, and values for other members ----
@@ -492,18 +492,18 @@ export class GroupStore<V> {
   /** Call at every change of the ring; see ring-change.ts. */
   reassign (ring: NewRing): void {
     this.sweep()
-    const onOwned = this.#settings.copies === 2 ? this.#onOwned : undefined
-    this.#change = new RingChange(ring, this.#eviction, this.#clock, onOwned)
+    const onOwned = this.settings.copies === 2 ? this.onOwned : undefined
+    this.change = new RingChange(ring, this.eviction, this.clock, onOwned)
   }
 
   /** Applies the last change of the ring to all entries that it has not reached yet. */
   sweep (): void {
-    this.#change?.sweep()
+    this.change?.sweep()
   }
 
   /** Call after making contact with a new owner, so that its values may be served while that contact lasts. */
   inTouch (): void {
-    this.#change?.inTouch()
+    this.change?.inTouch()
   }
 
   /**
@@ -511,7 +511,7 @@ export class GroupStore<V> {
    * @param keptSince - values that have moved since then stay, unless their replicas are here
    */
   dropDelivered (keptSince = Infinity): void {
-    const table = this.#table
+    const table = this.table
     this.sweep()
     for (let next = table.oldest(DELIVERED); next >= FIRST_SLOT;) {
       const slot = next
@@ -525,9 +525,9 @@ export class GroupStore<V> {
    * @param holdsReplica - whether this member should have the replica of a key; other replicas are dropped too
    */
   endTakeOver (holdsReplica: (key: string) => boolean): void {
-    const table = this.#table
+    const table = this.table
     this.sweep()
-    this.#change = undefined
+    this.change = undefined
     for (let slot = FIRST_SLOT; slot < table.lease.length; slot++) {
       const role = table.roleOf(slot)
       if (role === 'moving' || (role === 'replica' && !holdsReplica(table.keyOf(slot)))) table.delete(slot)
@@ -537,13 +537,13 @@ export class GroupStore<V> {
   /** See {@link Snapshot.of}. It ignores the read fence: a sender names the removals that it knows. */
   snapshot (now: number, select: Selection, maxCost = Infinity): Snapshot {
     this.sweep()
-    return Snapshot.of(this.#table, now, select, maxCost)
+    return Snapshot.of(this.table, now, select, maxCost)
   }
 
   /** A snapshot of the owned and moving values of some keys, in the order given. */
   snapshotOf (keys: Iterable<string>): Snapshot {
-    const table = this.#table
-    const slots = Array.from(keys, key => this.#slotOf(key))
+    const table = this.table
+    const slots = Array.from(keys, key => this.slotOf(key))
     return new Snapshot(
       table,
       slots.filter(slot => slot !== NONE && ['owned', 'moving'].includes(table.roleOf(slot))).reverse()
@@ -552,28 +552,28 @@ export class GroupStore<V> {
 
   /** Clears the marks of {@link Snapshot.markSent}. */
   clearSent (): void {
-    this.#table.isSent.fill(0)
+    this.table.isSent.fill(0)
   }
 
   // ---- figures ----
 
   /** The number of entries of all roles. */
   get size (): number {
-    return this.#table.size
+    return this.table.size
   }
 
   /** The number of entries with a role. Moving values count until they are delivered. */
   count (role: 'owned' | 'moving' | 'replica'): number {
     this.sweep()
-    const { itemsIn, moving } = this.#table
+    const { itemsIn, moving } = this.table
     if (role === 'replica') return itemsIn[REPLICA] as number
-    return role === 'moving' ? moving : this.#eviction.mainItems - moving
+    return role === 'moving' ? moving : this.eviction.mainItems - moving
   }
 
   stats (): Pick<GroupStats, 'evictions' | 'items' | 'bytes' | `${'hot' | 'second'}${'Items' | 'Bytes'}`> {
     this.sweep()
-    const eviction = this.#eviction
-    const { itemsIn, bytesIn } = this.#table
+    const eviction = this.eviction
+    const { itemsIn, bytesIn } = this.table
     return {
       evictions: eviction.count,
       items: eviction.mainItems,
@@ -587,28 +587,28 @@ export class GroupStore<V> {
 
   /** The most bytes that this group can hold. */
   get capacity (): number {
-    return this.#eviction.capacity
+    return this.eviction.capacity
   }
 
   /** This group's part of the process's limit, in proportion to what it holds now, and at most its own limit. */
   get share (): number {
-    const { maxBytes, bytes } = this.#node
-    return Math.min(this.#settings.maxBytes, maxBytes * Math.max(1, this.#table.bytes) / Math.max(1, bytes))
+    const { maxBytes, bytes } = this.node
+    return Math.min(this.settings.maxBytes, maxBytes * Math.max(1, this.table.bytes) / Math.max(1, bytes))
   }
 
   get isFull (): boolean {
-    return !this.#eviction.hasRoom(0, NEARLY_FULL)
+    return !this.eviction.hasRoom(0, NEARLY_FULL)
   }
 
   /** See {@link keysPage}. */
   keysFrom (from: number, prefix: string): OwnedKeys {
     this.sweep()
-    return keysPage(this.#table, from, prefix, this.#clock.now())
+    return keysPage(this.table, from, prefix, this.clock.now())
   }
 
   /** The largest values that this member owns, and a sample of about `sample` of them. */
   survey (largest: number, sample: number): Survey {
     this.sweep()
-    return survey(this.#table, largest, Math.max(1, Math.floor(this.#eviction.mainItems / sample)))
+    return survey(this.table, largest, Math.max(1, Math.floor(this.eviction.mainItems / sample)))
   }
 }

@@ -76,7 +76,7 @@ export class Lease {
   /** Copies depend on this lease until then, so pings keep the contact alive. */
   neededUntil = 0
   /** The value of `until` before `end()` was called. */
-  #promisedUntil = -Infinity
+  private promisedUntil = -Infinity
 
   constructor (peer: string, until = -Infinity) {
     this.peer = peer
@@ -103,7 +103,7 @@ export class Lease {
    * contact ended earlier.
    */
   get notifiedUntil (): number {
-    return Math.max(this.until, this.#promisedUntil)
+    return Math.max(this.until, this.promisedUntil)
   }
 
   /** This member has certainly heard of the peer's removals up to this {@link Clock.now}. */
@@ -113,7 +113,7 @@ export class Lease {
 
   /** Ends it at once: copies under it are not served any more. */
   end (): void {
-    this.#promisedUntil = this.notifiedUntil
+    this.promisedUntil = this.notifiedUntil
     this.until = -Infinity
   }
 
@@ -203,7 +203,7 @@ abstract class NewOwnerLease extends Lease {
  * a removal.
  */
 export class MovingLease extends NewOwnerLease {
-  readonly #wereOwned: boolean
+  private readonly wereOwned: boolean
 
   /**
    * @param wereOwned - this member owned the values until now. Other values are not served before contact. Otherwise:
@@ -213,7 +213,7 @@ export class MovingLease extends NewOwnerLease {
    */
   constructor (owner: string, change: Change, wereOwned: boolean) {
     super(owner, change)
-    this.#wereOwned = wereOwned
+    this.wereOwned = wereOwned
   }
 
   override get knownUntil (): number {
@@ -225,7 +225,7 @@ export class MovingLease extends NewOwnerLease {
   }
 
   override allowsServing (now: number): boolean {
-    return this.hasContact(now) || (this.#wereOwned && this.expectsContact(now))
+    return this.hasContact(now) || (this.wereOwned && this.expectsContact(now))
   }
 
   /** Whether contact with the new owner has ended, or did not begin in time. */
@@ -265,7 +265,7 @@ export class MovingLease extends NewOwnerLease {
  */
 class TransferredLease extends NewOwnerLease {
   /** The contacts with the previous owners. */
-  #previous: readonly Lease[]
+  private previous: readonly Lease[]
 
   /**
    * @param lease - the copies' lease until now
@@ -276,7 +276,7 @@ class TransferredLease extends NewOwnerLease {
     const { ring } = change
     // before the contacts are listed: this may pick up the one with the last owner
     const isRunning = lease.isRunning(now)
-    const contacts = lease instanceof TransferredLease ? lease.#contacts : [lease]
+    const contacts = lease instanceof TransferredLease ? lease.contacts : [lease]
     const running = contacts.filter(contact => contact.isRunning(now))
     if (!isRunning) {
       // The only broken contact must be with the owner, which left before it could finish a removal unnoticed. A copy
@@ -295,36 +295,36 @@ class TransferredLease extends NewOwnerLease {
 
   private constructor (owner: string, change: Change, previous: readonly Lease[]) {
     super(owner, change)
-    this.#previous = previous
+    this.previous = previous
   }
 
   /** The contacts with all members that may remove the values. */
-  get #contacts (): readonly Lease[] {
-    return this.contact === undefined ? this.#previous : [this.contact, ...this.#previous]
+  private get contacts (): readonly Lease[] {
+    return this.contact === undefined ? this.previous : [this.contact, ...this.previous]
   }
 
   override isRunning (now: number): boolean {
-    return (this.peer === this.change.ring.self || this.hasContact(now)) && this.#hearsPrevious(now)
+    return (this.peer === this.change.ring.self || this.hasContact(now)) && this.hearsPrevious(now)
   }
 
   override allowsServing (now: number): boolean {
-    return this.isRunning(now) || (this.expectsContact(now) && this.#hearsPrevious(now))
+    return this.isRunning(now) || (this.expectsContact(now) && this.hearsPrevious(now))
   }
 
   /** Whether no previous owner can have removed the values unnoticed. */
-  #hearsPrevious (now: number): boolean {
-    for (const contact of this.#previous) {
+  private hearsPrevious (now: number): boolean {
+    for (const contact of this.previous) {
       if (contact.isRunning(now)) continue
       // a member that has left removes nothing more. It notified this member of its earlier removals, or it would still
       // have had to wait
       if (now >= contact.notifiedUntil || !this.change.ring.hasLeft(contact.peer)) return false
-      this.#previous = this.#previous.filter(other => other !== contact)
+      this.previous = this.previous.filter(other => other !== contact)
     }
     return true
   }
 
   override need (until: number): void {
     super.need(until)
-    for (const contact of this.#contacts) contact.need(until)
+    for (const contact of this.contacts) contact.need(until)
   }
 }

@@ -31,20 +31,20 @@ export class NodeMemory {
   bytes = 0
   /** The Eviction of each group. */
   readonly groups = new Set<{ readonly table: ArenaUser }>()
-  readonly #given: number | undefined
-  readonly #available: number
+  private readonly given: number | undefined
+  private readonly available: number
   /** The `maxBytes` that the user set for each group, by group name. */
-  readonly #reserved = new Map<string, number>()
-  #allReserved = 0
-  readonly #compaction = this.#visitSlots()
+  private readonly reserved = new Map<string, number>()
+  private allReserved = 0
+  private readonly compaction = this.visitSlots()
 
   /**
    * @param maxBytes - undefined = a quarter of `available`, or the sum of the groups' own limits if that is more
    * @param available - bytes that the process may take
    */
   constructor (maxBytes: number | undefined, available: number) {
-    this.#given = maxBytes
-    this.#available = available
+    this.given = maxBytes
+    this.available = available
     this.reserve('')
     // the first release in a process makes V8 discard all optimised code that uses typed arrays, so do it early
     release(new Uint8Array(MIN_RELEASED_BYTES))
@@ -52,19 +52,19 @@ export class NodeMemory {
 
   /** Records a group's own `maxBytes`; 0 = it has none. The default limit grows to cover the sum. */
   reserve (group: string, bytes = 0): void {
-    this.#allReserved += bytes - (this.#reserved.get(group) ?? 0)
-    if (bytes === 0) this.#reserved.delete(group)
-    else this.#reserved.set(group, bytes)
-    this.maxBytes = this.#given ?? Math.max(Math.floor(this.#available * SHARE), this.#allReserved)
+    this.allReserved += bytes - (this.reserved.get(group) ?? 0)
+    if (bytes === 0) this.reserved.delete(group)
+    else this.reserved.set(group, bytes)
+    this.maxBytes = this.given ?? Math.max(Math.floor(this.available * SHARE), this.allReserved)
     this.arena.maxBytes = this.maxBytes
   }
 
   /** Call this before storing `bytes`. It compacts the arena in proportion, so that no call holds up gets. */
   compact (bytes: number): void {
-    for (; bytes > 0 && this.arena.isFragmented; bytes -= BYTES_PER_VISIT) this.#compaction.next()
+    for (; bytes > 0 && this.arena.isFragmented; bytes -= BYTES_PER_VISIT) this.compaction.next()
   }
 
-  * #visitSlots (): Generator<void> {
+  private * visitSlots (): Generator<void> {
     for (;;) {
       for (const { table } of this.groups) yield * table.compact()
       yield

@@ -57,12 +57,12 @@ export class RecordReader {
   ttl = 0
   age = 0
   tags = NO_TAGS
-  readonly #numbers: DataView
-  #end = 0
+  private readonly numbers: DataView
+  private end = 0
 
   constructor ({ buffer, byteOffset, length }: Uint8Array) {
     this.bytes = Buffer.from(buffer, byteOffset, length)
-    this.#numbers = new DataView(buffer, byteOffset, length)
+    this.numbers = new DataView(buffer, byteOffset, length)
   }
 
   /**
@@ -71,9 +71,9 @@ export class RecordReader {
    */
   next (): boolean {
     const { bytes } = this
-    const at = this.#end
+    const at = this.end
     if (at === bytes.length) return false
-    const numbers = this.#numbers
+    const numbers = this.numbers
     this.hash = numbers.getUint32(at, true)
     this.keyForm = numbers.getUint32(at + KEY_FORM, true)
     this.length = numbers.getUint32(at + LENGTH, true)
@@ -81,7 +81,7 @@ export class RecordReader {
     this.age = numbers.getFloat64(at + AGE, true)
     this.keyAt = at + HEAD_BYTES
     const tagsAt = this.keyAt + (this.keyForm >>> 1) + this.length
-    const end = this.#end = tagsAt + numbers.getUint32(at + TAGS_LENGTH, true)
+    const end = this.end = tagsAt + numbers.getUint32(at + TAGS_LENGTH, true)
     const tags: unknown = end === tagsAt ? NO_TAGS : JSON.parse(bytes.toString('utf8', tagsAt, end))
     const hasValidTags = Array.isArray(tags) && tags.every(tag => typeof tag === 'string')
     if (end > bytes.length || !(this.ttl >= 0 && this.age >= 0) || !hasValidTags) {

@@ -22,14 +22,14 @@ export class Snapshot {
   /** The number of entries, and their cost, when the snapshot was taken. */
   readonly size: number
   readonly bytes: number = 0
-  readonly #table: EntryTable<unknown>
+  private readonly table: EntryTable<unknown>
   /** The entries that are still to be packed, the next one last. */
-  readonly #ids: number[]
+  private readonly ids: number[]
 
   /** @param slots - the last one is packed first */
   constructor (table: EntryTable<unknown>, slots: readonly number[]) {
-    this.#table = table
-    this.#ids = slots.map(slot => table.idOf(slot))
+    this.table = table
+    this.ids = slots.map(slot => table.idOf(slot))
     this.size = slots.length
     for (const slot of slots) this.bytes += table.cost[slot] as number
   }
@@ -57,12 +57,12 @@ export class Snapshot {
   }
 
   get isDone (): boolean {
-    return this.#ids.length === 0
+    return this.ids.length === 0
   }
 
   /** The keys of the next entries to be packed, at most `limit`. */
   keys (limit = Infinity): string[] {
-    return this.#slotsOf(this.#ids.slice(-limit)).reverse().map(slot => this.#table.keyOf(slot))
+    return this.slotsOf(this.ids.slice(-limit)).reverse().map(slot => this.table.keyOf(slot))
   }
 
   /**
@@ -73,17 +73,17 @@ export class Snapshot {
     targetOf: (hash: number, owner: string | undefined) => string | undefined,
     limit = Infinity
   ): Map<string, Snapshot> {
-    const table = this.#table
+    const table = this.table
     const parts = new Map<string, number[]>()
-    for (const slot of this.#slotsOf(this.#ids.splice(-limit))) {
+    for (const slot of this.slotsOf(this.ids.splice(-limit))) {
       const target = targetOf(table.hash[slot] as number, table.lease[slot]?.peer)
       if (target !== undefined && parts.get(target)?.push(slot) === undefined) parts.set(target, [slot])
     }
     return new Map(Array.from(parts, ([target, slots]) => [target, new Snapshot(table, slots)]))
   }
 
-  #slotsOf (ids: readonly number[]): number[] {
-    return ids.map(id => this.#table.slotOf(id)).filter(slot => slot !== NONE)
+  private slotsOf (ids: readonly number[]): number[] {
+    return ids.map(id => this.table.slotOf(id)).filter(slot => slot !== NONE)
   }
 
   /**
@@ -91,16 +91,16 @@ export class Snapshot {
    * @returns undefined if there are no more
    */
   next (now: number, maxBytes: number): PackedBatch | undefined {
-    const table = this.#table
+    const table = this.table
     const slots: number[] = []
     const ids: number[] = []
     let size = 0
-    for (let id = this.#ids.pop(); id !== undefined; id = this.#ids.pop()) {
+    for (let id = this.ids.pop(); id !== undefined; id = this.ids.pop()) {
       const slot = table.slotOf(id)
       if (slot === NONE || now >= (table.freshUntil[slot] as number) || table.isDetached(slot)) continue
       const bytes = recordBytes(table, slot)
       if (ids.length === MAX_RECORDS || (size > 0 && size + bytes > maxBytes)) {
-        this.#ids.push(id)
+        this.ids.push(id)
         break
       }
       size += bytes
@@ -112,7 +112,7 @@ export class Snapshot {
 
   /** Queues the entries of a batch again, ahead of the rest. @param indexes - only these records */
   retry ({ ids }: PackedBatch, indexes?: readonly number[]): void {
-    this.#ids.push(...(indexes?.flatMap(index => ids[index] ?? []) ?? ids).toReversed())
+    this.ids.push(...(indexes?.flatMap(index => ids[index] ?? []) ?? ids).toReversed())
   }
 
   /**
@@ -122,7 +122,7 @@ export class Snapshot {
    * @returns the number and the cost of the entries that were not marked before
    */
   markSent ({ ids }: PackedBatch, refused: readonly number[] = []): { count: number, bytes: number } {
-    const table = this.#table
+    const table = this.table
     const skipped = new Set(refused)
     const marked = { count: 0, bytes: 0 }
     for (let i = 0; i < ids.length; i++) {

@@ -22,32 +22,32 @@ const NUMBER_BYTES = 9
 const MAX_KEPT_AT_FIRST = 65_536
 
 export class ValueDecoder<V> {
-  readonly #codec: Codec<V>
-  readonly #clone: Clone
-  readonly #eviction: Eviction<V>
-  readonly #table: EntryTable<V>
-  readonly #node: NodeMemory
+  private readonly codec: Codec<V>
+  private readonly clone: Clone
+  private readonly eviction: Eviction<V>
+  private readonly table: EntryTable<V>
+  private readonly node: NodeMemory
 
   /** Drops the values that were decoded with other settings. */
   constructor (codec: Codec<V>, clone: Clone, eviction: Eviction<V>, node: NodeMemory) {
-    this.#codec = codec
-    this.#clone = clone
-    this.#eviction = eviction
-    this.#table = eviction.table
-    this.#node = node
-    for (const { slot } of [...this.#table.kept]) this.#table.dropDecoded(slot)
+    this.codec = codec
+    this.clone = clone
+    this.eviction = eviction
+    this.table = eviction.table
+    this.node = node
+    for (const { slot } of [...this.table.kept]) this.table.dropDecoded(slot)
   }
 
   /** Decodes a value that is not stored, for one caller. @throws what the codec throws */
   decode (bytes: Uint8Array): V {
-    if (this.#clone === true) return this.#codec.decode(new Uint8Array(bytes))
+    if (this.clone === true) return this.codec.decode(new Uint8Array(bytes))
     // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that
     // loaded the value
     const plain = Buffer.isBuffer(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
-    const value = this.#codec.decode(plain)
+    const value = this.codec.decode(plain)
     // primitives and bytes are neither frozen nor copied
     if (typeof value !== 'object' || ArrayBuffer.isView(value)) return value
-    return new DecodedValue(value, this.#clone, plain).read()
+    return new DecodedValue(value, this.clone, plain).read()
   }
 
   /**
@@ -55,20 +55,20 @@ export class ValueDecoder<V> {
    * @throws what the codec throws. The entry is then deleted
    */
   read (key: string, slot: number): V {
-    const table = this.#table
+    const table = this.table
     const usedAt = table.usedAt[slot] as number
-    this.#eviction.use(slot)
+    this.eviction.use(slot)
     const kept = table.decoded[slot]
-    if (kept === undefined || kept.isDetached) return this.#decodeAndKeep(key, slot, usedAt)
-    kept.readAt = this.#node.time
+    if (kept === undefined || kept.isDetached) return this.decodeAndKeep(key, slot, usedAt)
+    kept.readAt = this.node.time
     return kept.read()
   }
 
   /** @param usedAt - {@link NodeMemory.time} of the use before this one */
-  #decodeAndKeep (key: string, slot: number, usedAt: number): V {
-    const table = this.#table
-    const codec = this.#codec
-    const clone = this.#clone
+  private decodeAndKeep (key: string, slot: number, usedAt: number): V {
+    const table = this.table
+    const codec = this.codec
+    const clone = this.clone
     const view = table.view(slot)
     const id = table.idOf(slot)
     // any other codec may return views of the bytes
@@ -85,7 +85,7 @@ export class ValueDecoder<V> {
     const decoded = new DecodedValue(value, clone, bytes, (table.keyForm[slot] as number) >>> 1)
     // the user's codec may have used the cache
     const isUnchanged = table.slotOf(id) === slot && table.decoded[slot] === undefined
-    if (isUnchanged && this.#makeRoomFor(decoded, slot, usedAt)) table.keepDecoded(slot, key, decoded)
+    if (isUnchanged && this.makeRoomFor(decoded, slot, usedAt)) table.keepDecoded(slot, key, decoded)
     return decoded.read()
   }
 
@@ -95,10 +95,10 @@ export class ValueDecoder<V> {
    *
    * @returns whether it is to be kept
    */
-  #makeRoomFor (decoded: DecodedValue<V>, slot: number, usedAt: number): boolean {
-    const table = this.#table
-    const eviction = this.#eviction
-    const { time } = this.#node
+  private makeRoomFor (decoded: DecodedValue<V>, slot: number, usedAt: number): boolean {
+    const table = this.table
+    const eviction = this.eviction
+    const { time } = this.node
     const { cost } = decoded
     if (cost === Infinity) return false
     const before = eviction.hasRoom(cost) || eviction.isRecent(usedAt) ? table.reads[slot] as number : 0

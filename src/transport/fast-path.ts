@@ -96,10 +96,10 @@ let spareBuffer: Buffer | undefined
 
 export class FastPath {
   /** The streams that the path delivers to, by their ids. Yamux takes the frames of all others. */
-  readonly #readers = new Map<number, { stream: StreamLayer, onData: (data: Uint8Array) => void }>()
-  readonly #muxer: Muxer
-  readonly #noise: Noise
-  readonly #tcp: Tcp
+  private readonly readers = new Map<number, { stream: StreamLayer, onData: (data: Uint8Array) => void }>()
+  private readonly muxer: Muxer
+  private readonly noise: Noise
+  private readonly tcp: Tcp
 
   /** @returns undefined unless the connection is over TCP, with Noise and Yamux as they are known */
   static of (connection: Connection): FastPath | undefined {
@@ -118,18 +118,18 @@ export class FastPath {
   }
 
   private constructor (muxer: Muxer, tcp: Tcp) {
-    this.#muxer = muxer
-    this.#noise = muxer.maConn
-    this.#tcp = tcp
+    this.muxer = muxer
+    this.noise = muxer.maConn
+    this.tcp = tcp
     const { onData } = tcp
     // our decoder copies an incomplete message. Another decoder may keep a reference to the bytes, and so may another
     // listener on the socket
-    const isCopying = this.#noise.decoder instanceof NoiseMessages
+    const isCopying = this.noise.decoder instanceof NoiseMessages
     tcp.onData = bytes => {
-      if (!(bytes instanceof Uint8Array) || !this.#receive(bytes)) onData.call(tcp, bytes)
+      if (!(bytes instanceof Uint8Array) || !this.receive(bytes)) onData.call(tcp, bytes)
       else if (isCopying && tcp.socket.listenerCount('data') === 1) release(bytes)
     }
-    if (isCopying) shareReadBuffer(tcp.socket, this.#receive)
+    if (isCopying) shareReadBuffer(tcp.socket, this.receive)
   }
 
   /**
@@ -141,8 +141,8 @@ export class FastPath {
       warnUnpatched('@libp2p/yamux', EFFECT)
       return false
     }
-    this.#readers.set(stream.streamId, { stream, onData })
-    stream.addEventListener('close', () => { this.#readers.delete(stream.streamId) })
+    this.readers.set(stream.streamId, { stream, onData })
+    stream.addEventListener('close', () => { this.readers.delete(stream.streamId) })
     return true
   }
 
@@ -158,18 +158,18 @@ export class FastPath {
     while (sent < length) {
       const size = Math.min(length - sent, MAX_FRAME_BYTES, stream.maxMessageSize)
       if (size > stream.sendWindowCapacity || stream.state !== ESTABLISHED) break
-      if (!isWritable(stream) || !isWritable(this.#noise) || !isWritable(this.#tcp)) break
+      if (!isWritable(stream) || !isWritable(this.noise) || !isWritable(this.tcp)) break
       stream.sendWindowCapacity -= size
-      this.#write(size === length ? data : new Uint8ArrayList(data).sublist(sent, sent + size), stream.streamId)
+      this.write(size === length ? data : new Uint8ArrayList(data).sublist(sent, sent + size), stream.streamId)
       sent += size
     }
     return sent
   }
 
   /** Writes one Yamux data frame as one Noise message. */
-  #write (data: BytesOrList, streamId: number): void {
-    const noise = this.#noise
-    const tcp = this.#tcp
+  private write (data: BytesOrList, streamId: number): void {
+    const noise = this.noise
+    const tcp = this.tcp
     const buffer = spareBuffer ?? Buffer.allocUnsafeSlow(2 + MAX_MESSAGE_BYTES)
     spareBuffer = undefined
     buffer.writeUInt32BE(0, 0)
@@ -189,25 +189,25 @@ export class FastPath {
     if (takesMore) return
     // each layer waits until the socket says that it takes more
     tcp.writableNeedsDrain = noise.writableNeedsDrain = true
-    for (const each of this.#muxer.streams) each.onMuxerNeedsDrain()
+    for (const each of this.muxer.streams) each.onMuxerNeedsDrain()
   }
 
   // ---- and back ----
 
   /** @returns false = nothing was done: the bytes have to take the usual path */
-  readonly #receive = (bytes: Uint8Array): boolean => {
-    const noise = this.#noise
-    if (!isReadable(this.#tcp) || !isReadable(noise)) return false
+  private readonly receive = (bytes: Uint8Array): boolean => {
+    const noise = this.noise
+    if (!isReadable(this.tcp) || !isReadable(noise)) return false
     try {
       let isNext = true
       for (const message of noise.decoder.decode(bytes)) {
-        const plain = this.#decrypt(message)
+        const plain = this.decrypt(message)
         // our decoder has made a buffer for a message that came in several reads
         if (message.length >= MIN_RELEASED_BYTES && message instanceof Uint8Array && message.buffer !== bytes.buffer) {
           release(message)
         }
         // the previous message may have ended or paused the connection
-        if (isNext || isReadable(noise)) this.#takeFrames(plain)
+        if (isNext || isReadable(noise)) this.takeFrames(plain)
         else noise.onData(plain)
         isNext = false
       }
@@ -218,8 +218,8 @@ export class FastPath {
   }
 
   /** Decrypts into new memory, since streams may keep what they get. */
-  #decrypt (message: BytesOrList): Uint8Array {
-    const { handshake, metrics } = this.#noise
+  private decrypt (message: BytesOrList): Uint8Array {
+    const { handshake, metrics } = this.noise
     try {
       if (message.length < TAG_BYTES) {
         throw new RangeError(`expected an encrypted message of at least ${TAG_BYTES} bytes, got ${message.length}`)
@@ -237,13 +237,13 @@ export class FastPath {
    * Delivers the whole data frames at the beginning of decrypted bytes, and leaves the rest to Yamux. A failure ends
    * the connection, as it does there.
    */
-  #takeFrames (plain: Uint8Array): void {
-    const muxer = this.#muxer
+  private takeFrames (plain: Uint8Array): void {
+    const muxer = this.muxer
     const bytes = bufferOf(plain)
     let at = 0
     try {
       while (bytes.length - at >= HEADER_BYTES && muxer.decoder.buffer.length === 0 && bytes.readUInt32BE(at) === 0) {
-        const reader = this.#readers.get(bytes.readUInt32BE(at + 4))
+        const reader = this.readers.get(bytes.readUInt32BE(at + 4))
         const length = bytes.readUInt32BE(at + 8)
         if (reader === undefined || length === 0 || at + HEADER_BYTES + length > bytes.length) break
         const { stream, onData } = reader
@@ -257,7 +257,7 @@ export class FastPath {
       if (at < bytes.length) muxer.onData(plain.subarray(at))
     } catch (err) {
       muxer.abort(err as Error)
-      this.#noise.abort(err as Error)
+      this.noise.abort(err as Error)
     }
   }
 }

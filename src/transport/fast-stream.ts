@@ -12,13 +12,13 @@ export class FastStream {
   readonly stream: Stream
   /** Whether all that the last {@link send} was given has been copied: the caller may write over those bytes. */
   hasCopiedAll = false
-  readonly #traffic: Traffic | undefined
-  readonly #path: FastPath | undefined
+  private readonly traffic: Traffic | undefined
+  private readonly path: FastPath | undefined
 
   /** @param onData - the stream's only listener for data */
   constructor (stream: Stream, onData: (data: BytesOrList) => void) {
     this.stream = stream
-    const traffic = this.#traffic = streamTraffic.get(stream)
+    const traffic = this.traffic = streamTraffic.get(stream)
     const listener = traffic === undefined
       ? onData
       : (data: BytesOrList): void => {
@@ -28,14 +28,14 @@ export class FastStream {
     stream.addEventListener('message', ({ data }) => { listener(data) })
     const path = fastPaths.get(stream)
     // metrics that have replaced this method count the events
-    if (!Object.hasOwn(stream, 'dispatchEvent') && path?.add(stream, listener) === true) this.#path = path
+    if (!Object.hasOwn(stream, 'dispatchEvent') && path?.add(stream, listener) === true) this.path = path
   }
 
   /** As the stream's own method. @returns whether more may be sent before the stream has drained */
   send (data: BytesOrList): boolean {
     const { stream } = this
-    if (this.#traffic !== undefined) this.#traffic.sent += data.length
-    const sent = this.#path?.send(stream as Stream & StreamLayer, data) ?? 0
+    if (this.traffic !== undefined) this.traffic.sent += data.length
+    const sent = this.path?.send(stream as Stream & StreamLayer, data) ?? 0
     this.hasCopiedAll = sent > 0 && sent === data.length
     if (this.hasCopiedAll) return !stream.writableNeedsDrain
     return stream.send(sent === 0 ? data : new Uint8ArrayList(data).sublist(sent))

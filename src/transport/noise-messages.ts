@@ -4,31 +4,31 @@
 
 export class NoiseMessages {
   /** The first byte of a length whose second one has not come. */
-  #highByte: number | undefined
-  /** A message of which the first `#filled` bytes have come. */
-  #partial: Uint8Array | undefined
-  #filled = 0
+  private highByte: number | undefined
+  /** A message of which the first `filled` bytes have come. */
+  private partial: Uint8Array | undefined
+  private filled = 0
 
   /** @returns the messages that are whole now: views of what was received, where they came in one piece */
   decode (data: Uint8Array | Iterable<Uint8Array>): Uint8Array[] {
     const messages: Uint8Array[] = []
     for (const bytes of data instanceof Uint8Array ? [data] : data) {
       for (let at = 0; at < bytes.length;) {
-        const partial = this.#partial
+        const partial = this.partial
         if (partial !== undefined) {
-          const piece = bytes.subarray(at, at + partial.length - this.#filled)
-          partial.set(piece, this.#filled)
+          const piece = bytes.subarray(at, at + partial.length - this.filled)
+          partial.set(piece, this.filled)
           at += piece.length
-          if ((this.#filled += piece.length) < partial.length) continue
+          if ((this.filled += piece.length) < partial.length) continue
           messages.push(partial)
-          this.#partial = undefined
-        } else if (this.#highByte === undefined) this.#highByte = bytes[at++]
+          this.partial = undefined
+        } else if (this.highByte === undefined) this.highByte = bytes[at++]
         else {
-          const length = (this.#highByte << 8) | (bytes[at++] as number)
-          this.#highByte = undefined
-          this.#filled = 0
+          const length = (this.highByte << 8) | (bytes[at++] as number)
+          this.highByte = undefined
+          this.filled = 0
           // every byte is written before the message is handed on. Empty messages are skipped
-          if (at + length > bytes.length) this.#partial = Buffer.allocUnsafeSlow(length)
+          if (at + length > bytes.length) this.partial = Buffer.allocUnsafeSlow(length)
           else if (length > 0) messages.push(bytes.subarray(at, at += length))
         }
       }

@@ -24,38 +24,38 @@ export function shownKey (key: string): string {
 const MIN_COUNT = 0.1
 
 export class HotKeys {
-  readonly #counts = new Map<string, HotKey>()
+  private readonly counts = new Map<string, HotKey>()
 
   asked (group: string, key: string, gets = 1): void {
     const shown = detached(shownKey(key))
     const id = `${group}\0${shown}`
-    const known = this.#counts.get(id)
+    const known = this.counts.get(id)
     if (known !== undefined) {
       known.gets += gets
       return
     }
-    if (this.#counts.size >= COUNTERS) {
-      const [leastId, least] = [...this.#counts].reduce((a, b) => b[1].gets < a[1].gets ? b : a)
-      this.#counts.delete(leastId)
+    if (this.counts.size >= COUNTERS) {
+      const [leastId, least] = [...this.counts].reduce((a, b) => b[1].gets < a[1].gets ? b : a)
+      this.counts.delete(leastId)
       gets += least.gets
     }
-    this.#counts.set(id, { group, key: shown, gets })
+    this.counts.set(id, { group, key: shown, gets })
   }
 
   /** The `count` hottest keys, the hottest first. */
   top (count: number): HotKey[] {
-    return [...this.#counts.values()].sort((a, b) => b.gets - a.gets).slice(0, count).map(hot => ({ ...hot }))
+    return [...this.counts.values()].sort((a, b) => b.gets - a.gets).slice(0, count).map(hot => ({ ...hot }))
   }
 
   /** Fades all counts; call this at even intervals. @param part - the share of each count that remains */
   age (part: number): void {
-    for (const [id, hot] of this.#counts) {
+    for (const [id, hot] of this.counts) {
       hot.gets *= part
-      if (hot.gets < MIN_COUNT) this.#counts.delete(id)
+      if (hot.gets < MIN_COUNT) this.counts.delete(id)
     }
   }
 
   clear (): void {
-    this.#counts.clear()
+    this.counts.clear()
   }
 }

@@ -10,35 +10,35 @@ const MAX_OVERDUE = 5
 export class LoadFlow {
   /** Since this time loads have been waiting, and the source has answered none. Undefined while none waits. */
   unansweredSince: number | undefined
-  #running = 0
+  private running = 0
   /** The keys whose loads were abandoned as too slow since the last answer. */
-  readonly #overdue = new Set<string>()
+  private readonly overdue = new Set<string>()
   /** A count of the values that decays exponentially, as of the last value. */
-  #values = 0
-  #lastValueAt = 0
+  private values = 0
+  private lastValueAt = 0
   /** The latest period in which new keys loaded. */
-  readonly #newKeys = { from: -Infinity, to: -Infinity }
+  private readonly newKeys = { from: -Infinity, to: -Infinity }
 
   get unanswered (): number {
-    return this.#running + this.#overdue.size
+    return this.running + this.overdue.size
   }
 
   begun (now: number): void {
-    this.#running++
+    this.running++
     this.unansweredSince ??= now
   }
 
   /** A load has ended without an answer. @param overdue - its key, if its callers have waited long */
   abandoned (overdue?: string): void {
-    this.#running--
-    if (overdue !== undefined && this.#overdue.size < MAX_OVERDUE) this.#overdue.add(overdue)
+    this.running--
+    if (overdue !== undefined && this.overdue.size < MAX_OVERDUE) this.overdue.add(overdue)
     if (this.unanswered === 0) this.unansweredSince = undefined
   }
 
   /** The source has answered a load, with a value or an error. */
   answered (now: number): void {
-    this.#running--
-    if (this.#overdue.size > 0) this.#overdue.clear()
+    this.running--
+    if (this.overdue.size > 0) this.overdue.clear()
     this.restartWait(now)
   }
 
@@ -49,21 +49,21 @@ export class LoadFlow {
 
   /** Counts a value. @param isNew - this member had no earlier value for the key */
   loaded (now: number, isNew: boolean): void {
-    this.#values = 1 + this.#values * Math.exp((this.#lastValueAt - now) / SPAN)
-    this.#lastValueAt = now
+    this.values = 1 + this.values * Math.exp((this.lastValueAt - now) / SPAN)
+    this.lastValueAt = now
     if (!isNew) return
-    if (now - this.#newKeys.to > SPAN) this.#newKeys.from = now
-    this.#newKeys.to = now
+    if (now - this.newKeys.to > SPAN) this.newKeys.from = now
+    this.newKeys.to = now
   }
 
   /** Values per millisecond, before a time since which none has come. */
   rateBefore (time: number): number {
-    return this.#values / Math.max(SPAN, time - this.#lastValueAt)
+    return this.values / Math.max(SPAN, time - this.lastValueAt)
   }
 
   /** Whether new keys were loading steadily until about this time. */
   hadNewKeys (time: number): boolean {
-    const { from, to } = this.#newKeys
+    const { from, to } = this.newKeys
     return to - from >= STEADY && time - to <= SPAN
   }
 }

@@ -35,10 +35,10 @@ export class LoadTimes {
   /** Counts the keys for which another member sent neither a value nor the failure of a load. */
   unreached = 0
   /** When the loader last failed with an error of its own. */
-  #errorAt = -Infinity
-  #failure: { readonly reason: string, readonly at: number } | undefined
+  private errorAt = -Infinity
+  private failure: { readonly reason: string, readonly at: number } | undefined
   /** The slowest loads, the slowest first. */
-  #slow: SlowLoad[] = []
+  private slow: SlowLoad[] = []
 
   /** Milliseconds after which a load is overdue. */
   get patience (): number {
@@ -55,14 +55,14 @@ export class LoadTimes {
     this.total += ms
     this.ended++
     if (outcome === 'ok') this.flow.loaded(now, isNew)
-    if (outcome === 'error') this.#errorAt = now
+    if (outcome === 'error') this.errorAt = now
     if (outcome === 'ok' || outcome === 'error') this.flow.answered(now)
     else this.flow.abandoned(outcome === 'timeout' || ms >= SLOW_GET ? key : undefined)
-    const least = this.#slow[MAX_SLOW - 1]
+    const least = this.slow[MAX_SLOW - 1]
     if (least !== undefined && ms <= least.ms && now - least.at < REMEMBERED_FOR) return
     const others = this.slowest(now).filter(slow => slow.key !== key)
     const slow = this.slowest(now).find(slow => slow.key === key && slow.ms > ms) ?? { key, ms, at: now }
-    this.#slow = [...others, slow].sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)
+    this.slow = [...others, slow].sort((a, b) => b.ms - a.ms).slice(0, MAX_SLOW)
   }
 
   /** Counts a successful load, here or at another member, in the typical load time. */
@@ -71,7 +71,7 @@ export class LoadTimes {
   }
 
   failed (reason: string, now: number): void {
-    this.#failure = { reason: truncated(reason, MAX_REASON).toWellFormed(), at: now }
+    this.failure = { reason: truncated(reason, MAX_REASON).toWellFormed(), at: now }
   }
 
   /**
@@ -83,20 +83,20 @@ export class LoadTimes {
     this.failedGets += keys
     // if no load is overdue, the caller has waited for a member
     const isOverdue = now - (this.flow.unansweredSince ?? now) > this.patience
-    if (isOverdue && now - this.#errorAt > ERROR_PREFERRED_FOR) this.failed(messageOf(reason), now)
+    if (isOverdue && now - this.errorAt > ERROR_PREFERRED_FOR) this.failed(messageOf(reason), now)
   }
 
   slowest (now: number): SlowLoad[] {
-    return this.#slow.filter(({ at }) => now - at < REMEMBERED_FOR)
+    return this.slow.filter(({ at }) => now - at < REMEMBERED_FOR)
   }
 
   /** The reason of the latest failed load; '' if no load failed lately. */
   lastFailure (now: number): string {
-    return this.#failure === undefined || now - this.#failure.at >= REMEMBERED_FOR ? '' : this.#failure.reason
+    return this.failure === undefined || now - this.failure.at >= REMEMBERED_FOR ? '' : this.failure.reason
   }
 
   /** Milliseconds since the latest failed load, at least 1; 0 = no load failed lately. */
   failedAgo (now: number): number {
-    return this.lastFailure(now) === '' ? 0 : Math.max(1, now - (this.#failure?.at ?? now))
+    return this.lastFailure(now) === '' ? 0 : Math.max(1, now - (this.failure?.at ?? now))
   }
 }

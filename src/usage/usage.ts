@@ -15,37 +15,37 @@ export class Usage {
   readonly keys = new HotKeys()
   readonly waits = new Waits()
   /** How many gets the next sample stands for; 0 = nobody watches. */
-  #step = 0
+  private step = 0
   /** The samples in this second, and the gets that they stand for. */
-  #looks = 0
-  #gets = 0
+  private looks = 0
+  private gets = 0
 
   /** Call this each second while somebody watches which keys are asked for most. */
   watch (): void {
-    if (this.#step === 0) this.left = 0
-    this.#step = Math.max(1, Math.round(this.#gets / LOOKED_AT))
-    this.#looks = this.#gets = 0
+    if (this.step === 0) this.left = 0
+    this.step = Math.max(1, Math.round(this.gets / LOOKED_AT))
+    this.looks = this.gets = 0
     this.keys.age(FADE_PER_SECOND)
   }
 
   rest (): void {
-    this.#step = this.#looks = this.#gets = 0
+    this.step = this.looks = this.gets = 0
     this.left = RESTING
     this.keys.clear()
   }
 
   /** Samples a get. */
   look (group: string, key: string): void {
-    if (this.#step === 0) {
+    if (this.step === 0) {
       this.left = RESTING
       return
     }
-    this.keys.asked(group, key, this.#step)
-    this.#gets += this.#step
+    this.keys.asked(group, key, this.step)
+    this.gets += this.step
     // many more gets come than in the last second
-    if (++this.#looks % (2 * LOOKED_AT) === 0) this.#step *= 2
+    if (++this.looks % (2 * LOOKED_AT) === 0) this.step *= 2
     // sample at random intervals: gets may come in a rhythm in which a fixed interval would always miss some keys
-    this.left = Math.floor(Math.random() * (2 * this.#step - 1))
+    this.left = Math.floor(Math.random() * (2 * this.step - 1))
   }
 
   /** Converts a key's fading count to gets per second. @param seconds - the time since the counting began */

@@ -10,25 +10,25 @@ export const SLOW_GET = 1_000
 const FIRST_SLOW = 1 + Math.ceil(PER_DOUBLING * Math.log2(SLOW_GET / SHORTEST))
 
 export class Waits {
-  readonly #counts = new Float64Array(BUCKETS)
+  private readonly buckets = new Float64Array(BUCKETS)
   /** Called for each call that has waited. */
   onWait: ((ms: number) => void) | undefined
 
   /** Records a call that has waited for `keys` keys. */
   add (ms: number, keys: number): void {
     const bucket = Math.min(BUCKETS - 1, Math.max(0, Math.ceil(PER_DOUBLING * Math.log2(ms / SHORTEST))))
-    this.#counts[bucket] = this.#counts[bucket] as number + keys
+    this.buckets[bucket] = this.buckets[bucket] as number + keys
     this.onWait?.(ms)
   }
 
   /** How many callers waited for longer than {@link SLOW_GET}. */
   get slow (): number {
-    return this.#counts.subarray(FIRST_SLOW).reduce((sum, count) => sum + count)
+    return this.buckets.subarray(FIRST_SLOW).reduce((sum, count) => sum + count)
   }
 
   /** The buckets that are not empty. */
   counts (): ReadonlyArray<readonly [bucket: number, waits: number]> {
-    return [...this.#counts.entries()].filter(([, count]) => count > 0)
+    return [...this.buckets.entries()].filter(([, count]) => count > 0)
   }
 
   /** The upper bound of a bucket, in milliseconds. */

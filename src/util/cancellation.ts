@@ -9,19 +9,19 @@ export interface Abortable {
 export class Cancellation implements Abortable {
   /** Why the caller has stopped asking; undefined = it still asks. */
   reason: Error | undefined
-  #callbacks: Array<(reason: Error) => void> | undefined
+  private callbacks: Array<(reason: Error) => void> | undefined
 
   abort (reason: Error): void {
     if (this.reason !== undefined) return
     this.reason = reason
-    const callbacks = this.#callbacks ?? []
-    this.#callbacks = undefined
+    const callbacks = this.callbacks ?? []
+    this.callbacks = undefined
     for (const callback of callbacks) callback(reason)
   }
 
   whenAborted (callback: (reason: Error) => void): void {
     if (this.reason !== undefined) callback(this.reason)
-    else if (this.#callbacks === undefined) this.#callbacks = [callback]
-    else this.#callbacks.push(callback)
+    else if (this.callbacks === undefined) this.callbacks = [callback]
+    else this.callbacks.push(callback)
   }
 }

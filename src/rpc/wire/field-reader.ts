@@ -8,52 +8,52 @@ let lastName = ''
 
 /** Every method throws ProtocolViolationError when the frame ends before the field does. */
 export class FieldReader {
-  readonly #frame: Buffer
-  #at: number
+  private readonly frame: Buffer
+  private position: number
 
   /** @param at - where the first field begins */
   constructor (frame: Buffer, at: number) {
-    this.#frame = frame
-    this.#at = at
+    this.frame = frame
+    this.position = at
   }
 
   u8 (): number {
-    return this.#frame.readUInt8(this.#take(1))
+    return this.frame.readUInt8(this.take(1))
   }
 
   u16 (): number {
-    return this.#frame.readUInt16BE(this.#take(2))
+    return this.frame.readUInt16BE(this.take(2))
   }
 
   u32 (): number {
-    return this.#frame.readUInt32BE(this.#take(4))
+    return this.frame.readUInt32BE(this.take(4))
   }
 
   f64 (): number {
-    return this.#frame.readDoubleBE(this.#take(8))
+    return this.frame.readDoubleBE(this.take(8))
   }
 
   /** A text behind its length in 8 bits. */
   shortText (): string {
     const length = this.u8()
     let same = 0
-    while (same < length && this.#frame[this.#at + same] === lastName.charCodeAt(same)) same++
+    while (same < length && this.frame[this.position + same] === lastName.charCodeAt(same)) same++
     if (same === length && length === lastName.length) {
-      this.#at += length
+      this.position += length
       return lastName
     }
-    const text = this.#text(length)
+    const text = this.decodeText(length)
     if (text.length === length) lastName = text
     return text
   }
 
   /** A text behind its length in 16 bits. */
   text (): string {
-    return this.#text(this.u16())
+    return this.decodeText(this.u16())
   }
 
   restAsText (): string {
-    return this.#text(this.#frame.length - this.#at)
+    return this.decodeText(this.frame.length - this.position)
   }
 
   /** A byte that is an index into `choices`. */
@@ -68,42 +68,42 @@ export class FieldReader {
 
   /** A view, to be copied if it is kept. */
   bytes (length: number): Buffer {
-    return this.#frame.subarray(this.#take(length), this.#at)
+    return this.frame.subarray(this.take(length), this.position)
   }
 
   /** All that is left: a view, to be copied if it is kept. */
   rest (): Buffer {
-    return this.bytes(this.#frame.length - this.#at)
+    return this.bytes(this.frame.length - this.position)
   }
 
   /** Where the next field begins. */
   get at (): number {
-    return this.#at
+    return this.position
   }
 
   /** @throws ProtocolViolationError unless the frame ends here */
   end (): void {
-    if (this.#at !== this.#frame.length) {
-      throw new ProtocolViolationError(`a frame of ${this.#frame.length} bytes whose fields end at ${this.#at}`)
+    if (this.position !== this.frame.length) {
+      throw new ProtocolViolationError(`a frame of ${this.frame.length} bytes whose fields end at ${this.position}`)
     }
   }
 
-  #take (bytes: number): number {
-    const at = this.#at
-    if (at + bytes > this.#frame.length) {
+  private take (bytes: number): number {
+    const at = this.position
+    if (at + bytes > this.frame.length) {
       throw new ProtocolViolationError(
-        `a frame of ${this.#frame.length} bytes with a field that ends at ${at + bytes}`
+        `a frame of ${this.frame.length} bytes with a field that ends at ${at + bytes}`
       )
     }
-    this.#at = at + bytes
+    this.position = at + bytes
     return at
   }
 
   /** Refuses invalid UTF-8: decoding would put U+FFFD in its place, so different keys would become one. */
-  #text (bytes: number): string {
-    const start = this.#take(bytes)
-    const text = this.#frame.toString(undefined, start, this.#at)
-    if (text.includes('\ufffd') && !isUtf8(this.#frame.subarray(start, this.#at))) {
+  private decodeText (bytes: number): string {
+    const start = this.take(bytes)
+    const text = this.frame.toString(undefined, start, this.position)
+    if (text.includes('\ufffd') && !isUtf8(this.frame.subarray(start, this.position))) {
       throw new ProtocolViolationError('a text that is not UTF-8')
     }
     return text

@@ -7,67 +7,67 @@ const FIRST_BYTES = 128
 const MAX_LOOPED = 32
 
 export class FieldWriter {
-  #buffer = Buffer.allocUnsafe(FIRST_BYTES)
-  #end = 0
+  private buffer = Buffer.allocUnsafe(FIRST_BYTES)
+  private end = 0
   /** The last result of {@link bytes}. The frames of one answer mostly have fields of the same length. */
-  #view: Buffer | undefined
+  private view: Buffer | undefined
 
   /** What was written: a view. */
   get bytes (): Buffer {
-    if (this.#view?.length !== this.#end) this.#view = this.#buffer.subarray(0, this.#end)
-    return this.#view
+    if (this.view?.length !== this.end) this.view = this.buffer.subarray(0, this.end)
+    return this.view
   }
 
   /** Starts again. A frame may still refer to long contents, so their buffer is not reused. */
   clear (): this {
-    if (this.#end > MAX_PACKED_BYTES) this.#use(Buffer.allocUnsafe(FIRST_BYTES))
-    this.#end = 0
+    if (this.end > MAX_PACKED_BYTES) this.use(Buffer.allocUnsafe(FIRST_BYTES))
+    this.end = 0
     return this
   }
 
   u8 (value: number): this {
-    this.#reserve(1)
-    this.#end = this.#buffer.writeUInt8(value, this.#end)
+    this.reserve(1)
+    this.end = this.buffer.writeUInt8(value, this.end)
     return this
   }
 
   u16 (value: number): this {
-    this.#reserve(2)
-    this.#end = this.#buffer.writeUInt16BE(value, this.#end)
+    this.reserve(2)
+    this.end = this.buffer.writeUInt16BE(value, this.end)
     return this
   }
 
   u32 (value: number): this {
-    this.#reserve(4)
-    this.#end = this.#buffer.writeUInt32BE(value, this.#end)
+    this.reserve(4)
+    this.end = this.buffer.writeUInt32BE(value, this.end)
     return this
   }
 
   f64 (value: number): this {
-    this.#reserve(8)
-    this.#end = this.#buffer.writeDoubleBE(value, this.#end)
+    this.reserve(8)
+    this.end = this.buffer.writeDoubleBE(value, this.end)
     return this
   }
 
   /** A text behind its length in 8 bits. @throws RangeError when it is longer than that can say */
   shortText (text: string): this {
-    this.#reserve(1 + text.length * 3)
-    const bytes = this.#write(text, this.#end + 1)
-    this.#end = this.#buffer.writeUInt8(bytes, this.#end) + bytes
+    this.reserve(1 + text.length * 3)
+    const bytes = this.write(text, this.end + 1)
+    this.end = this.buffer.writeUInt8(bytes, this.end) + bytes
     return this
   }
 
   /** A text behind its length in 16 bits. @throws RangeError when it is longer than that can say */
   text (text: string): this {
-    this.#reserve(2 + text.length * 3)
-    const bytes = this.#write(text, this.#end + 2)
-    this.#end = this.#buffer.writeUInt16BE(bytes, this.#end) + bytes
+    this.reserve(2 + text.length * 3)
+    const bytes = this.write(text, this.end + 2)
+    this.end = this.buffer.writeUInt16BE(bytes, this.end) + bytes
     return this
   }
 
   /** @returns the number of bytes */
-  #write (text: string, at: number): number {
-    const buffer = this.#buffer
+  private write (text: string, at: number): number {
+    const buffer = this.buffer
     for (let i = 0; i < text.length; i++) {
       const code = text.charCodeAt(i)
       if (code > 0x7f || text.length > MAX_LOOPED) return buffer.write(text, at)
@@ -76,16 +76,16 @@ export class FieldWriter {
     return text.length
   }
 
-  #reserve (bytes: number): void {
-    const needed = this.#end + bytes
-    if (needed <= this.#buffer.length) return
-    const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.#buffer.length))
-    this.#buffer.copy(grown, 0, 0, this.#end)
-    this.#use(grown)
+  private reserve (bytes: number): void {
+    const needed = this.end + bytes
+    if (needed <= this.buffer.length) return
+    const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.buffer.length))
+    this.buffer.copy(grown, 0, 0, this.end)
+    this.use(grown)
   }
 
-  #use (buffer: Buffer<ArrayBuffer>): void {
-    this.#buffer = buffer
-    this.#view = undefined
+  private use (buffer: Buffer<ArrayBuffer>): void {
+    this.buffer = buffer
+    this.view = undefined
   }
 }

@@ -28,13 +28,13 @@ export class FrameWriter {
   /** Bytes written and not yet taken, excluding frames that are sent in parts. */
   byteLength = 0
   readonly long: LongFrames
-  /** What was written, except the end, which is in `#buffer` from `#start` to `#end`. */
-  #chunks: Uint8Array[] = []
-  #buffer = Buffer.allocUnsafeSlow(0)
-  #start = 0
-  #end = 0
-  /** The index in `#chunks` at which the last long frame began. */
-  #longFrom = 0
+  /** What was written, except the end, which is in `buffer` from `start` to `end`. */
+  private chunks: Uint8Array[] = []
+  private buffer = Buffer.allocUnsafeSlow(0)
+  private start = 0
+  private end = 0
+  /** The index in `chunks` at which the last long frame began. */
+  private longFrom = 0
 
   /** @param budget - limits the frames that are sent in parts; shared by all streams of the node */
   constructor (budget = new ByteBudget(MAX_ALL_LONG_BYTES)) {
@@ -79,12 +79,12 @@ export class FrameWriter {
     if (loadTime !== undefined) scratch.u32(loadTime)
     if (age !== undefined) scratch.u32(ttlCode(age))
     const optional = (flags & FIELD_FLAGS) === 0 ? undefined : scratch.bytes
-    const isLong = this.#begin(FrameType.value, id, VALUE_HEAD_BYTES + (optional?.length ?? 0) + bytes.length)
-    this.#buffer[this.#end] = flags
-    this.#end = this.#buffer.writeUInt32BE(ttlCode(ttl), this.#end + 1)
-    if (optional !== undefined) this.#append(optional)
-    this.#append(bytes)
-    if (isLong) this.#queueLong(id)
+    const isLong = this.begin(FrameType.value, id, VALUE_HEAD_BYTES + (optional?.length ?? 0) + bytes.length)
+    this.buffer[this.end] = flags
+    this.end = this.buffer.writeUInt32BE(ttlCode(ttl), this.end + 1)
+    if (optional !== undefined) this.append(optional)
+    this.append(bytes)
+    if (isLong) this.queueLong(id)
   }
 
   failed (id: number, { status, message, details }: Failure): void {
@@ -97,18 +97,18 @@ export class FrameWriter {
   frame (type: number, id: number, ...parts: Uint8Array[]): void {
     let bytes = 0
     for (const { length } of parts) bytes += length
-    const isLong = this.#begin(type, id, bytes)
-    for (const part of parts) this.#append(part)
-    if (isLong) this.#queueLong(id)
+    const isLong = this.begin(type, id, bytes)
+    for (const part of parts) this.append(part)
+    if (isLong) this.queueLong(id)
   }
 
   /** Takes the bytes to send: all short frames, and the next part of a long one. */
   take (): Uint8Array | Uint8ArrayList {
     const piece = this.long.byteLength === 0 ? undefined : this.long.next()
     if (piece !== undefined) this.frame(FrameType.part, piece.id, scratch.clear().u32(piece.left).bytes, ...piece.parts)
-    this.#cut()
-    const chunks = this.#chunks
-    this.#chunks = []
+    this.cut()
+    const chunks = this.chunks
+    this.chunks = []
     this.byteLength = 0
     return chunks.length === 1 ? chunks[0] as Uint8Array : new Uint8ArrayList(...chunks)
   }
@@ -118,15 +118,15 @@ export class FrameWriter {
    * taken bytes any more. The beginning of a queued long frame may be in the buffer too.
    */
   rewind (): void {
-    if (this.byteLength + this.long.byteLength === 0) this.#start = this.#end = 0
+    if (this.byteLength + this.long.byteLength === 0) this.start = this.end = 0
   }
 
   /**
    * Writes the length, type and id of a frame, and leaves space for the head of a VALUE.
    * @param bytes - how many follow the id
-   * @returns whether the frame has to be sent in parts: then {@link #queueLong} must end it
+   * @returns whether the frame has to be sent in parts: then {@link queueLong} must end it
    */
-  #begin (type: number, id: number, bytes: number): boolean {
+  private begin (type: number, id: number, bytes: number): boolean {
     const length = HEAD_BYTES + bytes
     const isLong = length > MAX_UNCUT_BYTES
     if (isLong) {
@@ -134,43 +134,43 @@ export class FrameWriter {
         throw new RangeError(`expected a frame of at most ${MAX_FRAME_BYTES} bytes, got ${length}`)
       }
       this.long.checkBudget(length)
-      this.#cut()
-      this.#longFrom = this.#chunks.length
+      this.cut()
+      this.longFrom = this.chunks.length
     } else this.byteLength += LENGTH_BYTES + length
-    if (this.#end + LENGTH_BYTES + HEAD_BYTES + VALUE_HEAD_BYTES > this.#buffer.length) this.#newBuffer()
-    const buffer = this.#buffer
+    if (this.end + LENGTH_BYTES + HEAD_BYTES + VALUE_HEAD_BYTES > this.buffer.length) this.newBuffer()
+    const buffer = this.buffer
     // a long frame travels without its length
-    const at = isLong ? this.#end : buffer.writeUInt32BE(length, this.#end)
+    const at = isLong ? this.end : buffer.writeUInt32BE(length, this.end)
     buffer[at] = type
-    this.#end = buffer.writeUInt32BE(id, at + 1)
+    this.end = buffer.writeUInt32BE(id, at + 1)
     return isLong
   }
 
-  #append (bytes: Uint8Array): void {
+  private append (bytes: Uint8Array): void {
     if (bytes.length > MAX_PACKED_BYTES) {
-      this.#cut()
-      this.#chunks.push(bytes)
+      this.cut()
+      this.chunks.push(bytes)
       return
     }
-    if (this.#end + bytes.length > this.#buffer.length) this.#newBuffer()
-    this.#buffer.set(bytes, this.#end)
-    this.#end += bytes.length
+    if (this.end + bytes.length > this.buffer.length) this.newBuffer()
+    this.buffer.set(bytes, this.end)
+    this.end += bytes.length
   }
 
-  #queueLong (id: number): void {
-    this.#cut()
-    this.long.add(id, this.#chunks.splice(this.#longFrom))
+  private queueLong (id: number): void {
+    this.cut()
+    this.long.add(id, this.chunks.splice(this.longFrom))
   }
 
-  #newBuffer (): void {
-    this.#cut()
-    this.#buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES)
-    this.#start = this.#end = 0
+  private newBuffer (): void {
+    this.cut()
+    this.buffer = Buffer.allocUnsafeSlow(BUFFER_BYTES)
+    this.start = this.end = 0
   }
 
   /** Moves the buffer's content to the chunks. Later frames use the rest of the buffer. */
-  #cut (): void {
-    if (this.#end > this.#start) this.#chunks.push(this.#buffer.subarray(this.#start, this.#end))
-    this.#start = this.#end
+  private cut (): void {
+    if (this.end > this.start) this.chunks.push(this.buffer.subarray(this.start, this.end))
+    this.start = this.end
   }
 }

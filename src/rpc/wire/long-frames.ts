@@ -19,14 +19,14 @@ interface LongFrame {
 export class LongFrames {
   /** Bytes that are left to send. */
   byteLength = 0
-  readonly #budget: ByteBudget
-  #current: LongFrame | undefined
+  private readonly budget: ByteBudget
+  private current: LongFrame | undefined
   /** The shortest last. */
-  readonly #waiting: LongFrame[] = []
+  private readonly waiting: LongFrame[] = []
 
   /** @param budget - shared by all streams of the node */
   constructor (budget: ByteBudget) {
-    this.#budget = budget
+    this.budget = budget
   }
 
   /** @throws OverloadedError when too many bytes are queued to add a frame of this length */
@@ -35,38 +35,38 @@ export class LongFrames {
     if (byteLength > 0 && byteLength + length > MAX_LONG_BYTES) {
       throw new OverloadedError(`${byteLength} bytes of large values wait for one peer`)
     }
-    if (!this.#budget.has(length)) {
-      throw new OverloadedError(`${this.#budget.taken} bytes of large values wait for all peers`)
+    if (!this.budget.has(length)) {
+      throw new OverloadedError(`${this.budget.taken} bytes of large values wait for all peers`)
     }
   }
 
   /** @param parts - type, id and rest of the frame, not copied */
   add (id: number, parts: Uint8Array[]): void {
     const left = parts.reduce((sum, part) => sum + part.byteLength, 0)
-    const at = this.#waiting.findIndex(frame => frame.left <= left)
-    this.#waiting.splice(at === -1 ? this.#waiting.length : at, 0, { id, parts, left })
-    this.#add(left)
+    const at = this.waiting.findIndex(frame => frame.left <= left)
+    this.waiting.splice(at === -1 ? this.waiting.length : at, 0, { id, parts, left })
+    this.count(left)
   }
 
   /** Drops a frame, unless its first part was sent already. @returns whether it did */
   drop (id: number): boolean {
-    const at = this.#waiting.findIndex(frame => frame.id === id)
+    const at = this.waiting.findIndex(frame => frame.id === id)
     if (at === -1) return false
-    const [{ left }] = this.#waiting.splice(at, 1) as [LongFrame]
-    this.#add(-left)
+    const [{ left }] = this.waiting.splice(at, 1) as [LongFrame]
+    this.count(-left)
     return true
   }
 
   /** Drops all frames, including the one being sent. */
   dropAll (): void {
-    this.#add(-this.byteLength)
-    this.#current = undefined
-    this.#waiting.length = 0
+    this.count(-this.byteLength)
+    this.current = undefined
+    this.waiting.length = 0
   }
 
   /** Returns the next bytes of a frame as `parts`, and as `left` how many follow them. */
   next (): LongFrame | undefined {
-    const frame = this.#current ??= this.#waiting.pop()
+    const frame = this.current ??= this.waiting.pop()
     if (frame === undefined) return undefined
     const { id } = frame
     let space = PIECE_BYTES
@@ -79,13 +79,13 @@ export class LongFrames {
       space -= Math.min(space, part.byteLength)
     }
     frame.left -= PIECE_BYTES - space
-    this.#add(space - PIECE_BYTES)
-    if (frame.left === 0) this.#current = undefined
+    this.count(space - PIECE_BYTES)
+    if (frame.left === 0) this.current = undefined
     return { id, left: frame.left, parts }
   }
 
-  #add (bytes: number): void {
+  private count (bytes: number): void {
     this.byteLength += bytes
-    this.#budget.taken += bytes
+    this.budget.taken += bytes
   }
 }

@@ -61,57 +61,57 @@ const FREE_VISITS = 500_000
 const VISITS_PER_OBJECT = 10
 
 class Writer {
-  readonly #classes: Classes
-  readonly #budget: SizeBudget
-  readonly #report: ReportLoss
-  #circularReferences = 0
-  #deepVisits = 0
-  readonly #deepObjects = new Set<object>()
+  private readonly classes: Classes
+  private readonly budget: SizeBudget
+  private readonly report: ReportLoss
+  private circularReferences = 0
+  private deepVisits = 0
+  private readonly deepObjects = new Set<object>()
   /**
    * The original ancestors of the value that is being written. A circular reference is written as an index into this.
    */
-  readonly #ancestors: object[] = []
-  readonly #path: string[] = []
+  private readonly ancestors: object[] = []
+  private readonly path: string[] = []
   /**
    * How many ancestors are instances of a class. Inside one, functions and symbols are skipped; elsewhere they are
    * refused.
    */
-  #instances = 0
+  private instances = 0
 
   constructor (classes: Classes, budget: SizeBudget, report: ReportLoss) {
-    this.#classes = classes
-    this.#budget = budget
-    this.#report = report
+    this.classes = classes
+    this.budget = budget
+    this.report = report
   }
 
   write (value: unknown): unknown {
-    this.#budget.spend(minBytes(value))
+    this.budget.spend(minBytes(value))
     switch (typeof value) {
       case 'string': return isPlainText(value) ? value : [C1, 'text', Buffer.from(value, 'utf16le')]
       case 'number': return Object.is(value, -0) ? MINUS_ZERO : value
       case 'function':
       case 'symbol':
-        if (this.#instances > 0) return LEFT_OUT
-        throw this.#refusal(`is a ${typeof value}, which holds no data: leave it out, or give the group a codec`)
-      case 'object': return value === null ? null : this.#budget.reuse(value) ?? this.#object(value)
+        if (this.instances > 0) return LEFT_OUT
+        throw this.refusal(`is a ${typeof value}, which holds no data: leave it out, or give the group a codec`)
+      case 'object': return value === null ? null : this.budget.reuse(value) ?? this.object(value)
       case 'bigint':
       case 'boolean':
       case 'undefined': return value
     }
   }
 
-  #object (value: object): unknown {
-    const ancestor = this.#ancestors.indexOf(value)
+  private object (value: object): unknown {
+    const ancestor = this.ancestors.indexOf(value)
     if (ancestor !== -1) {
-      this.#circularReferences++
+      this.circularReferences++
       return [C1, this.write('around'), ancestor]
     }
-    this.#checkDepth(value)
-    const { bytes } = this.#budget
-    const references = this.#circularReferences
-    const written = this.#isListed(value) ? this.#listed(value) : this.#whole(value) ?? this.#unlisted(value)
+    this.checkDepth(value)
+    const { bytes } = this.budget
+    const references = this.circularReferences
+    const written = this.isListed(value) ? this.listed(value) : this.whole(value) ?? this.unlisted(value)
     // a circular reference depends on the path to it
-    if (references === this.#circularReferences) this.#budget.remember(value, written, bytes)
+    if (references === this.circularReferences) this.budget.remember(value, written, bytes)
     return written
   }
 
@@ -119,61 +119,61 @@ class Writer {
    * Also refuses tangled values, long before they exceed the budget. An object is written once for each path to it, and
    * fifteen objects that all link to each other have more paths than can ever be written.
    */
-  #checkDepth (value: object): void {
-    if (this.#ancestors.length > MAX_DEPTH) throw this.#refusal(`is nested deeper than ${MAX_DEPTH} levels`)
-    if (this.#ancestors.length < TANGLED) return
-    this.#deepObjects.add(value)
-    if (++this.#deepVisits > FREE_VISITS + VISITS_PER_OBJECT * this.#deepObjects.size) {
-      throw this.#refusal('is among objects that link to each other in too many ways: leave out the links back')
+  private checkDepth (value: object): void {
+    if (this.ancestors.length > MAX_DEPTH) throw this.refusal(`is nested deeper than ${MAX_DEPTH} levels`)
+    if (this.ancestors.length < TANGLED) return
+    this.deepObjects.add(value)
+    if (++this.deepVisits > FREE_VISITS + VISITS_PER_OBJECT * this.deepObjects.size) {
+      throw this.refusal('is among objects that link to each other in too many ways: leave out the links back')
     }
   }
 
-  #isListed (value: object): boolean {
-    return this.#classes.size > 0 && [...this.#classes.values()].includes(value.constructor as ListedClass)
+  private isListed (value: object): boolean {
+    return this.classes.size > 0 && [...this.classes.values()].includes(value.constructor as ListedClass)
   }
 
-  #listed (value: object): unknown {
+  private listed (value: object): unknown {
     const Class = value.constructor as ListedClass
     const name = nameOf(Class)
     const state = stateOf(Class, value)
     if (state !== undefined) return [C1, 'state', name, this.write(state)]
     if (isModel(Class)) {
-      this.#report(`${this.#where()} is a document that ${name}.hydrate() cannot reproduce: callers get its toJSON()`)
-      return this.#unlisted(value)
+      this.report(`${this.where()} is a document that ${name}.hydrate() cannot reproduce: callers get its toJSON()`)
+      return this.unlisted(value)
     }
     if (hasHiddenState(value)) {
-      throw this.#refusal(`is an instance of ${name}, which has private state: give it toJSON() and static fromJSON()`)
+      throw this.refusal(`is an instance of ${name}, which has private state: give it toJSON() and static fromJSON()`)
     }
-    return [C1, 'instance', name, this.#whole(value) ?? this.#within(value)]
+    return [C1, 'instance', name, this.whole(value) ?? this.within(value)]
   }
 
-  #unlisted (value: { toJSON?: unknown }): unknown {
+  private unlisted (value: { toJSON?: unknown }): unknown {
     if (typeof value.toJSON !== 'function' || types.isMap(value) || types.isSet(value) || isError(value)) {
-      return this.#within(value)
+      return this.within(value)
     }
-    this.#note(value, 'the result of its toJSON()')
-    const json = (value.toJSON as (key: string) => unknown)(this.#path.at(-1)?.replace(/^\.|^\[|\]$/g, '') ?? '')
-    if (json === value) throw this.#refusal('has a toJSON() that returns the object itself')
+    this.note(value, 'the result of its toJSON()')
+    const json = (value.toJSON as (key: string) => unknown)(this.path.at(-1)?.replace(/^\.|^\[|\]$/g, '') ?? '')
+    if (json === value) throw this.refusal('has a toJSON() that returns the object itself')
     return this.write(json)
   }
 
-  #within (value: object): unknown {
-    this.#ancestors.push(value)
-    const written = this.#parts(value)
-    this.#ancestors.pop()
+  private within (value: object): unknown {
+    this.ancestors.push(value)
+    const written = this.parts(value)
+    this.ancestors.pop()
     return written
   }
 
   /** Writes an object that has no parts to visit, such as a Date; undefined = it is not such an object. */
-  #whole (value: object): unknown {
+  private whole (value: object): unknown {
     // each check below is a call into Node.js
     if (Array.isArray(value) || Object.getPrototypeOf(value) === Object.prototype) return undefined
-    if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) this.#budget.spend(value.byteLength)
-    if (ArrayBuffer.isView(value)) return this.#view(value)
-    if (types.isDate(value)) return this.#as('Date', value, new Date(value.getTime()))
+    if (ArrayBuffer.isView(value) || types.isAnyArrayBuffer(value)) this.budget.spend(value.byteLength)
+    if (ArrayBuffer.isView(value)) return this.view(value)
+    if (types.isDate(value)) return this.as('Date', value, new Date(value.getTime()))
     // msgpackr would drop a leading byte order mark, and the escape matches the same strings
     if (types.isRegExp(value)) {
-      return this.#as('RegExp', value, new RegExp(value.source.replace(/^\ufeff/, '\\ufeff'), value.flags))
+      return this.as('RegExp', value, new RegExp(value.source.replace(/^\ufeff/, '\\ufeff'), value.flags))
     }
     if (types.isAnyArrayBuffer(value)) return new Uint8Array(value).slice().buffer
     if (types.isBoxedPrimitive(value)) return [C1, 'boxed', this.write(value.valueOf())]
@@ -184,41 +184,41 @@ class Writer {
       : undefined
   }
 
-  #view (value: ArrayBufferView): unknown {
+  private view (value: ArrayBufferView): unknown {
     if (Buffer.isBuffer(value)) return value
     const { buffer, byteOffset, byteLength } = value
     const bytes = new Uint8Array(buffer, byteOffset, byteLength)
     // the name that classes and other realms cannot change
     const kind = (value as Partial<Uint8Array>)[Symbol.toStringTag] ?? 'DataView'
     const Kind = VIEWS.find(({ name }) => name === kind)
-    return this.#as(kind, value, Kind === undefined ? [C1, 'view', kind, bytes] : new Kind(bytes.slice().buffer))
+    return this.as(kind, value, Kind === undefined ? [C1, 'view', kind, bytes] : new Kind(bytes.slice().buffer))
   }
 
-  #parts (value: object): unknown {
-    if (types.isMap(value) || types.isSet(value)) this.#budget.expect(value.size)
-    if (types.isMap(value)) return this.#as('Map', value, [C1, 'map', ...this.#list([...value].flat())])
-    if (types.isSet(value)) return this.#as('Set', value, new Set(this.#list([...value])))
-    if (isError(value)) return this.#error(value)
-    if (!Array.isArray(value)) return isPlainObject(value) ? this.#named(value) : this.#instance(value)
+  private parts (value: object): unknown {
+    if (types.isMap(value) || types.isSet(value)) this.budget.expect(value.size)
+    if (types.isMap(value)) return this.as('Map', value, [C1, 'map', ...this.list([...value].flat())])
+    if (types.isSet(value)) return this.as('Set', value, new Set(this.list([...value])))
+    if (isError(value)) return this.error(value)
+    if (!Array.isArray(value)) return isPlainObject(value) ? this.named(value) : this.instance(value)
     // holes take no bytes
-    if (!value.includes(undefined)) this.#budget.expect(value.length)
+    if (!value.includes(undefined)) this.budget.expect(value.length)
     const names = Object.keys(value)
-    this.#as('Array', value, undefined)
-    if (isPlainList(value, names)) return this.#list(value)
-    return [C1, 'list', value.length, ...this.#entries(value, names)]
+    this.as('Array', value, undefined)
+    if (isPlainList(value, names)) return this.list(value)
+    return [C1, 'list', value.length, ...this.entries(value, names)]
   }
 
-  #list (parts: readonly unknown[]): unknown[] {
+  private list (parts: readonly unknown[]): unknown[] {
     // map() would call the constructor of a subclass
     return [...parts].map((part, index) => {
-      const written = this.#part(`[${index}]`, part)
+      const written = this.part(`[${index}]`, part)
       return written === LEFT_OUT ? null : written
     })
   }
 
-  #named (value: object): unknown {
+  private named (value: object): unknown {
     const names = Object.keys(value)
-    const entries = this.#entries(value, names)
+    const entries = this.entries(value, names)
     const isOdd = names.some(name => name === '__proto__' || !isPlainText(name))
     if (isOdd) return [C1, 'object', ...entries]
     const plain: Record<string, unknown> = {}
@@ -227,19 +227,19 @@ class Writer {
   }
 
   /** Names and values in turns. */
-  #entries (value: object, names: readonly string[]): unknown[] {
+  private entries (value: object, names: readonly string[]): unknown[] {
     const entries: unknown[] = []
     for (const name of names) {
-      const written = this.#part(`.${name}`, (value as Record<string, unknown>)[name])
+      const written = this.part(`.${name}`, (value as Record<string, unknown>)[name])
       if (written !== LEFT_OUT) entries.push(this.write(name), written)
     }
     return entries
   }
 
-  #part (step: string, value: unknown): unknown {
-    this.#path.push(step)
+  private part (step: string, value: unknown): unknown {
+    this.path.push(step)
     const written = this.write(value)
-    this.#path.pop()
+    this.path.pop()
     return written
   }
 
@@ -247,55 +247,55 @@ class Writer {
    * Writes an error with those of its own properties that are data: the error of a failed request may hold the request
    * and its socket.
    */
-  #error (error: Error): unknown {
+  private error (error: Error): unknown {
     const { name, message, stack } = error
-    this.#as(name, error, undefined)
-    const written = [C1, 'error', ...this.#list([name, message, stack].map(String))]
+    this.as(name, error, undefined)
+    const written = [C1, 'error', ...this.list([name, message, stack].map(String))]
     for (const key of new Set(['cause', 'errors', ...Object.keys(error)])) {
       if (!Object.hasOwn(error, key) || ['name', 'message', 'stack'].includes(key)) continue
-      const [depth, steps] = [this.#ancestors.length, this.#path.length]
+      const [depth, steps] = [this.ancestors.length, this.path.length]
       try {
-        written.push(...this.#entries(error, [key]))
+        written.push(...this.entries(error, [key]))
       } catch (err) {
-        if (this.#budget.isExceeded) throw err
-        this.#ancestors.length = depth
-        this.#path.length = steps
+        if (this.budget.isExceeded) throw err
+        this.ancestors.length = depth
+        this.path.length = steps
       }
     }
     return written
   }
 
-  #instance (value: object): unknown {
-    const whyNot = this.#isListed(value) && Object.keys(value).length > 0 ? undefined : noData(value)
-    if (whyNot !== undefined) throw this.#refusal(`is an instance of ${classOf(value)}, ${whyNot}`)
-    this.#note(value, 'its data as a plain object')
-    this.#instances++
+  private instance (value: object): unknown {
+    const whyNot = this.isListed(value) && Object.keys(value).length > 0 ? undefined : noData(value)
+    if (whyNot !== undefined) throw this.refusal(`is an instance of ${classOf(value)}, ${whyNot}`)
+    this.note(value, 'its data as a plain object')
+    this.instances++
     try {
-      return this.#named(value)
+      return this.named(value)
     } finally {
-      this.#instances--
+      this.instances--
     }
   }
 
   /** Reports an instance of a subclass of a supported type, which comes back as that type. */
-  #as<T> (kind: string, value: object, written: T): T {
-    if (classOf(value) !== kind) this.#note(value, `a plain ${kind}`)
+  private as<T> (kind: string, value: object, written: T): T {
+    if (classOf(value) !== kind) this.note(value, `a plain ${kind}`)
     return written
   }
 
   /** Reports what callers get in place of an instance, unless its class is restored. */
-  #note (value: object, result: string): void {
-    if (isPlainObject(value) || this.#isListed(value)) return
-    this.#report(`${this.#where()} is an instance of ${classOf(value)}: callers get ${result}`)
+  private note (value: object, result: string): void {
+    if (isPlainObject(value) || this.isListed(value)) return
+    this.report(`${this.where()} is an instance of ${classOf(value)}: callers get ${result}`)
   }
 
-  #where (): string {
-    const path = this.#path.join('')
+  private where (): string {
+    const path = this.path.join('')
     return `the value${path.length > 100 ? `${path.slice(0, 60)}…` : path}`
   }
 
-  #refusal (what: string): TypeError {
-    return new TypeError(`${this.#where()} ${what}`)
+  private refusal (what: string): TypeError {
+    return new TypeError(`${this.where()} ${what}`)
   }
 }
 
@@ -345,94 +345,94 @@ function noData (value: object): string | undefined {
 
 class Reader {
   /** The decoded ancestors of the value that is being read, for circular references. */
-  readonly #ancestors: object[] = []
-  readonly #classes: Classes
+  private readonly ancestors: object[] = []
+  private readonly classes: Classes
 
   constructor (classes: Classes) {
-    this.#classes = classes
+    this.classes = classes
   }
 
   read (value: unknown): unknown {
     if (typeof value === 'function') throw foreign()
     if (typeof value !== 'object' || value === null || WHOLE.has(Object.getPrototypeOf(value))) return value
     if (Array.isArray(value)) {
-      if (value[0] === C1) return this.#kind(value)
-      return this.#within<unknown[]>([], array => { for (const part of value) array.push(this.read(part)) })
+      if (value[0] === C1) return this.kind(value)
+      return this.within<unknown[]>([], array => { for (const part of value) array.push(this.read(part)) })
     }
     if (value instanceof Set) {
-      return this.#within(new Set(), set => { for (const part of value) set.add(this.read(part)) })
+      return this.within(new Set(), set => { for (const part of value) set.add(this.read(part)) })
     }
     if (Object.getPrototypeOf(value) !== Object.prototype) throw foreign()
-    return this.#within(value as Record<string, unknown>, object => {
+    return this.within(value as Record<string, unknown>, object => {
       for (const name of Object.keys(object)) object[name] = this.read(object[name])
     })
   }
 
-  #within<T extends object> (value: T, fill: (value: T) => void): T {
-    this.#ancestors.push(value)
+  private within<T extends object> (value: T, fill: (value: T) => void): T {
+    this.ancestors.push(value)
     fill(value)
-    this.#ancestors.pop()
+    this.ancestors.pop()
     return value
   }
 
-  #kind ([, kind, ...parts]: readonly unknown[]): unknown {
+  private kind ([, kind, ...parts]: readonly unknown[]): unknown {
     const [first, second, third] = parts
     switch (kind) {
       case 'text':
         return bytesOf(first).toString('utf16le')
       case 'url':
-        return new URL(this.#text(first))
+        return new URL(this.text(first))
       case 'query':
-        return new URLSearchParams(this.#text(first))
+        return new URLSearchParams(this.text(first))
       case 'boxed':
         return Object(this.read(first))
       case 'view':
         return viewOf(second, first)
       case 'map':
-        return this.#within(new Map<unknown, unknown>(), map => {
+        return this.within(new Map<unknown, unknown>(), map => {
           for (let i = 0; i < parts.length; i += 2) map.set(this.read(parts[i]), this.read(parts[i + 1]))
         })
       case 'object':
-        return this.#within({}, object => {
-          this.#define(object, parts)
+        return this.within({}, object => {
+          this.define(object, parts)
         })
       case 'list':
-        return this.#within([], array => {
-          this.#define(array, parts.slice(1))
+        return this.within([], array => {
+          this.define(array, parts.slice(1))
           setLength(array, first)
         })
       case 'error':
-        return this.#within(errorOf(this.#text(first), this.#text(second), this.#text(third)), error => {
-          this.#define(error, parts.slice(3), ['cause', 'errors'])
+        return this.within(errorOf(this.text(first), this.text(second), this.text(third)), error => {
+          this.define(error, parts.slice(3), ['cause', 'errors'])
         })
       case 'instance':
-        return withClass(this.#class(first), this.read(second))
+        return withClass(this.class(first), this.read(second))
       case 'state':
-        return rebuild(this.#class(first), this.read(second))
+        return rebuild(this.class(first), this.read(second))
       case 'around': {
-        const around = typeof first === 'number' ? this.#ancestors[first] : undefined
+        const around = typeof first === 'number' ? this.ancestors[first] : undefined
         if (around !== undefined) return around
       }
     }
     throw foreign()
   }
 
-  #class (name: unknown): ListedClass {
-    const Class = this.#classes.get(name as string)
+  private class (name: unknown): ListedClass {
+    const Class = this.classes.get(name as string)
     if (Class === undefined) throw foreign()
     return Class
   }
 
   /** Reads a string, written either plainly or as the kind 'text'. */
-  #text (written: unknown): string {
+  private text (written: unknown): string {
     const text = this.read(written)
     if (typeof text !== 'string') throw foreign()
     return text
   }
 
-  #define (object: object, entries: readonly unknown[], hidden: readonly string[] = []): void {
+  private define (object: object, entries: readonly unknown[], hidden: readonly string[] = []): void {
     for (let i = 0; i < entries.length; i += 2) {
-      const name = this.#text(entries[i])
+      const name = this.text(entries[i])
       Object.defineProperty(object, name, {
         value: this.read(entries[i + 1]),
         enumerable: !hidden.includes(name),

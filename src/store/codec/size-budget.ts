@@ -11,21 +11,21 @@ const DEFAULT_LIMIT = 2 ** 31
 export class SizeBudget {
   /** A lower bound of the encoded size so far. */
   bytes = 0
-  readonly #limit: number
-  #largeParts: Map<object, { bytes: number, written: unknown }> | undefined
+  private readonly limit: number
+  private largeParts: Map<object, { bytes: number, written: unknown }> | undefined
 
   constructor (limit = DEFAULT_LIMIT) {
-    this.#limit = limit
+    this.limit = limit
   }
 
   get isExceeded (): boolean {
-    return this.bytes > this.#limit
+    return this.bytes > this.limit
   }
 
   /** @throws RangeError if the limit is exceeded */
   spend (bytes: number): void {
     this.bytes += bytes
-    if (this.isExceeded) throw new RangeError(`the value has more than ${this.#limit} bytes`)
+    if (this.isExceeded) throw new RangeError(`the value has more than ${this.limit} bytes`)
   }
 
   /** As {@link spend}, for bytes that will be counted later. Call it before work that takes time for each of them. */
@@ -37,12 +37,12 @@ export class SizeBudget {
   /** Call this after walking a part. @param before - {@link bytes} when that walk began */
   remember (part: object, written: unknown, before: number): void {
     const bytes = this.bytes - before
-    if (bytes >= LARGE_PART_BYTES) (this.#largeParts ??= new Map()).set(part, { bytes, written })
+    if (bytes >= LARGE_PART_BYTES) (this.largeParts ??= new Map()).set(part, { bytes, written })
   }
 
   /** Counts a remembered part again. @returns its written form, or undefined if the part has to be walked */
   reuse (part: object): unknown {
-    const known = this.#largeParts?.get(part)
+    const known = this.largeParts?.get(part)
     if (known !== undefined) this.spend(known.bytes)
     return known?.written
   }
