@@ -3,8 +3,8 @@
 
 import { MessageChannel } from 'node:worker_threads'
 
-/** To release a shorter buffer saves next to nothing. */
-export const MIN_RELEASED_BYTES = 4 * 1024
+/** To release a shorter buffer costs more than it saves. */
+export const MIN_RELEASED_BYTES = 16 * 1024
 
 /** Node 20 has no `transfer`. */
 type Transferable = ArrayBuffer & { transfer?: (length: number) => ArrayBuffer }
