@@ -1,6 +1,6 @@
 // The writing end of a stream: frames written in one tick leave in one send, and wait while the other side is slow.
 
-import { afterPromises, rightAfter, systemClock, untilNextRound, type Clock } from '../util/clock.js'
+import { afterPromises, inNextRound, rightAfter, systemClock, type Clock } from '../util/clock.js'
 import { FrameWriter } from './wire/frame-writer.js'
 import { FastStream } from '../transport/fast-stream.js'
 import type { Stream } from '@libp2p/interface'
@@ -26,7 +26,7 @@ export class Outbox {
   private readonly clock: Clock
   private isScheduled = false
   private isBlocked = false
-  private isContinued = false
+  private awaitsRound = false
 
   /** @param budget - for large values; shared by all streams of the node */
   constructor (stream: Stream, owner: OutboxOwner, budget?: ByteBudget, clock = systemClock) {
@@ -45,14 +45,14 @@ export class Outbox {
     return this.frames.byteLength + this.fast.stream.writeBufferLength
   }
 
-  /** To be called after each get: sends when this tick's work is done. */
+  /** Sends when this tick's work is done. */
   flushSoon (): void {
     this.schedule(rightAfter)
   }
 
   /**
-   * Like {@link flushSoon}, for a frame written when a promise has settled. One load of many keys settles many
-   * promises, and their answers leave in one send.
+   * Like {@link flushSoon}, for a frame written when a promise has settled. The frames of promises that settle
+   * together leave in one send.
    */
   flushSettled (): void {
     this.schedule(afterPromises)
@@ -77,18 +77,21 @@ export class Outbox {
       this.isBlocked = !this.fast.send(this.frames.take())
       if (this.fast.hasCopiedAll) this.frames.rewind()
       this.owner.onSent?.()
-      if (this.frames.long.byteLength > 0) this.flushLater()
+      if (this.frames.long.byteLength > 0) this.flushAfterRound()
     } catch (err) {
       this.owner.close(err as Error)
     }
   }
 
-  /** Sends the next part of a large value in the next round of the event loop, so that other work gets a turn. */
-  private flushLater (): void {
-    if (this.isContinued || this.isBlocked) return
-    this.isContinued = true
-    void untilNextRound(this.clock).then(() => {
-      this.isContinued = false
+  /**
+   * Sends when the event loop has handled its other events, whose frames then share the message. The parts of a large
+   * value are sent this way too, so that other work gets a turn.
+   */
+  flushAfterRound (): void {
+    if (this.awaitsRound || this.isScheduled || this.isBlocked) return
+    this.awaitsRound = true
+    inNextRound(this.clock, () => {
+      this.awaitsRound = false
       this.flush()
     })
   }

@@ -144,8 +144,10 @@ export class Requester implements Watched {
     this.pending += left
     this.watchdog.start(now, this.init.onSilence !== undefined)
     // writes and claims come from chains of promises of different lengths, and would each cost a system call
-    if (request instanceof PendingGet) this.outbox.flushSoon()
-    else this.outbox.flushSettled()
+    if (!(request instanceof PendingGet)) this.outbox.flushSettled()
+    // on a busy stream, other events of this round are likely to bring more gets
+    else if (this.pending > left) this.outbox.flushAfterRound()
+    else this.outbox.flushSoon()
   }
 
   /** Sends any request but a GET, on this stream only. */

@@ -145,7 +145,7 @@ export class ServedGet {
     const { quotas, outbox, gets } = this.stream
     this.openKeys[index] = false
     quotas.requests.open--
-    if (this.isDeferred) outbox.flushSettled()
+    if (this.isDeferred) outbox.flushAfterRound()
     if (--this.open > 0) return
     quotas.requests.release(0, this.bytes)
     if (this.isDeferred) gets.delete(this.id)

@@ -72,3 +72,9 @@ export class FakeClock implements Clock {
 export async function settled (): Promise<void> {
   await new Promise(resolve => { setImmediate(resolve) })
 }
+
+/** As {@link settled}, and the frames that those promises have written are sent, which takes until the round ends. */
+export async function flushed (): Promise<void> {
+  await settled()
+  await settled()
+}

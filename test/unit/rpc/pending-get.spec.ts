@@ -5,7 +5,7 @@ import { LoadError } from '../../../src/base/errors.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { plain } from '../../support/asking-end.js'
-import { settled } from '../../support/fake-clock.js'
+import { flushed, settled } from '../../support/fake-clock.js'
 import { FAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
 import type { GetReceiver } from '../../../src/rpc/pending-get.js'
@@ -35,6 +35,23 @@ async function start (): Promise<Awaited<ReturnType<typeof startRpcPair>> & { sl
   return { ...pair, slow, heard: [], asked }
 }
 
+describe('gets that separate events of one round make', () => {
+  for (const [state, sends] of [['idle', 2], ['busy', 1]] as const) {
+    it(`leave in ${sends} messages if the stream was ${state}`, async () => {
+      const { near } = await start()
+      const get = (key: string): unknown => near.network.peer(FAR).get('g', [key], 'get', listening([]))
+      const sent = (): number => near.streams[0]?.[0].sends.length ?? 0
+      if (state === 'busy') get('slow')
+      await flushed()
+      const before = sent()
+      for (const key of ['slow 1', 'slow 2', 'slow 3']) setImmediate(get, key)
+      await flushed()
+      await flushed()
+      expect(sent() - before).to.equal(sends)
+    })
+  }
+})
+
 describe('a get of many keys', () => {
   it('is one frame; hits come at once in one write, and the rest in another', async () => {
     const { near, slow, heard } = await start()
@@ -42,7 +59,7 @@ describe('a get of many keys', () => {
     await settled()
     expect(heard.splice(0)).to.deep.equal(['0 a', '2 miss', '3 LoadError', 'flush'])
     slow.resolve()
-    await settled()
+    await flushed()
     expect(heard).to.deep.equal(['1 slow 1', '4 slow 2', 'flush'])
     expect(near.streams.flat().map(({ sends }) => sends.length)).to.deep.equal([1, 2])
   })
@@ -57,7 +74,7 @@ describe('a get of many keys', () => {
     await settled()
     await settled()
     slow.resolve()
-    await settled()
+    await flushed()
     expect(asked).to.deep.equal(['slow 0', 'slow 2', 'slow 4'])
     expect(heard).to.deep.equal(['1 a', 'flush', '0 slow 0', '2 slow 2', '4 slow 4', 'flush'])
   })
