@@ -42,13 +42,14 @@ const FOLLOW_AFTER = 100
 /** Limits the keys in one answer, and the keys that one search visits. */
 const MAX_WAITS = 256
 
-const current = new AsyncLocalStorage<WatchedLoad | undefined>()
+/** Holds a function, because `util.inspect` of any promise in a loader would show an object, with others' keys. */
+const current = new AsyncLocalStorage<() => WatchedLoad | undefined>()
 /** The watched loads in this process, by the {@link nameOf} each of their keys. */
 const running = new Map<string, Set<WatchedLoad>>()
 
 /** The watched load whose loader makes the current call, if any. */
 export function currentLoad (): WatchedLoad | undefined {
-  return running.size === 0 ? undefined : current.getStore()
+  return running.size === 0 ? undefined : current.getStore()?.()
 }
 
 /** Wraps a get that has to wait. If a loader has made it, the load releases its slot meanwhile. */
@@ -81,7 +82,7 @@ export class CycleDetector {
 
   /** Runs a loader in the context of its load, so that its gets count as waits of that load, and of no other. */
   runIn<R> (load: WatchedLoad | undefined, loader: () => R): R {
-    return running.size === 0 ? loader() : current.run(load, loader)
+    return running.size === 0 ? loader() : current.run(() => load, loader)
   }
 
   /** @param isLate - the load timed out, as loads in an undetected cycle do */
