@@ -145,7 +145,9 @@ export class ServedGet {
     const { quotas, outbox, gets } = this.stream
     this.openKeys[index] = false
     quotas.requests.open--
-    if (this.isDeferred) outbox.flushAfterRound()
+    // the last answer has no others to wait for, and the rest of the round may block
+    if (this.isDeferred && quotas.requests.open === 0) outbox.flushSettled()
+    else if (this.isDeferred) outbox.flushAfterRound()
     if (--this.open > 0) return
     quotas.requests.release(0, this.bytes)
     if (this.isDeferred) gets.delete(this.id)

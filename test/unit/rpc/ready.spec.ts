@@ -4,7 +4,7 @@ import { FRAMES_PER_TURN } from '../../../src/rpc/fair-turns.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { answersOf, startAnsweringEnd } from '../../support/answering-end.js'
 import { plain } from '../../support/asking-end.js'
-import { flushed, settled } from '../../support/fake-clock.js'
+import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { LEGACY_CATCH_UP, INVALIDATE, REMOVE } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
@@ -152,7 +152,7 @@ describe('a responder', () => {
     expect(responder.activeAt).to.equal(20)
     await clock.advance(10)
     slow.resolve(undefined)
-    await flushed()
+    await settled()
     expect(responder.activeAt).to.equal(30)
     await clock.advance(10)
     responder.close(new Error('enough'))

@@ -5,7 +5,7 @@ import { MAX_MESSAGE_BYTES, MAX_TAG_BYTES, MAX_TRACE_BYTES } from '../../../src/
 import { CodecError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError, ProtocolViolationError, ValueTooLargeError } from '../../../src/base/errors.js'
 import { FrameType, Status, readFailure } from '../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd as start } from '../../support/answering-end.js'
-import { flushed, settled } from '../../support/fake-clock.js'
+import { settled } from '../../support/fake-clock.js'
 import { plain } from '../../support/asking-end.js'
 import { written } from '../../support/fake-stream.js'
 import { ODD_THROWS } from '../../support/thrown.js'
@@ -30,10 +30,17 @@ function failures (stream: FakeStream): Array<{ status: number, message: string 
 }
 
 describe('a responder', () => {
+  it('sends its last open answer before the next event of the round', async () => {
+    const { stream } = start({ get: (_peer, _group, key) => settled().then(() => valueOf(key)) })
+    stream.receive(get(1))
+    await settled()
+    expect(stream.frames).to.have.length(1)
+  })
+
   it('sends the answers of one round together, though their loads end in separate events', async () => {
     const { stream } = start({ get: (_peer, _group, key) => settled().then(() => valueOf(key)) })
     stream.receive(Buffer.concat([1, 2, 3, 4].map(id => get(id))))
-    await flushed()
+    await settled()
     expect([stream.frames.length, stream.sends.length]).to.deep.equal([4, 1])
   })
 
@@ -78,7 +85,7 @@ describe('a responder', () => {
       it(`answers a thrown or rejected ${err.name} with its own status`, async () => {
         const { stream } = start({ get: (_peer, _group, key) => { if (key === 'throw') throw err; else return Promise.reject(err) } })
         stream.receive(Buffer.concat([get(1, 'throw'), get(2, 'reject')]))
-        await flushed()
+        await settled()
         expect(failures(stream)).to.deep.equal([{ status, message }, { status, message }])
       })
     }
@@ -95,7 +102,7 @@ describe('a responder', () => {
             }
           })
           stream.receive(get(1))
-          await flushed()
+          await settled()
           const [failure] = failures(stream)
           expect(failure?.status).to.equal(Status.internal)
           expect(Buffer.byteLength(failure?.message ?? '')).to.be.at.most(MAX_MESSAGE_BYTES)
@@ -121,7 +128,7 @@ describe('a responder', () => {
     const tags = ['t'.repeat(MAX_TAG_BYTES + 1)]
     const { stream } = start({ get: (_peer, _group, key) => key === 'sync' ? { ...valueOf(''), tags } : Promise.resolve({ ...valueOf(''), tags }) })
     stream.receive(Buffer.concat([get(1, 'sync'), get(2, 'async'), ping(3)]))
-    await flushed()
+    await settled()
     expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1], [DIGEST.type, 3], [FrameType.failed, 2]])
   })
 
