@@ -1,3 +1,4 @@
+import { inspect } from 'node:util'
 import { expect } from 'chai'
 import { json } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
@@ -96,6 +97,11 @@ for (const owner of ['a', 'b'] as const) {
       await a.remove(key)
       const [, last] = await Promise.allSettled([...[1, 2].map(() => a.getOrSet(key, () => 'v')), busy, failure])
       expect(last).to.include({ value: 'v' })
+    })
+
+    it('a promise that a closure inspects shows no keys', async () => {
+      const { a, key } = await start({})
+      expect(await a.getOrSet(key, () => inspect(Promise.resolve(), { depth: 10 }))).not.to.include(`'${key}'`)
     })
 
     it('a caller with another codec computes its own value, and leaves that of the owner alone', async () => {
