@@ -27,7 +27,7 @@ const TAKE_OVER_PATIENCE = LEASE
 
 /** The most members that are asked for one key. */
 const MAX_ASKED = 3
-/** How often one member is asked for a value that fails the check. */
+/** How often one member is usually asked for a value that fails the check. */
 const MAX_ATTEMPTS = 3
 /**
  * Milliseconds before the members that have not said what they hold are asked again. It grows by this much each time.
@@ -207,7 +207,10 @@ export class PreviousValues {
   ): Promise<void> {
     const { clock, coherence: { catchUp } } = this.#context
     const { name, encoder, history, copies } = this.#group
-    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+    // sets in progress fail the check at the key's owner too, and without a loader the get would report a miss
+    const insistsUntil = waits === undefined && mode === 'second' ? clock.now() + TAKE_OVER_TIMEOUT : -Infinity
+    const insists = (): boolean => clock.now() < insistsUntil && keys.some(key => this.#ownerOf(key) === id)
+    for (let attempt = 0; attempt < MAX_ATTEMPTS || insists(); attempt++) {
       const check = this.#receiver.checks.get(id)
       if (check === undefined) return
       catchUp.onTakeOver()
