@@ -38,8 +38,8 @@ const PROBE_PATIENCE = 200
 
 type Mode = 'moved' | 'second'
 
-/** Its ttl runs while it waits for the values of other keys. */
-interface Arrived extends Value { readonly arrivedAt: number }
+/** Its ttl counts from the request, because the answer may have been long on its way. */
+interface Fetched extends Value { readonly askedAt: number }
 
 export class PreviousValues {
   readonly #context: TransferContext
@@ -115,7 +115,7 @@ export class PreviousValues {
       if (ids.length > 0) open.set(key, ids.length)
       for (const id of ids) addTo(bySource, id, key)
     }
-    const values = new Map<string, Arrived>()
+    const values = new Map<string, Fetched>()
     // Without a loader, giving up means answering "no value". And the holder of a replica first asks the others what
     // was removed, which are all busy after the loss of a machine
     const cannotLoad = settings.load === undefined && settings.loadMany === undefined
@@ -140,7 +140,7 @@ export class PreviousValues {
       const owned = memory.peek(key, clock.now(), 'owned')
       if (owned !== undefined) return { ...owned, isHeld: true }
       const found = held[i] ?? values.get(key)
-      const waited = clock.now() - (values.get(key)?.arrivedAt ?? now)
+      const waited = clock.now() - (values.get(key)?.askedAt ?? now)
       if (found === undefined || found.ttl < waited) return undefined
       this.#group.takenOver++
       return { ...found, ttl: found.ttl - waited, isHeld: found === held[i] }
@@ -203,7 +203,7 @@ export class PreviousValues {
     keys: string[],
     mode: Mode,
     waits: GetReceiver['waits'],
-    values: Map<string, Arrived>
+    values: Map<string, Fetched>
   ): Promise<void> {
     const { clock, coherence: { catchUp } } = this.#context
     const { name, encoder, history, copies } = this.#group
@@ -226,7 +226,7 @@ export class PreviousValues {
         if (value === undefined || !encoder.isReadable(value.format, value.bytes)) return false
         const movedAt = history.movedAt(id, hash32(key), copies, askedAt)
         if (isCurrent?.({ key, tags: value.tags }, movedAt) === false) return true
-        values.set(key, { ...value, arrivedAt: clock.now() })
+        values.set(key, { ...value, askedAt })
         return false
       })
       if (keys.length === 0) return

@@ -83,9 +83,9 @@ export class Receiver {
     const { lapses } = fence
     const owners = view.ringOf(name)
     const ring = owners.current
+    // the values' ttl counts from here, however long they take to arrive
+    const askedAt = clock.now()
     const { request, heard, inProgress, format, records, lease: contact } = await this.pull(from, name, id)
-    // the values' ttl runs during the waits below
-    const arrivedAt = clock.now()
     // 1. A key is set.
     // 2. Its new value arrives here.
     // 3. The notification of the set arrives, and would drop that value.
@@ -104,7 +104,7 @@ export class Receiver {
     catchUp.onTakeOver()
     const isCurrent = check.of(request, name, heard)
     const owner = isReplica ? from : view.self
-    const { refused, stored } = group.memory.append(records, arrivedAt, held?.lease, (hash, record) =>
+    const { refused, stored } = group.memory.append(records, askedAt, held?.lease, (hash, record) =>
       ring.owner(hash) === owner &&
       isCurrent?.(record, isReplica ? now : group.history.movedAt(from, hash, group.copies, now)) !== false &&
       (format !== '' || group.encoder.isReadable(format, record.value)))

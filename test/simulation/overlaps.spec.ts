@@ -2,6 +2,7 @@
 
 import { expect } from 'chai'
 import { CATCH_UP, INVALIDATE } from '../../src/rpc/messages/invalidation.js'
+import { OFFER } from '../../src/rpc/messages/transfer.js'
 import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
 import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
 
@@ -363,6 +364,23 @@ describe('when faults overlap', () => {
     world.database.update(keys)
     await holder.expectCurrent(keys)
   }, { options: { copies: 2, ttl: 3_000 } })
+
+  for (const isWanted of [false, true]) {
+    guarantee(`the ttl of a ${isWanted ? 'fetched' : 'transferred'} value runs while it is on its way`, async world => {
+      const [previous] = await world.cluster(1)
+      const next = world.process()
+      await previous.get(world.keys)
+      const expiry = world.wait(SETTLED)
+      if (isWanted) previous.delay(OFFER, next, SETTLED)
+      world.network.weather = { ...world.network.weather, latency: 2 * MOMENT }
+      next.start(previous)
+      await world.wait(SETTLED / 2)
+      await next.expectCached(next.ownKeys)
+      await expiry
+      world.database.update(world.keys)
+      await next.expectCurrent(next.ownKeys)
+    }, { options: { ttl: SETTLED } })
+  }
 
   guarantee('concurrent sets leave a value when a death makes a waiting newcomer an owner', async world => {
     const [owner, other] = await world.cluster(2)
