@@ -34,8 +34,9 @@ export class GetServer<V> {
     const group = this.group
     const { memory } = group
     const { ask, keys, peer } = request
-    // an asker that has only just opened the group may know a ttl that this member has not applied yet
-    request.sendsAge = !group.hasLoader && group.ring.termsOf(peer) === undefined &&
+    // A moving value keeps its age. And an asker that has only just opened the group may know a ttl that this member
+    // has not applied yet
+    request.sendsAge = (ask === 'moved' || (!group.hasLoader && group.ring.termsOf(peer) === undefined)) &&
       !group.peers.network.peer(peer).isLegacy
     if (ask === 'get' || ask === 'forwarded' || ask === 'hedged' || isCachedOnly(ask)) {
       group.counts.serverGets += keys.length

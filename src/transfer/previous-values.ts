@@ -143,7 +143,7 @@ export class PreviousValues {
       const waited = clock.now() - (values.get(key)?.askedAt ?? now)
       if (found === undefined || found.ttl < waited) return undefined
       this.#group.takenOver++
-      return { ...found, ttl: found.ttl - waited, isHeld: found === held[i] }
+      return { ...found, ttl: found.ttl - waited, age: (found.age ?? 0) + waited, isHeld: found === held[i] }
     })
   }
 

@@ -366,16 +366,18 @@ describe('when faults overlap', () => {
   }, { options: { copies: 2, ttl: 3_000 } })
 
   for (const isWanted of [false, true]) {
-    guarantee(`the ttl of a ${isWanted ? 'fetched' : 'transferred'} value runs while it is on its way`, async world => {
+    guarantee(`a ${isWanted ? 'fetched' : 'transferred'} value keeps ageing on its way, and expires in time`, async world => {
       const [previous] = await world.cluster(1)
       const next = world.process()
       await previous.get(world.keys)
-      const expiry = world.wait(SETTLED)
+      const { scheduler } = world.network
+      const [loadedAt, expiry] = [scheduler.now, world.wait(SETTLED)]
       if (isWanted) previous.delay(OFFER, next, SETTLED)
       world.network.weather = { ...world.network.weather, latency: 2 * MOMENT }
       next.start(previous)
       await world.wait(SETTLED / 2)
       await next.expectCached(next.ownKeys)
+      expect(await next.ageOf(next.ownKeys[0] as string)).to.be.at.least(scheduler.now - loadedAt)
       await expiry
       world.database.update(world.keys)
       await next.expectCurrent(next.ownKeys)

@@ -42,7 +42,7 @@ export interface Value {
   isPopular: boolean
   /** Milliseconds of a typical load at the answerer, if this value had to be loaded. Since protocol 1.4. */
   loadTime?: number | undefined
-  /** Milliseconds since it was stored, for an asker that may apply its own ttl. Since protocol 1.4. */
+  /** Milliseconds since it was stored, for a new owner or an asker that may apply its own ttl. Since protocol 1.4. */
   age?: number | undefined
   /** The lease under which a copy may be served; set by the asking end. */
   lease?: Lease | undefined

@@ -309,6 +309,10 @@ export class Process {
     })))
   }
 
+  async ageOf (key: string): Promise<number> {
+    return (await this.#node.group.getEntry(key)).age
+  }
+
   has (key: string): Promise<boolean> {
     return this.#node.group.has(key)
   }
