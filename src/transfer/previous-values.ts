@@ -27,7 +27,7 @@ const TAKE_OVER_PATIENCE = LEASE
 
 /** The most members that are asked for one key. */
 const MAX_ASKED = 3
-/** How often one member is usually asked for a value that fails the check. */
+/** How often one member is asked for a value that fails the check, counted from the last write of its key. */
 const MAX_ATTEMPTS = 3
 /**
  * Milliseconds before the members that have not said what they hold are asked again. It grows by this much each time.
@@ -205,12 +205,10 @@ export class PreviousValues {
     waits: GetReceiver['waits'],
     values: Map<string, Fetched>
   ): Promise<void> {
-    const { clock, coherence: { catchUp } } = this.#context
+    const { clock, coherence: { catchUp, log } } = this.#context
     const { name, encoder, history, copies } = this.#group
-    // sets in progress fail the check at the key's owner too, and without a loader the get would report a miss
-    const insistsUntil = waits === undefined && mode === 'second' ? clock.now() + TAKE_OVER_TIMEOUT : -Infinity
-    const insists = (): boolean => clock.now() < insistsUntil && keys.some(key => this.#ownerOf(key) === id)
-    for (let attempt = 0; attempt < MAX_ATTEMPTS || insists(); attempt++) {
+    const deadline = clock.now() + TAKE_OVER_TIMEOUT
+    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const check = this.#receiver.checks.get(id)
       if (check === undefined) return
       catchUp.onTakeOver()
@@ -231,6 +229,9 @@ export class PreviousValues {
       })
       if (keys.length === 0) return
       await this.#probe(id)
+      // each notification of a set puts its key in doubt again, even if the member holds the value of that very set
+      const isWritten = keys.some(key => !log.isCurrent(name, key, [], askedAt, () => false))
+      if (isWritten && clock.now() < deadline) attempt = 0
     }
   }
 
