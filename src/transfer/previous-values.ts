@@ -27,7 +27,7 @@ const TAKE_OVER_PATIENCE = LEASE
 
 /** The most members that are asked for one key. */
 const MAX_ASKED = 3
-/** How often one member is asked for a value that fails the check, counted from the last write of its key. */
+/** How often one member is asked for a value that fails the check, from the last attempt that met a write. */
 const MAX_ATTEMPTS = 3
 /**
  * Milliseconds before the members that have not said what they hold are asked again. It grows by this much each time.
@@ -207,7 +207,8 @@ export class PreviousValues {
   ): Promise<void> {
     const { clock, coherence: { catchUp, log } } = this.#context
     const { name, encoder, history, copies } = this.#group
-    const deadline = clock.now() + TAKE_OVER_TIMEOUT
+    // an owner may set a key without pause, so a get that has failed over loads instead of waiting, if it can
+    const deadline = clock.now() + (mode === 'moved' || waits === undefined ? TAKE_OVER_TIMEOUT : 0)
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const check = this.#receiver.checks.get(id)
       if (check === undefined) return
