@@ -54,8 +54,8 @@ class Instance {
   }
 
   /** The function takes 50 ms. */
-  setResult (text: string, key = 'f'): Promise<void> {
-    const entry = { tags: ['tag'], stale: 300, timestamp: nextNow(), expire: 3_600, revalidate: 900 }
+  setResult (text: string, key = 'f', revalidate = 900): Promise<void> {
+    const entry = { tags: ['tag'], stale: 300, timestamp: nextNow(), expire: 3_600, revalidate }
     return this.functions.set(key, sleep(50).then(() => ({ ...entry, value: new Response(text).body! })))
   }
 }
@@ -220,6 +220,17 @@ describe('the Next.js handlers', () => {
     await a.result()
     const waiting = [a.result(), b.result(), a.setResult('f'), a.setResult('g', 'g'), a.result('g')]
     expect((await Promise.all(waiting)).join('')).to.equal('ffg')
+  })
+
+  it('keep a result fresh until Next.js has checked it, if it is read at the end of its lifetime', async () => {
+    await start()
+    await a.setResult('result', 'f', 5)
+    const { timestamp, revalidate } = (await b.functions.get('f'))!
+    const lifetime = revalidate * 1_000
+    await sleep(timestamp + lifetime - nextNow() - 2)
+    const found = await b.functions.get('f')
+    await sleep(10)
+    expect(found!.timestamp + lifetime).to.be.above(nextNow())
   })
 
   it('have one instance renew a stale result, and treat a page that the other makes from it as stale', async () => {

@@ -10,6 +10,11 @@ import type { UseCacheEntry, UseCacheHandler } from './types.js'
  * reports it when a function fails.
  */
 const WAIT = 5_000
+/**
+ * Milliseconds for which a fresh entry still looks fresh. Next.js checks its age again, and would renew an entry that
+ * has expired meanwhile without asking the other processes.
+ */
+const CHECK_TIME = 1_000
 
 /** `timestamp` is by the system's clock, not by that of Next.js. */
 interface FunctionEntry extends Omit<UseCacheEntry, 'value'>, Stamped { readonly bytes: Uint8Array }
@@ -62,14 +67,15 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
         timestamp: timestamp + clockOfNext(),
         value: new Blob([bytes]).stream()
       }
-      if (!isRevalidated && timestamp + lifetime >= Date.now()) return result
+      const isFresh = !isRevalidated && timestamp + lifetime >= Date.now()
       // Next.js serves an entry that is past its lifetime, and renews it
-      if (lifetime <= 0 || (await entries.mayRenew(idOf(key), found, tags))) {
+      if (lifetime <= 0 || (!isFresh && await entries.mayRenew(idOf(key), found, tags))) {
         return isRevalidated ? { ...result, revalidate: -1 } : result
       }
-      // another caller renews the entry, so date it at most half a lifetime back, where it looks fresh. Not to now:
-      // Next.js compares the timestamp with revalidations of this request
-      return { ...result, timestamp: Math.max(result.timestamp, Date.now() + clockOfNext() - lifetime / 2) }
+      // an entry that another caller renews must look fresh too. It is not dated to now, because Next.js compares the
+      // timestamp with revalidations of this request
+      const maxAge = Math.max(isFresh ? lifetime - CHECK_TIME : 0, lifetime / 2)
+      return { ...result, timestamp: Math.max(result.timestamp, Date.now() + clockOfNext() - maxAge) }
     },
 
     async set (key, pending) {
