@@ -305,7 +305,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   /** Changes when this process may have missed a request, because it was frozen, declared dead, or cut off. */
   get lapses (): number {
     const { view, coherence: { fence } } = this.#cluster.core
-    if (view.isOpen && !fence.isOpen(systemClock.now())) void fence.resync()
+    if (view.isOpen && !fence.isOpenNow) void fence.resync()
     return fence.lapses
   }
 
@@ -425,7 +425,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#monitor.figures.stop()
     const { core: { coherence }, view } = this.#cluster
     // a process that was frozen may have missed removals, so it must not write its values to the folder
-    const isKept = this.#isLeaving && coherence.fence.isOpen(systemClock.now())
+    const isKept = this.#isLeaving && coherence.fence.isOpenNow
     const others = view.others()
     const suspects = others.filter(id => view.get(id)?.state === 'suspect')
     await this.#cluster.stop()
