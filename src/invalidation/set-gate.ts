@@ -89,10 +89,13 @@ export class SetGate {
     if (catchingUp === undefined && (isPrompt || !wasWritten())) return this.#inTurn(from, store)
     let mayStore = false
     const deciding = Promise.resolve(catchingUp).then(async () => { mayStore = !wasWritten() || await isAwaited() })
-    // a set that has ended elsewhere is not announced again, because members that have started since have newer values
-    const remove = async (): Promise<number> =>
-      log.partOf(ticket) === 'missed' ? NO_DIGEST : coordinator.remove(ticket, removalOf(newValue), hop)
-    return this.#inTurn(from, () => mayStore ? store() : remove(), deciding)
+    return this.#inTurn(from, async () => {
+      if (mayStore) return store()
+      // the caller may still retry, and a removal would leave the key without a value until then
+      if (hop === 'forwarded' && !log.has(ticket)) throw new Error('the forwarder of a set has given up')
+      // a set that has ended elsewhere is not announced again: members that have started since have newer values
+      return log.partOf(ticket) === 'missed' ? NO_DIGEST : coordinator.remove(ticket, removalOf(newValue), hop)
+    }, deciding)
   }
 
   /** Runs {@link Coordinator.remove} for member `from`, after its sets that are held back. */

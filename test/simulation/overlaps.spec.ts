@@ -1,7 +1,7 @@
 // In virtual time: what is kept and what is removed when writes overlap with freezes, restarts and joins.
 
 import { expect } from 'chai'
-import { CATCH_UP, INVALIDATE } from '../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE, SET } from '../../src/rpc/messages/invalidation.js'
 import { OFFER } from '../../src/rpc/messages/transfer.js'
 import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
 import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
@@ -364,6 +364,23 @@ describe('when faults overlap', () => {
     world.database.update(keys)
     await holder.expectCurrent(keys)
   }, { options: { copies: 2, ttl: 3_000 } })
+
+  guarantee('a key keeps its value while a set is retried that was forwarded to a frozen owner', async world => {
+    const [owner, ...others] = await world.cluster(4)
+    const keys = owner.ownKeys
+    await owner.set(keys)
+    const wake = owner.freeze()
+    await world.until(() => others.some(member => !member.sees(owner)))
+    const writer = others.find(member => !member.sees(owner))!
+    const setting = writer.set(keys)
+    await world.wait(1)
+    for (const member of [owner, ...others]) writer.delay(SET, member, SETTLED)
+    await world.until(() => others.every(member => !member.sees(owner)))
+    wake()
+    await world.wait(SETTLED / 2)
+    for (const key of keys) expect(await owner.has(key), key).to.equal(true)
+    await setting
+  })
 
   for (const isWanted of [false, true]) {
     guarantee(`a ${isWanted ? 'fetched' : 'transferred'} value keeps ageing on its way, and expires in time`, async world => {
