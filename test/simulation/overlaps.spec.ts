@@ -380,6 +380,7 @@ describe('when faults overlap', () => {
     await world.wait(SETTLED / 2)
     for (const key of keys) expect(await owner.has(key), key).to.equal(true)
     await setting
+    await owner.expectCached(keys)
   })
 
   for (const isWanted of [false, true]) {
