@@ -24,8 +24,10 @@ export interface Ports {
   readonly meet: (id: string) => Promise<unknown> | undefined
   /** Peers that members name as present, but that have not spoken to this node yet. */
   readonly candidates: () => readonly string[]
-  /** Called after this process was frozen for `elapsed` milliseconds: the others may have declared it dead. */
-  readonly onStandstill: (elapsed: number) => void
+  /** Called after this process was frozen: the others may have declared it dead. */
+  readonly onStandstill: () => void
+  /** Called at the end of a resync, if some member may have taken this node off its ring. */
+  readonly onReturn: () => void
 }
 
 export interface ClusterView {

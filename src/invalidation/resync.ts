@@ -149,7 +149,7 @@ export class Resync {
     this.wokenAt = clock.now()
     this.#frozenFor = elapsed
     const since = this.wokenAt - elapsed
-    onStandstill(elapsed)
+    onStandstill()
     this.#running++
     return this.#askAll(async (id, timeout) => {
       const outcome = await this.#catchUp.after(id, clock.now() - since, timeout)
@@ -167,7 +167,7 @@ export class Resync {
    * @param since - when this process froze. If it did not, every member that answers is a witness
    */
   async #askAll (ask: AskMember, since = Infinity): Promise<void> {
-    const { view, network, lacksLease, isClientOnly } = this.#ports
+    const { view, network, lacksLease, isClientOnly, onReturn } = this.#ports
     const isOnlyOwner = this.#lostAt < since && view.others().every(id => isClientOnly(id))
     const testimonies = await Promise.all(view.others().map(async (id): Promise<Testimony> => {
       const outcome = await this.#insist(id, ask)
@@ -179,6 +179,8 @@ export class Resync {
     if (!view.isOpen) return
     const needsWitness = testimonies.includes('absent') || this.#lostAt >= since
     if (needsWitness && !testimonies.includes('witness')) this.#catchUp.dropAll()
+    // a member ends its streams to one that it declares dead
+    if (since === Infinity || !view.others().every(id => this.#hasOldStream(id))) onReturn()
   }
 
   /**

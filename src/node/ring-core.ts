@@ -78,6 +78,7 @@ export class RingCore {
     this.coherence = new Coherence({
       ...context,
       onStandstill: () => { this.transfers.ringChanged(true) },
+      onReturn: () => { this.succession.reclaimPosition() },
       isClientOnly: id => (id === self.id ? self : view.get(id))?.weight === 0,
       meet: this.#meet,
       candidates: () => membership().candidates ?? [],

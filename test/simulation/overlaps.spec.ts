@@ -423,6 +423,21 @@ describe('when faults overlap', () => {
     expect(keys.filter(key => world.database.loadsOf(key) > 0)).to.deep.equal([])
   }, { isUnnamed: true })
 
+  guarantee('the successor of a returning owner misses none of its sets', async world => {
+    const [owner, successor] = await world.cluster(2)
+    const keys = owner.ownKeys
+    const wake = owner.freeze()
+    await successor.set(keys)
+    // gossip does not cross a new connection either
+    successor.holdTables(4 * MOMENT)
+    wake()
+    const setting = owner.set(keys)
+    await world.wait(2 * MOMENT)
+    expect(successor.sees(owner)).to.equal(false)
+    await successor.expectCached(keys)
+    await setting
+  })
+
   guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {
     const [woken, remover, frozen] = await world.cluster(3)
     const { scheduler } = world.network

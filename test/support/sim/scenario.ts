@@ -244,6 +244,12 @@ export class Process {
     peer.call = (...args) => args[0] === kind ? this.#world.wait(ms).then(() => call(...args)) : call(...args)
   }
 
+  /** It exchanges no member tables for the next `ms` milliseconds. */
+  holdTables (ms: number): void {
+    const released = this.#world.wait(ms)
+    this.#node.core.succession.meet = () => released
+  }
+
   /** It does not get the next member table that is sent to it. */
   loseNextTable (): void {
     const { membership } = this.#node

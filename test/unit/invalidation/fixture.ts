@@ -34,7 +34,8 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     lacksLease: () => false,
     candidates: () => network.named,
     meet: () => undefined,
-    onStandstill: () => {}
+    onStandstill: () => {},
+    onReturn: () => {}
   }
   const coherence = new Coherence(ports)
   return { ...coherence, clock, network, group, groups, ports, coherence }
