@@ -3,7 +3,7 @@
 
 import { durationOption, optionsObject } from '../base/validation.js'
 import { systemClock, type Clock } from '../util/clock.js'
-import { MulticastSource } from './multicast-source.js'
+import { multicastSource } from './multicast-source.js'
 import type { Duration } from '../base/types/group.js'
 import type { Discovery } from '../base/types/groupcache.js'
 
@@ -16,7 +16,7 @@ export interface MdnsInit {
 export function mdns (init: MdnsInit = {}): Discovery {
   const known = optionsObject('mdns options', init, ['interval'])
   const interval = durationOption('mdns interval', known.interval, 10_000)
-  return context => new MulticastSource(context, { isLocal: false, interval, clock: systemClock })
+  return context => multicastSource(context, { isLocal: false, interval, clock: systemClock })
 }
 
 export interface HostInit {
@@ -33,5 +33,5 @@ export interface HostInit {
 export function host (init: HostInit = {}): Discovery {
   const known = optionsObject('host options', init, ['interval', 'clock'])
   const interval = durationOption('host interval', known.interval, 5_000)
-  return context => new MulticastSource(context, { isLocal: true, interval, clock: known.clock ?? systemClock })
+  return context => multicastSource(context, { isLocal: true, interval, clock: known.clock ?? systemClock })
 }

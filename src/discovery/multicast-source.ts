@@ -26,95 +26,84 @@ const ANSWER_INTERVAL = 1_000
 /** Milliseconds after which the first query is repeated while nobody answers: others may not have listened yet. */
 const REPEATS = { loopback: [100, 300, 600, 1_000], network: [1_000] }
 
-export class MulticastSource implements DiscoverySource {
-  readonly #context: DiscoveryContext
-  /** Only on the loopback interface. */
-  readonly #isLocal: boolean
-  readonly #interval: number
-  readonly #tag: string
-  readonly #timers: Timers
-  readonly #peers: FoundPeers
-  readonly #answer: () => void
-  readonly #modules: MdnsModule[] = []
+/** @param init - `isLocal`: only on the loopback interface */
+export function multicastSource (
+  context: DiscoveryContext, { isLocal, interval, clock }: { isLocal: boolean, interval: number, clock: Clock }
+): DiscoverySource {
+  const { cluster, peerId, components, log } = context
+  const tag = serviceTag(cluster)
+  const timers = new Timers(clock)
+  const peers = new FoundPeers(context, clock)
+  const answer = timers.throttled(ANSWER_INTERVAL, respond)
+  const modules: MdnsModule[] = []
   /** Another process has answered. */
-  #isAnswered = false
-  #isStopped = false
+  let isAnswered = false
+  let isStopped = false
 
-  constructor (context: DiscoveryContext, init: { isLocal: boolean, interval: number, clock: Clock }) {
-    this.#context = context
-    this.#isLocal = init.isLocal
-    this.#interval = init.interval
-    this.#tag = serviceTag(context.cluster)
-    this.#timers = new Timers(init.clock)
-    this.#peers = new FoundPeers(context, init.clock)
-    this.#answer = this.#timers.throttled(ANSWER_INTERVAL, () => { this.#respond() })
-  }
-
-  async start (): Promise<void> {
-    const { mdns } = await import('@libp2p/mdns')
-    if (this.#isStopped) return
-    const { peerId, components } = this.#context
-    const init = { serviceTag: this.#tag, interval: this.#interval, peerName: peerId.toString() }
-    const links = this.#isLocal
-      ? [{ ...IPV4, via: '127.0.0.1' }]
-      : [IPV4, ...interfacesWithIPv6().map(zone => ({ ...IPV6, via: `::%${zone}` }))]
-    for (const delay of this.#isLocal ? REPEATS.loopback : REPEATS.network) this.#timers.after(delay, this.#repeatQuery)
-    await Promise.all(links.map(link => this.#run(mdns({ ...init, ip: link.group })(components) as MdnsModule, link)))
-  }
-
-  async stop (): Promise<void> {
-    this.#isStopped = true
-    this.#peers.stop()
-    this.#timers.clear()
-    await Promise.all(this.#modules.splice(0).map(module => module.stop()))
-  }
-
-  #run (module: MdnsModule, link: MulticastLink): Promise<void> {
+  function run (module: MdnsModule, link: MulticastLink): Promise<void> {
     const started = startOnLink(module, link)
-    this.#modules.push(module)
-    module.addEventListener('peer', this.#onPeer)
-    module.mdns.on('error', err => { this.#context.log.error('mDNS failed - %e', err) })
+    modules.push(module)
+    module.addEventListener('peer', onPeer)
+    module.mdns.on('error', err => { log.error('mDNS failed - %e', err) })
     // a node hears its own first query too, so the running nodes learn of it at once
     module.mdns.removeAllListeners('query').on('query', ({ questions }: Packet) => {
-      if (!questions.some(({ name }) => name === this.#tag)) return
+      if (!questions.some(({ name }) => name === tag)) return
       // one node asks for all, because all hear the answers, RFC 6762 §7.3
       module._queryInterval.refresh()
-      this.#answer()
+      answer()
     })
-    if (this.#isLocal) module.mdns.prependListener('response', addPrefix)
+    if (isLocal) module.mdns.prependListener('response', addPrefix)
     return started
   }
 
-  readonly #onPeer = ({ detail: { id, multiaddrs } }: CustomEvent<PeerInfo>): void => {
-    this.#isAnswered = true
+  function onPeer ({ detail: { id, multiaddrs } }: CustomEvent<PeerInfo>): void {
+    isAnswered = true
     // anybody on this machine can send anything to the multicast group
-    this.#peers.found(id, this.#isLocal ? multiaddrs.filter(isLoopback) : multiaddrs)
+    peers.found(id, isLocal ? multiaddrs.filter(isLoopback) : multiaddrs)
   }
 
-  readonly #repeatQuery = (): void => {
+  function repeatQuery (): void {
     // a needless query would use up the answers of the next second, and the next process of a deploy would wait
-    if (this.#isAnswered) return
-    this.#context.log('no other process has answered yet for cluster "%s"', this.#context.cluster)
-    for (const { mdns } of this.#modules) mdns.query(this.#tag, 'PTR')
+    if (isAnswered) return
+    log('no other process has answered yet for cluster "%s"', cluster)
+    for (const { mdns } of modules) mdns.query(tag, 'PTR')
   }
 
   /** Announces the loopback addresses on loopback, and all others on the network, public ones too. */
-  #respond (): void {
-    const context = this.#context
-    const name = `${context.peerId.toString()}.${this.#tag}`
+  function respond (): void {
+    const name = `${peerId.toString()}.${tag}`
     try {
       const records = context.addresses()
-        .filter(address => isLoopback(address) === this.#isLocal)
-        .map(address => `${this.#isLocal ? '' : PREFIX}${address.toString()}`)
+        .filter(address => isLoopback(address) === isLocal)
+        .map(address => `${isLocal ? '' : PREFIX}${address.toString()}`)
         .filter(text => text.length <= MAX_TXT_BYTES)
         .slice(0, MAX_ADDRESSES)
         .map(data => ({ name, type: 'TXT', ttl: 120, data }) as const)
       if (records.length === 0) return
-      for (const { mdns } of this.#modules) {
-        mdns.respond([{ name: this.#tag, type: 'PTR', ttl: 120, data: name }, ...records])
+      for (const { mdns } of modules) {
+        mdns.respond([{ name: tag, type: 'PTR', ttl: 120, data: name }, ...records])
       }
     } catch (err) {
-      context.log.error('could not answer an mDNS query - %e', err)
+      log.error('could not answer an mDNS query - %e', err)
+    }
+  }
+
+  return {
+    async start () {
+      const { mdns } = await import('@libp2p/mdns')
+      if (isStopped) return
+      const init = { serviceTag: tag, interval, peerName: peerId.toString() }
+      const links = isLocal
+        ? [{ ...IPV4, via: '127.0.0.1' }]
+        : [IPV4, ...interfacesWithIPv6().map(zone => ({ ...IPV6, via: `::%${zone}` }))]
+      for (const delay of isLocal ? REPEATS.loopback : REPEATS.network) timers.after(delay, repeatQuery)
+      await Promise.all(links.map(link => run(mdns({ ...init, ip: link.group })(components) as MdnsModule, link)))
+    },
+    async stop () {
+      isStopped = true
+      peers.stop()
+      timers.clear()
+      await Promise.all(modules.splice(0).map(module => module.stop()))
     }
   }
 }
