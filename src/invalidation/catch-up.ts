@@ -93,7 +93,7 @@ export class CatchUp {
    * 2. This node takes a position, and stores its value. B has not heard of that, and stores its own.
    * 3. Each hears of the other's set, and drops its value.
    */
-  onOwnPosition (announced: Promise<void>): void {
+  onOwnPosition (announced: Promise<unknown>): void {
     const { view, clock, isClientOnly } = this.#ports
     const reported = announced.then(() =>
       Promise.all(view.others().filter(id => !isClientOnly(id)).map(id => this.pull(id, 0))))

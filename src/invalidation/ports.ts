@@ -26,8 +26,8 @@ export interface Ports {
   readonly candidates: () => readonly string[]
   /** Called after this process was frozen: the others may have declared it dead. */
   readonly onStandstill: () => void
-  /** Called at the end of a resync, if some member may have taken this node off its ring. */
-  readonly onReturn: () => void
+  /** Resolves when a member that may have declared this node dead has it on its ring again. */
+  readonly rejoin: (id: string) => Promise<void>
 }
 
 export interface ClusterView {

@@ -167,10 +167,13 @@ export class Resync {
    * @param since - when this process froze. If it did not, every member that answers is a witness
    */
   async #askAll (ask: AskMember, since = Infinity): Promise<void> {
-    const { view, network, lacksLease, isClientOnly, onReturn } = this.#ports
+    const { view, network, lacksLease, isClientOnly, rejoin } = this.#ports
     const isOnlyOwner = this.#lostAt < since && view.others().every(id => isClientOnly(id))
+    const rejoined: string[] = []
     const testimonies = await Promise.all(view.others().map(async (id): Promise<Testimony> => {
       const outcome = await this.#insist(id, ask)
+      // a member ends its streams to one that it declares dead
+      if (outcome !== 'absent' && !isClientOnly(id) && !this.#hasOldStream(id)) rejoined.push(id)
       // no removal completes without this process within MAX_STANDSTILL
       if (since < Infinity && network.peer(id).goneSince < since + MAX_STANDSTILL / 2) return 'partial'
       if (outcome === 'absent' || outcome.witnessSince > since) return 'absent'
@@ -179,8 +182,12 @@ export class Resync {
     if (!view.isOpen) return
     const needsWitness = testimonies.includes('absent') || this.#lostAt >= since
     if (needsWitness && !testimonies.includes('witness')) this.#catchUp.dropAll()
-    // a member ends its streams to one that it declares dead
-    if (since === Infinity || !view.others().every(id => this.#hasOldStream(id))) onReturn()
+    // Sets wait until the other owners have taken this one back. Otherwise:
+    // 1. It stores a set. Its successor is notified, and drops the old value.
+    // 2. The successor still takes itself for the owner, and answers that the key has no value.
+    if (rejoined.length > 0 && !isClientOnly(view.self)) {
+      this.#catchUp.onOwnPosition(Promise.allSettled(rejoined.map(rejoin)))
+    }
   }
 
   /**

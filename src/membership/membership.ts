@@ -319,6 +319,14 @@ export class Membership {
       within(clock, TAKE_OVER_TIMEOUT, Promise.allSettled([transport.exchange(id)]), () => {}))
   }
 
+  /** Resolves when a peer has this node's record, with the refutation of whatever its table held against this node. */
+  async rejoin (id: string): Promise<void> {
+    const { transport } = this.#context
+    const sent = this.self
+    await transport.exchange(id)
+    if (this.self !== sent) await transport.exchange(id)
+  }
+
   /** Exchanges tables with one random member, and connects to the members that have no connection. */
   #antiEntropy (): void {
     const { clock, random } = this.#context

@@ -78,7 +78,7 @@ export class RingCore {
     this.coherence = new Coherence({
       ...context,
       onStandstill: () => { this.transfers.ringChanged(true) },
-      onReturn: () => { this.succession.reclaimPosition() },
+      rejoin: async id => membership().rejoin?.(id),
       isClientOnly: id => (id === self.id ? self : view.get(id))?.weight === 0,
       meet: this.#meet,
       candidates: () => membership().candidates ?? [],

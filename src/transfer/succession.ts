@@ -241,18 +241,6 @@ export class Succession {
     }
   }
 
-  /**
-   * Announces this node's position again, so that its sets wait until the others have taken it back. Otherwise:
-   * 1. It is declared dead, wakes, and stores a set.
-   * 2. Its successor is notified, and drops the old value.
-   * 3. The successor still takes itself for the owner, and answers that the key has no value.
-   */
-  reclaimPosition (): void {
-    const membership = this.#node.membership()
-    const { self } = membership
-    if (self.weight > 0 && membership.take !== undefined) this.#onOwnPosition(membership.take(self))
-  }
-
   get #isOnRing (): boolean {
     const { view, self } = this.#node
     return this.#position.name === self.name || view.holder(this.#position.name) === self.id

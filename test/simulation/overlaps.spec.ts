@@ -428,14 +428,15 @@ describe('when faults overlap', () => {
     const keys = owner.ownKeys
     const wake = owner.freeze()
     await successor.set(keys)
-    // gossip does not cross a new connection either
-    successor.holdTables(4 * MOMENT)
+    successor.holdNews(4 * MOMENT)
+    successor.delay(CATCH_UP, owner, MOMENT)
     wake()
     const setting = owner.set(keys)
     await world.wait(2 * MOMENT)
     expect(successor.sees(owner)).to.equal(false)
-    await successor.expectCached(keys)
+    for (const key of keys) expect(await successor.has(key), key).to.equal(true)
     await setting
+    await successor.expectCached(keys)
   })
 
   guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {

@@ -244,10 +244,13 @@ export class Process {
     peer.call = (...args) => args[0] === kind ? this.#world.wait(ms).then(() => call(...args)) : call(...args)
   }
 
-  /** It exchanges no member tables for the next `ms` milliseconds. */
-  holdTables (ms: number): void {
+  /** Its gossip and its exchanges of member tables wait until `ms` milliseconds from now. */
+  holdNews (ms: number): void {
+    const { core, membership } = this.#node
     const released = this.#world.wait(ms)
-    this.#node.core.succession.meet = () => released
+    const hear = membership.hear.bind(membership)
+    membership.hear = (...news) => { void released.then(() => { hear(...news) }) }
+    core.succession.meet = () => released
   }
 
   /** It does not get the next member table that is sent to it. */

@@ -35,7 +35,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     candidates: () => network.named,
     meet: () => undefined,
     onStandstill: () => {},
-    onReturn: () => {}
+    rejoin: async () => {}
   }
   const coherence = new Coherence(ports)
   return { ...coherence, clock, network, group, groups, ports, coherence }
