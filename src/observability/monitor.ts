@@ -3,7 +3,7 @@
 import { rootCauseOf, show } from '../base/errors.js'
 import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
-import { NodeMetrics } from './node-metrics.js'
+import { nodeMetrics, type NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
 import type { Member } from '../base/types/group.js'
 import type { WideRemoval } from '../invalidation/removal-log.js'
@@ -29,7 +29,7 @@ export class Monitor {
     this.#node = node
     this.log = new OperatorLog({ ...settings, clock })
     this.figures = new NodeFigures(node, this.log)
-    this.metrics = metrics && new NodeMetrics(metrics, this.figures, node)
+    this.metrics = metrics && nodeMetrics(metrics, this.figures, node)
   }
 
   /** Registers the handlers of the requests that other monitors send. */

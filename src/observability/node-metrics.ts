@@ -67,186 +67,183 @@ const LOAD_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1
 const OUTCOMES: LoadOutcome[] = ['ok', 'error', 'timeout', 'left']
 const REQUEST_BUCKETS = [0.0001, 0.00025, 0.0005, ...LOAD_BUCKETS.slice(0, -1)]
 
-export class NodeMetrics implements Observer {
-  readonly #ownerLoads: HistogramGroup
-  readonly #fallbackLoads: HistogramGroup
-  readonly #requests: HistogramGroup
-  readonly #requestErrors: CounterGroup
-  readonly #memberEvents: CounterGroup
-  readonly #handedOver: CounterGroup
+export interface NodeMetrics extends Observer {
+  event (event: 'join' | 'leave' | 'fail' | 'ring_change'): void
+  handOver (progress: HandOverProgress): void
+}
+
+/** Registers all metrics, and returns what updates those that are not calculated on demand. */
+export function nodeMetrics (
+  metrics: Metrics, figures: NodeFigures, { settings, memory, cluster }: Monitored
+): NodeMetrics {
+  const helps = new Map<string, string>()
+  /** The arguments with which a metric is registered. */
+  const named = <T>(name: string, help: string, options: T): [string, T & { help: string }] => {
+    helps.set(name, help)
+    return [name, { ...options, help }]
+  }
+  const gauge = (name: string, help: string, calculate: () => number): void => {
+    metrics.registerMetric(...named(name, help, { calculate }))
+  }
+  const gauges = (name: string, help: string, label: string, calculate: () => MetricValues): void => {
+    metrics.registerMetricGroup(...named(name, help, { label, calculate }))
+  }
+  /** @param values - of the label. They start at 0, because a rate misses the event that creates a series */
+  const counters = (name: string, help: string, label: string, values: readonly string[] = []): CounterGroup => {
+    const group = metrics.registerCounterGroup(...named(name, help, { label }))
+    for (const value of values) group.increment({ [value]: 0 })
+    return group
+  }
+  const histograms = (
+    name: string,
+    help: string,
+    label: string,
+    buckets: number[],
+    values: string[]
+  ): HistogramGroup => {
+    const group = metrics.registerHistogramGroup(...named(name, help, { label, buckets }))
+    for (const value of values) prometheusOf(group)?.zero?.({ [label]: value })
+    return group
+  }
+  const byGroup = (field: string): MetricValues =>
+    Object.fromEntries(figures.groups().map(group => [group.name, group[field as keyof GroupNumbers]]))
+
+  /** By group, its figures when the metrics were last read. Empty once it is closed: a new one may take its name. */
+  const lastRead = new Map<string, MetricValues>()
+  // registered first, so that it is read first, because it also brings the counters up to date. Calculated counters
+  // would not do: some implementations expect the total from them, and others the increase
+  gauge('groupcache_connections', 'Open connections to other members.', () => {
+    const previous = new Map(lastRead)
+    for (const name of lastRead.keys()) lastRead.set(name, {})
+    for (const group of figures.groups()) {
+      const totals = { ...group as GroupNumbers, ...resultsOf(group) }
+      const added = (field: string): number => increase(field, totals, previous.get(group.name))
+      lastRead.set(group.name, totals)
+      for (const [field, counter] of groupCounters) counter.increment({ [group.name]: added(field) })
+      for (const result of RESULTS) results.increment({ [result]: added(result) })
+    }
+    return cluster().connections
+  })
+  const groupCounters = Object.entries(GROUP_COUNTERS).map(
+    ([field, text]) => [field, counters(...text, 'group')] as const
+  )
+  const results = counters(
+    'groupcache_get_results_total',
+    'Gets of all groups by where their value came from.',
+    'result',
+    RESULTS
+  )
+  for (const [field, text] of Object.entries(GROUP_GAUGES)) {
+    gauges(...text, 'group', () => ({
+      ...Object.fromEntries(Array.from(lastRead.keys(), name => [name, 0])),
+      ...byGroup(field)
+    }))
+  }
+  gauges('groupcache_max_bytes', 'Bytes that the group may take on this node.', 'group', () => byGroup('maxBytes'))
+  gauge('groupcache_node_max_bytes', 'Bytes that all groups of this node may take together.', () => memory.maxBytes)
+  gauges('groupcache_version_info', 'Always 1: the version of groupcache is the label.', 'version', () => ({
+    [VERSION]: 1
+  }))
+  gauges('groupcache_cluster_info', 'Always 1: the name of the cluster is the label.', 'cluster', () => ({
+    [settings.cluster]: 1
+  }))
+  gauges('groupcache_members', 'Members that this node sees, itself included.', 'state', () => {
+    const { members } = cluster().view
+    const suspect = members.filter(({ state }) => state === 'suspect').length
+    return { alive: members.length - suspect, suspect }
+  })
+  gauge(
+    'groupcache_missing_members',
+    'Members that this node saw die, and that are neither back nor replaced.',
+    () => figures.events.missing
+  )
+  gauge('groupcache_ring_share', 'Share of the keys that this node owns, from 0 to 1.', () => {
+    const { view } = cluster()
+    return view.ring.shares().get(view.self) ?? 0
+  })
+  gauge('groupcache_weight', 'Weight of this node on the ring; 0 = client-only.', () => settings.weight)
+  const ownerLoads = histograms(
+    'groupcache_owner_load_duration_seconds',
+    'Loads of keys that this node owns.',
+    'outcome',
+    LOAD_BUCKETS,
+    OUTCOMES
+  )
+  const fallbackLoads = histograms(
+    'groupcache_stand_in_load_duration_seconds',
+    'Loads of keys whose owner could not load them.',
+    'outcome',
+    LOAD_BUCKETS,
+    OUTCOMES
+  )
+  const waits = metrics.registerHistogram(
+    ...named('groupcache_get_wait_seconds', 'Duration of the calls that had to wait for a load or another member.', {
+      buckets: LOAD_BUCKETS
+    })
+  )
+  const requests = histograms(
+    'groupcache_rpc_duration_seconds',
+    "Requests to other members until they were answered; a ping is a probe's round trip.",
+    'request',
+    REQUEST_BUCKETS,
+    REQUESTS
+  )
+  const requestErrors = counters(
+    'groupcache_rpc_errors_total',
+    'Requests to other members that failed, or were not answered.',
+    'request',
+    REQUESTS
+  )
+  const memberEvents = counters(
+    'groupcache_member_events_total',
+    'Members that joined, left or failed, and changes of the ring.',
+    'event',
+    ['join', 'leave', 'fail', 'ring_change']
+  )
+  const handedOver = counters(
+    'groupcache_hand_over_keys_total',
+    'Keys offered to their new owners, and those that the owners took.',
+    'step',
+    ['offered', 'taken']
+  )
+  figures.usage.waits.onWait = ms => {
+    waits.observe(ms / 1_000)
+  }
+  // libp2p's interface can express neither help texts with spaces, nor how the gauges of workers are combined
+  for (const registry of prometheusOf(requests)?.registers ?? []) {
+    for (const [name, help] of helps) {
+      Object.assign(
+        registry.getSingleMetric(name) ?? {},
+        { help },
+        SAME_IN_ALL_WORKERS.test(name) && { aggregator: 'max' }
+      )
+    }
+  }
+
   /** The last progress of the hand-over that is running. */
-  #progress: MetricValues = {}
-
-  constructor (metrics: Metrics, figures: NodeFigures, { settings, memory, cluster }: Monitored) {
-    const helps = new Map<string, string>()
-    /** The arguments with which a metric is registered. */
-    const named = <T>(name: string, help: string, options: T): [string, T & { help: string }] => {
-      helps.set(name, help)
-      return [name, { ...options, help }]
-    }
-    const gauge = (name: string, help: string, calculate: () => number): void => {
-      metrics.registerMetric(...named(name, help, { calculate }))
-    }
-    const gauges = (name: string, help: string, label: string, calculate: () => MetricValues): void => {
-      metrics.registerMetricGroup(...named(name, help, { label, calculate }))
-    }
-    /** @param values - of the label. They start at 0, because a rate misses the event that creates a series */
-    const counters = (name: string, help: string, label: string, values: readonly string[] = []): CounterGroup => {
-      const group = metrics.registerCounterGroup(...named(name, help, { label }))
-      for (const value of values) group.increment({ [value]: 0 })
-      return group
-    }
-    const histograms = (
-      name: string,
-      help: string,
-      label: string,
-      buckets: number[],
-      values: string[]
-    ): HistogramGroup => {
-      const group = metrics.registerHistogramGroup(...named(name, help, { label, buckets }))
-      for (const value of values) prometheusOf(group)?.zero?.({ [label]: value })
-      return group
-    }
-    const byGroup = (field: string): MetricValues =>
-      Object.fromEntries(figures.groups().map(group => [group.name, group[field as keyof GroupNumbers]]))
-
-    /** By group, its figures when the metrics were last read. Empty once it is closed: a new one may take its name. */
-    const lastRead = new Map<string, MetricValues>()
-    // registered first, so that it is read first, because it also brings the counters up to date. Calculated counters
-    // would not do: some implementations expect the total from them, and others the increase
-    gauge('groupcache_connections', 'Open connections to other members.', () => {
-      const previous = new Map(lastRead)
-      for (const name of lastRead.keys()) lastRead.set(name, {})
-      for (const group of figures.groups()) {
-        const totals = { ...group as GroupNumbers, ...resultsOf(group) }
-        const added = (field: string): number => increase(field, totals, previous.get(group.name))
-        lastRead.set(group.name, totals)
-        for (const [field, counter] of groupCounters) counter.increment({ [group.name]: added(field) })
-        for (const result of RESULTS) results.increment({ [result]: added(result) })
+  let progress: MetricValues = {}
+  return {
+    loadEnded (isOwner, outcome, ms) {
+      (isOwner ? ownerLoads : fallbackLoads).observe({ [outcome]: ms / 1_000 })
+    },
+    answered (request, isFailure, ms) {
+      requests.observe({ [request]: ms / 1_000 })
+      if (isFailure) this.unanswered(request)
+    },
+    unanswered (request) {
+      requestErrors.increment({ [request]: true })
+    },
+    event (event) {
+      memberEvents.increment({ [event]: true })
+    },
+    handOver ({ offered, taken, isDone }) {
+      const totals = { offered, taken }
+      for (const step of Object.keys(totals)) {
+        handedOver.increment({ [step]: increase(step, totals, progress) })
       }
-      return cluster().connections
-    })
-    const groupCounters = Object.entries(GROUP_COUNTERS).map(
-      ([field, text]) => [field, counters(...text, 'group')] as const
-    )
-    const results = counters(
-      'groupcache_get_results_total',
-      'Gets of all groups by where their value came from.',
-      'result',
-      RESULTS
-    )
-    for (const [field, text] of Object.entries(GROUP_GAUGES)) {
-      gauges(...text, 'group', () => ({
-        ...Object.fromEntries(Array.from(lastRead.keys(), name => [name, 0])),
-        ...byGroup(field)
-      }))
+      // the next hand-over counts from 0
+      progress = isDone ? {} : totals
     }
-    gauges('groupcache_max_bytes', 'Bytes that the group may take on this node.', 'group', () => byGroup('maxBytes'))
-    gauge('groupcache_node_max_bytes', 'Bytes that all groups of this node may take together.', () => memory.maxBytes)
-    gauges('groupcache_version_info', 'Always 1: the version of groupcache is the label.', 'version', () => ({
-      [VERSION]: 1
-    }))
-    gauges('groupcache_cluster_info', 'Always 1: the name of the cluster is the label.', 'cluster', () => ({
-      [settings.cluster]: 1
-    }))
-    gauges('groupcache_members', 'Members that this node sees, itself included.', 'state', () => {
-      const { members } = cluster().view
-      const suspect = members.filter(({ state }) => state === 'suspect').length
-      return { alive: members.length - suspect, suspect }
-    })
-    gauge(
-      'groupcache_missing_members',
-      'Members that this node saw die, and that are neither back nor replaced.',
-      () => figures.events.missing
-    )
-    gauge('groupcache_ring_share', 'Share of the keys that this node owns, from 0 to 1.', () => {
-      const { view } = cluster()
-      return view.ring.shares().get(view.self) ?? 0
-    })
-    gauge('groupcache_weight', 'Weight of this node on the ring; 0 = client-only.', () => settings.weight)
-    this.#ownerLoads = histograms(
-      'groupcache_owner_load_duration_seconds',
-      'Loads of keys that this node owns.',
-      'outcome',
-      LOAD_BUCKETS,
-      OUTCOMES
-    )
-    this.#fallbackLoads = histograms(
-      'groupcache_stand_in_load_duration_seconds',
-      'Loads of keys whose owner could not load them.',
-      'outcome',
-      LOAD_BUCKETS,
-      OUTCOMES
-    )
-    const waits = metrics.registerHistogram(
-      ...named('groupcache_get_wait_seconds', 'Duration of the calls that had to wait for a load or another member.', {
-        buckets: LOAD_BUCKETS
-      })
-    )
-    this.#requests = histograms(
-      'groupcache_rpc_duration_seconds',
-      "Requests to other members until they were answered; a ping is a probe's round trip.",
-      'request',
-      REQUEST_BUCKETS,
-      REQUESTS
-    )
-    this.#requestErrors = counters(
-      'groupcache_rpc_errors_total',
-      'Requests to other members that failed, or were not answered.',
-      'request',
-      REQUESTS
-    )
-    this.#memberEvents = counters(
-      'groupcache_member_events_total',
-      'Members that joined, left or failed, and changes of the ring.',
-      'event',
-      ['join', 'leave', 'fail', 'ring_change']
-    )
-    this.#handedOver = counters(
-      'groupcache_hand_over_keys_total',
-      'Keys offered to their new owners, and those that the owners took.',
-      'step',
-      ['offered', 'taken']
-    )
-    figures.usage.waits.onWait = ms => {
-      waits.observe(ms / 1_000)
-    }
-    // libp2p's interface can express neither help texts with spaces, nor how the gauges of workers are combined
-    for (const registry of prometheusOf(this.#requests)?.registers ?? []) {
-      for (const [name, help] of helps) {
-        Object.assign(
-          registry.getSingleMetric(name) ?? {},
-          { help },
-          SAME_IN_ALL_WORKERS.test(name) && { aggregator: 'max' }
-        )
-      }
-    }
-  }
-
-  loadEnded (isOwner: boolean, outcome: LoadOutcome, ms: number): void {
-    (isOwner ? this.#ownerLoads : this.#fallbackLoads).observe({ [outcome]: ms / 1_000 })
-  }
-
-  answered (request: string, isFailure: boolean, ms: number): void {
-    this.#requests.observe({ [request]: ms / 1_000 })
-    if (isFailure) this.unanswered(request)
-  }
-
-  unanswered (request: string): void {
-    this.#requestErrors.increment({ [request]: true })
-  }
-
-  event (event: 'join' | 'leave' | 'fail' | 'ring_change'): void {
-    this.#memberEvents.increment({ [event]: true })
-  }
-
-  handOver ({ offered, taken, isDone }: HandOverProgress): void {
-    const totals = { offered, taken }
-    for (const step of Object.keys(totals)) {
-      this.#handedOver.increment({ [step]: increase(step, totals, this.#progress) })
-    }
-    // the next hand-over counts from 0
-    this.#progress = isDone ? {} : totals
   }
 }
 

@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { MAX_STANDSTILL } from '../../src/util/constants.js'
 import { createFakeOrigin, createTestCluster } from '../../src/integrations/testing/index.js'
-import { SteadyClock } from '../../src/integrations/testing/steady-clock.js'
+import { steadyClock } from '../../src/integrations/testing/steady-clock.js'
 import { FakeClock } from '../support/fake-clock.js'
 import { rejection, thrownBy } from '../support/thrown.js'
 import { TimerWatch } from '../support/timers.js'
@@ -354,7 +354,7 @@ describe('a test cluster', () => {
 
 describe('the clock of members that are all in one process', () => {
   const real = new FakeClock()
-  const clock = new SteadyClock(real)
+  const clock = steadyClock(real)
 
   it('follows the real one, except while the process stalls', async () => {
     const ends: number[] = []
@@ -374,7 +374,7 @@ describe('the clock of members that are all in one process', () => {
 
   it('slows down in a long turn of the event loop, in which the members read it all the time', () => {
     let time = 0
-    const busy = new SteadyClock({ now: () => time, setTimeout: () => ({}), clearTimeout: () => {} })
+    const busy = steadyClock({ now: () => time, setTimeout: () => ({}), clearTimeout: () => {} })
     const readings = Array.from({ length: 500 }, () => {
       time += 10
       return busy.now()

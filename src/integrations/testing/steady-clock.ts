@@ -11,54 +11,52 @@ const MAX_STEP = 100
 /** The clock's speed during a stall. It must not stop, because long work reads it to know when to yield. */
 const STALLED_SPEED = 0.1
 
-/** Real time, minus most of the time in which the event loop stalled. */
-export class SteadyClock implements Clock {
-  readonly #real: Clock
-  #time: number
+/**
+ * Real time, minus most of the time in which the event loop stalled. Starts a timer that checks the event loop for as
+ * long as the process runs.
+ */
+export function steadyClock (real: Clock): Clock {
   /** The last reading of the real clock. */
-  #lastRead: number
-  #stalledFrom = Infinity
+  let lastRead = real.now()
+  let time = lastRead
+  let stalledFrom = Infinity
 
-  /** Starts a timer that checks the event loop for as long as the process runs. */
-  constructor (real: Clock) {
-    this.#real = real
-    this.#time = this.#lastRead = real.now()
-    this.#poll()
+  function now (): number {
+    const read = real.now()
+    time += Math.min(read - lastRead, MAX_STEP) * (time < stalledFrom ? 1 : STALLED_SPEED)
+    lastRead = read
+    return time
   }
 
-  readonly now = (): number => {
-    const time = this.#real.now()
-    this.#time += Math.min(time - this.#lastRead, MAX_STEP) * (this.#time < this.#stalledFrom ? 1 : STALLED_SPEED)
-    this.#lastRead = time
-    return this.#time
+  function poll (): void {
+    stalledFrom = now() + MAX_STEP
+    real.setTimeout(poll, INTERVAL)
   }
 
-  readonly setTimeout = (task: () => void, ms: number): Timer => {
-    const due = this.now() + ms
-    const check = (): void => {
-      const left = due - this.now()
-      // a timer of Node may be early by a fraction of a millisecond
-      if (left < 1) task()
-      else timer.real = this.#real.setTimeout(check, left)
+  poll()
+  return {
+    now,
+    setTimeout (task, ms) {
+      const due = now() + ms
+      const check = (): void => {
+        const left = due - now()
+        // a timer of Node may be early by a fraction of a millisecond
+        if (left < 1) task()
+        else timer.real = real.setTimeout(check, left)
+      }
+      const timer = { real: real.setTimeout(check, ms) }
+      return timer
+    },
+    clearTimeout (timer) {
+      // a timer that was set before this clock existed belongs to the real clock
+      real.clearTimeout(timer !== undefined && 'real' in timer ? timer.real as Timer : timer)
     }
-    const timer = { real: this.#real.setTimeout(check, ms) }
-    return timer
-  }
-
-  readonly clearTimeout = (timer: Timer | undefined): void => {
-    // a timer that was set before this clock existed belongs to the real clock
-    this.#real.clearTimeout(timer !== undefined && 'real' in timer ? timer.real as Timer : timer)
-  }
-
-  readonly #poll = (): void => {
-    this.#stalledFrom = this.now() + MAX_STEP
-    this.#real.setTimeout(this.#poll, INTERVAL)
   }
 }
 
-let steadyClock: SteadyClock | undefined
+let installed: Clock | undefined
 
-/** Makes all members of this process use a {@link SteadyClock} from now on. */
+/** Makes all members of this process use a {@link steadyClock} from now on. */
 export function steadyTime (): void {
-  steadyClock ??= Object.assign(systemClock, new SteadyClock({ ...systemClock }))
+  installed ??= Object.assign(systemClock, steadyClock({ ...systemClock }))
 }

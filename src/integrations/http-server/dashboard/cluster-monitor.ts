@@ -19,7 +19,7 @@ import { HISTORY_SPAN, History, STEP, type Curve } from './history.js'
 import { keyUsageOf } from './key-usage.js'
 import { MemberPoller } from './member-poller.js'
 import { pageUrlOf } from './page-url.js'
-import { SteadyVerdict } from './steady-verdict.js'
+import { steadyVerdict } from './steady-verdict.js'
 import { timelineOf, withRemovals, type Timeline } from './timeline.js'
 import { verdictOf } from './verdict.js'
 import type { ClusterSnapshot, KeySummary, MemberSummary, MemberView, SendEvent } from './snapshot.js'
@@ -48,7 +48,7 @@ export class ClusterMonitor {
   readonly #subscribers = new Set<SendEvent>()
   readonly #pollers = new Map<string, MemberPoller>()
   readonly #history = new History()
-  readonly #verdict = new SteadyVerdict()
+  readonly #steady = steadyVerdict()
   #snapshot: ClusterSnapshot | undefined
   #updates = 0
   /**
@@ -172,7 +172,7 @@ export class ClusterMonitor {
       members,
       whole: {
         at,
-        verdict: this.#verdict.next(verdict, now),
+        verdict: this.#steady(verdict, now),
         rates,
         groups,
         hottest: this.#hottest(answered),

@@ -6,18 +6,19 @@ import { TITLES, type Verdict } from './verdict.js'
 /** Milliseconds that an improvement has to last. */
 const RECOVERY = 10_000
 
-export class SteadyVerdict {
-  #level: Verdict['level'] = 'well'
-  #betterSince: number | undefined
+/** Returns a function that takes each new verdict, and returns the one to show. */
+export function steadyVerdict (): (verdict: Verdict, now: number) => Verdict {
+  let level: Verdict['level'] = 'well'
+  let betterSince: number | undefined
 
-  next (verdict: Verdict, now: number): Verdict {
-    this.#betterSince ??= now
-    if (RANKS[verdict.level] <= RANKS[this.#level] || now - this.#betterSince >= RECOVERY) {
-      this.#level = verdict.level
-      this.#betterSince = undefined
+  return (verdict, now) => {
+    betterSince ??= now
+    if (RANKS[verdict.level] <= RANKS[level] || now - betterSince >= RECOVERY) {
+      level = verdict.level
+      betterSince = undefined
       return verdict
     }
-    const held = { ...verdict, level: this.#level, title: TITLES[this.#level] }
+    const held = { ...verdict, level, title: TITLES[level] }
     return verdict.reasons.length > 0 ? held : { ...held, reasons: ['The problem seems to be over'], help: [null] }
   }
 }

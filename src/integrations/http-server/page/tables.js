@@ -5,7 +5,7 @@ import { NONE, clock, compact, duration, hitRate, percent, size } from './format
 import { dismissButton, keyButton } from './lookup.js'
 import { button, byId, definitions, element, oneLine, render, span } from './parts.js'
 import { latest } from './session.js'
-import { Table, compareNames } from './table.js'
+import { compareNames, table } from './table.js'
 
 /** @typedef {import('../dashboard/snapshot.js').ClusterSnapshot} Snapshot */
 /** @typedef {Snapshot['members'][number]} Member */
@@ -53,8 +53,8 @@ const findingsOf = ({ findings }) => findings.map(({ level, text }) => span(`fin
 /** @param {Member} member */
 const isGone = ({ state }) => state === 'dead' || state === 'left'
 
-/** @type {Table<Member>} */
-const members = new Table('members', [
+/** @type {import('./table.js').ShowItems<Member>} */
+const showMembers = table('members', [
   {
     name: 'member',
     class: 'member',
@@ -107,8 +107,8 @@ export function pageLink ({ page }, text) {
 
 // ---- groups ----
 
-/** @type {Table<Group>} */
-const groups = new Table('groups', [
+/** @type {import('./table.js').ShowItems<Group>} */
+const showGroups = table('groups', [
   {
     name: 'group',
     class: 'member',
@@ -151,7 +151,7 @@ const GROUP = { name: 'group', class: 'owner', value: ({ group }) => group, cell
 /** @param {{ group: string, key: string }} item */
 const keyRow = ({ group, key }) => ({ id: `${group}\0${key}` })
 
-const hottest = new Table('hottest', /** @type {Array<Column<Snapshot['whole']['hottest'][number]>>} */ ([
+const showHottest = table('hottest', /** @type {Array<Column<Snapshot['whole']['hottest'][number]>>} */ ([
   KEY,
   GROUP,
   numeric('gets/s', 'rate', compact),
@@ -160,15 +160,15 @@ const hottest = new Table('hottest', /** @type {Array<Column<Snapshot['whole']['
   numeric('copies', 'copies', compact, 'minor')
 ]), keyRow)
 
-const slowest = new Table('slowest', /** @type {Array<Column<Usage['slow'][number]>>} */ ([
+const showSlowest = table('slowest', /** @type {Array<Column<Usage['slow'][number]>>} */ ([
   KEY, GROUP, numeric('time', 'at', clock), numeric('duration', 'ms', duration)
 ]), keyRow)
 
-const largest = new Table('largest', /** @type {Array<Column<Usage['largest'][number]>>} */ ([
+const showLargest = table('largest', /** @type {Array<Column<Usage['largest'][number]>>} */ ([
   KEY, GROUP, numeric('size', 'bytes', size)
 ]), keyRow)
 
-const prefixes = new Table('prefixes', /** @type {Array<Column<Usage['beginnings'][number]>>} */ ([
+const showPrefixes = table('prefixes', /** @type {Array<Column<Usage['beginnings'][number]>>} */ ([
   {
     name: 'prefix',
     class: 'key',
@@ -183,11 +183,11 @@ const prefixes = new Table('prefixes', /** @type {Array<Column<Usage['beginnings
 /** @param {Snapshot} snapshot */
 export function showTables ({ members: all, whole }) {
   // a shortened table still shows all rows with a warning
-  members.show(all.toSorted((a, b) => a.place - b.place || compareNames(a.displayName, b.displayName)),
+  showMembers(all.toSorted((a, b) => a.place - b.place || compareNames(a.displayName, b.displayName)),
     all.filter(({ place }) => place < 2).length)
-  groups.show(whole.groups, whole.groups.filter(({ findings }) => findings.length > 0).length)
-  hottest.show(whole.hottest)
-  slowest.show(whole.holdings.slow)
-  largest.show(whole.holdings.largest)
-  prefixes.show(whole.holdings.beginnings)
+  showGroups(whole.groups, whole.groups.filter(({ findings }) => findings.length > 0).length)
+  showHottest(whole.hottest)
+  showSlowest(whole.holdings.slow)
+  showLargest(whole.holdings.largest)
+  showPrefixes(whole.holdings.beginnings)
 }

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { readFileSync } from 'node:fs'
 import { groupFindings, memberFindings } from '../../../../src/integrations/http-server/dashboard/health.js'
-import { SteadyVerdict } from '../../../../src/integrations/http-server/dashboard/steady-verdict.js'
+import { steadyVerdict } from '../../../../src/integrations/http-server/dashboard/steady-verdict.js'
 import { verdictOf } from '../../../../src/integrations/http-server/dashboard/verdict.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { Finding, GroupTotal, MemberFacts, MemberMeasurements } from '../../../../src/integrations/http-server/dashboard/health.js'
@@ -72,9 +72,9 @@ describe('the health report', () => {
   })
 
   it('worsens its verdict at once, and improves it only after ten seconds', () => {
-    const steady = new SteadyVerdict()
+    const steady = steadyVerdict()
     const bad = verdict({ groups: [{ findings: [{ level: 'bad', text: 'it fails' }] }] })
     const levels = [[verdict({}), 0], [bad, 1], [verdict({}), 2], [bad, 6], [verdict({}), 7], [verdict({}), 16], [verdict({}), 18]] as const
-    expect(levels.map(([next, second]) => steady.next(next, second * 1_000).level)).to.deep.equal(['well', 'bad', 'bad', 'bad', 'bad', 'bad', 'well'])
+    expect(levels.map(([next, second]) => steady(next, second * 1_000).level)).to.deep.equal(['well', 'bad', 'bad', 'bad', 'bad', 'bad', 'well'])
   })
 })
