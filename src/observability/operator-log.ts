@@ -126,7 +126,7 @@ export class OperatorLog {
   #checkLoader (group: GroupFigures, now: number): void {
     const { name, failure, loadErrors, recentGets, recentFailed, unanswered } = group
     const logged = this.#failing.get(name)
-    const trouble = loaderTrouble({ members: 1, ...group }, logged !== undefined)
+    const trouble = loaderTrouble(group, logged !== undefined)
     const log = (level: LogLevel, code: string, text: string): void => {
       this.#log(level, code, `the loader of group ${show(name)} ${text}`, { group: name })
     }

@@ -9,8 +9,8 @@ export type GroupFacts = Pick<
   GroupFigures,
   'recentGets' | 'recentFailed' | 'recentAgain' | 'failedAgo' | 'failedKeys' | 'running' | 'unanswered' | 'missed'
 > & {
-  /** How many members these figures cover. */
-  readonly members: number
+  /** How many members these figures cover. @default 1 */
+  readonly members?: number
 }
 
 /**
@@ -38,7 +38,7 @@ const OVER = 0.5
 
 /** @param was - the group was in trouble a moment ago */
 export function loaderTrouble (
-  { members, recentGets, recentFailed, failedAgo, failedKeys, running, unanswered, missed }: GroupFacts,
+  { members = 1, recentGets, recentFailed, failedAgo, failedKeys, running, unanswered, missed }: GroupFacts,
   was = false
 ): LoaderTrouble | undefined {
   const byChance = MISSED.perMember * members
