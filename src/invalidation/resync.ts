@@ -185,7 +185,8 @@ export class Resync {
     // Sets wait until the other owners have taken this one back. Otherwise:
     // 1. It stores a set. Its successor is notified, and drops the old value.
     // 2. The successor still takes itself for the owner, and answers that the key has no value.
-    if (rejoined.length > 0 && !isClientOnly(view.self)) {
+    // Only after a freeze: rejoining brings news of this node's death, which starts another resync.
+    if (since < Infinity && rejoined.length > 0 && !isClientOnly(view.self)) {
       this.#catchUp.onOwnPosition(Promise.allSettled(rejoined.map(rejoin)))
     }
   }

@@ -63,7 +63,8 @@ describe('a process that resumes after a freeze', () => {
     await clock.advance(100)
     expect(isBack()).to.equal(true)
     const first = Number(asked('b')[0]?.split(' ')[2])
-    expect(asked('b').map(what => Number(what.split(' ')[2]) - first))
+    expect(asked('b').at(-1), 'the writes until it was taken back').to.equal('catch-up b 0')
+    expect(asked('b').slice(0, -1).map(what => Number(what.split(' ')[2]) - first))
       .to.deep.equal([0, 5, 15, 35, 75, 155, 315, 515, 715])
     expect(group.done).to.deep.equal(['detach all', 'invalidate k'])
     coherence.stop()
@@ -87,7 +88,8 @@ describe('a process that resumes after a freeze', () => {
 
   it('does not retry the catch-up with a member that is gone', async () => {
     const { isBack, asked, coherence } = await wake(Infinity, true)
-    expect([isBack(), asked('b').length]).to.deep.equal([true, 1])
+    // after it has rejoined c, it asks each owner once for its latest writes
+    expect([isBack(), asked('b').slice(1)]).to.deep.equal([true, ['catch-up b 0']])
     coherence.stop()
   })
 
