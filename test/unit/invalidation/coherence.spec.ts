@@ -47,9 +47,10 @@ describe('a process that resumes after a freeze', () => {
     coherence.start()
     await clock.advance(MAX_STANDSTILL)
     if (isGone) network.gone.add('b')
+    const removal = announced(keys('k'))
     network.onCatchUp = async id => {
       if (id === 'b' && clock.now() < MAX_STANDSTILL + FROZEN + from) throw new Error('the peer closed the stream')
-      return id === 'b' ? [announced(keys('k'))] : []
+      return id === 'b' ? [removal] : []
     }
     await clock.sleep(FROZEN)
     return { clock, network, group, coherence, isBack: () => coherence.fence.isOpen(clock.now()), asked: (id: string) => network.done.filter(what => what.startsWith(`catch-up ${id} `)) }
