@@ -94,9 +94,9 @@ export class CatchUp {
    * 3. Each hears of the other's set, and drops its value.
    */
   onOwnPosition (announced: Promise<unknown>): void {
-    const { view, clock, isClientOnly } = this.#ports
+    const { view, network, clock, isClientOnly } = this.#ports
     const reported = announced.then(() =>
-      Promise.all(view.others().filter(id => !isClientOnly(id)).map(id => this.pull(id, 0))))
+      Promise.all(view.others().filter(id => !isClientOnly(id) && !network.peer(id).isGone).map(id => this.pull(id, 0))))
     const positioning = this.#positioning = within(clock, TAKE_OVER_TIMEOUT, reported, () => {})
     whenSettled(positioning, () => { if (this.#positioning === positioning) this.#positioning = undefined })
   }

@@ -319,7 +319,7 @@ export class Membership {
       within(clock, TAKE_OVER_TIMEOUT, Promise.allSettled([transport.exchange(id)]), () => {}))
   }
 
-  /** Resolves when a peer has this node's record, with the refutation of whatever its table held against this node. */
+  /** Exchanges tables with a peer, and again if this node has refuted something. A throttled refutation is left out. */
   async rejoin (id: string): Promise<void> {
     const { transport } = this.#context
     const sent = this.self

@@ -89,8 +89,7 @@ describe('a process that resumes after a freeze', () => {
 
   it('does not retry the catch-up with a member that is gone', async () => {
     const { isBack, asked, coherence } = await wake(Infinity, true)
-    // after it has rejoined c, it asks each owner once for its latest writes
-    expect([isBack(), asked('b').slice(1)]).to.deep.equal([true, ['catch-up b 0']])
+    expect([isBack(), asked('b').length]).to.deep.equal([true, 1])
     coherence.stop()
   })
 
