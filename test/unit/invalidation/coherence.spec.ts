@@ -93,6 +93,18 @@ describe('a process that resumes after a freeze', () => {
     coherence.stop()
   })
 
+  it('rejoins only the owners that have answered', async () => {
+    const { clock, network, ports, coherence } = fixture(['absent', 'client', 'owner', 'me'])
+    const rejoined: string[] = []
+    Object.assign(ports, { isClientOnly: (id: string) => id === 'client', rejoin: async (id: string) => rejoined.push(id) })
+    network.onCatchUp = async id => id === 'absent' ? Promise.reject(new Error('silent')) : []
+    coherence.start()
+    await clock.sleep(FROZEN)
+    await clock.advance(CATCH_UP_TIMEOUT)
+    expect(rejoined).to.deep.equal(['owner'])
+    coherence.stop()
+  })
+
   describe('and finds no member to catch up with', () => {
     /** @param end - what becomes of b, the only other member, while this process is frozen, or before */
     const wakeAlone = async (end: (clock: FakeClock, network: FakeNetwork, coherence: Coherence) => Promise<void>): Promise<string[]> => {
