@@ -202,7 +202,7 @@ export class EntryTable<V> {
 
   /** The slot of the entry with an id; {@link NONE} if that entry is gone. */
   slotOf (id: number): number {
-    const slot = id % ID_SLOTS
+    const slot = id & (ID_SLOTS - 1)
     return this.list[slot] !== NONE && this.serial[slot] === (id - slot) / ID_SLOTS ? slot : NONE
   }
 
@@ -232,8 +232,8 @@ export class EntryTable<V> {
    * Whether a caller has transferred the buffer of a long value to a byte stream or another thread, which empties it.
    */
   isDetached (slot: number): boolean {
-    const length = this.length[slot] as number
-    return length > MAX_PACKED_BYTES && this.longValue[slot]?.length !== length
+    const long = this.longValue[slot]
+    return long !== undefined && long.length !== this.length[slot]
   }
 
   /** Copies the key and then the value to `target`. */
