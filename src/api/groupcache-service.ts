@@ -67,7 +67,6 @@ const STOP_HOLD = 1_000
 
 /** @internal */
 export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> implements Groupcache, Startable {
-  readonly [Symbol.toStringTag] = 'groupcache'
   readonly [serviceCapabilities] = ['groupcache']
   readonly [serviceDependencies]: string[]
   readonly peerId: PeerId
@@ -136,6 +135,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#readiness = new Readiness(cluster.core, systemClock)
     this.#sources = this.#createSources(components, settings, cluster)
     this.#report(node.events, monitor)
+  }
+
+  /** A getter, because EventTarget's property of this name is read-only. */
+  get [Symbol.toStringTag] (): 'groupcache' {
+    return 'groupcache'
   }
 
   /** Reports the node's events to the monitor, to the application, and to the callers of `ready`. */

@@ -35,8 +35,8 @@ abstract class KeyError extends Error {
   constructor (message: string, init: KeyErrorInit) {
     super(message, causeOf(init))
     this.group = init.group
-    Object.defineProperty(this, 'key', { value: init.key, enumerable: init.isPrivate !== true, writable: true })
     this.peerId = init.peerId
+    Object.defineProperty(this, 'key', { value: init.key, enumerable: init.isPrivate !== true, writable: true })
   }
 }
 
@@ -126,7 +126,7 @@ function httpFieldsOf (thrown: unknown): HttpFields {
 export class LoadError extends KeyError {
   override name = 'LoadError'
   /** Why the members that were asked earlier gave no value, if any were asked. */
-  earlier: Error | undefined
+  earlier: Error | undefined = undefined
   /** See {@link LoadCircleError}: it travels with the error. */
   readonly circle?: LoadCircleError['circle']
   declare readonly status?: number

@@ -76,7 +76,7 @@ export class BackOff<V> {
   /** The loads that have failed or were refused since the last success, and the count of gets at the first of them. */
   private streak = { loads: 0, gets: 0 }
   private isStale = false
-  private timer: Timer | undefined
+  private timer: Timer | undefined = undefined
 
   /** @param renew - loads a key for which nobody waits, and says whether a load has begun */
   constructor (group: GroupState<V>, renew: (key: string) => boolean) {

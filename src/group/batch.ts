@@ -55,7 +55,7 @@ export class Batch<V> {
   private readonly yields: 'value' | 'values' | 'outcomes'
   private readonly report: GetReport | undefined
   private readonly values: V[]
-  private failures: Map<number, unknown> | undefined
+  private failures: Map<number, unknown> | undefined = undefined
   /** Holds, at a key's index, the flight that the batch is waiting for. */
   private readonly flights: Array<Flight | undefined>
   /** The index of the first key that has not begun, and those of keys that were refused for overload. */
@@ -70,8 +70,8 @@ export class Batch<V> {
   /** When the batch began, and for how many keys it has started a flight. */
   private begunAt = 0
   private started = 0
-  private timer: Timer | undefined
-  private stopListening: (() => void) | undefined
+  private timer: Timer | undefined = undefined
+  private stopListening: (() => void) | undefined = undefined
   private resolve!: (result: unknown) => void
   private reject!: (err: unknown) => void
 

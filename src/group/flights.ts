@@ -46,29 +46,29 @@ export class Flight extends Cancellation {
   /** Of a get: its outcome counts in the group's statistics. False for a call that was counted before. */
   isCounted = true
   /** Tags that were removed meanwhile: a result that has one is not kept. */
-  removedTags: Set<string> | undefined
+  removedTags: Set<string> | undefined = undefined
   /** {@link Clock.now} at which the flight turned to a source other than the key's owner. */
-  strayedAt: number | undefined
+  strayedAt: number | undefined = undefined
   /** Of a load: the owner that could not be asked, if this member loads the value in its place. */
-  inPlaceOf: string | undefined
+  inPlaceOf: string | undefined = undefined
   /** Of a load: it waits for its turn, so the loader has read nothing yet. */
   isQueued = false
   /** Of a load: the claim, if a caller makes the value instead of the loader; see claims.ts. */
-  claim: Grant | undefined
+  claim: Grant | undefined = undefined
   /** Some waiter wants more than a value that is cached somewhere. */
   needsLoader = false
   /** Of a load that another member runs: see {@link GroupState.watchMaker}. */
-  onAsked: ((asker: string | undefined) => void) | undefined
-  stopWatching: (() => void) | undefined
+  onAsked: ((asker: string | undefined) => void) | undefined = undefined
+  stopWatching: (() => void) | undefined = undefined
   /** Of a get: the latest request to another member that has its key. */
-  request: { cancel (flight: Flight, reason: Error): void } | undefined
+  request: { cancel (flight: Flight, reason: Error): void } | undefined = undefined
   /** Of a get whose member has stalled: the flight that seeks the value elsewhere meanwhile. */
-  hedge: Flight | undefined
+  hedge: Flight | undefined = undefined
   private readonly table: Flights
   /** Most flights have one waiter, which needs no list. */
-  private first: Waiter | undefined
+  private first: Waiter | undefined = undefined
   private firstIndex = 0
-  private others: Array<[Waiter, index: number]> | undefined
+  private others: Array<[Waiter, index: number]> | undefined = undefined
   private waiters = 0
 
   constructor (table: Flights, key: string, name: string) {

@@ -58,7 +58,7 @@ export class LoadCalls<V> {
   private readonly backOff: BackOff<V>
   private probesLeft = MAX_PROBES
   /** A key of the latest call that returned. Unlike the key of a probe, it is known not to be a bad key. */
-  private goodKey: string | undefined
+  private goodKey: string | undefined = undefined
 
   constructor (group: GroupState<V>, backOff: BackOff<V>) {
     this.queue = new LoadQueue(group.settings, group.clock)

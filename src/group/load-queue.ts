@@ -37,14 +37,14 @@ export class LoadQueue {
   /** Loads that have begun, and want a slot again; see load-slot.ts. They go before the waiting ones. */
   private readonly resuming: Array<() => void> = []
   /** Set while any load waits. It fires when the oldest load may have waited too long. */
-  private timer: Timer | undefined
+  private timer: Timer | undefined = undefined
   /** Milliseconds that a load takes; undefined = none has ended yet. */
-  private average: number | undefined
+  private average: number | undefined = undefined
   private isOverloaded = false
   /** When the present span began, how many loads waited then, and in how many spans before it the queue grew. */
-  private span: { since: number, size: number, grown: number } | undefined
+  private span: { since: number, size: number, grown: number } | undefined = undefined
   /** The times of the first and the latest refusal since the queue was last healthy. */
-  private refusesSince: number | undefined
+  private refusesSince: number | undefined = undefined
   private refusedAt = -Infinity
 
   constructor (settings: { readonly maxConcurrentLoads: number }, clock: Clock) {

@@ -28,7 +28,7 @@ export function jittered (ttl: number, random: () => number): number {
 }
 
 export class LoadRun<V> {
-  abortedWith: Error | undefined
+  abortedWith: Error | undefined = undefined
   private readonly group: GroupState<V>
   readonly keys: readonly string[]
   private readonly rows = new Map<string, LoadedRow>()
@@ -39,7 +39,7 @@ export class LoadRun<V> {
   /** This member has no earlier value of the first key, which stands for all keys. */
   private readonly isNew: boolean
   /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
-  private controller: AbortController | undefined
+  private controller: AbortController | undefined = undefined
 
   /** The caller must {@link call} the loader, and then {@link end} the run. */
   constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable) {

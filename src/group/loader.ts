@@ -30,7 +30,7 @@ export class Loader<V> {
   /** Calls of `loadMany` have a queue of their own, because a closure of `getOrSet` may wait for one. */
   private readonly batches: LoadCalls<V>
   /** The latest call of `loadMany`, until it begins. */
-  private gathering: LoadCall<V> | undefined
+  private gathering: LoadCall<V> | undefined = undefined
 
   /** @param renew - loads a key for which nobody waits, and says whether a load has begun */
   constructor (group: GroupState<V>, renew: (key: string) => boolean) {

@@ -38,10 +38,10 @@ export class RemoteRead<V> implements GetReceiver {
   private readonly ask: GetRoute
   private readonly failures: FailedRead[] = []
   private open = 0
-  private sent: SentGet | undefined
+  private sent: SentGet | undefined = undefined
   /** When the present run of answers arrived. */
-  private answeredAt: number | undefined
-  private stopWatching: (() => void) | undefined
+  private answeredAt: number | undefined = undefined
+  private stopWatching: (() => void) | undefined = undefined
   /** Runs in the get's trace context, not in the context of the code that opened the stream. */
   private readonly failOver = inThisContext(() => { this.handler.onFailures(this, this.failures.splice(0)) })
 

@@ -15,7 +15,7 @@ export class Round {
   private readonly clock: Clock
   private since = -Infinity
   /** Set while the current round is timed. */
-  private next: Promise<void> | undefined
+  private next: Promise<void> | undefined = undefined
 
   constructor (clock: Clock) {
     this.clock = clock

@@ -24,7 +24,7 @@ export class Contact {
   /** The lease under which answers that arrive now may be kept. */
   lease: Lease
   /** {@link Clock.now} when the newest answered request was sent. */
-  provenAt: number | undefined
+  provenAt: number | undefined = undefined
   private readonly peer: string
   private readonly pingAfter: number
   /** Whether an answer has proven the current lease. */

@@ -49,19 +49,19 @@ type State =
 
 export class Link {
   /** The asking end of the stream, where there is one. */
-  open: Requester | undefined
+  open: Requester | undefined = undefined
   /** The member that relays the open stream; undefined = the stream is on a direct connection. */
-  via: string | undefined
+  via: string | undefined = undefined
   /** {@link Clock.now} when this node began to open the stream. */
   private openedAt = Infinity
   private readonly peer: PeerId
   private readonly settings: LinkSettings
   private readonly events: LinkEvents
-  private state: State | undefined
+  private state: State | undefined = undefined
   /** Streams that were opened lately. */
   private readonly opened = new LeakyCount(OPENINGS.perSecond)
   /** Set while a peer that is marked unreachable is tried all the same. */
-  private reaching: Promise<Requester> | undefined
+  private reaching: Promise<Requester> | undefined = undefined
   /** How often this node has found that a connection to the peer works. */
   private connections = 0
 

@@ -86,7 +86,7 @@ export class Peer {
   private wasRefused = false
   private goneAt = Infinity
   /** Set from the peer's goodbye until a moment after it has {@link ended}, which resolves it. */
-  private leaving: PromiseWithResolvers<void> | undefined
+  private leaving: PromiseWithResolvers<void> | undefined = undefined
   /** Until this time, the peer is asked for nothing that may be large; 0 = no restriction. */
   private largeAgainAt = 0
 

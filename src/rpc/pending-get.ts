@@ -46,9 +46,9 @@ export class PendingGet extends PendingRequest {
   /** Set only while requests are traced. */
   private trace: RpcTrace | undefined
   /** The first error of any key, for the trace. */
-  private error: Error | undefined
+  private error: Error | undefined = undefined
   /** Set while the request is open on a stream. */
-  private outbox: Outbox | undefined
+  private outbox: Outbox | undefined = undefined
 
   constructor (peer: string, group: string, keys: readonly string[], ask: Ask, receiver: GetReceiver) {
     super()

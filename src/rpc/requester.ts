@@ -69,10 +69,10 @@ export class Requester implements Watched {
   private readonly queue: PendingGet[] = []
   /** The requests that the present chunk has answers for. */
   private readonly answered: PendingRequest[] = []
-  private lastPing: PendingRequest | undefined
+  private lastPing: PendingRequest | undefined = undefined
   /** When the stream opened, or the last request but a ping was sent. */
   private usedAt: number
-  private closedWith: Error | undefined
+  private closedWith: Error | undefined = undefined
 
   constructor (init: RequesterInit, settings: RequesterSettings) {
     const { stream, peer } = this.init = init

@@ -74,7 +74,7 @@ export class Responder implements ReplyStream, OutboxOwner {
   /** GETs that are handed to the handler before another frame is read. */
   private queue: ServedGet[] = []
   /** The trace context for the next GET. */
-  private trace: ReturnType<typeof readTrace> | undefined
+  private trace: ReturnType<typeof readTrace> | undefined = undefined
   private isReady: boolean
   /** Something is left for another turn. */
   private isWaiting = false

@@ -37,7 +37,7 @@ export class ServedGet {
   /** Set by the handler: the answers include the ages of their values. */
   sendsAge = false
   /** To be set by a handler that leaves keys open. Called for each key that the peer does not want any more. */
-  onCancel: ((index: number, reason: Error) => void) | undefined
+  onCancel: ((index: number, reason: Error) => void) | undefined = undefined
   private readonly stream: ReplyStream
   private readonly carrier: Carrier | undefined
   private readonly openKeys: boolean[] = []
@@ -46,8 +46,8 @@ export class ServedGet {
   /** The request has outlasted its turn, at whose end the stream would have been flushed. */
   private isDeferred = false
   /** Ends the trace, if there is one. */
-  private traced: PromiseWithResolvers<void> | undefined
-  private firstFailure: { err: unknown } | undefined
+  private traced: PromiseWithResolvers<void> | undefined = undefined
+  private firstFailure: { err: unknown } | undefined = undefined
 
   /** Counts the keys in the peer's quota, or refuses them all. @param carrier - the peer's trace context */
   constructor (stream: ReplyStream, id: number, ask: Ask, group: string, keys: readonly string[], carrier?: Carrier) {

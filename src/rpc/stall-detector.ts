@@ -33,9 +33,9 @@ export class StallDetector {
   /** Silence before this time does not count. */
   private countsFrom = 0
   /** When the open ping was sent, if there is one. */
-  private pingedAt: number | undefined
+  private pingedAt: number | undefined = undefined
   /** The next check. Checks go on while somebody waits or a ping is open, so later waits know of a stall at once. */
-  private next: { readonly timer: Timer, readonly at: number, readonly interval: number } | undefined
+  private next: { readonly timer: Timer, readonly at: number, readonly interval: number } | undefined = undefined
 
   constructor (peer: WatchedPeer, clock: Clock) {
     this.peer = peer

@@ -39,8 +39,8 @@ export class Watchdog {
   private readonly timeout: number
   /** Milliseconds between two checks of the timeout. */
   private readonly interval: number
-  private timeoutTimer: Timer | undefined
-  private silenceTimer: Timer | undefined
+  private timeoutTimer: Timer | undefined = undefined
+  private silenceTimer: Timer | undefined = undefined
   private pingedAt = -Infinity
   private silentSince = -Infinity
   private isLong = false

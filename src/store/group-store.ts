@@ -62,7 +62,7 @@ export class GroupStore<V> {
   /** The ttl for values that come with {@link UNSET_TTL}. They keep that while this is Infinity. */
   private defaultTtl: number
   /** The last change of the ring, until the take-over ends. */
-  private change: RingChange<V> | undefined
+  private change: RingChange<V> | undefined = undefined
 
   constructor (init: GroupStoreInit<V>) {
     this.clock = init.clock

@@ -175,7 +175,7 @@ export class ReplicaLease extends Lease {
 abstract class NewOwnerLease extends Lease {
   protected readonly change: Change
   /** Set if the contact began within {@link CONTACT_WINDOW} of the change. No later contact counts. */
-  protected contact: Lease | undefined
+  protected contact: Lease | undefined = undefined
 
   constructor (owner: string, change: Change) {
     super(owner)

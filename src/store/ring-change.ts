@@ -27,7 +27,7 @@ export class RingChange<V> {
    * so those end up as the most recently used.
    */
   private sweptFrom: number
-  private timer: Timer | undefined
+  private timer: Timer | undefined = undefined
 
   /** @param onOwned - called for each value of another member that becomes this member's own */
   constructor (ring: NewRing, eviction: Eviction<V>, clock: Clock, onOwned?: (key: string) => void) {

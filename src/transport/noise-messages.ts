@@ -4,9 +4,9 @@
 
 export class NoiseMessages {
   /** The first byte of a length whose second one has not come. */
-  private highByte: number | undefined
+  private highByte: number | undefined = undefined
   /** A message of which the first `filled` bytes have come. */
-  private partial: Uint8Array | undefined
+  private partial: Uint8Array | undefined = undefined
   private filled = 0
 
   /** @returns the messages that are whole now: views of what was received, where they came in one piece */

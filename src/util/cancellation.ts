@@ -8,8 +8,8 @@ export interface Abortable {
 
 export class Cancellation implements Abortable {
   /** Why the caller has stopped asking; undefined = it still asks. */
-  reason: Error | undefined
-  private callbacks: Array<(reason: Error) => void> | undefined
+  reason: Error | undefined = undefined
+  private callbacks: Array<(reason: Error) => void> | undefined = undefined
 
   abort (reason: Error): void {
     if (this.reason !== undefined) return

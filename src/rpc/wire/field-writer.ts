@@ -10,7 +10,7 @@ export class FieldWriter {
   private buffer = Buffer.allocUnsafe(FIRST_BYTES)
   private end = 0
   /** The last result of {@link bytes}. The frames of one answer mostly have fields of the same length. */
-  private view: Buffer | undefined
+  private view: Buffer | undefined = undefined
 
   /** What was written: a view. */
   get bytes (): Buffer {

@@ -20,7 +20,7 @@ export class LongFrames {
   /** Bytes that are left to send. */
   byteLength = 0
   private readonly budget: ByteBudget
-  private current: LongFrame | undefined
+  private current: LongFrame | undefined = undefined
   /** The shortest last. */
   private readonly waiting: LongFrame[] = []
 

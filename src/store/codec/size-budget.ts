@@ -12,7 +12,7 @@ export class SizeBudget {
   /** A lower bound of the encoded size so far. */
   bytes = 0
   private readonly limit: number
-  private largeParts: Map<object, { bytes: number, written: unknown }> | undefined
+  private largeParts: Map<object, { bytes: number, written: unknown }> | undefined = undefined
 
   constructor (limit = DEFAULT_LIMIT) {
     this.limit = limit
