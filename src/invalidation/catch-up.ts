@@ -95,8 +95,8 @@ export class CatchUp {
    */
   onOwnPosition (announced: Promise<unknown>): void {
     const { view, network, clock, isClientOnly } = this.#ports
-    const reported = announced.then(() =>
-      Promise.all(view.others().filter(id => !isClientOnly(id) && !network.peer(id).isGone).map(id => this.pull(id, 0))))
+    const reported = announced.then(() => Promise.all(
+      view.others().filter(id => !isClientOnly(id) && !network.peer(id).isGone).map(id => this.pull(id, 0))))
     const positioning = this.#positioning = within(clock, TAKE_OVER_TIMEOUT, reported, () => {})
     whenSettled(positioning, () => { if (this.#positioning === positioning) this.#positioning = undefined })
   }
