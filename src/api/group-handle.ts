@@ -349,7 +349,7 @@ export class GroupHandle<V> implements Group<V> {
   /** Takes the ttl and tags of a value that is set from the options. */
   #valueOptions (key: string, { ttl, tags }: SetOptions): { ttl: number; tags: string[] } {
     return {
-      ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#group.host.random),
+      ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#group.host.random()),
       tags: tagsOption('tags', tags)
     }
   }

@@ -11,7 +11,7 @@ import type { FlightResult } from './flights.js'
 import type { GroupState } from './group-state.js'
 import type { LoadSlot } from './load-slot.js'
 
-/** Keys that expire together are reloaded together, so each value lives up to this fraction shorter than its ttl. */
+/** A value lives up to this fraction shorter than its ttl. */
 const TTL_JITTER = 0.1
 
 /** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
@@ -22,9 +22,9 @@ interface LoadedRow extends ValueOptions { value?: unknown, isError?: boolean }
 
 const NO_TAGS: readonly string[] = []
 
-/** Shortens a ttl a little, at random, so that keys that were loaded together are not reloaded together forever. */
-export function jittered (ttl: number, random: () => number): number {
-  return ttl >= UNSET_TTL ? ttl : ttl * (1 - TTL_JITTER * random())
+/** Shortens a ttl, so that simultaneous loads do not recur together forever. @param random - from 0 to 1 */
+export function jittered (ttl: number, random: number): number {
+  return ttl >= UNSET_TTL ? ttl : ttl * (1 - TTL_JITTER * random)
 }
 
 export class LoadRun<V> {
@@ -34,6 +34,8 @@ export class LoadRun<V> {
   private readonly rows = new Map<string, LoadedRow>()
   private readonly callers: Abortable
   private readonly begunAt: number
+  /** The keys of a run share their jitter. Otherwise a list that took one query would be reloaded key by key. */
+  private readonly jitter: number
   /** Milliseconds that the loader took for each of its keys. */
   private took = 0
   /** This member has no earlier value of the first key, which stands for all keys. */
@@ -48,6 +50,7 @@ export class LoadRun<V> {
     this.callers = callers
     for (const key of keys) this.rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
     this.begunAt = group.clock.now()
+    this.jitter = group.host.random()
     this.isNew = group.memory.roleOf(keys[0] as string) === undefined
     group.counts.loads++
     group.times.begun(keys, this.begunAt)
@@ -118,7 +121,7 @@ export class LoadRun<V> {
 
   /** @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key */
   encode (key: string): FlightResult {
-    const { name, encoder, settings, host } = this.group
+    const { name, encoder, settings } = this.group
     let { value, isError, ttl, tags = NO_TAGS } = this.rows.get(key) as LoadedRow
     if (isError === true) throw new LoadError({ group: name, key, cause: value })
     const bytes = encoder.encode(key, value as V)
@@ -131,7 +134,7 @@ export class LoadRun<V> {
       tags = NO_TAGS
     }
     const isUncacheable = ttl === 0
-    return { bytes, ttl: jittered(ttl ?? settings.ttl, host.random), tags, took: this.took, isUncacheable, id: 0 }
+    return { bytes, ttl: jittered(ttl ?? settings.ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0 }
   }
 
   /** @param hasValues - the run has brought some values in spite of its failure */

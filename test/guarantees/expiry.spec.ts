@@ -71,6 +71,14 @@ describe('expiry:', () => {
       expect(aliveAfter(50)).to.equal(0)
     })
 
+    it('expires with the others of its loadMany call, and not with those of other calls', async () => {
+      const { b } = await cluster.group({ loadMany: keys => [...keys], maxBatch: 10, ttl: 1e9 })
+      const keys = cluster.keys(30, 'b')
+      await b.getMany(keys)
+      const entries = await Promise.all(keys.map(each => b.getEntry(each)))
+      expect(new Set(entries.map(({ ttl }) => ttl)).size).to.equal(3)
+    })
+
     it('lives as long as its loader last said before it settled, or as its set says', async () => {
       for (const ttl of [10, 5_000, Infinity]) {
         const { a, b } = await createGroups({ ttl: 1_000, load: (_key, context) => { context.setTtl(7); context.setTtl(ttl); return origin.load(key, context) } })

@@ -162,8 +162,8 @@ export interface GroupOptions<V> {
    */
   maxValueBytes?: Size | undefined
   /**
-   * How long a value lives, unless its loader calls `setTtl`. Each value expires up to 10 % earlier, so that values
-   * that were loaded together are not all reloaded together.
+   * How long a value lives, unless its loader calls `setTtl`. Each value expires up to 10 % earlier, which spreads
+   * the reloads. The values of one `loadMany` call expire together.
    *
    * @default Infinity
    */
