@@ -21,7 +21,7 @@ export function valuesOfMember (core: RingCore, { hasSearched, ...folder }: Memb
     clock,
     groups,
     * valuesOf (group) {
-      const snapshot = groups.get(group)?.memory.snapshot(clock.now(), role => role === 'owned' || role === 'moving')
+      const snapshot = groups.get(group)?.memory.snapshot(clock.now())
       for (let batch; (batch = snapshot?.next(clock.now(), BATCH_BYTES)) !== undefined;) {
         for (const record = new RecordReader(batch.bytes); record.next();) {
           yield { key: record.key, bytes: record.value, ttl: record.ttl, age: record.age, tags: record.tags }

@@ -535,9 +535,9 @@ export class GroupStore<V> {
   }
 
   /** See {@link Snapshot.of}. It ignores the read fence: a sender names the removals that it knows. */
-  snapshot (now: number, select: Selection, maxCost = Infinity): Snapshot {
+  snapshot (now: number, selection: Selection = {}, maxCost = Infinity): Snapshot {
     this.sweep()
-    return Snapshot.of(this.table, now, select, maxCost)
+    return Snapshot.of(this.table, now, selection, maxCost)
   }
 
   /** A snapshot of the owned and moving values of some keys, in the order given. */

@@ -1,7 +1,7 @@
 // A cursor over some entries of a group, which packs them into batches for another member or the folder. It holds only
 // their ids: a value is read when its batch is packed, and skipped if it was removed or replaced before.
 
-import { DELIVERED, NEW, NONE, REPLICA, type EntryTable, type Role } from './entry-table.js'
+import { COPY, DELIVERED, NEW, NONE, type EntryTable } from './entry-table.js'
 import { recordBytes, writeRecords } from './records.js'
 
 /** Limit on the records of a batch, so that a receiver's list of refusals stays short. */
@@ -15,8 +15,12 @@ export interface PackedBatch {
   readonly ids: readonly number[]
 }
 
-/** @param owner - the peer of the entry's lease @param isSent - see {@link Snapshot.markSent} */
-export type Selection = (role: Role, hash: number, owner: string | undefined, isSent: boolean) => boolean
+export interface Selection {
+  /** @default owned and moving values */
+  role?: 'owned' | 'moving' | 'copy'
+  /** See {@link Snapshot.markSent}. */
+  skipsSent?: boolean
+}
 
 export class Snapshot {
   /** The number of entries, and their cost, when the snapshot was taken. */
@@ -35,24 +39,10 @@ export class Snapshot {
   }
 
   /** The fresh entries of a selection, the most recently used first, as far as their cost fits into `maxCost`. */
-  static of (table: EntryTable<unknown>, now: number, select: Selection, maxCost: number): Snapshot {
-    const { newer, usedAt, hash, lease, isSent, freshUntil, cost } = table
-    // Merges the lists from their oldest entries on. From the other end, an entry that eviction has spared, with its
-    // old time, would hold back all those behind it
-    const next = newer.slice(0, REPLICA + 1)
-    const slots: number[] = []
-    for (let left = table.size; left > 0; left--) {
-      let slot = NONE
-      for (let list = NEW; list <= REPLICA; list++) {
-        const head = next[list] as number
-        if (head !== list && (slot === NONE || (usedAt[head] as number) < (usedAt[slot] as number))) slot = head
-      }
-      next[table.list[slot] as number] = newer[slot] as number
-      if (now >= (freshUntil[slot] as number)) continue
-      if (select(table.roleOf(slot), hash[slot] as number, lease[slot]?.peer, isSent[slot] === 1)) slots.push(slot)
-    }
+  static of (table: EntryTable<unknown>, now: number, selection: Selection, maxCost: number): Snapshot {
+    const slots = selectedSlots(table, now, selection)
     let from = slots.length
-    while (from > 0 && (maxCost -= cost[slots[from - 1] as number] as number) >= 0) from--
+    while (from > 0 && (maxCost -= table.cost[slots[from - 1] as number] as number) >= 0) from--
     return new Snapshot(table, slots.slice(from))
   }
 
@@ -137,5 +127,27 @@ export class Snapshot {
       marked.bytes += table.cost[slot] as number
     }
     return marked
+  }
+}
+
+/**
+ * Merges the lists from their oldest entries on. From the other end, an entry that eviction has spared, with its old
+ * time, would hold back all those behind it.
+ */
+function selectedSlots (table: EntryTable<unknown>, now: number, { role, skipsSent }: Selection): number[] {
+  const { newer, usedAt, isSent, freshUntil } = table
+  const [first, last] = role === 'copy' ? [COPY, COPY] : [NEW, DELIVERED]
+  const next = newer.slice(0, last + 1)
+  const slots: number[] = []
+  for (;;) {
+    let slot = NONE
+    for (let list = first; list <= last; list++) {
+      const head = next[list] as number
+      if (head !== list && (slot === NONE || (usedAt[head] as number) < (usedAt[slot] as number))) slot = head
+    }
+    if (slot === NONE) return slots
+    next[table.list[slot] as number] = newer[slot] as number
+    if (now >= (freshUntil[slot] as number) || (skipsSent === true && isSent[slot] === 1)) continue
+    if (role === undefined || role === table.roleOf(slot)) slots.push(slot)
   }
 }

@@ -103,7 +103,7 @@ export class HandOver {
       // Waits for the answers: a long list is sent in parts, and this member could have left before the last one
       const { groups, network, clock, log } = this.#context
       await Promise.all(groups().map(async ({ name: group, memory }) => {
-        const keys = memory.snapshot(clock.now(), role => role === 'copy').keys(MAX_BATCH_KEYS)
+        const keys = memory.snapshot(clock.now(), { role: 'copy' }).keys(MAX_BATCH_KEYS)
         if (keys.length > 0) await network.peer(id).call(WARM_UP, { group, keys })
       })).catch((err: unknown) => { log('%s did not take the keys of local copies - %e', id, err) })
     })
@@ -198,7 +198,7 @@ export class HandOver {
     const { groups, clock } = this.#context
     const take = ({ memory }: TransferGroup, maxCost: number): Snapshot => memory.count(wanted) === 0
       ? memory.snapshotOf([])
-      : memory.snapshot(clock.now(), (role, _hash, _owner, isSent) => role === wanted && !isSent, maxCost)
+      : memory.snapshot(clock.now(), { role: wanted, skipsSent: true }, maxCost)
     const all = groups().map(group => ({ group, whole: take(group, run.room.get(group) ?? Infinity) }))
     let left = maxBytes - run.bytes
     return all.sort((a, b) => a.whole.bytes - b.whole.bytes).map(({ group, whole }, i) => {

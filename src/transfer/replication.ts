@@ -163,7 +163,7 @@ export class Replication {
     this.#sweeps.add(sweep)
     // the store assigns the new roles first, and the holders hear of the change
     await pause(clock, HAND_OVER_DELAY)
-    const snapshot = group.memory.snapshot(clock.now(), role => role === 'owned')
+    const snapshot = group.memory.snapshot(clock.now(), { role: 'owned' })
     while (!snapshot.isDone && view.isOpen && group.history.current === ring) {
       await this.#send(group, snapshot.split(hash => {
         const holder = this.#holderOn(ring, hash)

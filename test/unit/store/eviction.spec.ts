@@ -138,7 +138,7 @@ describe('a full cache whose values were all wanted more than once', () => {
     const last = 'key 10300'
     use(last)
     pass(6)
-    const order = store.snapshot(clock.now(), () => true).keys()
+    const order = store.snapshot(clock.now()).keys()
     expect(order).to.include.members(['popular', 'new', last])
     expect(order.indexOf(last)).to.be.below(order.indexOf('new'))
   })

@@ -196,7 +196,7 @@ describe('a store', () => {
         else if (one.do === 'count') {
           const { items, hotItems, secondItems, bytes, hotBytes, secondBytes } = store.stats()
           expect([items + hotItems + secondItems, bytes + hotBytes + secondBytes]).to.deep.equal([node.size, node.bytes])
-          expect(store.snapshot(-Infinity, role => role === 'moving').size).to.equal(store.count('moving'))
+          expect(store.snapshot(-Infinity, { role: 'moving' }).size).to.equal(store.count('moving'))
         } else {
           store.clear()
           allowed = []

@@ -126,7 +126,7 @@ describe('a value that is moving to a new owner', () => {
   it('is evicted first once it is delivered, and is sent again if the owner changes again', () => {
     const { store, clock, putOwned, moving } = start({ maxBytes: 3 * cost('k', 10) })
     const deliver = (): number => {
-      const snapshot = store.snapshot(clock.now(), (role, _hash, _owner, isSent) => role === 'moving' && !isSent)
+      const snapshot = store.snapshot(clock.now(), { role: 'moving', skipsSent: true })
       const batch = snapshot.next(clock.now(), Infinity)
       return batch === undefined ? 0 : snapshot.markSent(batch).count
     }

@@ -16,7 +16,7 @@ function keysIn (batch: PackedBatch | undefined): string[] {
 function ofThree (): Fixture & { snapshot: Snapshot, next: (maxBytes?: number) => PackedBatch } {
   const fixture = start()
   for (const key of ['a', 'b', 'c']) fixture.putOwned(key)
-  const snapshot = fixture.store.snapshot(fixture.clock.now(), () => true)
+  const snapshot = fixture.store.snapshot(fixture.clock.now())
   return { ...fixture, snapshot, next: (maxBytes = Infinity) => snapshot.next(fixture.clock.now(), maxBytes) as PackedBatch }
 }
 
@@ -27,7 +27,7 @@ describe('a snapshot', () => {
     putCopy('copy')
     use('a')
     clock.jump(5)
-    const keys = (maxCost?: number): string[] => store.snapshot(clock.now(), role => role === 'owned', maxCost).keys()
+    const keys = (maxCost?: number): string[] => store.snapshot(clock.now(), { role: 'owned' }, maxCost).keys()
     expect([keys(), keys(3 * cost('a', 10) - 1)]).to.deep.equal([['a', 'c', 'b'], ['a', 'c']])
   })
 
@@ -46,7 +46,7 @@ describe('a snapshot', () => {
 
   it('packs refused records again, and marks only the others as sent, once', () => {
     const { store, clock, snapshot, next } = ofThree()
-    const unsent = (): string[] => store.snapshot(clock.now(), (_role, _hash, _owner, isSent) => !isSent).keys()
+    const unsent = (): string[] => store.snapshot(clock.now(), { skipsSent: true }).keys()
     const batch = next()
     expect([snapshot.markSent(batch, [1]), snapshot.markSent(batch, [1]).count]).to.deep.equal([{ count: 2, bytes: 2 * cost('a', 10) }, 0])
     snapshot.retry(batch, [1])
