@@ -165,7 +165,7 @@ export class GroupRing {
     const groups = this.view.groupsOf(member)
     if (groups?.announced === undefined) return false
     // if no other member on the ring may load the group, this one goes on keeping its values
-    if (this.view.ring.peers.some(({ id }) => id !== member && this.termsOf(id)?.hasLoader !== false)) {
+    if (this.view.ring.ids.some(id => id !== member && this.termsOf(id)?.hasLoader !== false)) {
       if (groups.has(this.group, this.tag)) this.view.groupsChanged()
       groups.assumed.set(this.group, 'no loader')
     }

@@ -8,6 +8,7 @@
 //   ReplicaLease      replicas, for when their owner dies
 
 import { LEASE, FALLBACK_TTL } from '../util/constants.js'
+import type { HashRing } from '../ring/hash-ring.js'
 
 /**
  * What happens to a value when its key gets another owner: it is kept under the given lease, becomes this member's own,
@@ -26,8 +27,7 @@ export interface NewRing {
   readonly self: string
   /** Peer ids. */
   readonly members: readonly string[]
-  /** The owner of the keys with a hash32. The answer must not change with later changes of the ring. */
-  ownerAt (hash: number): string | undefined
+  readonly owners: Pick<HashRing, 'owner'>
   /** This member's present lease from another member, if any. */
   lease (id: string): Lease | undefined
   /** Whether this member is trying to get in contact with another one, and has neither an answer nor a failure yet. */

@@ -63,7 +63,7 @@ export class RingChange<V> {
     const { ring } = this.change
     const lease = table.lease[slot]
     const hash = table.hash[slot] as number
-    const owner = ring.ownerAt(hash) ?? NOBODY
+    const owner = ring.owners.owner(hash) ?? NOBODY
     if (owner === (lease?.peer ?? ring.self)) return
     const fate = this.fateOf(lease, owner, now)
     if (typeof fate === 'object') {

@@ -41,7 +41,7 @@ export class Snapshot {
   /** The fresh entries of a selection, the most recently used first, as far as their cost fits into `maxCost`. */
   static of (table: EntryTable<unknown>, now: number, selection: Selection, maxCost: number): Snapshot {
     const slots = selectedSlots(table, now, selection)
-    let from = slots.length
+    let from = maxCost === Infinity ? 0 : slots.length
     while (from > 0 && (maxCost -= table.cost[slots[from - 1] as number] as number) >= 0) from--
     return new Snapshot(table, slots.slice(from))
   }

@@ -103,8 +103,8 @@ export class ValueDecoder<V> {
     if (cost === Infinity) return false
     const before = eviction.hasRoom(cost) || eviction.isRecent(usedAt) ? table.reads[slot] as number : 0
     const reads = table.reads[slot] = Math.min(HOT_READS, before + 1)
-    if (reads > 1) decoded.readAt = time
-    else if (table.kept.length >= MAX_KEPT_AT_FIRST) return false
+    decoded.readAt = reads > 1 ? time : -Infinity
+    if (reads === 1 && table.kept.length >= MAX_KEPT_AT_FIRST) return false
     if (reads < HOT_READS || (table.length[slot] as number) <= NUMBER_BYTES) {
       return eviction.hasRoom(cost, Math.min(1, reads / FILLING_READS))
     }

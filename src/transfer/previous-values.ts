@@ -251,7 +251,7 @@ export class PreviousValues {
         this.#context.network.peer(id).get(this.#group.name, keys.slice(from, from + MAX_BATCH_KEYS), mode, {
           waits,
           answered: (index, value) => {
-            values[from + index] = value && { ...value, bytes: new Uint8Array(value.bytes) }
+            values[from + index] = value
             open--
           },
           failed: () => { open-- },

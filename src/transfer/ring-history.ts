@@ -53,7 +53,7 @@ export class RingHistory {
 
   /** The members on the present ring and on the recent ones. */
   get members (): string[] {
-    return this.#rings.flatMap(ring => ring.peers.map(({ id }) => id))
+    return this.#rings.flatMap(ring => ring.ids)
   }
 
   /** The past rings whose values may still be on their way. */

@@ -105,14 +105,14 @@ export class TransferGroup {
     const ring = view.ringOf(this.name).current
     this.#readTerms()
     if (ring === before && !hasJoined) return false
-    const wasOnlyOwner = before.peers.every(({ id }) => id === view.self)
+    const wasOnlyOwner = before.ids.every(id => id === view.self)
     this.history.record(ring, clock.now(), hasJoined || wasOnlyOwner)
     this.receivers = undefined
     this.#group.onRingChange()
     // when other members are replaced, no value moves to or from this one, and its loads wait for nobody
     const keepsKeys = !hasJoined && ring.keepsKeys(view.self, before)
     if (!keepsKeys) this.#expectValues()
-    this.#reassign(ring, this.mayHaveMoving && before.peers.some(({ id }) => !view.has(id)))
+    this.#reassign(ring, this.mayHaveMoving && before.ids.some(id => !view.has(id)))
     this.mayHaveMoving ||= view.size > 1 && (!keepsKeys || this.copies === 2)
     return true
   }
@@ -136,7 +136,7 @@ export class TransferGroup {
     memory.reassign({
       self: view.self,
       members: view.ids,
-      ownerAt: hash => ring.owner(hash),
+      owners: ring,
       lease: id => network.peer(id).lease,
       isSought: id => !wasAlone && network.peer(id).isSought,
       hasLeft,

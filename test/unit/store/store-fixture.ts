@@ -99,7 +99,7 @@ export function ring (owner: (key: string) => string | undefined, lease: (id: st
   return {
     self: 'self',
     members: ['self', 'other', 'third'],
-    ownerAt: hash => owner(stored.get(hash) as string),
+    owners: { owner: hash => owner(stored.get(hash) as string) },
     lease,
     isSought: () => false,
     hasLeft: () => false,
