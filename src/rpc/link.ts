@@ -177,8 +177,7 @@ export class Link {
   }
 
   private shut (reason: Error, hasEnded: boolean): void {
-    const { open } = this
-    const state = this.state
+    const { open, state } = this
     const error = new PeerUnreachableError(this.peer.toString(), reason.message, reason, hasEnded)
     // set the state first: the requests rejected below must see it, and the closed stream must not count as the current
     // one

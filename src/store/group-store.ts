@@ -360,8 +360,7 @@ export class GroupStore<V> {
     accepts?: (hash: number, record: RecordReader) => boolean
   ): { refused: number[], stored: number } {
     this.sweep()
-    const table = this.table
-    const { capacity } = this
+    const { table, capacity } = this
     const isReplica = lease !== undefined
     const hasReplicas = this.settings.copies === 2
     const victims = !isReplica ? 'colder' : hasReplicas ? 'replicas' : 'unneeded'

@@ -66,9 +66,7 @@ export class ValueDecoder<V> {
 
   /** @param usedAt - {@link NodeMemory.time} of the use before this one */
   private decodeAndKeep (key: string, slot: number, usedAt: number): V {
-    const table = this.table
-    const codec = this.codec
-    const clone = this.clone
+    const { table, codec, clone } = this
     const view = table.view(slot)
     const id = table.idOf(slot)
     // any other codec may return views of the bytes
@@ -96,8 +94,7 @@ export class ValueDecoder<V> {
    * @returns whether it is to be kept
    */
   private makeRoomFor (decoded: DecodedValue<V>, slot: number, usedAt: number): boolean {
-    const table = this.table
-    const eviction = this.eviction
+    const { table, eviction } = this
     const { time } = this.node
     const { cost } = decoded
     if (cost === Infinity) return false

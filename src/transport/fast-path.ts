@@ -168,8 +168,7 @@ export class FastPath {
 
   /** Writes one Yamux data frame as one Noise message. */
   private write (data: BytesOrList, streamId: number): void {
-    const noise = this.noise
-    const tcp = this.tcp
+    const { noise, tcp } = this
     const buffer = spareBuffer ?? Buffer.allocUnsafeSlow(2 + MAX_MESSAGE_BYTES)
     spareBuffer = undefined
     buffer.writeUInt32BE(0, 0)
