@@ -196,7 +196,8 @@ export class RingCore {
       else peer.endStreams(reason)
       this.coherence.onLost(id)
     }
-    this.succession.membersChanged(kind)
+    // no values are lost with a member that owns no keys
+    this.succession.membersChanged(kind === 'fail' && member.weight === 0 ? 'leave' : kind)
   }
 
   /** The others had declared this node dead. */

@@ -69,6 +69,16 @@ describe('a process that starts', () => {
     }
   })
 
+  it('goes on waiting when a member without keys dies', async () => {
+    const { cluster, fresh, spare } = await start(4, A_WHILE)
+    cluster.start(spare)
+    await cluster.run(SETTLED)
+    expect(fresh.core.view.size).to.equal(5)
+    spare.crash()
+    await cluster.run(A_WHILE)
+    expect([fresh.core.view.size, count(ownersOf(fresh), fresh)]).to.deep.equal([4, 0])
+  })
+
   it('takes its own position at once in a new cluster, and after a while if no member stops', async () => {
     for (const isOld of [false, true]) {
       const { cluster, fresh, old: [first] } = await start(4, isOld ? A_WHILE : 0)
