@@ -196,7 +196,7 @@ export class RingCore {
       else peer.endStreams(reason)
       this.coherence.onLost(id)
     }
-    // no values are lost with a member that owns no keys
+    // the death of a member without keys leaves the ring as it is
     this.succession.membersChanged(kind === 'fail' && member.weight === 0 ? 'leave' : kind)
   }
 

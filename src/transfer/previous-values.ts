@@ -225,7 +225,8 @@ export class PreviousValues {
         if (value === undefined || !encoder.isReadable(value.format, value.bytes)) return false
         const movedAt = history.movedAt(id, hash32(key), copies, askedAt)
         if (isCurrent?.({ key, tags: value.tags }, movedAt) === false) return true
-        values.set(key, { ...value, askedAt })
+        // a value that is not stored is decoded from these bytes, and a codec may need them aligned
+        values.set(key, { ...value, bytes: new Uint8Array(value.bytes), askedAt })
         return false
       })
       if (keys.length === 0) return
