@@ -146,7 +146,7 @@ export class MemberEvents {
     )
     const missing: Dead[] = []
     for (const dead of this.#dead.values()) {
-      // a newcomer that waits when a member dies takes its position at once
+      // a newcomer that waits when an owner dies takes its position at once
       const index = dead.hadKeys ? waiting.findIndex(({ at }) => at >= dead.at) : -1
       if (index === -1) missing.push(dead)
       else waiting.splice(index, 1)

@@ -5,8 +5,8 @@
 //   stopping member ── NOMINATE: will you replace me? ──► newcomer, which is then sent the values; see hand-over.ts
 //   stopping member ── SUCCEED: take my position ──► newcomer, which announces that to all others
 //
-// Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or a
-// member dies, the newcomer takes a position of its own.
+// Then the newcomer owns that member's keys, and no other key changes its owner. If nobody stops for a while, or an
+// owner dies, the newcomer takes a position of its own.
 
 import { Timers } from '../util/timers.js'
 import { within } from '../util/clock.js'

@@ -163,7 +163,7 @@ export interface GroupOptions<V> {
   maxValueBytes?: Size | undefined
   /**
    * How long a value lives, unless its loader calls `setTtl`. Each value expires up to 10 % earlier, which spreads
-   * the reloads. The values of one `loadMany` call expire together.
+   * the reloads. Values of one `loadMany` call with the same ttl expire together.
    *
    * @default Infinity
    */
