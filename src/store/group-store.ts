@@ -491,8 +491,7 @@ export class GroupStore<V> {
   /** Call at every change of the ring; see ring-change.ts. */
   reassign (ring: NewRing): void {
     this.sweep()
-    const onOwned = this.settings.copies === 2 ? this.onOwned : undefined
-    this.change = new RingChange(ring, this.eviction, this.clock, onOwned)
+    this.change = new RingChange(ring, this.eviction, this.clock, this.settings.copies === 2 ? this.onOwned : undefined)
   }
 
   /** Applies the last change of the ring to all entries that it has not reached yet. */
@@ -571,8 +570,7 @@ export class GroupStore<V> {
 
   stats (): Pick<GroupStats, 'evictions' | 'items' | 'bytes' | `${'hot' | 'second'}${'Items' | 'Bytes'}`> {
     this.sweep()
-    const eviction = this.eviction
-    const { itemsIn, bytesIn } = this.table
+    const { eviction, table: { itemsIn, bytesIn } } = this
     return {
       evictions: eviction.count,
       items: eviction.mainItems,

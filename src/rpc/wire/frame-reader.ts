@@ -49,8 +49,7 @@ export class FrameReader {
    */
   next (): Buffer | undefined {
     for (;;) {
-      const chunk = this.chunk
-      const at = this.at
+      const { chunk, at } = this
       if (at === chunk.length) {
         const next = this.queue.shift()
         this.chunk = next === undefined ? NOTHING : bufferOf(next)
