@@ -121,6 +121,11 @@ export class CatchUp {
     return this.#ports.view.others().every(id => this.#caughtUp.has(id))
   }
 
+  /** Whether the first catch-ups may still be on their way, so that values wait for them. */
+  get hasJustJoined (): boolean {
+    return this.#ports.clock.now() < (this.#firstMetAt ?? Infinity) + TAKE_OVER_TIMEOUT
+  }
+
   /** Resolves when this node has caught up with these members, they fail to answer, or TAKE_OVER_TIMEOUT has passed. */
   async complete (ids = this.#ports.view.others()): Promise<void> {
     const asked = ids.filter(id => !this.#caughtUp.has(id)).map(id => this.with(id))
@@ -269,8 +274,7 @@ export class CatchUp {
     // a script's removals go through the owners, which may be slow to notify this node of so many
     const mayBeScript = !view.has(id) || isClientOnly(id)
     // a node that has just joined has nothing to lose yet, but would have after the wait
-    const isNew = this.#caughtUp.size === 0 ||
-      (!mayBeScript && clock.now() < (this.#firstMetAt ?? Infinity) + TAKE_OVER_TIMEOUT)
+    const isNew = this.#caughtUp.size === 0 || (!mayBeScript && this.hasJustJoined)
     if (!isNew) await this.untilHeard(forgotten, mayBeScript ? CATCH_UP_TIMEOUT : TAKE_OVER_TIMEOUT)
     const unheard = this.#unheard(forgotten)
     return { ...peer, isComplete: unheard.length === 0, unheard }

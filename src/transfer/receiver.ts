@@ -48,6 +48,7 @@ export class Receiver {
   /**
    * See {@link Backups.keep}. It needs a lease from the sender, which then completes no removal without this member.
    * The writes from before the lease are known from the catch-up, and the caller has checked the value against them.
+   * A later catch-up would not do: the set may have resolved long ago, and news of the next write may have come first.
    */
   keep (group: TransferGroup, from: string, { key, bytes, ttl, tags, format }: NewValue): boolean {
     const { view, network, clock, coherence: { catchUp } } = this.#context
@@ -57,7 +58,9 @@ export class Receiver {
     // a new owner may not have offered any replica yet
     if (isHolder && contact !== undefined) this.#leases.begin(from, contact)
     const lease = isHolder ? this.#leases.running(from) : undefined
-    const mayOwn = owner === view.self && contact !== undefined
+    // A newcomer's next catch-up may drop the value, so it leaves it to the hand-over. A replica cannot wait for that,
+    // because its owner may crash
+    const mayOwn = owner === view.self && contact !== undefined && (!catchUp.hasJustJoined || catchUp.isComplete)
     if ((!mayOwn && lease === undefined) || !group.encoder.isReadable(format, bytes)) return false
     const content = { bytes: new Uint8Array(bytes), ttl, tags }
     if (lease === undefined) group.memory.put(key, content, clock.now(), 'owned')
