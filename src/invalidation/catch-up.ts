@@ -112,7 +112,7 @@ export class CatchUp {
   }
 
   /**
-   * Whether this node has caught up with each member. Until then it takes nothing over. Otherwise:
+   * Whether this node has caught up with each member. Values should wait for that. Otherwise:
    * 1. A key is set.
    * 2. This node joins, and gets the new value from the owner.
    * 3. Another member reports that set as a missed removal, and this node drops the value.

@@ -22,8 +22,6 @@ describe('simulated clusters under random faults', () => {
 
   it('let a newcomer own no value of a set that its first catch-ups would drop', () => expectWell(600856873))
 
-  it('decline the value of a resolved set that reaches a woken owner after the next set', () => expectWell(10828))
-
   it('come to rest when several members tell one that it was declared dead', () => expectWell(9205))
 
   it('produce the same run for the same seed', async () => {

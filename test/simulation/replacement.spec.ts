@@ -42,6 +42,21 @@ describe('a process that starts', () => {
     })
   }
 
+  it('keeps the last set of a predecessor that crashes, even while it catches up with a third member', async () => {
+    const { cluster, old, fresh } = await start(1, A_WHILE)
+    const leaving = old[0] as SimNode
+    const key = KEYS.find(key => leaving.group.owner(key).self) as string
+    const value = await cluster.done(leaving.group.get(key))
+    void leaving.leave()
+    await cluster.run(SETTLED, () => fresh.group.owner(key).self)
+    Object.defineProperties(fresh.core.coherence.catchUp, { hasJustJoined: { value: true }, isComplete: { value: false } })
+    const before = fresh.core.coherence.log.position
+    void leaving.group.set(key, { ...value, version: 7 })
+    await cluster.run(SETTLED, () => fresh.core.coherence.log.position > before)
+    leaving.crash()
+    expect(await cluster.done(fresh.group.get(key))).to.include({ version: 7 })
+  })
+
   it('fetches the local copies that its predecessor had, which removals still reach', async () => {
     const { cluster, old, fresh } = await start(8, A_WHILE)
     const [leaving, other] = old as [SimNode, SimNode]
