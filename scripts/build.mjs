@@ -21,6 +21,8 @@ const OUTSIDE = [
   // there must be only one in a process
   'prom-client', '@opentelemetry/api', '@nestjs/common', '@nestjs/core'
 ]
+/** Modules that read files of the repository. */
+const EVALUATED = /src.(?:integrations.http-server.page-files|util.version)\.js$/
 const WITHOUT_WEBASSEMBLY = './src/transport/without-webassembly.ts'
 const COMMONJS_FOOTER = `// Plain properties instead of getters, so that a test can spy on them.
 module.exports = Object.defineProperty({ ...module.exports }, "__esModule", { value: true });
@@ -81,7 +83,7 @@ async function pack () {
     chunkNames: 'shared/[name]-[hash]',
     metafile: true,
     plugins: [
-      { name: 'page-files', setup: ({ onLoad }) => { onLoad({ filter: /page-files\.js$/ }, evaluated) } },
+      { name: 'evaluated', setup: ({ onLoad }) => { onLoad({ filter: EVALUATED }, evaluated) } },
       { name: 'required-builtins', setup: provideBuiltins }
     ],
     logLevel: 'warning'

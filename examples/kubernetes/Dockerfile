@@ -2,8 +2,8 @@
 FROM node:24-slim
 WORKDIR /app
 # The package is not on npm, where this name may be somebody else's. `npm pack` creates this file; see the README.
-COPY groupcache-0.3.0.tgz ./
-RUN npm init --yes && npm pkg set type=module && npm install --no-audit --no-fund ./groupcache-0.3.0.tgz
+COPY groupcache-*.tgz ./
+RUN npm init --yes && npm pkg set type=module && npm install --no-audit --no-fund ./groupcache-*.tgz
 COPY server.ts ./
 ENV NODE_ENV=production
 USER node

@@ -2,7 +2,8 @@
 // and, only while somebody watches, the most requested keys and the delay of the event loop. It also keeps ten minutes
 // of totals, for a page that is opened after an incident.
 
-import { HTTP_SERVER_GROUPS, VERSION } from '../util/constants.js'
+import { HTTP_SERVER_GROUPS } from '../util/constants.js'
+import VERSION from '../util/version.js'
 import { Timers } from '../util/timers.js'
 import { Day } from './day.js'
 import { figuresOf, heldOf, holdingsOf } from './group-figures.js'

@@ -7,7 +7,7 @@
 //   observation per call that waits, per request and per run of a loader, however many keys these have.
 
 import * as messages from '../rpc/messages/all.js'
-import { VERSION } from '../util/constants.js'
+import VERSION from '../util/version.js'
 import type { GroupStats } from '../base/types/group.js'
 import type { HandOverProgress } from '../base/types/groupcache.js'
 import type { GroupFigures } from '../rpc/wire/figures.js'

@@ -1,8 +1,5 @@
 // The limits and defaults that several files share, each with the reason for its size. Milliseconds and bytes.
 
-/** This package's version, as in package.json. */
-export const VERSION = '0.3.0'
-
 /** The version in the protocol id of member tables, and in the gossip topic. For requests, see rpc/wire/frames.ts. */
 export const PROTOCOL_VERSION = '1.0.0'
 

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { clientOf } from '../../src/integrations/cli/client.js'
-import { VERSION } from '../../src/util/constants.js'
+import VERSION from '../../src/util/version.js'
 import { command, type Outcome } from '../support/cli.js'
 import { stopClusters, testCluster } from '../support/clusters.js'
 import { HttpOrigin, closeServers, openAt, openServer, snapshotOf } from '../support/http-servers.js'

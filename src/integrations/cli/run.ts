@@ -3,7 +3,7 @@
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../base/errors.js'
 import { escaped } from '../../util/text.js'
-import { VERSION } from '../../util/constants.js'
+import VERSION from '../../util/version.js'
 import { check } from './check.js'
 import { CliError } from './cli-error.js'
 import { forget } from './forget.js'

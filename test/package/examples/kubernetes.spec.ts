@@ -73,8 +73,8 @@ describe('the manifests of the Kubernetes example', function () {
     expect(all(stores, 'minReadySeconds')[0]).to.be.at.least(10)
   })
 
-  it('run an image that installs the tarball of this version, which is all that the app imports', () => {
-    const tarball = `groupcache-${(JSON.parse(readDocument('package.json')) as { version: string }).version}.tgz`
+  it('run an image that installs the tarball, which is all that the app imports', () => {
+    const tarball = 'groupcache-*.tgz'
     expect(read('Dockerfile')).to.include(`COPY ${tarball} `).and.include(` ./${tarball}`)
     expect(source.match(/(?<=from ')(?!node:)[^']+/g)).to.deep.equal(['groupcache'])
   })
