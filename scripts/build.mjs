@@ -148,7 +148,7 @@ async function evaluated ({ path }) {
 
 /** Where a path in dist/ has its source. The paths of the entries are public, so they do not follow the folders of src/. */
 function sourceOf (path) {
-  return path.includes('/') ? `src/integrations/${path.replace('side-door/', 'http-server/')}` : `src/${path}`
+  return path.includes('/') ? `src/integrations/${path.replace('http/', 'http-server/')}` : `src/${path}`
 }
 
 /** Deletes the declarations that no entry reaches. The others may only name packages that users have. */

@@ -65,7 +65,7 @@ export async function openCache (name: CacheName, { cluster, redisPort, bentocac
 async function withGroupcache (cluster: string): Promise<Cache> {
   const { createGroupcache, host } = await import('groupcache')
   const cache = await createGroupcache({ cluster, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [host()], maxBytes: 200_000_000, log: false })
-  await cache.ready({ members: 2, ifThere: true })
+  await cache.ready({ members: 2, allowAlone: true })
   return {
     values: (name, load, ttl) => cache.group(name, { load, ttl }),
     lists: (name, loadMany, ttl) => cache.group(name, { loadMany, ttl }),

@@ -3,7 +3,7 @@
 
 import { hangUp, tell } from './live-with-driver.js'
 import { createGroupcache, host, type Group, type Groupcache } from 'groupcache'
-import { createSideDoor, type SideDoor } from 'groupcache/side-door'
+import { createHttpServer, type HttpServer } from 'groupcache/http'
 import pg from 'pg'
 import type { City } from './dataset.js'
 import type { Answer, Command, NodeSettings, Report, Source } from './messages.js'
@@ -28,7 +28,7 @@ async function start ({ name, cluster, members, database, hasPage }: NodeSetting
     return rows[0].city
   }
   const cities = cache.group<City>('cities', { load: id => query(id, 'cache') })
-  const openDoor = (port: number): Promise<SideDoor> => createSideDoor({ cache, groups: { cities }, showValues: true, port })
+  const openDoor = (port: number): Promise<HttpServer> => createHttpServer({ cache, groups: { cities }, showValues: true, port })
   // the default port, which groupcache top uses, or else any free port
   const door = hasPage ? await openDoor(4580).catch(() => openDoor(0)) : undefined
   const node = new Node(cache, cities, id => query(id, 'database'), pool, door)
@@ -43,12 +43,12 @@ class Node {
   /** The loader, called without the cache. */
   readonly #query: (id: string) => Promise<City>
   readonly #pool: pg.Pool
-  readonly #door: SideDoor | undefined
+  readonly #door: HttpServer | undefined
   readonly #reporting: NodeJS.Timeout
   #share = 0
   #answers: Answer[] = []
 
-  constructor (cache: Groupcache, cities: Group<City>, query: (id: string) => Promise<City>, pool: pg.Pool, door: SideDoor | undefined) {
+  constructor (cache: Groupcache, cities: Group<City>, query: (id: string) => Promise<City>, pool: pg.Pool, door: HttpServer | undefined) {
     this.#cache = cache
     this.#cities = cities
     this.#query = query

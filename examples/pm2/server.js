@@ -22,7 +22,7 @@ const server = createServer((request, response) => {
 })
 
 // join the others before reporting ready, because PM2 then stops the old worker
-await cache.ready({ members: 2, ifThere: true })
+await cache.ready({ members: 2, allowAlone: true })
 
 // PM2 stops a worker with SIGINT: finish the requests in progress, close the connections, and hand over the values
 stopOnSignals(cache, { server })

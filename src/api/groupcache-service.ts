@@ -248,14 +248,15 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   async ready (options: Parameters<Groupcache['ready']>[0]): Promise<void> {
-    const known = optionsObject('options', objectOption('options', options), ['members', 'ifThere', 'signal'])
+    const names = ['members', 'allowAlone', 'ifThere', 'signal'] as const
+    const known = optionsObject('options', objectOption('options', options), names)
     const wanted = numberOption('members', known.members, { fallback: 1, min: 1, integer: true })
     const signal = signalOption(known.signal)
-    const ifThere = booleanOption('ifThere', known.ifThere, false)
+    const allowAlone = booleanOption('allowAlone', known.allowAlone, booleanOption('ifThere', known.ifThere, false))
     if (!this.isReadyWith(wanted)) {
       if (signal?.aborted === true) throw abortReason(signal)
       if (!this.isRunning) throw notStarted()
-      await this.#counted(this.#readiness.wait(wanted, signal, ifThere))
+      await this.#counted(this.#readiness.wait(wanted, signal, allowAlone))
     }
     // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up,
     // it counts as ready anyway

@@ -22,21 +22,21 @@ export class Readiness {
   }
 
   /**
-   * @param ifThere - fewer members will do once the search is over
+   * @param allowAlone - fewer members will do once the search is over
    * @throws NameTakenError, or HandshakeRefusedError if this node is alone only because the others refuse it
    */
-  isReady (wanted: number, ifThere = false): boolean {
+  isReady (wanted: number, allowAlone = false): boolean {
     const { view, names } = this.#node
     const { isOver, refusal } = this.search
     if (names.taken !== undefined) throw names.taken
-    if (ifThere && isOver && refusal !== undefined && view.size === 1) throw refusal
-    return (view.size >= wanted || (ifThere && isOver)) && !names.isPending
+    if (allowAlone && isOver && refusal !== undefined && view.size === 1) throw refusal
+    return (view.size >= wanted || (allowAlone && isOver)) && !names.isPending
   }
 
   /** Resolves when {@link isReady} holds, and rejects when it throws. */
-  async wait (wanted: number, signal?: AbortSignal, ifThere = false): Promise<void> {
+  async wait (wanted: number, signal?: AbortSignal, allowAlone = false): Promise<void> {
     const { view, names } = this.#node
-    await this.until(() => this.isReady(wanted, ifThere), signal).catch((cause: Error) => {
+    await this.until(() => this.isReady(wanted, allowAlone), signal).catch((cause: Error) => {
       if (cause.name !== 'TimeoutError') throw cause
       // a bare timeout would not say what was waited for
       const pending = names.isPending ? ', and it is not yet known whether another member has this name' : ''

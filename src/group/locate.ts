@@ -4,7 +4,7 @@ import { GroupNotFoundError } from '../base/errors.js'
 import { HOW_OLD, KEYS, type Age, type KeysPage } from '../rpc/messages/read.js'
 import { nextRound } from '../util/clock.js'
 import { UNSET_TTL } from '../util/constants.js'
-import type { Located } from '../base/types/group.js'
+import type { Located, Member } from '../base/types/group.js'
 import type { Value } from '../rpc/wire/ask.js'
 import type { Content, Entry } from '../store/types.js'
 import type { GroupState } from './group-state.js'
@@ -29,11 +29,13 @@ export function locationOf<V> ({ memory, peers }: GroupState<V>, key: string, no
 export async function locate<V> (group: GroupState<V>, key: string, timeout = 1_000): Promise<Located> {
   const { name, peers, ring, clock } = group
   const [owner = peers.self, successor] = ring.owners(key, 2)
+  const replicaAt: Member[] = []
   const located: Located = {
     owner: group.member(owner),
     successor: successor === undefined ? undefined : group.member(successor),
     cachedAt: [],
-    secondAt: [],
+    replicaAt,
+    secondAt: replicaAt,
     unknown: []
   }
   await Promise.all(peers.members.ids.map(async id => {
@@ -43,7 +45,7 @@ export async function locate<V> (group: GroupState<V>, key: string, timeout = 1_
         ? locationOf(group, key, clock.now())
         : await peers.network.peer(id).fetch(name, key, 'look', { timeout })
       const where = answer && TIERS[answer.bytes[0] as number]
-      if (where === 'replica') located.secondAt.push(member)
+      if (where === 'replica') replicaAt.push(member)
       else if (where !== undefined) located.cachedAt.push({ member, where })
     } catch {
       // the result lists the members that did not answer

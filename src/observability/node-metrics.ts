@@ -65,7 +65,9 @@ const REQUESTS = [
 /** Seconds. */
 const LOAD_BUCKETS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30]
 const OUTCOMES: LoadOutcome[] = ['ok', 'error', 'timeout', 'left']
-const REQUEST_BUCKETS = [0.0001, 0.00025, 0.0005, ...LOAD_BUCKETS.slice(0, -1)]
+const REQUEST_BUCKETS = [
+  0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10
+]
 
 export interface NodeMetrics extends Observer {
   event (event: 'join' | 'leave' | 'fail' | 'ring_change'): void

@@ -1,15 +1,15 @@
 // The HTTP server and the Next.js handlers, in a cluster of this version and the last release.
 
 import { expect } from 'chai'
-import { createSideDoor } from '../../src/integrations/http-server/index.js'
+import { createHttpServer } from '../../src/integrations/http-server/index.js'
 import { Site } from '../../src/integrations/next/site.js'
 import { HttpOrigin, closeServers, snapshotOf } from '../support/http-servers.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { buildReleased, hasReleased, importReleased } from '../support/released.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
-import type { SideDoor } from '../../src/integrations/http-server/index.js'
+import type { HttpServer } from '../../src/integrations/http-server/index.js'
 
-async function importIntegration (path: string): Promise<{ createSideDoor: typeof createSideDoor, Site: typeof Site }> {
+async function importIntegration (path: string): Promise<{ createSideDoor: typeof createHttpServer, Site: typeof Site }> {
   return await import(new URL(`dist/integrations/${path}`, await buildReleased()).href) as never
 }
 
@@ -17,7 +17,7 @@ describe('in a cluster with the last release', function () {
   this.timeout(120_000)
   let released: StandaloneGroupcache
   let current: StandaloneGroupcache
-  let servers: SideDoor[] = []
+  let servers: HttpServer[] = []
   let origin: HttpOrigin
 
   before(async function () {
@@ -32,7 +32,7 @@ describe('in a cluster with the last release', function () {
     const groups = { default: { origin: `${origin.url}/{key}` }, put: {} }
     servers = [
       await (await importIntegration('http-server/index.js')).createSideDoor({ cache: released, port: 0, groups }),
-      await createSideDoor({ cache: current, port: 0, groups })
+      await createHttpServer({ cache: current, port: 0, groups })
     ]
     await current.addPeer(addressOf(released))
     for (const cache of [released, current]) await cache.ready({ members: 2 })

@@ -34,7 +34,7 @@ describe('with copies: 2,', () => {
     const { a, b } = await cluster.group({ copies: 2, load: undefined })
     const keys = cluster.keys(4, 'b') as [string, string, string, string]
     for (const key of keys) await b.set(key, 'v', { tags: [key], ttl: key === keys[2] ? 60_000 : 600_000 })
-    expect((await b.locate(keys[0])).secondAt).to.have.length(1)
+    expect((await b.locate(keys[0])).replicaAt).to.have.length(1)
     await b.remove(keys[0])
     await b.removeByTag(keys[1])
     cluster.age(60_000)

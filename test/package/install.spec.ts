@@ -75,7 +75,7 @@ describe('the package works when it is installed into an empty folder', function
     expect(lines).to.deep.equal(['making report 7', `{ id: '7', madeBy: ${child.pid} }`])
     const { stdout } = await start(join(folder, 'node_modules/.bin/groupcache'), ['--help'])
     expect(stdout).to.match(/serve/)
-    const door = await start(process.execPath, ['--print', "typeof require('groupcache/side-door').createSideDoor"], { cwd: folder })
+    const door = await start(process.execPath, ['--print', "typeof require('groupcache/http').createHttpServer"], { cwd: folder })
     expect(door.stdout.trim()).to.equal('function')
     const entries = Object.keys(exports).filter(entry => entry !== './package.json')
     await writeFile(join(folder, 'app.ts'), entries.map((entry, i) => `export * as entry${i} from 'groupcache${entry.slice(1)}'\n`).join(''))

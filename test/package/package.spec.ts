@@ -70,9 +70,9 @@ describe('the package', function () {
 
   it('serves the live page from a bundle, which has no files next to it', async () => {
     const { file } = await bundle(`import { createGroupcache } from 'groupcache'
-      import { createSideDoor } from 'groupcache/side-door'
+      import { createHttpServer } from 'groupcache/http'
       const cache = await createGroupcache({ listen: [], discovery: [], weight: 0 })
-      const { url } = await createSideDoor({ cache, port: 0 })
+      const { url } = await createHttpServer({ cache, port: 0 })
       for (const path of ['/', '/page.js', '/uplot.js', '/manual']) console.log((await fetch(url + path)).status)
       process.exit()`, 'esm')
     expect(await run(file)).to.equal('200\n'.repeat(4))
@@ -180,7 +180,7 @@ describe('the package', function () {
   it('is one copy for import and require, and each entry also loads where require() takes only CommonJS', async () => {
     const code = "import('groupcache').then(({ LoadError }) => console.log(LoadError === require('groupcache').LoadError))"
     expect(await run('--eval', code)).to.equal('true\n')
-    const entries = "['', '/keyv', '/nestjs', '/next', '/opentelemetry', '/side-door', '/testing']"
+    const entries = "['', '/http', '/keyv', '/nestjs', '/next', '/opentelemetry', '/side-door', '/testing']"
     expect(await run('--no-experimental-require-module', '-p', `${entries}.every(name => require('groupcache' + name))`))
       .to.equal('true\n')
   })

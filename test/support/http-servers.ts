@@ -2,23 +2,23 @@
 
 import { once } from 'node:events'
 import { createServer } from 'node:http'
-import { createSideDoor } from '../../src/integrations/http-server/index.js'
+import { createHttpServer } from '../../src/integrations/http-server/index.js'
 import { readEvents } from '../../src/integrations/http-server/page/events.js'
 import { testNodes } from './clusters.js'
 import type { ClusterSnapshot } from '../../src/integrations/http-server/dashboard/snapshot.js'
-import type { SideDoor, SideDoorOptions } from '../../src/integrations/http-server/index.js'
+import type { HttpServer, HttpServerOptions } from '../../src/integrations/http-server/index.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-const doors = new Set<SideDoor>()
+const doors = new Set<HttpServer>()
 const origins = new Set<HttpOrigin>()
 
-export interface OpenServer extends SideDoor {
+export interface OpenServer extends HttpServer {
   cache: StandaloneGroupcache
 }
 
-export type ServerOptions = Omit<SideDoorOptions, 'cache'>
+export type ServerOptions = Omit<HttpServerOptions, 'cache'>
 
 export async function openServer (options: ServerOptions = {}): Promise<OpenServer> {
   const [door] = await openServers(1, options)
@@ -31,7 +31,7 @@ export async function openServers (count: number, options: ServerOptions = {}): 
 }
 
 export async function openAt (cache: StandaloneGroupcache, options: ServerOptions): Promise<OpenServer> {
-  const door = await createSideDoor({ port: 0, ...options, cache })
+  const door = await createHttpServer({ port: 0, ...options, cache })
   doors.add(door)
   return { ...door, cache }
 }

@@ -82,14 +82,14 @@ const calls: Calls = {
     const { group } = started()
     const located = await Promise.all(keys.map(key => group.locate(key)))
     // who has a copy for its own callers as well says only that
-    return located.every(({ successor, secondAt, cachedAt }) => [...secondAt, ...cachedAt.map(({ member }) => member)].some(({ name }) => name === successor?.name))
+    return located.every(({ successor, replicaAt, cachedAt }) => [...replicaAt, ...cachedAt.map(({ member }) => member)].some(({ name }) => name === successor?.name))
   },
   async located (keys) {
     const places: Awaited<ReturnType<Calls['located']>> = []
     // each is asked of all members
     for (const key of keys) {
-      const { owner, secondAt } = await started().group.locate(key)
-      places.push({ owner: owner.name, seconds: secondAt.map(({ name }) => name) })
+      const { owner, replicaAt } = await started().group.locate(key)
+      places.push({ owner: owner.name, seconds: replicaAt.map(({ name }) => name) })
     }
     return places
   },

@@ -473,6 +473,8 @@ export interface Located {
    */
   readonly cachedAt: Array<{ readonly member: Member, readonly where: 'main' | 'stale' | 'hot' }>
   /** Members that have the replica, which outlives the owner: see `copies`. */
+  readonly replicaAt: Member[]
+  /** @deprecated Use {@link replicaAt}. */
   readonly secondAt: Member[]
   /** Members that did not answer, or do not have the group. */
   readonly unknown: Member[]

@@ -357,19 +357,25 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   setPeers (peers: Iterable<string | Multiaddr>): Promise<void>
   /**
-   * Resolves when this node sees at least that many members, itself included. With `ifThere` it waits only for members
-   * that exist: a node that is alone resolves after about a second, when it has asked all sources of `discovery`.
+   * Resolves when this node sees at least that many members, itself included. With `allowAlone` it waits only for
+   * members that exist: a node that is alone resolves after about a second, when it has asked all sources of
+   * `discovery`.
    *
    * ```ts
-   * await cache.ready({ members: 2, ifThere: true })   // before the web server listens
+   * await cache.ready({ members: 2, allowAlone: true })   // before the web server listens
    * ```
    *
    * @throws the signal's reason when it aborts first: AbortError, TimeoutError, or what it was given
    * @throws NotStartedError when the node is stopped meanwhile
    * @throws NameTakenError while an older process that is still running has this node's `name`
-   * @throws HandshakeRefusedError with `ifThere`, when this node is alone because the others refuse it
+   * @throws HandshakeRefusedError with `allowAlone`, when this node is alone because the others refuse it
    */
-  ready (options: { members: number, ifThere?: boolean | undefined } & SignalOptions): Promise<void>
+  ready (options: {
+    members: number
+    allowAlone?: boolean | undefined
+    /** @deprecated Use `allowAlone`. */
+    ifThere?: boolean | undefined
+  } & SignalOptions): Promise<void>
   stats (): GroupcacheStats
   start (): Promise<void>
   /**
@@ -409,7 +415,7 @@ export interface DiscoveryContext {
   /** Connects and makes the peer a member. Rejects as `addPeer` does; resolves at once for a member. */
   connect (peer: string | Multiaddr, options?: SignalOptions): Promise<PeerId>
   /**
-   * A source passes a promise that settles when it has its list of peers. `ready({ ifThere: true })` waits for that
+   * A source passes a promise that settles when it has its list of peers. `ready({ allowAlone: true })` waits for that
    * promise, and for the dials that `connect` and `replace` begin.
    *
    * @returns the promise

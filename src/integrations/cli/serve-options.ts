@@ -6,12 +6,12 @@ import { CliError } from './cli-error.js'
 import { Config, fromEnvironment, fromFile } from './config.js'
 import { secretsIn } from './secrets.js'
 import { SERVE_FLAGS, STORE_FLAGS } from './serve-flags.js'
-import type { SideDoorGroup, SideDoorOptions } from '../http-server/options.js'
+import type { HttpServerGroup, HttpServerOptions } from '../http-server/options.js'
 import type { Parsed, Shell } from './command.js'
 
 interface ServeOptions {
   node: GroupcacheOptions
-  http: Omit<SideDoorOptions, 'cache'> & { groups: Record<string, SideDoorGroup> }
+  http: Omit<HttpServerOptions, 'cache'> & { groups: Record<string, HttpServerGroup> }
   /** The memory limit of each group; for a store, of all groups together. */
   maxBytes: number | undefined
 }
@@ -78,8 +78,8 @@ function discoveryOf (words: readonly string[]): Discovery[] {
  * @param isStore - a store has one limit for all groups, and gets no default group here: the applications define the
  * groups
  */
-function groupsOf (config: Config, isStore: boolean): Record<string, SideDoorGroup> {
-  const shared: SideDoorGroup = defined({
+function groupsOf (config: Config, isStore: boolean): Record<string, HttpServerGroup> {
+  const shared: HttpServerGroup = defined({
     ttl: config.duration('ttl') ?? 'heuristic',
     negativeTtl: config.duration('negative-ttl') ?? 'heuristic',
     staleWhileRevalidate: config.duration('stale-while-revalidate'),
@@ -88,7 +88,7 @@ function groupsOf (config: Config, isStore: boolean): Record<string, SideDoorGro
     maxBytes: isStore ? undefined : config.size('max-bytes')
   })
   const origin = config.string('origin')
-  const groups: Record<string, SideDoorGroup> = {}
+  const groups: Record<string, HttpServerGroup> = {}
   const entries = [...config.list('group', splitGroups) ?? [], ...origin === undefined ? [] : [`default=${origin}`]]
   for (const entry of entries) {
     const [, name = entry, url] = /^([^=]*)=([\s\S]*)$/.exec(entry) ?? []

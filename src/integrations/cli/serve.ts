@@ -31,7 +31,7 @@ async function runMember ({ flags }: Parsed, { env, print, signal }: Shell, isSt
   const { serveOptions } = await import('./serve-options.js')
   const { node, http } = await serveOptions(flags, env, isStore)
   checkToken(http.token)
-  const [{ createGroupcache }, { createSideDoor }, { prometheusMetrics }, { register }] = await Promise.all([
+  const [{ createGroupcache }, { createHttpServer }, { prometheusMetrics }, { register }] = await Promise.all([
     import('../../api/standalone-node.js'),
     import('../http-server/index.js'),
     import('@libp2p/prometheus-metrics'),
@@ -42,7 +42,7 @@ async function runMember ({ flags }: Parsed, { env, print, signal }: Shell, isSt
     // an application may have a group of this name, with a codec of its own
     const groups = Object.keys(http.groups).length === 0 ? { default: cache.group('default') } : http.groups
     const options = { ...http, groups, cache, metrics: () => register.metrics() }
-    const server = await createSideDoor(options).catch((err: NodeJS.ErrnoException) => {
+    const server = await createHttpServer(options).catch((err: NodeJS.ErrnoException) => {
       if (err.code !== 'EADDRINUSE') throw err
       throw new CliError(`${err.message}: choose another port with --http-port, or 0 for any free port`, 1)
     })

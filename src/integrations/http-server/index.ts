@@ -5,13 +5,13 @@
  *
  * ```ts
  * import { createGroupcache } from 'groupcache'
- * import { createSideDoor } from 'groupcache/side-door'
+ * import { createHttpServer } from 'groupcache/http'
  *
  * const cache = await createGroupcache()
- * const server = await createSideDoor({ cache, groups: { pages: { origin: 'http://127.0.0.1:8000/{key}' } } })
+ * const server = await createHttpServer({ cache, groups: { pages: { origin: 'http://127.0.0.1:8000/{key}' } } })
  * ```
  */
 
-export { createSideDoor } from './server.js'
-export type { SideDoorGroup, SideDoorOptions } from './options.js'
-export type { SideDoor } from './server.js'
+export { createHttpServer } from './server.js'
+export type { HttpServerGroup, HttpServerOptions } from './options.js'
+export type { HttpServer } from './server.js'

@@ -138,13 +138,14 @@ async function keysInBody (c: RequestContext): Promise<string[]> {
 }
 
 /** The JSON of a key's owner, its successor, and the members that have the key in memory. */
-function locationOf ({ served, key }: KeyRequest, { owner, successor, cachedAt, secondAt, unknown }: Located): object {
+function locationOf ({ served, key }: KeyRequest, located: Located): object {
+  const { owner, successor, cachedAt, replicaAt, unknown } = located
   return {
     group: served.group.name,
     key,
     owner: memberJson(owner),
     successor: successor === undefined ? null : memberJson(successor),
-    cachedAt: [...cachedAt, ...secondAt.map(member => ({ member, where: 'second' }))]
+    cachedAt: [...cachedAt, ...replicaAt.map(member => ({ member, where: 'second' }))]
       .map(({ member, where }) => ({ ...memberJson(member), where })),
     unknown: unknown.map(memberJson)
   }
@@ -173,8 +174,8 @@ async function findKeys ({ server, c, served }: GroupRequest): Promise<Response>
 async function inspectKey (request: KeyRequest): Promise<Response> {
   const { server, c, served: { group }, key } = request
   const located = await group.locate(key)
-  const { cachedAt, secondAt } = located
-  const holder = (cachedAt.find(({ where }) => where !== 'hot') ?? cachedAt[0])?.member ?? secondAt[0]
+  const { cachedAt, replicaAt } = located
+  const holder = (cachedAt.find(({ where }) => where !== 'hot') ?? cachedAt[0])?.member ?? replicaAt[0]
   const question = { past: false, keys: [{ group: group.name, key }] }
   // a member that has just left reports no figures
   const figures = holder &&

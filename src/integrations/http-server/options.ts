@@ -22,7 +22,7 @@ import type { Duration, Group, Size } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
 /** One group that is served. Every member has to serve it with the same options. */
-export interface SideDoorGroup {
+export interface HttpServerGroup {
   /**
    * The URL that values come from. It contains `{key}`, or `{+key}` to keep the key's slashes, and may contain
    * `{group}`.
@@ -46,14 +46,14 @@ export interface SideDoorGroup {
   maxBytes?: Size | undefined
 }
 
-export interface SideDoorOptions {
+export interface HttpServerOptions {
   /** The member whose cache is served. */
   cache: Groupcache
   /**
    * The groups to serve, by name. Pass a group that `cache.group` returned to let clients read and remove its values.
    * @default { default: {} }
    */
-  groups?: Record<string, SideDoorGroup | Group<unknown, unknown>> | undefined
+  groups?: Record<string, HttpServerGroup | Group<unknown, unknown>> | undefined
   /** Address or name to listen on. Any host but loopback needs a token. @default '127.0.0.1' */
   host?: string | undefined
   /** 0 = any free port. @default 4580 */
@@ -150,7 +150,7 @@ const KNOWN_OF_GROUP = [
  * @throws InvalidParametersError naming the option, what was expected and what it got
  * @internal
  */
-export function serverSettings (options: SideDoorOptions): ServerSettings {
+export function serverSettings (options: HttpServerOptions): ServerSettings {
   const known = optionsObject('options', objectOption('options', options), KNOWN)
   objectOption('cache', known.cache)
   const host = hostOption(known.host)
@@ -239,7 +239,7 @@ function ttlOption (what: string, value: unknown, fallback: number): number | 'h
 }
 
 function groupOption (what: string, options: unknown): ServedGroupSettings {
-  const known = optionsObject<SideDoorGroup>(what, objectOption(what, options ?? null), KNOWN_OF_GROUP)
+  const known = optionsObject<HttpServerGroup>(what, objectOption(what, options ?? null), KNOWN_OF_GROUP)
   if (known.origin !== undefined) checkTemplate(known.origin)
   return {
     origin: known.origin,

@@ -5,11 +5,11 @@ import { once } from 'node:events'
 import { Server as NetServer, type AddressInfo } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createApp, type HttpApp } from './app.js'
-import { serverSettings, type SideDoorOptions } from './options.js'
+import { serverSettings, type HttpServerOptions } from './options.js'
 import type { Server, ServerResponse } from 'node:http'
 import type { Group } from '../../base/types/group.js'
 
-export interface SideDoor {
+export interface HttpServer {
   /** For example `http://127.0.0.1:4580`. */
   readonly url: string
   readonly port: number
@@ -35,7 +35,7 @@ const MAX_HEADER_BYTES = 256 * 1024
  * @throws DuplicateGroupError when the member has a group of one of the names
  * @throws Node's error when it cannot listen
  */
-export async function createSideDoor (options: SideDoorOptions): Promise<SideDoor> {
+export async function createHttpServer (options: HttpServerOptions): Promise<HttpServer> {
   const settings = serverSettings(options)
   let app: HttpApp
   const server = serve({

@@ -57,7 +57,7 @@ async function startMember (
 function lifecycle (
   cache: StandaloneGroupcache,
   methods: MethodCache,
-  { ready = { members: 2, ifThere: true }, shutdownTimeout: timeout }: GroupcacheModuleOptions,
+  { ready = { members: 2, allowAlone: true }, shutdownTimeout: timeout }: GroupcacheModuleOptions,
   host: Partial<HttpAdapterHost>
 ): OnModuleInit & BeforeApplicationShutdown & OnApplicationShutdown {
   let server: Server | undefined

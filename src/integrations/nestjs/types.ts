@@ -5,7 +5,7 @@
 import type { Duration, Groupcache, GroupcacheOptions } from '../../index.js'
 
 export interface GroupcacheModuleOptions extends GroupcacheOptions {
-  /** What the application waits for before it listens. @default `{ members: 2, ifThere: true }` */
+  /** What the application waits for before it listens. @default `{ members: 2, allowAlone: true }` */
   ready?: Parameters<Groupcache['ready']>[0] | undefined
   /** How long the requests in progress may take when the application ends. @default 5_000 */
   shutdownTimeout?: Duration | undefined

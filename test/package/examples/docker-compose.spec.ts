@@ -44,6 +44,6 @@ describe('the Compose example', () => {
 
   it('is healthy on a swarm before it has found others, because only healthy containers are listed', () => {
     expect(readDocument('examples/docker-compose/stack.yaml')).to.include('/healthz')
-    expect(readDocument('examples/kubernetes/server.ts')).to.include('ifThere: true')
+    expect(readDocument('examples/kubernetes/server.ts')).to.include('allowAlone: true')
   })
 })

@@ -19,7 +19,7 @@ const FILES = {
     })`,
   'real.spec.ts': `
     import { createGroupcache, host, ValueTooLargeError } from 'groupcache'
-    import { createSideDoor } from 'groupcache/side-door'
+    import { createHttpServer } from 'groupcache/http'
     import { createTestCluster } from 'groupcache/testing'
 
     it('shares its classes between entry points', async () => {
@@ -38,7 +38,7 @@ const FILES = {
       const load = jest.fn(() => row)
       for (const group of caches.map(cache => cache.group('g', { load }))) expect(await group.get('k')).toEqual(row)
       expect(load).toHaveBeenCalledTimes(1)
-      const server = await createSideDoor({ cache: caches[0], port: 0 })
+      const server = await createHttpServer({ cache: caches[0], port: 0 })
       expect((await fetch(server.url)).status).toBe(200)
       await server.close()
       await Promise.all(caches.map(cache => cache.stop()))

@@ -11,7 +11,7 @@ import { options } from './targets/options.js'
 import { records } from './targets/records.js'
 import { requester } from './targets/requester.js'
 import { responder } from './targets/responder.js'
-import { http } from './targets/side-door.js'
+import { http } from './targets/http-server.js'
 import { socket } from './targets/socket.js'
 import type { Target } from './target.js'
 

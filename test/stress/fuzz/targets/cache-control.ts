@@ -4,7 +4,7 @@ import { duration, freshnessOf, parseCacheControl } from '../../../../src/integr
 import { decodeEnvelope, encodeEnvelope, envelopeTimes } from '../../../../src/integrations/http-server/envelope.js'
 import { tagsOf } from '../../../../src/integrations/http-server/headers.js'
 import { must, tried } from '../target.js'
-import { control } from './side-door.js'
+import { control } from './http-server.js'
 import { mutated } from '../mutate.js'
 import type { Target } from '../target.js'
 

@@ -1,4 +1,4 @@
-// Options of a node, of a side door and of the command line that somebody mistyped.
+// Options of a node, of an HTTP server and of the command line that somebody mistyped.
 
 import { run } from '../../../../src/integrations/cli/run.js'
 import { SERVE_FLAGS } from '../../../../src/integrations/cli/serve-flags.js'
@@ -8,7 +8,7 @@ import { serverSettings } from '../../../../src/integrations/http-server/options
 import { must, tried, triedLater } from '../target.js'
 import { aValue } from './valid-values.js'
 import { Random } from '../random.js'
-import type { SideDoorOptions } from '../../../../src/integrations/http-server/index.js'
+import type { HttpServerOptions } from '../../../../src/integrations/http-server/index.js'
 import type { Target, Verdict } from '../target.js'
 
 interface Input { kind: 'node' | 'door' | 'flags' | 'argv', seed: number }
@@ -20,7 +20,7 @@ const shell = { env: {}, isTerminal: false, print: () => {}, printError: () => {
 
 export const options: Target<Input> = {
   name: 'options',
-  what: 'options of a node, of a side door and of the command line',
+  what: 'options of a node, of an HTTP server and of the command line',
   weight: 1,
   generate: random => ({ kind: random.pick(['node', 'door', 'flags', 'argv'] as const), seed: random.int(2 ** 32) }),
   async run ({ kind, seed }): Promise<Verdict> {
@@ -29,7 +29,7 @@ export const options: Target<Input> = {
     const given = (names: readonly string[]): Record<string, unknown> => Object.fromEntries(random.list(3, () => [random.pick(names), random.chance(0.5) ? word() : aValue(random)]))
     switch (kind) {
       case 'node': return verdict(tried(REFUSALS, () => settingsOf({ discovery: [], ...given(INIT_OPTIONS) })))
-      case 'door': return verdict(tried(REFUSALS, () => serverSettings({ cache: {}, ...given(DOOR_OPTIONS) } as unknown as SideDoorOptions)))
+      case 'door': return verdict(tried(REFUSALS, () => serverSettings({ cache: {}, ...given(DOOR_OPTIONS) } as unknown as HttpServerOptions)))
       case 'flags': {
         const flags = Object.fromEntries(random.list(3, () => random.pick(Object.keys(SERVE_FLAGS).filter(name => !name.endsWith('-file') && name !== 'config'))).map(name => [name, SERVE_FLAGS[name]?.multiple === true ? random.list(3, word) : word()]))
         const env = Object.fromEntries(random.list(3, () => [`GROUPCACHE_${random.pick(['TTL', 'GROUP', 'DISCOVERY', 'HTTP_PORT', 'SECRET', 'LISTEN'])}`, word()]))

@@ -1,13 +1,13 @@
-// Raw bytes to the side door of a member, over a real socket on loopback.
+// Raw bytes to the HTTP server of a member, over a real socket on loopback.
 
 import { connect } from 'node:net'
 import { createGroupcache } from '../../../../src/index.js'
-import { createSideDoor } from '../../../../src/integrations/http-server/index.js'
+import { createHttpServer } from '../../../../src/integrations/http-server/index.js'
 import { cut, mutated } from '../mutate.js'
 import { InvariantError, must } from '../target.js'
-import { anAsk } from './side-door.js'
+import { anAsk } from './http-server.js'
 import type { StandaloneGroupcache } from '../../../../src/index.js'
-import type { SideDoor } from '../../../../src/integrations/http-server/index.js'
+import type { HttpServer } from '../../../../src/integrations/http-server/index.js'
 import type { Random } from '../random.js'
 import type { Target, Verdict } from '../target.js'
 
@@ -20,7 +20,7 @@ const GOOD = Buffer.from('GET /healthz HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection
 
 export const socket: Target<Uint8Array[]> = {
   name: 'socket',
-  what: 'raw bytes to a side door, over a socket',
+  what: 'raw bytes to an HTTP server, over a socket',
   weight: 1,
   most: 4_000,
   slow: 5_000,
@@ -45,12 +45,12 @@ function request (random: Random): Buffer {
 
 class OpenDoor {
   #cache: StandaloneGroupcache | undefined
-  #door: SideDoor | undefined
+  #door: HttpServer | undefined
   #turns = 0
 
   async start (): Promise<void> {
     this.#cache = await createGroupcache({ discovery: [], listen: [] })
-    this.#door = await createSideDoor({ cache: this.#cache, port: 0, rateLimit: 1e9, timeout: 1_000, maxBodyBytes: 100_000, groups: { g: {}, put: {}, 'a:b': {} } })
+    this.#door = await createHttpServer({ cache: this.#cache, port: 0, rateLimit: 1e9, timeout: 1_000, maxBodyBytes: 100_000, groups: { g: {}, put: {}, 'a:b': {} } })
   }
 
   async stop (): Promise<void> {

@@ -8,7 +8,7 @@ import type { Discovery, StandaloneGroupcache } from '../../src/index.js'
 
 const SECRET = 'a secret that only one process has'
 
-describe('ready({ ifThere: true })', () => {
+describe('ready({ allowAlone: true })', () => {
   const nodes: StandaloneGroupcache[] = []
   afterEach(async () => { await Promise.all(nodes.splice(0).map(node => node.stop())) })
 
@@ -21,7 +21,7 @@ describe('ready({ ifThere: true })', () => {
   it('resolves early if there is no source, an empty list or only an unused address', async () => {
     for (const discovery of [[], [pull(async () => [])], [bootstrap(['/ip4/127.0.0.1/tcp/1'])]]) {
       const node = await start(...discovery)
-      await node.ready({ members: 2, ifThere: true, signal: AbortSignal.timeout(60_000) })
+      await node.ready({ members: 2, allowAlone: true, signal: AbortSignal.timeout(60_000) })
       expect(node.members).to.have.length(1)
     }
   })
@@ -30,16 +30,16 @@ describe('ready({ ifThere: true })', () => {
     const other = await createGroupcache({ cluster: 'if there', listen: ['127.0.0.1:0'], discovery: [], secret: SECRET })
     nodes.push(other)
     const node = await start(bootstrap(other.multiaddrs))
-    expect((await rejection(node.ready({ members: 2, ifThere: true }))).name).to.equal('HandshakeRefusedError')
+    expect((await rejection(node.ready({ members: 2, allowAlone: true }))).name).to.equal('HandshakeRefusedError')
     await node.addPeer(String((await start()).multiaddrs[0]))
-    await node.ready({ members: 3, ifThere: true })
+    await node.ready({ members: 3, allowAlone: true })
   })
 
   it('waits for existing members, however long a source takes to list them', async () => {
     const first = await start()
     const addresses = first.multiaddrs.map(String)
     const node = await start(pull(async () => { await wait(2_500); return addresses }))
-    await node.ready({ members: 2, ifThere: true })
+    await node.ready({ members: 2, allowAlone: true })
     expect(node.members).to.have.length(2)
   })
 })

@@ -1,4 +1,4 @@
-// The HTTP of a side door: hostile clients, an origin that answers nonsense, and values that no side door stored. By function calls, and
+// The HTTP server: hostile clients, an origin that answers nonsense, and values that no HTTP server stored. By function calls, and
 // over a socket.
 
 import { createGroupcache } from '../../../../src/index.js'
@@ -37,7 +37,7 @@ const NAMES = ['cache-control', 'age', 'expires', 'date', 'etag', 'vary', 'cache
 
 export const http: Target<Input> = {
   name: 'http',
-  what: 'requests to a side door, with a hostile origin and hostile values behind it',
+  what: 'requests to an HTTP server, with a hostile origin and hostile values behind it',
   weight: 2.6,
   // removals: those of the keys that there are to clear
   warmUp: 60_000,
@@ -105,7 +105,7 @@ function body (random: Random): Uint8Array {
   )
 }
 
-/** What a side door keeps, or something like it. */
+/** What an HTTP server keeps, or something like it. */
 function stored (random: Random): Uint8Array {
   const odd = (): number => random.pick([0, 1, 1_000, NaN, -1, Infinity, -Infinity, 2 ** 53])
   const good = encodeEnvelope({ status: random.pick([200, 200, 204, 304, 404, 0, 101, 199, 600, 65_535]), storedAt: random.chance(0.7) ? STORED_AT : odd(), fresh: odd(), staleWhileRevalidate: odd(), staleIfError: odd(), headers: Object.fromEntries(headers(random)), body: random.bytes(random.size(100)) })
