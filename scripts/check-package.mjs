@@ -13,7 +13,7 @@ const folder = mkdtempSync(join(tmpdir(), 'groupcache-package-'))
 process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
 
 /** What may be in it. */
-const WANTED = /^(?:dist\/.*\.(?:c?js|d\.c?ts|html|css)|dist\/packages\.txt|docs\/.+|package\.json|[A-Z]+\.md|LICENSE)$/
+const WANTED = /^(?:dist\/.*\.(?:c?js|d\.c?ts|html|css)|dist\/(?:packages\.txt|sbom\.cdx\.json)|docs\/.+|package\.json|[A-Z]+\.md|LICENSE)$/
 
 const json = execFileSync('npm', ['pack', '--json', '--pack-destination', folder], { cwd: root, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] })
 // what the build says comes first

@@ -4,7 +4,7 @@
 import { expect } from 'chai'
 import { build } from 'esbuild'
 import { execFile } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -190,6 +190,21 @@ describe('the package', function () {
     for (const notice of notices.split('\n==== ')) {
       const [, id] = /^Distributed under (\S+), whose/m.exec(notice) ?? []
       expect(id === undefined ? notice : notices.split(`The text of ${id}\n`)[1], notice).to.match(/warrant/i)
+    }
+  })
+
+  it('has an SBOM that names each package in the bundle with its installed version', () => {
+    const read = (...path: string[]): string => readFileSync(join(ROOT, ...path), 'utf8')
+    const { components } = JSON.parse(read('dist/sbom.cdx.json')) as { components: Array<{ purl: string }> }
+    // the bundle names the source of each module in a comment
+    const bundled = readdirSync(join(ROOT, 'dist'), { recursive: true, encoding: 'utf8' })
+      .filter(file => /\.c?js$/.test(file))
+      .flatMap(file => read('dist', file).match(/(?<=^\/\/ )\S*node_modules\/(?:@[^/]+\/)?[^/]+/gm) ?? [])
+    expect(bundled).to.include('node_modules/@libp2p/noise')
+    const listed = components.map(({ purl }) => decodeURIComponent(purl))
+    for (const folder of new Set(bundled)) {
+      const { name, version } = JSON.parse(read(folder, 'package.json')) as { name: string, version: string }
+      expect(listed).to.include(`pkg:npm/${name}@${version}`)
     }
   })
 
