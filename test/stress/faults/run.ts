@@ -19,6 +19,7 @@ import type { TestId } from './reach.js'
 const USAGE = `npm run faults -- [options]
   --seed N        which faults (1)
   --count N       how many, spread over the folders of src/ by their lines (150)
+  --in FOLDERS    only in these folders of src/, such as group,invalidation
   --commit NAME   the commit that they are put into (HEAD; what is not committed is left out)
   --again FILE    the faults of an earlier result, found by their names
   --quick         only the quickest tests that reach each fault, so the share that is found is a lower bound
@@ -53,6 +54,7 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '1' },
     count: { type: 'string', default: '150' },
     commit: { type: 'string', default: 'HEAD' },
+    in: { type: 'string' },
     again: { type: 'string' },
     out: { type: 'string', default: 'faults.json' },
     quick: { type: 'boolean', default: false },
@@ -66,6 +68,14 @@ function sourcesIn (copy: string): Source[] {
     const content = readFileSync(join(copy, 'src', file), 'utf8')
     return { file, content, places: placesIn(file, content) }
   })
+}
+
+function chosenSources (sources: readonly Source[]): readonly Source[] {
+  return values.in?.split(',').flatMap(folder => {
+    const chosen = sources.filter(({ file }) => folderOf(file) === folder)
+    if (chosen.length === 0) throw new RangeError(`--in: expected a folder of src/, got ${JSON.stringify(folder)}`)
+    return chosen
+  }) ?? sources
 }
 
 /** Tests that were run without a fault, and whether they pass: a busy machine may fail some. */
@@ -138,7 +148,17 @@ function summary (tried: readonly Tried[]): string {
     const there = all.length - count('gone')
     return [name.padEnd(14), `${count('found')} of ${there}`.padStart(10), `${there === 0 ? '-' : Math.round(count('found') / there * 100)} %`.padStart(6), ...count('shaky') > 0 ? [`  ${count('shaky')} shaky`] : [], ...count('gone') > 0 ? [`  ${count('gone')} gone`] : []].join('')
   }
-  return [...folders.map(folder => line(folder, tried.filter(({ file }) => folderOf(file) === folder))), line('all', tried)].join('\n')
+  const kinds = [...new Set(tried.map(({ kind }) => kind))].sort()
+  const ofKind = (name: string): Tried[] => tried.filter(({ kind }) => kind === name)
+  const survivors = (kind: string): string[] => ofKind(kind)
+    .filter(({ result }) => result === 'missed')
+    .map(fault => `    missed: ${fault.file}:${fault.line} ${fault.owner}`)
+  return [
+    ...folders.map(folder => line(folder, tried.filter(({ file }) => folderOf(file) === folder))),
+    line('all', tried),
+    '',
+    ...kinds.flatMap(kind => [line(kind, ofKind(kind)), ...survivors(kind)])
+  ].join('\n')
 }
 
 /** What a run for the same faults had found when it was stopped. */
@@ -168,7 +188,7 @@ async function main (): Promise<void> {
   const sources = sourcesIn(copy)
   const places = sources.flatMap(source => source.places)
   const wanted: Fault[] = values.again === undefined
-    ? choose(sources, Number(values.count), seeded(Number(values.seed)))
+    ? choose(chosenSources(sources), Number(values.count), seeded(Number(values.seed)))
     : (JSON.parse(readFileSync(values.again, 'utf8')) as { faults: Fault[] }).faults
   const tried = triedBefore(commit, wanted)
   const reaching = await testsReaching(copy, sources, wanted.slice(tried.length).flatMap(fault => findAgain(fault, places) ?? []))

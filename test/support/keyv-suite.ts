@@ -1,0 +1,128 @@
+// Two members for the tests of groupcache/keyv, and the tests that every version of Keyv must pass.
+
+import { expect } from 'chai'
+import { mock } from 'node:test'
+import { KeyvGroupcache, wrap, type WrapOptions } from '../../src/integrations/keyv/index.js'
+import { rejection } from './thrown.js'
+import { sharedCluster, useVirtualTime, type VirtualCluster } from './virtual-cluster.js'
+import { duration, sleep } from './virtual-time.js'
+import { warningsOf } from './warnings.js'
+import type { Keyv } from 'keyv'
+
+export let cluster: VirtualCluster<string>
+let tests = 0
+/** How often `make` and `fail` have run in the current test. */
+export let runs: number
+
+export function useTwoMembers (): void {
+  useVirtualTime()
+  beforeEach(async () => {
+    cluster = await sharedCluster<string>('a', 'b')
+    tests++
+    runs = 0
+  })
+}
+
+export const store = (member: string): KeyvGroupcache => new KeyvGroupcache(cluster.member(member), { group: `g${tests}` })
+export const atBoth = <T>(create: (store: KeyvGroupcache) => T): [T, T] => [create(store('a')), create(store('b'))]
+export const make = (): Promise<number> => sleep(1_500).then(() => ++runs)
+export const fail = (): Promise<never> => sleep(50).then(() => { throw new Error(`failure ${++runs}`) })
+
+export function describeKeyv (version: 5 | 6, load: () => typeof Keyv): void {
+  describe(`groupcache/keyv with Keyv ${version}`, () => {
+    useTwoMembers()
+    let Version: typeof Keyv
+    before(() => { Version = load() })
+    let a: Keyv, b: Keyv
+    beforeEach(() => { [a, b] = atBoth(store => new Version({ store, namespace: 'one' })) })
+
+    it('has at one member what was set at another, until it is deleted or expires', async () => {
+      expect(await a.setMany([{ key: 'k', value: 1 }, { key: 'brief', value: 2, ttl: 1_000 }]))
+        .to.deep.equal([true, true])
+      expect(await b.getMany(['k', 'brief', 'none'])).to.deep.equal([1, 2, undefined])
+      await sleep(1_001)
+      expect(await b.deleteMany(['k', 'brief'])).to.deep.equal(version === 5 || [true, false])
+      expect([await a.get('k'), await a.delete('k')]).to.deep.equal([undefined, false])
+    })
+
+    it('iterates and clears one namespace, and no other', async () => {
+      const other = new Version({ store: store('a'), namespace: 'other' })
+      await Promise.all([a.set('1', 'a'), a.set('2', 'b'), other.set('1', 'kept')])
+      const found = []
+      for await (const entry of b.iterator!('one')) found.push(String(entry))
+      expect(found).to.have.members(['1,a', '2,b'])
+      await b.clear()
+      expect([await a.get('1'), await other.get('1')]).to.deep.equal([undefined, 'kept'])
+    })
+
+    it('keeps nobody waiting for a key that another member has only looked up', async () => {
+      for (const keyv of [a, b]) expect(await duration(Promise.all([keyv.get('k'), keyv.has('k')]))).to.equal(0)
+    })
+
+    it('wrap() runs a function once for the cluster, and once more when its value is stale', async () => {
+      const all = (options: WrapOptions): Promise<number[]> =>
+        Promise.all([a, b, a].map(keyv => wrap(keyv, `k${options.ttl}`, make, options)))
+      for (const run of [1, 1, 2]) {
+        expect(await all({ ttl: 60_000, refreshThreshold: 59_000 })).to.deep.equal([run, run, run])
+        await sleep(2_000)
+      }
+      expect(await all({})).to.deep.equal([3, 3, 3])
+    })
+
+    it('wrap() does not keep a value that it began to make before the key was removed or set', async () => {
+      async function after (change: () => Promise<unknown>): Promise<unknown> {
+        await wrap(a, 'k', () => change().then(() => 'old'), { refreshThreshold: 70_000 })
+        await sleep()
+        return b.get('k')
+      }
+      for (const keyv of [a, b]) {
+        expect(await after(() => keyv.delete('k'))).to.equal(undefined)
+        expect(await after(() => keyv.set('k', 'set', 60_000))).to.equal('set')
+        // this one is a refresh
+        expect(await after(() => keyv.clear())).to.equal(undefined)
+      }
+    })
+
+    it('wrap() keeps the value when a refresh fails, even if nobody listens for errors', async () => {
+      await a.set('k', 'old', 60_000)
+      for (const run of [1, 2]) {
+        const [value] = await Promise.all([wrap(a, 'k', fail, { refreshThreshold: 70_000 }), sleep(100)])
+        expect([value, runs]).to.deep.equal(['old', run])
+      }
+    })
+
+    it("wrap() runs the next caller's function when one fails, or has hung for ten minutes", async () => {
+      const next = sleep().then(() => wrap(b, 'k', make))
+      expect([(await rejection(wrap(a, 'k', fail))).message, await next]).to.deep.equal(['failure 1', 2])
+      void wrap(a, 'hung', () => new Promise(() => {}))
+      await sleep()
+      // ends the claim, as its timeout would
+      await store('a').group.clear()
+      const later = performance.now() + 600_000
+      mock.method(performance, 'now', () => later)
+      expect(await wrap(a, 'hung', () => 'made').finally(() => { mock.reset() })).to.equal('made')
+    })
+
+    it('reports an error of the cache once, and wrap() then makes the value all the same', async () => {
+      const errors: string[] = []
+      a.on('error', ({ name }: Error) => { errors.push(name) })
+      await store('a').group.close()
+      expect([await a.get('k'), ...errors]).to.deep.equal([undefined, 'NotStartedError'])
+      expect(await wrap(a, 'k', make)).to.equal(1)
+    })
+
+    it('warns when two namespaces share a store, and clears both', async () => {
+      const shared = store('a')
+      const [warning] = await warningsOf('GROUPCACHE_SHARED_STORE', async () => {
+        const [one, other] = ['one', 'other'].map(namespace => new Version({ store: shared, namespace }))
+        await one!.set('k', 1)
+        // Keyv 6 does not put its namespace into the key
+        expect([await b.get('k'), await other!.get('k')])
+          .to.deep.equal(version === 5 ? [1, undefined] : [undefined, 1])
+        await other!.clear()
+        expect(await one!.get('k')).to.equal(undefined)
+      })
+      expect(warning).to.include(version === 5 ? '"one", "other" are all cleared' : 'all use the namespace "other"')
+    })
+  })
+}
