@@ -7,6 +7,10 @@ import { firstOf } from '../util/abort-signal.js'
 
 /** Finds private data in the source of a class: a field, also after TypeScript, Babel, SWC or esbuild; or a WeakMap. */
 const PRIVATE_FIELD = /\.#|_class_?private_?field|__private|\.get\(this\)/i
+/** Finds `this` where it is passed on, for example to a function that looks up the instance's data. */
+const ESCAPING_THIS = /[(,=]\s*this\b(?!\s*[.[?])/
+
+export interface WithToJSON { toJSON: () => unknown }
 
 type Class = (new () => unknown) & { prototype: object }
 
@@ -32,29 +36,62 @@ export function classesOf (value: object): Class[] {
   return prototypesOf(value).slice(0, -1).map(at => Object.hasOwn(at, 'constructor') ? at.constructor as Class : Object)
 }
 
-function hasToJSON (value: { toJSON?: unknown }): value is { toJSON: () => unknown } {
+export function hasToJSON (value: { toJSON?: unknown }): value is WithToJSON {
   return typeof value.toJSON === 'function'
 }
 
+/** Whether an instance is represented by its JSON. Built-in classes are represented by their content. */
+export function usesJson (value: object): value is WithToJSON {
+  return hasToJSON(value) && !ArrayBuffer.isView(value) && contentOf(value) === undefined
+}
+
 /**
- * What distinguishes an instance from the others of its class.
+ * What distinguishes an instance from the others of its class, unless it {@link usesJson}.
  * @returns the instance itself if its properties do that; undefined if it has data that cannot be read
  */
 export function dataOf (value: object): unknown {
   if (ArrayBuffer.isView(value)) return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString('base64')
   if (isAnyArrayBuffer(value)) return Buffer.from(value).toString('base64')
-  if (value instanceof URLSearchParams) return value.toString()
+  if (value instanceof URLSearchParams || isPrismaNull(value)) return value.toString()
   const content = contentOf(value)
-  if (content === undefined && hasToJSON(value)) return value.toJSON()
   const classes = classesOf(value)
   const source = classes.join()
   if (PRIVATE_FIELD.test(source)) return undefined
   if (content !== undefined) return [content, { ...value }]
   const { length } = Object.keys(value)
-  // methods without properties work on data that is kept elsewhere, as in a WeakMap
-  const hasOnlyMethods = length === 0 && classes.some(({ prototype }) => Reflect.ownKeys(prototype).length > 1)
-  const isHidden = hasOnlyMethods || Reflect.ownKeys(value).length > length || source.includes('[native code]')
-  return isHidden ? undefined : value
+  if (Reflect.ownKeys(value).length > length || source.includes('[native code]')) return undefined
+  return length > 0 ? value : dataOfEmpty(value, classes)
+}
+
+/** `Prisma.DbNull`, `JsonNull` and `AnyNull`, whose only private data is their name. */
+function isPrismaNull (value: { _getNamespace?: () => unknown }): value is { _getNamespace: never, toString (): string } {
+  return typeof value._getNamespace === 'function' && value._getNamespace() === 'NullTypes'
+}
+
+/**
+ * An instance without properties may be a DTO whose fields are all optional, or may keep its data elsewhere. So its
+ * methods must work on its properties, and it is identified by the results of its getters.
+ */
+function dataOfEmpty (value: object, classes: readonly Class[]): unknown {
+  const members = classes
+    .flatMap(({ prototype }) => Reflect.ownKeys(prototype).map(name => ({ prototype, name })))
+    .filter(({ name }) => name !== 'constructor')
+  const results: unknown[] = []
+  for (const { prototype, name } of members) {
+    const member = Object.getOwnPropertyDescriptor(prototype, name) as PropertyDescriptor
+    if (typeof member.value === 'function') {
+      const source = String(member.value)
+      if (!source.includes('this') || ESCAPING_THIS.test(source)) return undefined
+      continue
+    }
+    try {
+      results.push(Reflect.get(value, name))
+    } catch {
+      // the getter needs a field that is not set
+      results.push(undefined)
+    }
+  }
+  return results.length === 0 ? value : results
 }
 
 /** What an instance of a built-in class holds besides its properties. */
@@ -73,9 +110,9 @@ export function copyOf<T> (value: T, copies = new Map<unknown, unknown>()): T {
   const kind = kindOf(value)
   if (kind === 'instance') return value
   if (kind === 'Date') return new Date(value as unknown as Date) as T
-  const copy = (kind === 'array' ? [...value as unknown[]] : { ...value }) as Record<string, unknown>
+  const copy = (kind === 'array' ? [...value as unknown[]] : { ...value }) as Record<PropertyKey, unknown>
   copies.set(value, copy)
-  for (const name of Object.keys(copy)) copy[name] = copyOf(copy[name], copies)
+  for (const name of Reflect.ownKeys(copy)) copy[name] = copyOf(copy[name], copies)
   return Object.setPrototypeOf(copy, Object.getPrototypeOf(value) as object | null) as T
 }
 

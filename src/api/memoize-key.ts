@@ -2,15 +2,17 @@
 //
 // A key is the arguments as JSON, separated by commas, with properties in sorted order. Values that JSON lacks are
 // written as undefined, NaN, Infinity, -0, 1n and Date(2030-01-01T00:00:00.000Z). Any other object is written as its
-// class and its data, as in <Decimal>"1.5", and a part that is too long as <#>"digest". Members of different versions
-// and values in a folder depend on this format, so it must not change.
+// class and its data, as in <Decimal>"1.5", or as <User+>[json,"digest"] with a digest of what its JSON leaves out.
+// A registered symbol is <@>"name", an object with such symbols as keys is <@>[{…},{…}], and a part that is too long is
+// <#>"digest". Members of different versions and values in a folder depend on this format, so it must not change.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { hash } from 'node:crypto'
 import { MAX_KEY_BYTES } from '../util/constants.js'
 import { show } from '../base/errors.js'
 import { isSignal } from '../base/validation.js'
-import { classesOf, dataOf, kindOf } from './memoize-arguments.js'
+import { classesOf, dataOf, kindOf, usesJson, type WithToJSON } from './memoize-arguments.js'
+import { omittedBy } from './memoize-json.js'
 
 /** Also ends the descent into a circular structure. */
 const MAX_DEPTH = 100
@@ -30,19 +32,25 @@ class Unidentifiable extends Error {
 export class KeyEncoder {
   /** Whether any call has had a signal. Until then, nobody has to search the arguments for one. */
   hasSeenSignal = false
+  /** The class of an argument of the last call that its key does not identify. Such a call must not be cached. */
+  ambiguousClass: string | undefined
   readonly #name: string
+  readonly #keepsOrder: boolean
   /** The source text of each class that was seen, by its name, which is all that a key has of it. */
   readonly #classes = new Map<string, string>()
   /** The digests of this call's long parts: a structure that shares parts may be exponentially larger than it seems. */
   #digests: WeakMap<object, string> | undefined
 
-  constructor (name: string) {
+  /** @param keepsOrder - whether the order of properties counts */
+  constructor (name: string, keepsOrder = false) {
+    this.#keepsOrder = keepsOrder
     this.#name = name
   }
 
   /** @throws InvalidParametersError that names the position of the argument, but not its value */
   encode (args: readonly unknown[]): string {
     this.#digests = undefined
+    this.ambiguousClass = undefined
     let { length } = args
     while (length > 0 && this.#isSignal(args[length - 1])) length--
     let key = ''
@@ -73,6 +81,7 @@ export class KeyEncoder {
     if (typeof value === 'number') return Object.is(value, -0) ? '-0' : `${value}`
     if (typeof value === 'bigint') return `${value}n`
     if (typeof value === 'boolean' || value === null || value === undefined) return `${value}`
+    if (typeof value === 'symbol') return `<@>${JSON.stringify(nameOf(value))}`
     if (typeof value !== 'object') throw new Unidentifiable(`a ${typeof value}`)
     if (depth === MAX_DEPTH) throw new Unidentifiable(`a circular structure, or one of more than ${MAX_DEPTH} levels`)
     const text = this.#digests?.get(value) ?? this.#object(value, depth)
@@ -87,25 +96,51 @@ export class KeyEncoder {
     const kind = kindOf(value)
     if (kind === 'instance') return this.#instance(value, depth)
     if (kind === 'Date') return `Date(${(value as Date).toJSON() ?? 'invalid'})`
-    return kind === 'array' ? `[${this.#properties(value, kind, depth)}]` : `{${this.#properties(value, kind, depth)}}`
+    return this.#container(value, kind, depth)
   }
 
   #instance (value: object, depth: number): string {
     const [Class = Object] = classesOf(value)
     const { name } = Class
-    const data = dataOf(value)
+    const isJson = usesJson(value)
+    const data = isJson ? value.toJSON() : dataOf(value)
     if (data === undefined) throw new Unidentifiable(`an instance of ${name} whose data is not all public`)
     if (!this.#classes.has(name)) this.#classes.set(name, String(Class))
     if (this.#classes.get(name) !== String(Class)) throw new Unidentifiable(`a second class with the name ${name}`)
-    const text = data === value ? `{${this.#properties(value, 'object', depth)}}` : this.#encode(data, depth + 1)
-    return `<${encodeURIComponent(name)}>${text}`
+    const text = data === value ? this.#container(value, 'object', depth) : this.#encode(data, depth + 1)
+    const omitted = isJson ? this.#omitted(name, value, data, depth) : undefined
+    const label = encodeURIComponent(name)
+    // a digest, because a class hides passwords in this way, and keys can be listed
+    return omitted === undefined ? `<${label}>${text}` : `<${label}+>[${text},"${digestOf(omitted)}"]`
+  }
+
+  /** Encodes what an instance's JSON leaves out, if anything. If that is impossible, the key is ambiguous. */
+  #omitted (name: string, value: WithToJSON, json: unknown, depth: number): string | undefined {
+    if (this.ambiguousClass !== undefined) return undefined
+    const omitted = omittedBy(value, json)
+    if (omitted === 'nothing') return undefined
+    try {
+      if (omitted !== 'unknown') return this.#encode(omitted, depth + 1)
+    } catch (err) {
+      if (!(err instanceof Unidentifiable)) throw err
+    }
+    this.ambiguousClass = name
+    return undefined
+  }
+
+  #container (value: object, kind: 'object' | 'array', depth: number): string {
+    const properties = this.#properties(value, kind, depth)
+    const text = kind === 'array' ? `[${properties}]` : `{${properties}}`
+    const symbols = Object.getOwnPropertySymbols(value)
+    if (symbols.length === 0) return text
+    const entries = symbols
+      .filter(symbol => Object.prototype.propertyIsEnumerable.call(value, symbol))
+      .map(symbol => [nameOf(symbol), Reflect.get(value, symbol) as unknown])
+    return entries.length === 0 ? text : `<@>[${text},${this.#encode(Object.fromEntries(entries), depth + 1)}]`
   }
 
   #properties (value: object, kind: 'object' | 'array', depth: number): string {
-    for (const symbol of Object.getOwnPropertySymbols(value)) {
-      if (Object.prototype.propertyIsEnumerable.call(value, symbol)) throw new Unidentifiable('a symbol')
-    }
-    const names = kind === 'array' ? undefined : sorted(Object.keys(value))
+    const names = kind === 'array' ? undefined : this.#keepsOrder ? Object.keys(value) : sorted(Object.keys(value))
     const { length } = names ?? value as unknown[]
     let text = ''
     for (let i = 0; i < length; i++) {
@@ -125,6 +160,13 @@ export class KeyEncoder {
   }
 }
 
+/** Only a symbol from `Symbol.for` means the same in every process. */
+function nameOf (symbol: symbol): string {
+  const name = Symbol.keyFor(symbol)
+  if (name === undefined) throw new Unidentifiable('a symbol')
+  return name
+}
+
 /** Sorts only if it has to, because sort() is slow even for two names. */
 function sorted (names: string[]): string[] {
   return names.some((name, i) => i > 0 && name < (names[i - 1] as string)) ? names.sort() : names
@@ -134,7 +176,11 @@ function sorted (names: string[]): string[] {
 export function shortened (text: string): string {
   // UTF-8 needs at most three bytes for a UTF-16 unit, so short texts need not be measured
   const fits = text.length * 3 <= MAX_KEY_BYTES || Buffer.byteLength(text) <= MAX_KEY_BYTES
-  return fits && text.isWellFormed() ? text : `<#>"${hash('sha256', Buffer.from(text, 'utf16le'), 'base64url')}"`
+  return fits && text.isWellFormed() ? text : `<#>"${digestOf(text)}"`
+}
+
+function digestOf (text: string): string {
+  return hash('sha256', Buffer.from(text, 'utf16le'), 'base64url')
 }
 
 /** @returns undefined if no call has this key, or if the key has an instance or a digest in it */

@@ -4,7 +4,7 @@
 // `group.get()`, the HTTP server, and members of version 0.2.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { UnknownArgumentsError, show } from '../base/errors.js'
+import { LoadError, UnknownArgumentsError, show } from '../base/errors.js'
 import { functionOption, oneOf, optionsObject, refuse, tagsOption } from '../base/validation.js'
 import { GROUP_OPTIONS, type MemoizedFunction } from '../group/settings.js'
 import { warnOnce } from '../util/warnings.js'
@@ -34,8 +34,8 @@ export function memoize<V> (
   }
   const fixedTags = typeof tags === 'function' ? [] : tagsOption('tags', tags)
   const errors = oneOf('errors', errorsOption, ['wrapped', 'original'], 'wrapped')
-  const encoder = new KeyEncoder(name)
-  const keyOf = customKey === undefined ? encodedKeys(name, encoder) : customKeys(name, customKey)
+  const encoder = new KeyEncoder(name, customKey !== undefined)
+  const keyOf = customKey === undefined ? encodedKeys(name, encoder) : customKeys(name, encoder, customKey)
   const own: MemoizedFunction<V> = {
     source: fn,
     keys: customKey === undefined ? 'arguments' : 'custom',
@@ -88,10 +88,25 @@ export function memoize<V> (
     }
   }
 
+  async function runAmbiguous (self: unknown, args: unknown[], className: string): Promise<V> {
+    warnOnce(
+      'GROUPCACHE_AMBIGUOUS_ARGUMENT',
+      `${show(name)} runs uncached for an instance of ${className}, whose toJSON() may leave out what the result ` +
+        'depends on. Pass an id or plain data, or set the option `key`',
+      name
+    )
+    try {
+      return await fn.apply(self, args)
+    } catch (cause) {
+      throw errors === 'original' ? cause : new LoadError({ group: name, key: '', isPrivate: true, cause })
+    }
+  }
+
   // not an async function, which would add two promises to each hit
   function memoized (this: unknown, ...args: unknown[]): Promise<V> {
     try {
       const key = keyOf(args)
+      if (encoder.ambiguousClass !== undefined) return runAmbiguous(this, args, encoder.ambiguousClass)
       const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
       return GroupHandle.getOrMake(group, key, signal, () => makerOf(key, this, copyOf(args), signal))
     } catch (err) {
@@ -122,11 +137,16 @@ function isOfMap (item: unknown, index: unknown, array: unknown): boolean {
   return typeof index === 'number' && Array.isArray(array) && index in array && array[index] === item
 }
 
-function customKeys (name: string, keyOf: (...args: unknown[]) => unknown): (args: unknown[]) => string {
+function customKeys (
+  name: string, encoder: KeyEncoder, keyOf: (...args: unknown[]) => unknown
+): (args: unknown[]) => string {
   functionOption('key', keyOf)
   return args => {
     const key = keyOf(...args)
+    if (Array.isArray(key)) return encoder.encode(key)
+    encoder.ambiguousClass = undefined
     if (typeof key === 'string') return shortened(key)
-    throw new InvalidParametersError(`key of ${show(name)}: expected a string, got a result of type ${typeof key}`)
+    throw new InvalidParametersError(
+      `key of ${show(name)}: expected a string or an array, got a result of type ${typeof key}`)
   }
 }

@@ -223,7 +223,8 @@ describe('a memoized function', () => {
     expect(await a('ada')).to.equal(2)
     await b.group.remove('ada')
     expect(await a('ada')).to.equal(3)
-    expect((await rejection(a(7))).message).to.equal('key of "fn": expected a string, got a result of type number')
+    expect((await rejection(a(7))).message)
+      .to.equal('key of "fn": expected a string or an array, got a result of type number')
   })
 
   it('keeps each result, even undefined, for as long as the function `ttl` says', async () => {

@@ -6,10 +6,11 @@ import type { Duration, Group, GroupOptions, SignalOptions } from './group.js'
 export interface MemoizeOptions<Args extends unknown[], V>
   extends Omit<GroupOptions<V>, 'load' | 'loadMany' | 'maxBatch' | 'ttl'> {
   /**
-   * Returns the key of a call, also for `remove`. Calls with the same key share their result.
+   * Returns the key of a call, also for `remove`. Calls with the same key share their result. An array is encoded as
+   * arguments are, except that the order of properties counts.
    * @default the encoded arguments, such as `7,3,"USD"`
    */
-  key?: ((...args: Args) => string) | undefined
+  key?: ((...args: Args) => string | readonly unknown[]) | undefined
   /**
    * How long a result lives: the same for all results, or computed from each result and its arguments. If the function
    * returns 0, the result is not cached.

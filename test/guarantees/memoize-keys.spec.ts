@@ -1,0 +1,100 @@
+// Calls share a result only if their arguments are equal. test/package/frameworks/orms.spec.ts adds real packages.
+
+import { ObjectId } from 'bson'
+import { expect } from 'chai'
+import { Decimal } from 'decimal.js'
+import { randomUUID } from 'node:crypto'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { warningsOf } from '../support/warnings.js'
+import type { MemoizeOptions, Memoized } from '../../src/index.js'
+
+type Counter = Memoized<unknown[], number>
+
+/** A memoized function that returns the number of its run. */
+async function counter (options?: MemoizeOptions<unknown[], number>): Promise<Counter> {
+  let runs = 0
+  return (await sharedCluster('a', 'b')).member('a').memoize(randomUUID(), (..._args: unknown[]) => ++runs, options)
+}
+
+async function runsFor (fn: Counter, values: unknown[]): Promise<number[]> {
+  const runs = []
+  for (const value of values) runs.push(await fn(value))
+  return runs
+}
+
+class User {
+  id = 1
+  tenant: unknown
+  constructor (tenant: unknown) { this.tenant = tenant }
+  toJSON (): object { return { id: this.id } }
+}
+
+class PrivateUser {
+  readonly #row: { id: number, tenant: string }
+  constructor (tenant: string) { this.#row = { id: 1, tenant } }
+  toJSON (): number { return this.#row.id }
+}
+
+describe('the key of a memoized call', () => {
+  useVirtualTime()
+
+  it('depends on the properties that toJSON leaves out, but does not show them', async () => {
+    const fn = await counter()
+    expect(await runsFor(fn, ['north', 'south', 'north'].map(tenant => new User(tenant)))).to.deep.equal([1, 2, 1])
+    expect(fn.key(new User('north'))).not.to.include('north')
+    await fn.group.remove(fn.key(new User('north')))
+    expect(await fn(new User('north'))).to.equal(3)
+  })
+
+  it('is not used if toJSON leaves out what cannot be read: the call runs uncached, with one warning', async () => {
+    const circular = new User(undefined)
+    circular.tenant = { owner: circular, users: [circular] }
+    for (const user of [new PrivateUser('north'), new User(() => 'north'), circular]) {
+      const fn = await counter()
+      const warnings = await warningsOf('GROUPCACHE_AMBIGUOUS_ARGUMENT', async () => {
+        expect(await runsFor(fn, [user, user, 7, 7])).to.deep.equal([1, 2, 3, 3])
+        await fn.remove(user)
+      })
+      expect(warnings).to.have.length(1)
+    }
+  })
+
+  it('has only the JSON of an instance that hides nothing', async () => {
+    class Id { readonly #text = 'x'; toJSON (): string { return this.#text } }
+    class Page { _size = 5; toJSON (): object { return { size: this._size } } }
+    class Path {
+      parts: string[]
+      constructor (text: string) { this.parts = text.split('/') }
+      toJSON (): string { return this.parts.join('/') }
+    }
+    const fn = await counter()
+    const hex = 'a'.repeat(24)
+    const values = [new ObjectId(hex), new Decimal('1.5'), new Id(), new Page(), new Path('a/b')]
+    expect(fn.key(...values)).to.equal(`<ObjectId>"${hex}",<Decimal>"1.5",<Id>"x",<Page>{"size":5},<Path>"a/b"`)
+    expect(await runsFor(fn, [values, values])).to.deep.equal([1, 1])
+  })
+
+  it('includes registered symbols, as values and as the names of properties', async () => {
+    const [like, not] = [Symbol.for('like'), Symbol.for('not')]
+    const values = [like, not, 'like', { like: 'ada' }, { [like]: 'ada' }, { [like]: 'bob' }, { [not]: 'ada' }]
+    const fn = await counter()
+    expect(await runsFor(fn, [...values, { [like]: 'ada' }])).to.deep.equal([1, 2, 3, 4, 5, 6, 7, 5])
+    await fn.group.removeMany(values.map(value => fn.key(value)))
+    expect(await fn({ [like]: 'ada' })).to.equal(8)
+  })
+
+  it('depends on the order of properties if the option `key` returns an array', async () => {
+    const queries = [{ a: /x/, b: 1 }, { b: 1, a: /x/ }, { a: /y/, b: 1 }, { a: /x/, b: 1 }]
+    expect(await runsFor(await counter({ key: (...args) => args }), queries)).to.deep.equal([1, 2, 3, 1])
+  })
+
+  it('identifies an instance without properties by its getters', async () => {
+    let limit = 20
+    class Dto { get limit (): number { return limit } }
+    const fn = await counter()
+    expect(await runsFor(fn, [new Dto(), new Dto()])).to.deep.equal([1, 1])
+    limit++
+    expect(await fn(new Dto())).to.equal(2)
+    expect(() => fn.key(new (class Hidden { limit (): number { return limit } })())).to.throw('not all public')
+  })
+})
