@@ -13,10 +13,10 @@ import type { ClusterContext } from './context.js'
  *
  * @returns why the peer is refused; undefined = it may be a member
  */
-export function refusalOf (node: ClusterContext, { id, name, app, lease }: MemberRecord): string | undefined {
+export function refusalOf (node: ClusterContext, { id, name, app, protocol }: MemberRecord): string | undefined {
   const { self: { app: own }, roster, view, network, dialler, displayName, warn } = node
-  // since protocol 1.3, every member announces whether it holds a lease
-  const isOutdated = lease === undefined
+  // since version 0.3, every member announces its protocol
+  const isOutdated = protocol === undefined
   roster.refused.delete(id)
   if (!isOutdated && (own === undefined || app === undefined || app === own)) return undefined
   dropOldest(roster.refused.add(id), MAX_MEMBERS)
@@ -24,7 +24,7 @@ export function refusalOf (node: ClusterContext, { id, name, app, lease }: Membe
     warn(
       'GROUPCACHE_MEMBER_TOO_OLD',
       `${displayName} refuses ${name}, whose release of groupcache is too old: ` +
-        'upgrade all members one release at a time; this version works with 0.2.0 (commit 372fcf3b)'
+        'upgrade all members one release at a time; this version works with 0.3'
     )
     // such a peer would take this node for a member as soon as it got a table or gossip from it
     dialler.abort(view.peerId(id), new PeerUnreachableError(id, 'its release is too old'))

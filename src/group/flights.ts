@@ -163,10 +163,12 @@ export class Flights {
    */
   private readonly earliest = new Map<string, Flight>()
   private deletions = 0
+  private readonly bars: () => readonly Removal[]
   private readonly mayJoinStrayed: (key: string, strayedAt: number) => boolean
 
   /** @param mayJoinStrayed - decides for a flight that has a {@link Flight.strayedAt} */
-  constructor (mayJoinStrayed: (key: string, strayedAt: number) => boolean) {
+  constructor (mayJoinStrayed: (key: string, strayedAt: number) => boolean, bars: () => readonly Removal[] = () => []) {
+    this.bars = bars
     this.mayJoinStrayed = mayJoinStrayed
   }
 
@@ -199,6 +201,10 @@ export class Flights {
     }
     const flight = new Flight(this, key, name)
     this.byName.set(name, flight)
+    for (const removal of this.bars()) {
+      if (removal.kind === 'tag') (flight.removedTags ??= new Set()).add(removal.tag)
+      else flight.isDetached = true
+    }
     return flight
   }
 

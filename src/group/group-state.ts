@@ -61,7 +61,7 @@ export class GroupState<V> {
   /** The values in memory. The store checks the read fence: while that is closed, it finds nothing. */
   readonly memory: GroupStore<V>
   /** The gets of this node's callers. They may wait for other members. */
-  readonly gets = new Flights((key, since) => this.mayJoinStrayed(key, since))
+  readonly gets = new Flights((key, since) => this.mayJoinStrayed(key, since), () => this.bars)
   /**
    * The loads in this process. They wait for no member's get, so a request of another member can join them safely. If
    * it joined {@link gets} instead:
@@ -69,7 +69,7 @@ export class GroupState<V> {
    * 2. B asks A, the owner in its own view.
    * 3. A joins its get of step 1, and both hang.
    */
-  readonly loads = new Flights((key, since) => this.mayJoinStrayed(key, since))
+  readonly loads = new Flights((key, since) => this.mayJoinStrayed(key, since), () => this.bars)
   declare readonly transfer: TransferHooks
   readonly cycles: CycleDetector
   readonly round: Round
@@ -113,6 +113,10 @@ export class GroupState<V> {
       onOwned: key => { this.transfer.stored(key) },
       onDropped: (key, freshUntil) => { this.times.evicted.add(key, freshUntil, this.memory.size) }
     })
+  }
+
+  get bars (): Peers['bars']['current'] {
+    return this.peers.bars.current.filter(({ group }) => group === this.name || group === '')
   }
 
   get hasLoader (): boolean {

@@ -118,7 +118,7 @@ export class Loads<V> {
   private start (key: string, reason: LoadReason): Flight {
     const group = this.group
     const queued = group.loads.newest(key)
-    if (queued?.isQueued === true && queued.strayedAt === undefined && group.isOwner(key)) {
+    if (queued?.isQueued === true && queued.strayedAt === undefined && group.isOwner(key) && group.bars.length === 0) {
       // a load that has not begun is new enough for any caller. Else each removal of a popular key would queue a load
       queued.isDetached = false
       queued.removedTags = undefined

@@ -40,7 +40,7 @@ export interface MemberRecord {
    * another member passes it on.
    */
   readonly lease?: string | undefined
-  /** The newest version of the request protocol that the member speaks. Absent in members of version 0.2. */
+  /** The newest version of the request protocol that the member speaks. Absent before version 0.3. */
   readonly protocol?: string
 }
 

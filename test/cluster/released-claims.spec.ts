@@ -1,9 +1,8 @@
-// Claims, stores, codecs and Next.js work between members of the last release and of today.
+// Claims, stores and codecs work between members of the last release and of today.
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { bootstrap, bytes } from '../../src/index.js'
-import { Revalidations } from '../../src/integrations/next/revalidations.js'
 import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
@@ -99,18 +98,5 @@ describe('in a cluster with a member of the last release,', function () {
       }
       expect(groups[name].stats().loads, name).to.equal(name === 'kept' ? 0 : keys.length)
     }
-  })
-
-  it('a Next.js instance notifies the old member of a revalidation', async () => {
-    const cluster = randomUUID()
-    const node = await startNode({ cluster, name: 'new' })
-    released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery: [bootstrap(node.multiaddrs.map(String))], listen: ['/ip4/127.0.0.1/tcp/0'] })
-    const by = released.peerId.toString()
-    const asked: string[] = []
-    released.group('next revalidations', { load: async key => { asked.push(key); return { by, now: Date.now(), told: [], forgotten: 0 } } })
-    const revalidations = new Revalidations(node)
-    await Promise.all([node, released].map(each => each.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
-    await revalidations.revalidate(['gone'])
-    expect(asked.filter(key => key.includes('{"tell":[["gone",'))).to.have.length.above(0)
   })
 })

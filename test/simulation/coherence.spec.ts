@@ -20,10 +20,6 @@ describe('simulated clusters under random faults', () => {
 
   it('find a value at its owner when a get fails over during two sets of its key', () => expectWell(11338))
 
-  it('let a newcomer own no value of a set that its first catch-ups would drop', () => expectWell(600856873))
-
-  it('come to rest when several members tell one that it was declared dead', () => expectWell(9205))
-
   it('produce the same run for the same seed', async () => {
     const [once, again, traced] = [await simulate(1), await simulate(1), await simulate(1, { isTraced: true })]
     expect({ hash: again.hash, events: again.events, counts: again.counts, sum: again.sum }).to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts, sum: once.sum })

@@ -299,7 +299,7 @@ describe('when faults overlap', () => {
   })
 
   for (const write of ['set', 'remove'] as const) {
-    guarantee(`a ${write} that its owner announces only after a freeze spares the sets of that time`, async world => {
+    guarantee(`a ${write} that its owner announces only after a freeze leaves nothing stale`, async world => {
       const [owner, writer, reader] = await world.cluster(3)
       const keys = owner.ownKeys
       const repair = world.cut(owner, writer, reader)
@@ -310,7 +310,7 @@ describe('when faults overlap', () => {
       wake()
       await delayed
       await world.wait(SETTLED)
-      await reader.expectCached(keys)
+      await reader.expectCurrent(keys)
     })
   }
 
@@ -402,28 +402,41 @@ describe('when faults overlap', () => {
     }, { options: { ttl: SETTLED } })
   }
 
-  guarantee('concurrent sets leave a value when a death makes a waiting newcomer an owner', async world => {
-    const [owner, other] = await world.cluster(2)
-    const newcomer = world.process()
-    newcomer.start(owner, other)
+  guarantee('nothing is stale if a member restarts while writes wait at a frozen one', async world => {
+    const [writer, restarted, frozen] = await world.cluster(3)
+    const wake = frozen.freeze()
+    await Promise.all([writer.removeByTag(), writer.set(frozen.ownKeys)])
     await world.wait(SETTLED)
-    const keys = owner.ownKeys
-    owner.freeze()
-    // the newcomer is to hear of the death last
-    const wake = await world.wait(4_000).then(() => newcomer.freeze())
-    await world.until(() => !other.sees(owner))
-    const release = world.hold(newcomer, other)
+    await restarted.leave()
+    restarted.start(writer)
+    await world.wait(SETTLED)
+    await writer.get(world.keys)
     wake()
-    await world.until(() => !newcomer.sees(owner))
-    expect(other.ownKeys, 'both take themselves for the owner').to.include.members(newcomer.ownKeys)
-    const sets = [other.set(keys), newcomer.set(keys)]
-    await world.wait(MOMENT).then(release)
-    await Promise.all(sets)
-    await other.get(keys)
-    expect(keys.filter(key => world.database.loadsOf(key) > 0)).to.deep.equal([])
-  }, { isUnnamed: true })
+    await world.wait(SETTLED)
+    await writer.expectCurrent(world.keys)
+  }, { options: {} })
 
-  guarantee('the successor of a returning owner misses none of its sets', async world => {
+  guarantee('nothing is stale at a newcomer that meets a member during its resync', async world => {
+    const [writer, frozen] = await world.cluster(2)
+    const newcomer = world.process()
+    const wake = frozen.freeze()
+    await world.wait(SETTLED)
+    await writer.remove(world.keys)
+    await writer.get(world.keys)
+    await world.wait(SETTLED)
+    newcomer.start(writer)
+    await world.wait(SETTLED)
+    const report = world.hold(writer, frozen)
+    wake()
+    await newcomer.join(frozen)
+    await world.wait(MOMENT).then(report)
+    await world.wait(10 * MOMENT)
+    for (const end of world.network.endsBetween(frozen.id, newcomer.id)) end.closed()
+    await world.wait(SETTLED)
+    await newcomer.expectCurrent(newcomer.ownKeys)
+  }, { options: {} })
+
+  guarantee('the successor of a returning owner serves none of the values that it replaces', async world => {
     const [owner, successor] = await world.cluster(2)
     const keys = owner.ownKeys
     const wake = owner.freeze()
@@ -434,9 +447,8 @@ describe('when faults overlap', () => {
     const setting = owner.set(keys)
     await world.wait(2 * MOMENT)
     expect(successor.sees(owner)).to.equal(false)
-    for (const key of keys) expect(await successor.has(key), key).to.equal(true)
     await setting
-    await successor.expectCached(keys)
+    await successor.expectCurrent(keys)
   })
 
   guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {

@@ -5,7 +5,7 @@ import { FairTurns } from '../../src/rpc/fair-turns.js'
 import { RequestQuota } from '../../src/rpc/request-quota.js'
 import { Answerers } from '../../src/rpc/answerers.js'
 import { Responder } from '../../src/rpc/responder.js'
-import { LEGACY_CATCH_UP, INVALIDATE, REMOVE, SET } from '../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE, REMOVE, SET, type Report } from '../../src/rpc/messages/invalidation.js'
 import { PROBE } from '../../src/rpc/messages/cluster.js'
 import { Cancellation } from '../../src/util/cancellation.js'
 import { plain } from './asking-end.js'
@@ -78,7 +78,12 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
     .on(INVALIDATE, (peer, { ticket, removal }) => forget(peer, ticket, removal))
     .on(SET, (peer, { ticket, newValue, hop }) => set(peer, ticket, newValue, hop))
     .on(PROBE, probe)
-    .on(LEGACY_CATCH_UP, catchUp)
+    .on(CATCH_UP, (peer, elapsed) => reportOf(catchUp(peer, elapsed)))
+}
+
+/** The answer to a catch-up. */
+export function reportOf (missed: Report['missed']): Report {
+  return { missed, ages: [], forgotten: [], witnessedFor: 0, isResyncing: false }
 }
 
 /** Of a peer called 'far'. */

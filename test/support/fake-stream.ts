@@ -12,7 +12,7 @@ type Used = Pick<Stream, 'protocol' | 'status' | 'send' | 'abort' | 'addEventLis
 export interface SeenFrame { type: number, id: number, rest: Buffer }
 
 export class FakeStream extends TypedEventEmitter<MessageStreamEvents> implements Used {
-  protocol = '/test/rpc/1.4.0'
+  protocol = '/test/rpc/1.5.0'
   /** One item for each send. */
   readonly sends: Uint8Array[] = []
   writeBufferLength = 0

@@ -11,7 +11,7 @@ import type { Clock } from '../../src/util/clock.js'
 import type * as today from '../../src/index.js'
 
 /** The commit of the last release. */
-const RELEASED = '372fcf3b'
+const RELEASED = '7643954b'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
@@ -52,7 +52,7 @@ export async function buildReleased (commit: string = RELEASED): Promise<URL> {
 /** A commit's main entry, in this very process, whose members all go by one clock. */
 export async function importReleased (commit: string = RELEASED): Promise<typeof today> {
   const folder = await buildReleased(commit)
-  const released = await import(new URL(commit === RELEASED ? 'dist/util/clock.js' : 'dist/clock.js', folder).href) as { systemClock: Clock }
+  const released = await import(new URL(commit === '34048f29' ? 'dist/clock.js' : 'dist/util/clock.js', folder).href) as { systemClock: Clock }
   steadyTime()
   Object.assign(released.systemClock, systemClock)
   return await import(new URL('dist/index.js', folder).href) as typeof today

@@ -41,7 +41,7 @@ export interface RpcPairInit {
 }
 
 /** Two of them, started. */
-export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, protocol = '/test/rpc/1.4.0' }: RpcPairInit = {}): Promise<RpcPair> {
+export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, protocol = '/test/rpc/1.5.0' }: RpcPairInit = {}): Promise<RpcPair> {
   const clock = new FakeClock()
   const ends: RpcEnd[] = []
   const end = (self: PeerId, handler: Partial<Handlers>, other: () => RpcEnd): RpcEnd => {
@@ -55,7 +55,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, pro
       onPeer: async () => {},
       accept: (stream, from) => { void onStream?.(stream.stream, { remotePeer: from } as Connection) },
       network: new Network({
-        protocols: ['/test/rpc/1.4.0'],
+        protocols: ['/test/rpc/1.5.0'],
         timeout,
         dialler: {
           openStream: async (): Promise<Stream> => {
@@ -92,7 +92,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, pro
 /** The peers of a node that opens no streams for requests. */
 export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Network>[0]> = {}): Network {
   return new Network({
-    protocols: ['/test/rpc/1.4.0'],
+    protocols: ['/test/rpc/1.5.0'],
     timeout: 10_000,
     dialler: { openStream: () => Promise.reject(new Error('nobody is there')), abort: () => {}, isConnected: () => false, tryConnect: async () => 'failed', isCrowded: false },
     ...NO_OTHERS,

@@ -5,9 +5,9 @@ import type { Lease } from '../../store/lease.js'
 /**
  * - 'get': the value, as the owner. A member that does not own it in its own view may ask the owner once.
  * - 'forwarded': the value, wherever it comes from, but without asking anybody else.
- * - 'hedged': as 'forwarded', and without waiting for the owner, which has stalled. Since protocol 1.4.
+ * - 'hedged': as 'forwarded', and without waiting for the owner, which has stalled.
  * - 'cached …': as these three, but no loader runs, not even to renew a stale value. For memoized
- *   functions, which their callers run. A legacy member is asked for 'second' instead.
+ *   functions, which their callers run.
  * - 'moved': the value if it is in memory because the member owned the key before. Never loads.
  * - 'look': where the value is in memory; see group/locate.ts. Never loads, and is counted nowhere.
  * - 'outdated': the stale value, however old, for the member that renews it; its `ttl` is its age, and `mayKeep` says
@@ -40,9 +40,9 @@ export interface Value {
   mayKeep: boolean
   /** The key is asked for so often that a copy is worth its memory. */
   isPopular: boolean
-  /** Milliseconds of a typical load at the answerer, if this value had to be loaded. Since protocol 1.4. */
+  /** Milliseconds of a typical load at the answerer, if this value had to be loaded. */
   loadTime?: number | undefined
-  /** Milliseconds since it was stored, for a new owner or an asker that may apply its own ttl. Since protocol 1.4. */
+  /** Milliseconds since it was stored, for a new owner or an asker that may apply its own ttl. */
   age?: number | undefined
   /** The lease under which a copy may be served; set by the asking end. */
   lease?: Lease | undefined

@@ -276,7 +276,7 @@ export class OverlapsRun {
   #watchDrops (node: SimNode, group: CacheGroup<Versioned>): void {
     const { memory, name } = group
     const invalidate = group.invalidate.bind(group)
-    group.invalidate = (removal, begunBy) => {
+    group.invalidate = removal => {
       const isNew = node.startedAt > this.#now - 1_000 && memory.size === 0
       if (removal.kind !== 'all') {
         for (const key of KEYS.filter(key => concerns(removal, key, [tagOf(key)]))) {
@@ -288,7 +288,7 @@ export class OverlapsRun {
       } else if (!isNew && node.membership.self.weight > 0) {
         this.#fail(this.#history.checkDropAll(node, this.#now), node.name)
       }
-      invalidate(removal, begunBy)
+      invalidate(removal)
     }
   }
 

@@ -121,7 +121,7 @@ export class SimNode implements Host {
     const announces = makers === 'others' || otherGroups !== undefined
     const groups = announces ? { groups: announceGroups({ g: groupOptions, ...otherGroups }) } : {}
     const member = createMember(this, {
-      self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: Math.floor(network.scheduler.now), addresses: [], lease: 'held', protocol: '1.4.0', ...place, ...groups },
+      self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: Math.floor(network.scheduler.now), addresses: [], lease: 'held', protocol: '1.5.0', ...place, ...groups },
       mayReplace: isUnnamed && !onlyAsks,
       rpcTimeout,
       timing,
@@ -147,10 +147,10 @@ export class SimNode implements Host {
     const { cacheGroup, group } = member.addGroup('g', groupOptions)
     this.cacheGroup = cacheGroup
     this.group = group
-    cacheGroup.invalidate = (removal, begunBy) => {
+    cacheGroup.invalidate = removal => {
       for (const key of removal.kind === 'keys' ? removal.keys : ['']) this.#invalidatedAt.set(key, network.scheduler.now)
       // as it is now: a mutation may have taken its place
-      CacheGroup.prototype.invalidate.call(cacheGroup, removal, begunBy)
+      CacheGroup.prototype.invalidate.call(cacheGroup, removal)
     }
   }
 

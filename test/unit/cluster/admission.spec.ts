@@ -32,7 +32,7 @@ function start (): Start {
     dialler: { connect: async (address: Multiaddr) => ({ remotePeer: peerIdFromString(idAt(address)), remoteAddr: address }), isConnected: (peer: PeerId) => connected.has(peer.toString()) },
     network: { peer: (id: string) => ({ connect: () => connecting.promise, endStreams: () => expelled.push(id) }) }
   }
-  const exchange = { swap: async (peer: PeerId) => record(peer.toString(), { lease: 'held' }) }
+  const exchange = { swap: async (peer: PeerId) => record(peer.toString(), { lease: 'held', protocol: '1.5.0' }) }
   return { admission: new Admission(node as never, exchange as never), connecting, admitted, expelled, ports, connected }
 }
 const TO_B = '/ip4/127.0.0.1/tcp/1'

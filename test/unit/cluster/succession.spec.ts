@@ -40,7 +40,7 @@ function start (answer: (question: string) => boolean, mayReplace = true, age = 
     membership: () => ({ take }) as never,
     clock,
     log: fakeLog()
-  }, () => {})
+  })
   succession.start()
   return { succession, clock, view, taken, peers }
 }

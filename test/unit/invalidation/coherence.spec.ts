@@ -64,8 +64,7 @@ describe('a process that resumes after a freeze', () => {
     await clock.advance(100)
     expect(isBack()).to.equal(true)
     const first = Number(asked('b')[0]?.split(' ')[2])
-    expect(asked('b').at(-1), 'the writes until it was taken back').to.equal('catch-up b 0')
-    expect(asked('b').slice(0, -1).map(what => Number(what.split(' ')[2]) - first))
+    expect(asked('b').map(what => Number(what.split(' ')[2]) - first))
       .to.deep.equal([0, 5, 15, 35, 75, 155, 315, 515, 715])
     expect(group.done).to.deep.equal(['detach all', 'invalidate k'])
     coherence.stop()
@@ -90,18 +89,6 @@ describe('a process that resumes after a freeze', () => {
   it('does not retry the catch-up with a member that is gone', async () => {
     const { isBack, asked, coherence } = await wake(Infinity, true)
     expect([isBack(), asked('b').length]).to.deep.equal([true, 1])
-    coherence.stop()
-  })
-
-  it('rejoins only the owners that have answered', async () => {
-    const { clock, network, ports, coherence } = fixture(['absent', 'client', 'owner', 'me'])
-    const rejoined: string[] = []
-    Object.assign(ports, { isClientOnly: (id: string) => id === 'client', rejoin: async (id: string) => rejoined.push(id) })
-    network.onCatchUp = async id => id === 'absent' ? Promise.reject(new Error('silent')) : []
-    coherence.start()
-    await clock.sleep(FROZEN)
-    await clock.advance(CATCH_UP_TIMEOUT)
-    expect(rejoined).to.deep.equal(['owner'])
     coherence.stop()
   })
 

@@ -121,8 +121,7 @@ export class FakeGroup implements InvalidatedGroup {
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
   doubtOwner (): void {}
-  store ({ key }: NewValue): number { return this.done.push(`store ${key}`) }
-  readonly memory = { markDated: () => {} }
+  store ({ key }: NewValue): void { this.done.push(`store ${key}`) }
   detachAll (): void { this.done.push('detach all') }
 }
 

@@ -34,8 +34,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     lacksLease: () => false,
     candidates: () => network.named,
     meet: () => undefined,
-    onStandstill: () => {},
-    rejoin: async () => {}
+    onStandstill: () => {}
   }
   const coherence = new Coherence(ports)
   return { ...coherence, clock, network, group, groups, ports, coherence }

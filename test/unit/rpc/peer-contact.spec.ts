@@ -7,7 +7,7 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { LEGACY_CATCH_UP, INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 
 const [near, far] = [NEAR.toString(), FAR.toString()]
@@ -101,14 +101,14 @@ describe('a member whose machine was suspended, and its clocks with it', () => {
       }
     })
     await network.peer(FAR).fetch('g', 'k', 'get')
-    await network.peer(FAR).call(LEGACY_CATCH_UP, 5)
+    await network.peer(FAR).call(CATCH_UP, 5)
     network.peer(FAR).disconnected(new Error('it is silent'))
     await settled()
     await clock.advance(60_000)
-    await network.peer(FAR).call(LEGACY_CATCH_UP, 5)
+    await network.peer(FAR).call(CATCH_UP, 5)
     // the same stream, much later: what it says now is about a time when it was open
     await clock.advance(REJOIN_TIME + 1)
-    await network.peer(FAR).call(LEGACY_CATCH_UP, 7)
+    await network.peer(FAR).call(CATCH_UP, 7)
     expect(asked).to.deep.equal([5, 60_000, 7])
   })
 })
@@ -151,7 +151,7 @@ describe('a peer that asks this member', () => {
     const ready = Promise.withResolvers<void>()
     pair.far.onPeer = () => ready.promise
     await clock.advance(100)
-    await network.peer(FAR).call(LEGACY_CATCH_UP, 1_000)
+    await network.peer(FAR).call(CATCH_UP, 1_000)
     expect([other.holders(), other.peer(near).lastContact]).to.deep.equal([new Map([[near, 100 + LEASE]]), undefined])
     ready.reject(new Error('nobody says what was missed'))
     await settled()

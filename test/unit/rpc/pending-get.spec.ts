@@ -107,11 +107,11 @@ describe('a get of many keys', () => {
   })
 })
 
-describe('a request that is new in version 1.4', () => {
-  it('is not sent on a stream of version 1.3', async () => {
-    const { near } = await startRpcPair({ protocol: '/test/rpc/1.3.0' })
+describe('a request that is new in version 1.5', () => {
+  it('is not sent on a stream of version 1.4', async () => {
+    const { near } = await startRpcPair({ protocol: '/test/rpc/1.4.0' })
     const peer = near.network.peer(FAR)
-    expect((await rejection(peer.call({ ...PING, isSince14: true }, undefined))).name).to.equal('UnsupportedProtocolError')
+    expect((await rejection(peer.call({ ...PING, isSince15: true }, undefined))).name).to.equal('UnsupportedProtocolError')
     await settled()
     expect([peer.isLegacy, near.streams[0]?.[0].sends]).to.deep.equal([true, []])
   })

@@ -9,7 +9,8 @@ import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
-import { LEGACY_CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
+import { reportOf } from '../../support/answering-end.js'
+import { CATCH_UP, INVALIDATE, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING, PROBE } from '../../../src/rpc/messages/cluster.js'
 import type { AskingEnd } from '../../support/asking-end.js'
@@ -47,7 +48,7 @@ describe('a requester', () => {
   for (const how of ['close', 'remoteCloseWrite'] as const) {
     it(`rejects open and later requests after '${how}'`, async () => {
       const { stream, requester, closed, clock } = start()
-      const answers = [getOn(requester, 'g', 'a', 'get'), requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }), requester.call(LEGACY_CATCH_UP, 1), requester.call(PING, undefined)].map(rejection)
+      const answers = [getOn(requester, 'g', 'a', 'get'), requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }), requester.call(CATCH_UP, 1), requester.call(PING, undefined)].map(rejection)
       await settled()
       stream.closeByPeer(how)
       for (const err of await Promise.all(answers)) expect(err).to.be.instanceOf(ConnectionLostError)
@@ -88,7 +89,7 @@ describe('a requester', () => {
       remove: requester => requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
       forget: requester => requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }),
       set: requester => requester.call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'owner' }),
-      'catch up': requester => requester.call(LEGACY_CATCH_UP, 1),
+      'catch up': requester => requester.call(CATCH_UP, 1),
       ping: requester => requester.call(PING, undefined),
       probe: requester => requester.call(PROBE, 'm')
     }
@@ -96,7 +97,7 @@ describe('a requester', () => {
       value: frames => { frames.value(0, plain(Uint8Array.of(1))) },
       miss: frames => { frames.frame(FrameType.miss, 0) },
       done: frames => { writeFrame(frames, 0, DIGEST, 0) },
-      missed: frames => { writeFrame(frames, 0, MISSED, []) }
+      missed: frames => { writeFrame(frames, 0, CATCH_UP.answer, reportOf([])) }
     }
     const right: Record<string, string[]> = { get: ['value', 'miss'], 'catch up': ['missed'] }
     for (const [asked, ask] of Object.entries(asks)) {
@@ -181,11 +182,11 @@ describe('a requester', () => {
       for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
       expect(await rejection(requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }))).to.be.instanceOf(OverloadedError)
       void requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL })
-      void requester.call(LEGACY_CATCH_UP, 1)
+      void requester.call(CATCH_UP, 1)
       void requester.call(PING, undefined)
       void requester.call(PROBE, 'x')
       await settled()
-      expect(stream.frames.slice(-4).map(({ type }) => type)).to.deep.equal([INVALIDATE.type, LEGACY_CATCH_UP.type, PING.type, PROBE.type])
+      expect(stream.frames.slice(-4).map(({ type }) => type)).to.deep.equal([INVALIDATE.type, CATCH_UP.type, PING.type, PROBE.type])
     })
 
     it('refuses requests while too many bytes wait', async () => {

@@ -124,7 +124,6 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
       isResyncing: random.chance(0.5)
     })
   },
-  LEGACY_CATCH_UP: { question: random => random.u32(), answer: random => random.chance(0.3) ? 'all' : random.list(5, () => announced(random)) },
   PING: { question: () => {}, answer: () => {} },
   ESTABLISHED: { question: random => random.text(), answer: random => random.pick(['new', 'old', 'other']) },
   NOMINATE: { question: random => random.u32(), answer: random => random.chance(0.5) },

@@ -3,7 +3,7 @@
 import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameType, idOf, readGet } from '../../../../src/rpc/wire/frames.js'
 import { MIB, bytesOf, send } from '../frames.js'
-import { LEGACY_CATCH_UP, MISSED } from '../../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP } from '../../../../src/rpc/messages/invalidation.js'
 import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
 import type { Stream } from '@libp2p/interface'
 import type { Attack } from '../attack.js'
@@ -32,7 +32,7 @@ const badOwner = (name: string, mayHold: Attack['mayHold'], reply: Reply, more: 
       const reader = new FrameSink(frame => {
         const id = idOf(frame)
         if (frame.readUInt8(0) === FrameType.get) readGet(frame).keys.forEach((_key, i) => { reply(stream, (id + i) >>> 0, () => target.isOver) })
-        else if (frame.readUInt8(0) === LEGACY_CATCH_UP.type) send(stream, bytesOf(frames => { frames.frame(MISSED.type, id, new Uint8Array(5)) }))
+        else if (frame.readUInt8(0) === CATCH_UP.type) send(stream, bytesOf(frames => { frames.frame(CATCH_UP.answer.type, id, new Uint8Array(22)) }))
         else if (frame.readUInt8(0) !== FrameType.cancel) send(stream, bytesOf(frames => { writeFrame(frames, id, DIGEST, 0) }))
       })
       stream.addEventListener('message', ({ data }) => { for (const part of data instanceof Uint8Array ? [data] : data) reader.push(part) })

@@ -13,7 +13,7 @@ import type { Attack, Target } from '../attack.js'
 /** What this node would say of itself. */
 function ownRecord (target: Target): MemberRecord {
   const { node } = target
-  return { id: node.peerId.toString(), name: node.name, weight: 1, state: 'alive', incarnation: 0, since: 1, machine: 'attacker', lease: 'held', addresses: node.multiaddrs.map(String) }
+  return { id: node.peerId.toString(), name: node.name, weight: 1, state: 'alive', incarnation: 0, since: 1, machine: 'attacker', lease: 'held', protocol: '1.5.0', addresses: node.multiaddrs.map(String) }
 }
 
 function prefixed (record: MemberRecord): Uint8Array {

@@ -1,25 +1,12 @@
 // Mutations of the safeguards for faults that overlap.
 
 import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
-import { Resync } from '../../../../src/invalidation/resync.js'
 import { TransferGroup } from '../../../../src/transfer/transfer-group.js'
 import { patch } from '../../patch.js'
 import * as overlaps from '../scenarios/overlaps.js'
 import type { Mutation } from '../scenario.js'
 
 export const mutations: readonly Mutation[] = [
-  {
-    name: 'a process passes on the removals that have waited out its long freeze',
-    scenario: overlaps.restartDuringLongFreeze,
-    apply: () => patch(Resync, 'afterLongFreeze', () => () => undefined)
-  },
-  {
-    name: 'a newcomer applies the old removals that a frozen member has logged late',
-    scenario: overlaps.lateLogReachesNewcomer,
-    apply: () => patch(Resync, 'knowledge', original => function (this: Resync) {
-      return { ...original.call(this), isResyncing: false }
-    })
-  },
   {
     name: 'a newcomer takes a frozen owner to have its own number of copies',
     scenario: overlaps.joinBesideFrozenOwner,

@@ -6,7 +6,7 @@ import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { written } from '../../../support/fake-stream.js'
 import { thrownBy } from '../../../support/thrown.js'
-import { LEGACY_CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
+import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
 import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
 import { WARM_UP } from '../../../../src/rpc/messages/transfer.js'
 import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
@@ -98,7 +98,7 @@ describe('frames of removals', () => {
     expect(hex(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'all', group: 'g' } }) })).to.equal('04' + '00000001' + '3ff0000000000000' + '02' + '0167')
     expect(hex(frames => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'], format: 'f' }, hop: 'owner' }) }))
       .to.equal('0a' + '00000001' + '0166' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0')
-    expect(hex(frames => { writeFrame(frames, 1, LEGACY_CATCH_UP, 258) })).to.equal('06' + '00000001' + '00000102')
+    expect(hex(frames => { writeFrame(frames, 1, CATCH_UP, 258) })).to.equal('39' + '00000001' + '00000102')
     expect(hex(frames => { writeFrame(frames, 1, MISSED, [{ ticket: Number.MAX_SAFE_INTEGER, removal: keys }, { ticket: 1, removal: { kind: 'all', group: '' } }]) })).to.equal('85' + '00000001' + '00' + '00000002' + ticketHex + keysHex + '3ff0000000000000' + '0200')
     expect(hex(frames => { writeFrame(frames, 1, MISSED, 'all') })).to.equal('85' + '00000001' + '01' + '00000000')
   })
@@ -112,7 +112,7 @@ describe('frames of removals', () => {
 
   it('carry the time of an absence in whole milliseconds, rounded up and clamped', () => {
     for (const [elapsed, seen] of [[-1, 0], [0, 0], [1.2, 2], [0xfffffffe, 0xfffffffe], [0xffffffff, 0xffffffff], [2 ** 40, 0xffffffff], [Infinity, 0xffffffff], [NaN, 0xffffffff]] as const) {
-      expect(readFrame(LEGACY_CATCH_UP, frameOf(frames => { writeFrame(frames, 1, LEGACY_CATCH_UP, elapsed) })), String(elapsed)).to.equal(seen)
+      expect(readFrame(CATCH_UP, frameOf(frames => { writeFrame(frames, 1, CATCH_UP, elapsed) })), String(elapsed)).to.equal(seen)
     }
   })
 

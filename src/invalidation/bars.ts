@@ -1,0 +1,39 @@
+// The removals of tags and whole groups that this member has applied, while other members may not have. Whatever it
+// loads or fetches meanwhile may come from their old values, so a flight that begins under a bar treats the removal as
+// if it had arrived right afterwards. See broadcast.ts for who raises and lifts a bar.
+
+import { EVERY_GROUP, type Announced, type Removal, type Ticket } from '../rpc/wire/removal.js'
+
+export class Bars {
+  readonly #raised = new Map<Ticket, Announced>()
+  #current: readonly Removal[] | undefined = undefined
+
+  /** The removals whose bars are raised now. The list never changes, so a flight can keep it. */
+  get current (): readonly Removal[] {
+    return (this.#current ??= this.all().map(({ removal }) => removal))
+  }
+
+  all (): Announced[] {
+    return [...this.#raised.values()]
+  }
+
+  has (ticket: Ticket): boolean {
+    return this.#raised.has(ticket)
+  }
+
+  raise (announced: Announced): void {
+    this.#raised.set(announced.ticket, announced)
+    this.#current = undefined
+  }
+
+  lift (ticket: Ticket): void {
+    this.#raised.delete(ticket)
+    this.#current = undefined
+  }
+}
+
+/** Whether the removal of a tag or a whole group names the values of `group` that have these tags. */
+export function covers (removal: Removal, group: string, tags: readonly string[]): boolean {
+  if (removal.group !== group && removal.group !== EVERY_GROUP) return false
+  return removal.kind === 'all' || (removal.kind === 'tag' && tags.includes(removal.tag))
+}
