@@ -12,7 +12,7 @@ const bundled = new Set(components.map(({ properties }) => properties.find(({ na
 const { stdout, stderr, error } = spawnSync('npm', ['audit', '--json', '--include=dev'], { encoding: 'utf8' })
 if (error !== undefined) throw error
 const { vulnerabilities } = JSON.parse(stdout)
-if (vulnerabilities === undefined) throw new Error(`expected a report from npm audit, got: ${stderr}`)
+if (vulnerabilities === undefined) throw new Error(`expected a report from npm audit, got: ${stdout}${stderr}`)
 
 const advisories = Object.values(vulnerabilities)
   .filter(({ nodes }) => nodes.some(path => bundled.has(path)))
