@@ -3,7 +3,7 @@
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { diskStorage } from './disk.js'
-import { isLeft } from './saved-values.js'
+import { isLeft } from './names.js'
 
 /** Matches the subfolder that each cluster has in the folder. */
 const OF_CLUSTER = /^[0-9a-f]{16}$/

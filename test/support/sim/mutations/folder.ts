@@ -1,7 +1,8 @@
 // Mutations of the safeguards for the folder on disk.
 
 import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
-import { SavedValues, isLeft } from '../../../../src/transfer/folder/saved-values.js'
+import { isLeft } from '../../../../src/transfer/folder/names.js'
+import { SavedValues } from '../../../../src/transfer/folder/saved-values.js'
 import { Judge, Removed } from '../../../../src/transfer/folder/runs.js'
 import { SealedWriter } from '../../../../src/transfer/folder/sealed-file.js'
 import { SimMachine } from '../sim-machine.js'

@@ -1,0 +1,102 @@
+// Lists the runs in a folder, marks this process's own, and deletes what earlier ones have left.
+
+import { messageOf } from '../../base/errors.js'
+import { orWarn, type SavedValuesInit } from './context.js'
+import { aliveName, endedName, isEnded, partName, runsIn } from './names.js'
+import { nameOfRun, type Run } from './runs.js'
+import type { PeersSeen } from './peers-seen.js'
+
+export class RunFiles {
+  readonly #init: SavedValuesInit
+  #began = 0
+
+  constructor (init: SavedValuesInit) {
+    this.#init = init
+  }
+
+  /** The run of this process, once it is marked. */
+  get own (): Run {
+    return { id: this.#init.self, began: this.#began }
+  }
+
+  async all (): Promise<Run[]> {
+    return runsIn(await this.#init.storage.list())
+  }
+
+  async others (): Promise<Run[]> {
+    return (await this.all()).filter(run => nameOfRun(run) !== nameOfRun(this.own))
+  }
+
+  /**
+   * Writes the marker of this run. If that fails, it deletes the values of earlier processes. Otherwise:
+   * 1. The disk is full.
+   * 2. This process removes a value, and ends without a trace.
+   * 3. The next one restores the removed value.
+   */
+  async mark (began: number): Promise<void> {
+    this.#began = began
+    try {
+      await this.#init.storage.mark(aliveName(this.own))
+    } catch (err) {
+      await this.#removeOlder().catch((cause: unknown) => {
+        throw new Error(
+          `${messageOf(err)}. Empty the folder before a process can use it again: ` +
+            'it has values that this one may remove',
+          { cause }
+        )
+      })
+      throw err
+    }
+  }
+
+  /**
+   * If processes were killed and no other one runs, nothing in the folder is of use. This deletes it now: otherwise
+   * their markers would keep all later processes from restoring values, until one has run for `FOLDER_WINDOW`.
+   *
+   * @returns whether the folder was in that state
+   */
+  async clearAfterKills (runs: readonly Run[]): Promise<boolean> {
+    const unended = runs.filter(run => !isEnded(run))
+    const areOrphaned = await Promise.all(unended.map(run => this.#init.storage.isOrphaned(aliveName(run))))
+    if (unended.length === 0 || areOrphaned.includes(false)) return false
+    await orWarn(this.#init, 'cannot clear its folder', () => this.removeKilled(unended))
+    return true
+  }
+
+  async removeKilled (runs: readonly Run[]): Promise<void> {
+    const { storage } = this.#init
+    // the values go first: without the marker of a killed process, older values would seem valid
+    await this.#removeOlder()
+    for (const run of runs) {
+      // the process may have been killed while it wrote
+      await storage.remove(partName(run))
+      await storage.remove(aliveName(run))
+    }
+  }
+
+  /**
+   * Deletes the files of processes that ended before this one began. The oldest go first, because the later ones show
+   * that they are of no use.
+   */
+  async #removeOlder (): Promise<void> {
+    for (const path of await this.older()) await this.#init.storage.remove(path)
+  }
+
+  /** The paths of the runs that ended before this one began, the oldest first. */
+  async older (): Promise<string[]> {
+    return (await this.all())
+      .filter(isEnded)
+      .filter(({ ended }) => ended < this.#began)
+      .sort((a, b) => a.ended - b.ended)
+      .map(endedName)
+  }
+
+  /** Deletes the markers of clients that have ended without stop(). */
+  async removeEndedClients ({ clients, met }: PeersSeen): Promise<void> {
+    const { storage } = this.#init
+    for (const run of await this.all()) {
+      const isClient = clients.has(run.id) && met.includes(nameOfRun(run))
+      if (isClient && await storage.isOrphaned(aliveName(run))) await storage.remove(aliveName(run))
+    }
+  }
+}
