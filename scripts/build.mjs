@@ -79,7 +79,12 @@ async function pack () {
     bundle: true,
     splitting: true,
     external: OUTSIDE,
-    alias: { '@chainsafe/as-chacha20poly1305': WITHOUT_WEBASSEMBLY, '@chainsafe/as-sha256': WITHOUT_WEBASSEMBLY },
+    alias: {
+      '@chainsafe/as-chacha20poly1305': WITHOUT_WEBASSEMBLY,
+      '@chainsafe/as-sha256': WITHOUT_WEBASSEMBLY,
+      // its main file hides its imports from bundlers
+      'jsonc-parser': 'jsonc-parser/lib/esm/main.js'
+    },
     format: 'esm',
     platform: 'node',
     target: 'node20',

@@ -44,6 +44,8 @@ export async function compile () {
     outdir: folder,
     allowOverwrite: true,
     bundle: true,
+    // its main file hides its imports from bundlers
+    alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
     // package.json's list of files with side effects is of dist/
     ignoreAnnotations: true,
     platform: 'node',

@@ -1,5 +1,6 @@
 // The options of `serve` and `store` from all their sources: flags, else the environment, else a JSON file.
 
+import { getNodeValue, parseTree, printParseErrorCode, type ParseError } from 'jsonc-parser'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../../util/units.js'
 import { CliError } from './cli-error.js'
 import { readBytes, unicodeText } from './files.js'
@@ -82,12 +83,7 @@ export async function fromFile (file: string, names: string[]): Promise<Record<s
     throw new CliError(`--config: ${file} is not UTF-8: save it as UTF-8, because older encodings are ambiguous`)
   }
   if (text.trim() === '') throw new CliError(`--config: ${file} is empty`)
-  let options: unknown
-  try {
-    options = JSON.parse(withoutExtras(text))
-  } catch (err) {
-    throw new CliError(`--config: ${file} is not JSON: ${(err as Error).message}`)
-  }
+  const options = parseJson(text, file)
   if (options === null || typeof options !== 'object' || Array.isArray(options)) {
     throw new CliError('--config: expected a JSON object')
   }
@@ -100,13 +96,14 @@ export async function fromFile (file: string, names: string[]): Promise<Record<s
   return options as Record<string, unknown>
 }
 
-/**
- * Blanks out comments and trailing commas, which people know from other programs' config files. Positions in error
- * messages stay right.
- */
-function withoutExtras (json: string): string {
-  const blank = (text: string, string?: string): string => string ?? text.replaceAll(/\S/g, ' ')
-  return json
-    .replaceAll(/("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[\s\S]*?\*\//g, blank)
-    .replaceAll(/("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])/g, blank)
+/** Accepts comments and trailing commas, which people know from other programs' config files. @throws CliError */
+function parseJson (text: string, file: string): unknown {
+  const errors: ParseError[] = []
+  const tree = parseTree(text, errors, { allowTrailingComma: true })
+  const [first] = errors
+  if (first === undefined) return tree && getNodeValue(tree)
+  // turns 'CommaExpected' into 'comma expected'
+  const problem = printParseErrorCode(first.error).replaceAll(/\B[A-Z]/g, ' $&').toLowerCase()
+  const line = text.slice(0, first.offset).split('\n').length
+  throw new CliError(`--config: ${file} is not JSON: ${problem} in line ${line}, at position ${first.offset}`)
 }
