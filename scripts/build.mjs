@@ -1,4 +1,4 @@
-// Makes dist/: what the package holds. Does nothing if dist/ is newer than all it is made of.
+// Builds dist/, unless it is newer than all of its sources.
 //
 //     npm run build
 
@@ -11,12 +11,12 @@ import { describeBundle } from './bundled-packages.mjs'
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 
-/** TypeScript 7: a tenth of the CPU. Lint and the API reference need TypeScript 6, which can be called from JavaScript. */
+/** TypeScript 7 takes a tenth of the CPU time. Lint and the API reference need TypeScript 6, which can be called from JavaScript. */
 const COMPILER = 'node_modules/typescript-native/bin/tsc'
 /** Written last. */
 const STAMP = 'dist/.built'
-/** What is imported from where the application has it. */
-const OUTSIDE = [
+/** Packages that are not bundled, so that the application's own copy is used. */
+const EXTERNAL = [
   // its classes of errors, which an application may compare with
   '@libp2p/interface',
   // there must be only one in a process
@@ -52,7 +52,7 @@ const commonJsInputs = await convertToCommonJs(outputs)
 // uPlot is among the files of the live page
 describeBundle([...inputsOf(outputs), ...commonJsInputs, 'node_modules/uplot'])
 keepPublicTypes()
-// npx runs the program of a clone where it lies
+// in a clone, npx runs the program directly from dist/
 for (const program of Object.values(bin)) chmodSync(program, 0o755)
 for (const { types } of Object.values(exports)) {
   // Every supported version of Node.js can require an ES module. TypeScript knows that only with "module": "nodenext"; with "node16" it
@@ -62,8 +62,8 @@ for (const { types } of Object.values(exports)) {
 writeFileSync(STAMP, '')
 
 /**
- * Packs our modules and what they import into few files. Node.js takes half a millisecond of a starting process for each file that it reads, and with a loader
- * such as tsx two: with libp2p there were 480. The entries share what they have in common. The bundle is not minified
+ * Bundles our modules and their dependencies into a few files. Each file adds half a millisecond to a process's startup, or two with a loader
+ * such as tsx, and there would be 480. The entries share their common code. The bundle is not minified
  * and names each source file in a comment, so it needs no source maps.
  */
 async function pack () {
@@ -78,7 +78,7 @@ async function pack () {
     outdir: 'dist',
     bundle: true,
     splitting: true,
-    external: OUTSIDE,
+    external: EXTERNAL,
     alias: {
       '@chainsafe/as-chacha20poly1305': WITHOUT_WEBASSEMBLY,
       '@chainsafe/as-sha256': WITHOUT_WEBASSEMBLY,
@@ -176,7 +176,7 @@ function keepPublicTypes () {
   }
 }
 
-/** When the last change was made to these files, and to all in these folders. */
+/** The latest modification time of these files, and of everything in these folders. */
 function newest (...paths) {
   return Math.max(...paths.filter(existsSync).map(path => {
     const entry = statSync(path)

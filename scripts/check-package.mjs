@@ -1,4 +1,4 @@
-// Whether the package is what those who install it need: packs it once, and has publint, attw and knip look at it.
+// Packs the package, checks its list of files, and runs publint, attw and knip.
 //
 //     npm run check:package
 
@@ -12,18 +12,18 @@ const root = fileURLToPath(new URL('..', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'groupcache-package-'))
 process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
 
-/** What may be in it. */
+/** The files that the package may contain. */
 const WANTED = /^(?:dist\/.*\.(?:c?js|d\.c?ts|html|css)|dist\/(?:packages\.txt|sbom\.cdx\.json)|docs\/.+|package\.json|[A-Z]+\.md|LICENSE)$/
 
 const json = execFileSync('npm', ['pack', '--json', '--pack-destination', folder], { cwd: root, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] })
-// what the build says comes first
+// the build's output precedes the JSON
 const [packed] = JSON.parse(json.slice(json.search(/^\[$/m)))
 const tarball = join(folder, packed.filename)
 const unwanted = packed.files.map(({ path }) => path).filter(path => !WANTED.test(path))
-if (unwanted.length > 0) fail(`nobody needs in the package: ${unwanted.join(', ')}`)
+if (unwanted.length > 0) fail(`unexpected files in the package: ${unwanted.join(', ')}`)
 console.log(`${packed.filename}: ${packed.entryCount} files, ${Math.round(packed.size / 1_000)} kB, unpacked ${Math.round(packed.unpackedSize / 1_000)} kB`)
 
-// what it warns of is meant: types for those who require the package, which is an ES module in every version of Node.js
+// its warning is expected: there are types for require(), although Node.js always loads the ES module
 check('publint', ['run', tarball])
 check('attw', [tarball, '--profile', 'esm-only', '--ignore-rules', 'false-cjs', '--no-emoji', '--format', 'ascii'])
 check('knip', [])
@@ -33,7 +33,7 @@ function check (tool, args) {
   try {
     execFileSync(process.execPath, [binOf(tool), ...args], { cwd: root, stdio: 'inherit' })
   } catch {
-    fail(`${tool} is not content`)
+    fail(`${tool} found problems`)
   }
 }
 

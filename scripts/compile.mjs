@@ -1,4 +1,4 @@
-// The project as plain JavaScript, for what runs long: tsx compiles each file again in each process, and wraps each function to keep its name.
+// Compiles the project to plain JavaScript for long runs. tsx would compile each file again in each process, and wrap each function to keep its name.
 
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -6,15 +6,15 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build, transform } from 'esbuild'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-/** What specs and simulations import lies in these. */
+/** The folders from which specs and simulations import. */
 const FOLDERS = ['src', 'test', 'bench', 'examples/demo', 'examples/fastify-postgres', 'examples/undici']
 const FILES = ['examples/free-ports.ts']
 /** Tests start many of these programs. Packed into one file, as dist/ is, each starts in half of the time. */
 const WORKERS = ['test/support/worker', 'test/stress/soak/worker', 'test/stress/overload/worker', 'src/integrations/cli/main']
-/** For `node`, in front of such a program. One thread collects garbage: the others have their own work. */
+/** Flags of `node` for these programs. Garbage collection uses one thread, because the other cores are busy. */
 export const FLAGS = ['--no-warnings', '--max-semi-space-size=32', '--single-threaded-gc']
 
-/** @returns a folder, relative to the project, that has `test/a.js` for `test/a.ts`; it is gone when this process ends */
+/** @returns a folder, relative to the project, that has `test/a.js` for `test/a.ts`; it is deleted when this process ends */
 export async function compile () {
   // in the project, where its packages are found
   const folder = mkdtempSync(join(ROOT, '.tmp-compiled-'))
@@ -31,7 +31,7 @@ export async function compile () {
       sourcemap: 'inline',
       sourcesContent: false,
       sourcefile: source,
-      // a module finds the files beside it, and the programs that it starts, where they are
+      // so that a module still finds its data files and the programs that it starts
       define: { 'import.meta.url': JSON.stringify(pathToFileURL(source).href) }
     })
     const output = join(folder, file.replace(/\.ts$/, '.js'))
@@ -46,7 +46,7 @@ export async function compile () {
     bundle: true,
     // its main file hides its imports from bundlers
     alias: { 'jsonc-parser': 'jsonc-parser/lib/esm/main.js' },
-    // package.json's list of files with side effects is of dist/
+    // package.json's list of files with side effects applies only to dist/
     ignoreAnnotations: true,
     platform: 'node',
     format: 'esm',

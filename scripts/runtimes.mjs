@@ -1,4 +1,4 @@
-// Whether two processes on Deno and on Bun share a cache as they do on Node.js. Installs both runtimes into a temporary folder, from their npm packages.
+// Checks that two processes on Deno and on Bun share a cache as they do on Node.js. Installs both runtimes into a temporary folder, from their npm packages.
 //
 //     npm run runtimes              # both
 //     npm run runtimes -- bun       # one of them

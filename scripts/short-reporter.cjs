@@ -1,4 +1,4 @@
-// What mocha prints for `npm test`: the failures, what was left out and why, as many of the slowest files as SLOWEST says, and last a count.
+// The reporter of `npm test`. It prints the failures, the reasons for skipped tests, the SLOWEST slowest files, and the totals.
 
 const { reporters: { Base } } = require('mocha')
 

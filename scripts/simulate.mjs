@@ -10,7 +10,7 @@ import { FLAGS, compile } from './compile.mjs'
 
 const RUNS = { coherence: 'run.js', membership: 'membership-run.js' }
 /** A run leaves much garbage. With half a gigabyte, V8 collects it less often. */
-const ROOMY = ['--min-semi-space-size=128', '--max-semi-space-size=128', '--initial-old-space-size=400']
+const LARGE_HEAP = ['--min-semi-space-size=128', '--max-semi-space-size=128', '--initial-old-space-size=400']
 /** A process keeps some memory of each run, and would exhaust its heap after a few thousand. */
 const SEEDS_PER_PROCESS = 500
 const [what, ...args] = process.argv.slice(2)
@@ -25,6 +25,6 @@ const { values } = parseArgs({ args, options, strict: false })
 const [from, count] = [Number(values.from), Number(values.count)]
 for (let done = 0; !process.exitCode && (done === 0 || done < count); done += SEEDS_PER_PROCESS) {
   const range = count > 0 ? ['--from', from + done, '--count', Math.min(SEEDS_PER_PROCESS, count - done)] : []
-  const command = [...FLAGS, ...ROOMY, program, ...args, ...range]
+  const command = [...FLAGS, ...LARGE_HEAP, program, ...args, ...range]
   process.exitCode = spawnSync(process.execPath, command, { cwd, stdio: 'inherit' }).status ?? 1
 }

@@ -34,7 +34,7 @@ npx --yes pnpm@12 --version && on 22 node --version && on 24 node --version && o
 
 npm run build || exit 1
 step node scripts/test.mjs all
-# Each in one process, which has to end by itself: what is left running shows.
+# Each in one process, which has to end by itself, so that a leaked handle fails the run.
 specs='node scripts/test.mjs --jobs 1 --short'
 step both "on 22 $specs unit guarantees && on 24 $specs unit guarantees" "on 26 $specs unit guarantees cluster"
 simulate () { on 24 node scripts/simulate.mjs "$@" --from "$TEST_SEED"; }

@@ -1,5 +1,5 @@
 // Builds and tests with the newest version of each dependency that package.json allows, without the lock file, to see what an update would break.
-// In a folder of its own; the one that you work in stays as it is. Further arguments go to scripts/test.mjs.
+// It works in a temporary copy. Further arguments go to scripts/test.mjs.
 
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -28,7 +28,7 @@ try {
   run(process.execPath, 'node_modules/mocha/bin/mocha.js', 'test/processes/dependencies.spec.ts')
   run(process.execPath, 'scripts/test.mjs', ...process.argv.slice(2))
 } catch (err) {
-  // what failed has said so
+  // the failed command has printed its error
   if (err.status === undefined) throw err
   process.exitCode = 1
 } finally {

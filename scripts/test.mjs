@@ -47,10 +47,10 @@ const SETS = {
 }
 const USAGE = `node scripts/test.mjs [--jobs N] [--short] [what]
   quick       ${QUICK.join(', ')}, without the tests marked [long]; npm test runs this
-  gate        what .ci/run adds to that: more seeds, cluster, the package, the documents, and the real processes marked [gate]
+  gate        what .ci/run adds: more seeds, cluster, the package, the documents, and the processes marked [gate]
   all         every spec; npm run test:all begins with this
   FOLDER...   some of ${folders.join(' ')}
-  --jobs N    files at a time; with 1 the tests run in one process, which has to end by itself: what is left running shows
+  --jobs N    files at a time; with 1 the tests run in one process, and a leaked handle fails the run
   --short     of folders: without the tests marked [long]`
 
 const { values, positionals } = parseArgs({ allowPositionals: true, options: { jobs: { type: 'string' }, short: { type: 'boolean', default: false }, help: { type: 'boolean', default: false } } })
@@ -64,7 +64,7 @@ if (!isSet && !positionals.every(name => folders.includes(name))) {
   console.error(`cannot run ${process.argv.slice(2).join(' ')}\n${USAGE}`)
   process.exit(2)
 }
-// so that the compiled files go, too
+// so that the compiled files are deleted
 process.on('SIGINT', () => process.exit(INTERRUPTED))
 const compiled = process.env.COMPILED = await compile()
 if (isSet) SETS[what]()
@@ -76,7 +76,7 @@ function processes (options = []) {
   mocha([PROCESSES], options, 1)
 }
 
-/** Runs the specs whose paths begin with one of `names`. What fails does not keep the next call from running. */
+/** Runs the specs whose paths begin with one of `names`. A failure does not keep the next call from running. */
 function mocha (names, options = [], jobs = Number(values.jobs ?? 3)) {
   const all = readdirSync(`${ROOT}${compiled}/test`, { recursive: true, encoding: 'utf8' })
     .filter(file => file.endsWith('.spec.js')).sort()

@@ -1,4 +1,4 @@
-// Ends a process of tests whose event loop stands still, and says where it is. Mocha cannot: its timeout waits for the same loop.
+// Ends a test process whose event loop is blocked, and prints its stack. Mocha cannot, because its timeout waits for the same loop.
 
 import { writeSync } from 'node:fs'
 import { Session } from 'node:inspector'
@@ -6,7 +6,7 @@ import { Worker, isMainThread, parentPort, workerData } from 'node:worker_thread
 
 /** Seconds. TypeScript checks a program in one go, which may take a minute on a busy machine. */
 const PATIENCE = Number(process.env.PATIENCE ?? 300)
-/** Several show a loop of promises, of which one stack has one step only. */
+/** One stack shows only one step of an endless loop of promises. */
 const STACKS = 3
 /** Milliseconds. No stack comes while the thread waits outside JavaScript. */
 const STACKS_WITHIN = 5_000
@@ -32,7 +32,7 @@ function watch (beats) {
     else if (++silent >= PATIENCE) {
       clearInterval(timer)
       const { user, system } = process.cpuUsage(cpu)
-      writeSync(2, `failed: the event loop has stood still for ${PATIENCE} s, which took ${Math.round((user + system) / 1e6)} s of processor time. The test that began last: ${test}\n`)
+      writeSync(2, `failed: the event loop has been blocked for ${PATIENCE} s, which took ${Math.round((user + system) / 1e6)} s of CPU time. The test that began last: ${test}\n`)
       printStacksAndEnd()
     }
   }, 1_000)

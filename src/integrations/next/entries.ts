@@ -57,7 +57,10 @@ export interface LookupOptions<E> {
    * category was slow.
    */
   readonly timeout: number
-  /** Next.js reports it when making the entry fails, so callers in the process that makes it can wait as well. */
+  /**
+   * Whether Next.js tells the handler when it fails to make this entry. Only then may other callers in the same process
+   * wait for the entry, because a failure ends their wait.
+   */
   readonly reportsFailure?: boolean | undefined
   /** Present while this process is storing the entry. */
   readonly storing?: Promise<void> | undefined
