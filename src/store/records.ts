@@ -70,8 +70,10 @@ export class RecordReader {
    * @throws RangeError | SyntaxError if the record is malformed
    */
   next (): boolean {
-    const { bytes, numbers, end: at } = this
+    const { bytes } = this
+    const at = this.end
     if (at === bytes.length) return false
+    const numbers = this.numbers
     this.hash = numbers.getUint32(at, true)
     this.keyForm = numbers.getUint32(at + KEY_FORM, true)
     this.length = numbers.getUint32(at + LENGTH, true)

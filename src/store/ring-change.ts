@@ -55,11 +55,12 @@ export class RingChange<V> {
 
   /** Gives the entry in a slot, if there is one, the role that follows from the new ring. It may be deleted. */
   settle (slot: number, now: number): void {
-    const { eviction, change: { ring } } = this
+    const eviction = this.eviction
     const { table } = eviction
     const list = table.list[slot] as number
     if (list === NONE || table.epoch[slot] === table.ringEpoch) return
     table.epoch[slot] = table.ringEpoch
+    const { ring } = this.change
     const lease = table.lease[slot]
     const hash = table.hash[slot] as number
     const owner = ring.owners.owner(hash) ?? NOBODY

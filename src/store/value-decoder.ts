@@ -95,11 +95,12 @@ export class ValueDecoder<V> {
    */
   private makeRoomFor (decoded: DecodedValue<V>, slot: number, usedAt: number): boolean {
     const { table, eviction } = this
+    const { time } = this.node
     const { cost } = decoded
     if (cost === Infinity) return false
     const before = eviction.hasRoom(cost) || eviction.isRecent(usedAt) ? table.reads[slot] as number : 0
     const reads = table.reads[slot] = Math.min(HOT_READS, before + 1)
-    decoded.readAt = reads > 1 ? this.node.time : -Infinity
+    decoded.readAt = reads > 1 ? time : -Infinity
     if (reads === 1 && table.kept.length >= MAX_KEPT_AT_FIRST) return false
     if (reads < HOT_READS || (table.length[slot] as number) <= NUMBER_BYTES) {
       return eviction.hasRoom(cost, Math.min(1, reads / FILLING_READS))
