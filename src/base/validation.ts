@@ -2,16 +2,24 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { distance } from 'fastest-levenshtein'
+import { hash } from 'node:crypto'
 import { isIP } from 'node:net'
 import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from '../util/constants.js'
 import { detached } from '../util/strings.js'
 import { show } from './errors.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/units.js'
+import { deduplicated, warn } from '../util/warnings.js'
 
 /** Characters of a DNS name, the dot at its end included. */
 const MAX_HOSTNAME = 254
 /** The edit distance up to which a name counts as misspelled. Two swapped letters are two edits. */
 const MAX_TYPOS = 2
+/** The characters that a long tag keeps. At four bytes each, they leave room for the digest. */
+const TAG_PREFIX = /^.{48}/su
+/** What a template string makes of a missing property, an object or a promise. */
+const MISTAKE_IN_TAG = /undefined|\[object (?:Object|Promise)\]/
+/** Tags may come from the input of users, so the warnings about them are limited. */
+const warnOfTag = deduplicated(warn, 32)
 
 /** @throws InvalidParametersError */
 export function refuse (what: string, expected: string, value: unknown): never {
@@ -147,16 +155,14 @@ export function lifetimeOption (what: string, value: unknown, fallback: number):
 }
 
 /**
- * Checks that tags fit the wire format: well-formed, not empty, of limited length and number. Drops duplicates.
- * @param max - Infinity accepts tags of any number and length: those of a load, which must not fail its get
+ * Checks each tag with {@link tagOption}, and drops duplicates.
+ * @param max - Infinity accepts any number of tags, such as those of a load, which must not fail its get
  */
 export function tagsOption (what: string, value: unknown, max: number = MAX_TAGS): string[] {
   if (value === undefined) return []
   if (!Array.isArray(value)) refuse(what, 'an array of strings', value)
-  const check = (tag: unknown): string =>
-    max === Infinity && typeof tag === 'string' && isLongTag(tag) ? tag : tagOption(`a tag in ${what}`, tag)
   // not map(), which skips the holes of a sparse array
-  const tags = [...new Set(Array.from(value, check))]
+  const tags = [...new Set(Array.from(value, tag => tagOption(`a tag in ${what}`, tag)))]
   if (tags.length > max) refuse(what, `at most ${max} tags`, value)
   return tags
 }
@@ -165,15 +171,24 @@ export function isLongTag (tag: string): boolean {
   return Buffer.byteLength(tag) > MAX_TAG_BYTES
 }
 
+/**
+ * Returns a tag as it is stored and sent. One that is too long for the wire format is shortened with a digest. The tags
+ * of values and of removals both pass through here, so they still match.
+ */
 export function tagOption (what: string, value: unknown): string {
-  return detached(shortText(what, value, MAX_TAG_BYTES))
+  if (!isText(value)) refuse(what, 'a well-formed, non-empty string', value)
+  const mistake = MISTAKE_IN_TAG.exec(value)?.[0]
+  if (mistake !== undefined) {
+    const message = `the tag ${show(value)} contains "${mistake}", so a removal probably misses its values. ` +
+      'Check the function that builds the tag: `tags` of a cached function gets the result before the arguments'
+    // the first word stands for all tags that one template makes
+    warnOfTag('GROUPCACHE_SUSPICIOUS_TAG', message, `${/^[a-z]{0,32}/i.exec(value)?.[0]} ${mistake}`)
+  }
+  return detached(isLongTag(value) ? `${TAG_PREFIX.exec(value)?.[0]}#${hash('sha256', value, 'base64url')}` : value)
 }
 
-function shortText (what: string, value: unknown, maxBytes: number): string {
-  if (typeof value !== 'string' || value === '' || !value.isWellFormed() || Buffer.byteLength(value) > maxBytes) {
-    refuse(what, `a well-formed string of 1 to ${maxBytes} bytes`, value)
-  }
-  return value
+function isText (value: unknown): value is string {
+  return typeof value === 'string' && value !== '' && value.isWellFormed()
 }
 
 export function booleanOption (what: string, value: unknown, fallback: boolean, expected = 'true or false'): boolean {
@@ -210,7 +225,8 @@ export function oneOf<T extends string> (what: string, value: unknown, choices: 
 
 /** A name that is sent to other members: not empty, well-formed, at most 255 bytes of UTF-8. */
 export function nameOption (what: string, value: unknown): string {
-  return shortText(what, value, MAX_NAME_BYTES)
+  if (isText(value) && Buffer.byteLength(value) <= MAX_NAME_BYTES) return value
+  return refuse(what, `a well-formed string of 1 to ${MAX_NAME_BYTES} bytes`, value)
 }
 
 type Defined<T> = { [K in keyof T]: Exclude<T[K], undefined> }

@@ -93,7 +93,7 @@ describe('arguments:', () => {
     for (const ttl of [-1, NaN, 'soon', null]) await expectInvalid(() => group.set('k', 'v', { ttl: ttl as never }), 'ttl', ttl)
     await expectInvalid(() => group.set('k', 'v', { tags: 't' as never }), 'tags', 't')
     await expectInvalid(() => group.set('k', 'v', { tags: new Array<string>(1) }), 'a tag in tags', undefined)
-    for (const tag of ['', 5, undefined, '\ud800', 't'.repeat(256)] as never[]) {
+    for (const tag of ['', 5, undefined, '\ud800'] as never[]) {
       await expectInvalid(() => group.set('k', 'v', { tags: [tag] }), 'a tag in tags', tag)
       await expectInvalid(() => group.removeByTag(tag), 'tag', tag)
     }

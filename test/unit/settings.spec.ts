@@ -213,10 +213,9 @@ describe('tags', () => {
   for (const [value, message] of [
     ['t', 'tags: expected an array of strings, got "t"'],
     [null, 'tags: expected an array of strings, got null'],
-    [[''], 'a tag in tags: expected a well-formed string of 1 to 255 bytes, got ""'],
-    [[5], 'a tag in tags: expected a well-formed string of 1 to 255 bytes, got 5'],
-    [['\ud800'], 'a tag in tags: expected a well-formed string of 1 to 255 bytes, got "\\ud800"'],
-    [[longestTag + 'x'], 'a tag in tags: expected a well-formed string of 1 to 255 bytes, got a string of 129 characters'],
+    [[''], 'a tag in tags: expected a well-formed, non-empty string, got ""'],
+    [[5], 'a tag in tags: expected a well-formed, non-empty string, got 5'],
+    [['\ud800'], 'a tag in tags: expected a well-formed, non-empty string, got "\\ud800"'],
     [Array.from({ length: 1_025 }, (_, i) => `t${i}`), 'tags: expected at most 1024 tags, got an array of 1025']
   ] as const) {
     it(`that are invalid are refused: ${message}`, () => { expect(() => tagsOption('tags', value)).to.throw(InvalidParametersError, message) })
