@@ -95,9 +95,11 @@ export type {
   StandaloneGroupcache,
   HandOverInit,
   HandOverProgress,
+  Mismatch,
   OldValues,
   Timing,
-  TimingPreset
+  TimingPreset,
+  WriteOptions
 } from './base/types/groupcache.js'
 export type { ClusterSecurity, ClusterSecurityInit }
 

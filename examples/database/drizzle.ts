@@ -28,13 +28,14 @@ export function openShop (cache: Groupcache, url: string): Shop {
   { ttl: '5m', errors: 'original', tags: rows => ['products', ...rows.map(row => `product:${row.id}`)] })
 
   async function setPrice (id: number, cents: number): Promise<void> {
-    const rows = await db.transaction(tx => tx.update(products).set({ cents }).where(eq(products.id, id)).returning())
-    for (const row of rows) await cache.removeByTag(`product:${row.id}`)
+    await cache.write(
+      () => db.transaction(tx => tx.update(products).set({ cents }).where(eq(products.id, id)).returning()),
+      { tags: rows => rows.map(row => `product:${row.id}`) }
+    )
   }
 
   async function add (row: Product): Promise<void> {
-    await db.insert(products).values(row)
-    await cache.removeByTag('products')
+    await cache.write(() => db.insert(products).values(row), { tags: ['products'] })
   }
 
   return { product, page, setPrice, add, close: () => db.$client.end() }

@@ -20,13 +20,14 @@ export function openShop (cache: Groupcache, url: string): Shop {
   }), { ttl: '5m', errors: 'original', tags: rows => ['products', ...rows.map(row => `product:${row.id}`)] })
 
   async function setPrice (id: number, cents: number): Promise<void> {
-    const row = await prisma.$transaction(tx => tx.product.update({ where: { id }, data: { cents } }))
-    await cache.removeByTag(`product:${row.id}`)
+    await cache.write(
+      () => prisma.$transaction(tx => tx.product.update({ where: { id }, data: { cents } })),
+      { tags: row => [`product:${row.id}`] }
+    )
   }
 
   async function add (row: Product): Promise<void> {
-    await prisma.product.create({ data: row })
-    await cache.removeByTag('products')
+    await cache.write(() => prisma.product.create({ data: row }), { tags: ['products'] })
   }
 
   return { product, page, setPrice, add, close: () => prisma.$disconnect() }

@@ -17,10 +17,10 @@ export interface Shop {
 export const PAGE_SIZE = 10
 const RATES = new Map([['EUR', 1], ['USD', 1.25]])
 
-/** A function of three arguments whose result is built from another cached result. */
+/** A function of three arguments whose result is built from another cached result, and inherits its tags. */
 export function cachedQuote (cache: Groupcache, { product }: Shop) {
   return cache.memoize('quote', async (id: number, count: number, currency: string) => {
     const [row, rate] = [await product(id), RATES.get(currency)]
     return row === null || rate === undefined ? null : { total: row.cents * count * rate, currency }
-  }, { ttl: '5m', tags: (quote, id) => [quote === null ? 'products' : `product:${id}`] })
+  }, { ttl: '5m' })
 }

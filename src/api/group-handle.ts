@@ -2,6 +2,7 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { inspect } from 'node:util'
+import { currentDependencies } from '../base/dependencies.js'
 import { GET, GET_MANY, REMOVE, traced, type GetTrace, type RemoveTrace } from '../base/tracing.js'
 import { Batch, getOne, reportHit, type GetReport, type WaitOptions } from '../group/batch.js'
 import { jittered } from '../group/load-run.js'
@@ -18,6 +19,7 @@ import {
   tagOption, tagsOption
 } from '../base/validation.js'
 import { checkCallKey, spellingsOf } from './memoize-key.js'
+import { findCached, uncachedContext } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker, ObtainedClaim } from '../group/claimant.js'
 import type { GroupSettings } from '../group/settings.js'
@@ -25,13 +27,18 @@ import type { Removal } from '../rpc/wire/removal.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
 } from '../base/types/group.js'
+import type { Verifier } from './verifier.js'
+import type { WriteScopes } from './write-scope.js'
 
 /** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
 const AGE_PATIENCE = 1_000
 /** One `setMany` runs at most this many sets at a time. */
 const MAX_SETS = 1_000
 
-interface GroupEvents {
+/** What a handle needs of its node. */
+interface HandleHost {
+  writes?: WriteScopes
+  verifier?: Verifier
   /** Called when the user closes the group. */
   onClose?: () => void
   /** Called before the user makes a value without a loader. */
@@ -40,11 +47,11 @@ interface GroupEvents {
 
 export class GroupHandle<V> implements Group<V> {
   readonly #group: CacheGroup<V>
-  readonly #events: GroupEvents
+  readonly #host: HandleHost
 
-  constructor (group: CacheGroup<V>, events: GroupEvents) {
+  constructor (group: CacheGroup<V>, host: HandleHost) {
     this.#group = group
-    this.#events = events
+    this.#host = host
   }
 
   get name (): string {
@@ -67,6 +74,14 @@ export class GroupHandle<V> implements Group<V> {
       : Promise.resolve(handle.#getOrMake(key, makerOf, wait))
   }
 
+  /** See `#getUnshared`. */
+  static getUnshared<V> (
+    handle: GroupHandle<V>, key: string, signal: AbortSignal | undefined, maker: Maker<V>, mayBeCached: boolean
+  ): Promise<V> {
+    const wait = waitOptions({ signal })
+    return handle.#patiently(handle.#getUnshared(key, maker, mayBeCached, signal), wait)
+  }
+
   static removeExactly<V> (handle: GroupHandle<V>, key: string): Promise<void> {
     return handle.#remove({ kind: 'keys', group: handle.name, keys: [detached(key)] })
   }
@@ -82,6 +97,7 @@ export class GroupHandle<V> implements Group<V> {
     try {
       checkKey(key)
       const wait = waitOptions(options)
+      if (this.#isVerified && this.#group.isReadThrough) this.#host.verifier?.sample(this.#group, key)
       return this.#group.isMemoized ? this.#getByKey(key, wait, report) : getOne(this.#group.reader, key, wait, report)
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
@@ -130,6 +146,9 @@ export class GroupHandle<V> implements Group<V> {
         }
         // with `clone`, readers may change values, so each occurrence of a key gets its own
         const distinct = settings.clone === false ? [...new Set(all)] : all
+        if (this.#isVerified && this.#group.isReadThrough) {
+          for (const key of distinct) if (typeof key === 'string') this.#host.verifier?.sample(this.#group, key)
+        }
         const getting = new Batch(reader, distinct, yields).run(wait, clock.now(), all.length) as Promise<T[]>
         if (distinct.length === all.length) return getting
         return getting.then(results => {
@@ -196,8 +215,8 @@ export class GroupHandle<V> implements Group<V> {
     checkKey(key)
     functionOption('load', load)
     const wait = waitOptions(options, ['ttl', 'tags'])
-    return this.#getOrMake(key, () => {
-      this.#events.onMake?.()
+    const makerOf = (): Maker<V> => {
+      this.#host.onMake?.()
       return {
         ttl: options?.ttl === undefined ? this.#group.defaultTtl(key) : lifetime('ttl', options.ttl),
         tags: tagsOption('tags', options?.tags, Infinity),
@@ -208,13 +227,40 @@ export class GroupHandle<V> implements Group<V> {
           return value
         }
       }
-    }, wait)
+    }
+    if (this.#host.writes?.isInside !== true) return this.#getOrMake(key, makerOf, wait)
+    const maker = makerOf()
+    return this.#patiently(this.#getUnshared(key, maker, maker.tags?.length === 0, wait?.signal), wait)
+  }
+
+  /**
+   * Runs `maker` in the caller's context, for this caller alone: in a write scope, it may see uncommitted data.
+   * @param mayBeCached - a cached value is used instead, unless it has tags, which the write may be about to remove
+   */
+  async #getUnshared (key: string, maker: Maker<V>, mayBeCached: boolean, signal?: AbortSignal): Promise<V> {
+    const group = this.#group
+    group.checkOpen()
+    const cached = mayBeCached ? await findCached(group, key) : undefined
+    if (cached?.tags.length === 0) return group.decode(key, cached)
+    const context = uncachedContext<V>(signal ?? new AbortController().signal)
+    context.setTags(maker.tags ?? [])
+    try {
+      return await maker.make(context, () => {})
+    } catch (cause) {
+      throw maker.errors === 'original' ? cause : new LoadError({ ...group.subject(key), cause })
+    }
+  }
+
+  /** Whether the current call may be checked. A writer's removals come only when its scope ends. */
+  get #isVerified (): boolean {
+    return this.#group.settings.verify > 0 && this.#host.writes?.isInside !== true
   }
 
   /** A hit returns no promise, so that an async caller does not have to unwrap one. */
   #getOrMake (key: string, makerOf: () => Maker<V>, wait?: WaitOptions, report?: GetReport): V | Promise<V> {
     const group = this.#group
-    const cached = group.reader.lookUp(key, group.clock.now(), group.counts)
+    if (this.#isVerified) this.#host.verifier?.sample(group, key, makerOf)
+    const cached = group.reader.lookUp(key, group.clock.now(), group.counts, currentDependencies())
     if (cached === MISS) return this.#make(key, makerOf(), wait, report)
     if (report !== undefined) reportHit(report, group)
     if (group.memory.hit === 'stale') group.claimant.renew(key, makerOf())
@@ -240,7 +286,7 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     group.checkOpen()
     group.counts.gets++
-    this.#events.onMake?.()
+    this.#host.onMake?.()
     const claiming = group.claimant.claim(key)
     try {
       const claimed = await this.#patiently(claiming, wait)
@@ -281,6 +327,7 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     const { memory } = group
     const now = group.clock.now()
+    currentDependencies()?.add(memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica'))
     const value = memory.peekDecoded(key, now)
     if (value !== MISS) return value
     const entry = memory.peek(key, now, 'servable')
@@ -306,8 +353,9 @@ export class GroupHandle<V> implements Group<V> {
     const { ttl, tags } = this.#valueOptions(key, options)
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
     this.#group.checkOpen()
-    this.#events.onMake?.()
+    this.#host.onMake?.()
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
+    this.#host.writes?.recordSet(group, key)
     await this.#change({ group, kind: 'set', keys: [key] }, () =>
       peers.removals.set(newValue, wait, options.signal, hasTurn))
   }
@@ -399,6 +447,7 @@ export class GroupHandle<V> implements Group<V> {
   #remove (removal: Removal, options?: SignalOptions): Promise<void> {
     if (options !== undefined) checkOptions(options, ['signal'])
     this.#group.checkOpen()
+    this.#host.writes?.record(removal)
     return this.#change({ ...removal }, () => this.#group.peers.removals.remove(removal, options?.signal))
   }
 
@@ -415,7 +464,7 @@ export class GroupHandle<V> implements Group<V> {
 
   async close (): Promise<void> {
     this.#group.end()
-    this.#events.onClose?.()
+    this.#host.onClose?.()
   }
 
   // ---- looking ----

@@ -9,6 +9,7 @@ import { groupSettings, type GroupSettings, type MemoizedFunction } from '../gro
 import { HTTP_SERVER_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from '../base/errors.js'
 import { GroupHandle } from './group-handle.js'
+import { Verifier } from './verifier.js'
 import { nameOption } from '../base/validation.js'
 import { deduplicated, warn } from '../util/warnings.js'
 import type { Cluster } from '../node/cluster.js'
@@ -16,6 +17,7 @@ import type { Monitor } from '../observability/monitor.js'
 import type { NodeMemory } from '../store/node-memory.js'
 import type { SavedValues } from '../transfer/folder/saved-values.js'
 import type { Settings } from './settings.js'
+import type { WriteScopes } from './write-scope.js'
 import type { GroupOptions } from '../base/types/group.js'
 import type { NodeContext } from '../cluster/node-context.js'
 
@@ -30,15 +32,18 @@ interface NodeParts extends Pick<NodeContext, 'events' | 'clock' | 'random' | 'l
   cluster: Cluster
   monitor: Monitor
   folder: SavedValues | undefined
+  writes: WriteScopes
 }
 
 export class GroupRegistry {
   readonly #node: NodeParts
+  readonly #verifier: Verifier
   readonly #warnOnce = deduplicated(warn)
 
   constructor (node: NodeParts) {
     const { settings, groups, cluster: { view } } = node
     this.#node = node
+    this.#verifier = new Verifier(node.monitor.onMismatch)
     node.events.on('ring', this.#compareSettings).on('groups', this.#onAnnouncement)
     if (settings.store) {
       groups.makeOnDemand(name => this.#create(name, storeSettings(view.ringOf(name).termsElsewhere()), true))
@@ -139,8 +144,10 @@ export class GroupRegistry {
   }
 
   #handleOf<V> (group: CacheGroup<V>): GroupHandle<V> {
-    const { groups, memory, cluster } = this.#node
+    const { groups, memory, cluster, writes } = this.#node
     return new GroupHandle(group, {
+      writes,
+      verifier: this.#verifier,
       onClose: () => {
         if (groups.get(group.name) !== group as unknown) return
         groups.delete(group.name)

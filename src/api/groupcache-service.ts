@@ -19,7 +19,7 @@ import { Groups } from '../cluster/store-groups.js'
 import { Monitor } from '../observability/monitor.js'
 import { REMOVE, traced } from '../base/tracing.js'
 import { openChannel, type Channel, type ChannelOptions } from '../rpc/channel.js'
-import { EVERY_GROUP } from '../rpc/wire/removal.js'
+import { EVERY_GROUP, type Removal } from '../rpc/wire/removal.js'
 import { NodeMemory } from '../store/node-memory.js'
 import { diskStorage } from '../transfer/folder/disk.js'
 import { valuesOfMember } from '../node/folder.js'
@@ -36,6 +36,7 @@ import { GroupRegistry } from './group-registry.js'
 import { Lifecycle } from './lifecycle.js'
 import { memoize } from './memoize.js'
 import { settingsOf, type Settings } from './settings.js'
+import { WriteScopes } from './write-scope.js'
 import {
   booleanOption, numberOption, objectOption, optionsObject, signalOption, tagOption
 } from '../base/validation.js'
@@ -47,7 +48,8 @@ import type {
   GroupcacheComponents,
   GroupcacheEvents,
   GroupcacheInit,
-  GroupcacheStats
+  GroupcacheStats,
+  WriteOptions
 } from '../base/types/groupcache.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -82,6 +84,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   /** Values that outlive this process, if the option `folder` is set. */
   readonly #folder: SavedValues | undefined
   readonly #registry: GroupRegistry
+  readonly #writes: WriteScopes
   readonly #readiness: Readiness
   readonly #sources: Sources
   #stopBy = -Infinity
@@ -131,7 +134,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       new Cluster({ ...node, observer: monitor.metrics, warn: deduplicated(monitor.log.warn, MAX_NETWORK_WARNINGS) })
     monitor.handleRequests(cluster.core)
     if (settings.folder !== undefined) this.#folder = this.#openFolder(settings.folder, node.application)
-    this.#registry = new GroupRegistry({ ...node, cluster, monitor, folder: this.#folder })
+    this.#writes = new WriteScopes(removal => this.#remove(removal), monitor.log.warn)
+    this.#registry = new GroupRegistry({ ...node, cluster, monitor, folder: this.#folder, writes: this.#writes })
     this.#readiness = new Readiness(cluster.core, systemClock)
     this.#sources = this.#createSources(components, settings, cluster)
     this.#report(node.events, monitor)
@@ -212,18 +216,26 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   memoize<Args extends unknown[], V> (
     name: string, fn: (...args: never[]) => unknown, options?: MemoizeOptions<Args, V>
   ): Memoized<Args, V> {
-    return memoize(
-      this.#registry, name, fn as (...args: unknown[]) => V, options as MemoizeOptions<unknown[], V> | undefined
-    )
+    const untyped = options as MemoizeOptions<unknown[], V> | undefined
+    return memoize(this.#registry, this.#writes, name, fn as (...args: unknown[]) => V, untyped)
+  }
+
+  write<T> (fn: () => T | PromiseLike<T>, options?: WriteOptions<T>): Promise<T> {
+    return this.#writes.run(fn, options)
   }
 
   async removeByTag (tag: string, options: SignalOptions = {}): Promise<void> {
     const removal = { kind: 'tag', group: EVERY_GROUP, tag: tagOption('tag', tag) } as const
     checkOptions(options, ['signal'])
+    this.#writes.record(removal)
+    await this.#remove(removal, options.signal)
+  }
+
+  async #remove (removal: Removal, signal?: AbortSignal): Promise<void> {
     const { view, coherence } = this.#cluster.core
     if (!view.isOpen) throw notStarted()
     for (const { reader } of this.#groups.values()) reader.sendAll()
-    await this.#counted(traced(REMOVE, () => coherence.remover.remove(removal, options.signal), { ...removal }))
+    await this.#counted(traced(REMOVE, () => coherence.remover.remove(removal, signal), { ...removal }))
   }
 
   /** Counts a call as pending until it settles; see {@link isCalled}. */

@@ -4,29 +4,35 @@
 // `group.get()`, the HTTP server, and members of version 0.2.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { LoadError, UnknownArgumentsError, show } from '../base/errors.js'
+import { UnknownArgumentsError, show } from '../base/errors.js'
 import { functionOption, oneOf, optionsObject, refuse, tagsOption } from '../base/validation.js'
 import { GROUP_OPTIONS, type MemoizedFunction } from '../group/settings.js'
+import { outside } from '../util/outside.js'
 import { warnOnce } from '../util/warnings.js'
 import { GroupHandle } from './group-handle.js'
 import { copyOf, signalOf } from './memoize-arguments.js'
 import { KeyEncoder, decodeArguments, shortened } from './memoize-key.js'
+import { TagDetector } from './tag-detector.js'
 import type { GroupOptions, LoadContext } from '../base/types/group.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
 import type { Maker } from '../group/claimant.js'
 import type { GroupRegistry } from './group-registry.js'
+import type { WriteScopes } from './write-scope.js'
 
-const OPTIONS = ['key', 'tags', 'errors', ...GROUP_OPTIONS] as Array<keyof MemoizeOptions<unknown[], unknown>>
+const OPTIONS =
+  ['key', 'tags', 'errors', 'context', ...GROUP_OPTIONS] as Array<keyof MemoizeOptions<unknown[], unknown>>
 
 /** See Groupcache.memoize. */
 export function memoize<V> (
   registry: GroupRegistry,
+  writes: WriteScopes,
   name: string,
   fn: (...args: unknown[]) => V | PromiseLike<V>,
   options: MemoizeOptions<unknown[], V> = {}
 ): Memoized<unknown[], V> {
   functionOption('fn', fn)
-  const { tags, ttl, key: customKey, errors: errorsOption, ...rest } = optionsObject('options', options, OPTIONS)
+  const { tags, ttl, key: customKey, errors: errorsOption, context: contextOption, inheritTags = true, ...rest } =
+    optionsObject('options', options, OPTIONS)
   for (const loader of ['load', 'loadMany'] as const) {
     if ((rest as GroupOptions<V>)[loader] !== undefined) {
       refuse('options', 'no loader, because the memoized function is the loader', loader)
@@ -34,6 +40,8 @@ export function memoize<V> (
   }
   const fixedTags = typeof tags === 'function' ? [] : tagsOption('tags', tags)
   const errors = oneOf('errors', errorsOption, ['wrapped', 'original'], 'wrapped')
+  const isInContext = oneOf('context', contextOption, ['caller', 'none'], 'none') === 'caller'
+  const detector = new TagDetector(typeof tags === 'function' || fixedTags.length > 0)
   const encoder = new KeyEncoder(name, customKey !== undefined)
   const keyOf = customKey === undefined ? encodedKeys(name, encoder) : customKeys(name, encoder, customKey)
   const own: MemoizedFunction<V> = {
@@ -61,20 +69,36 @@ export function memoize<V> (
   }
   const group = registry.open<V>(name, {
     ...rest,
+    inheritTags,
     ttl: typeof ttl === 'function' ? undefined : ttl,
     load (key, context: LoadContext<V>) {
-      const args = customKey === undefined ? decodeArguments(key) : undefined
+      // a get by key does not come from the context that the function needs
+      const args = customKey === undefined && !isInContext ? decodeArguments(key) : undefined
       if (args === undefined) throw new UnknownArgumentsError()
       return own.run(undefined, args, context)
     }
   }, own)
 
-  function makerOf (key: string, self: unknown, args: unknown[], signal: AbortSignal | undefined): Maker<V> {
+  /** Whether a call has to run in its caller's async context. */
+  function needsContext (key: string, args: unknown[]): boolean {
+    if (contextOption !== undefined || customKey === undefined) return isInContext
+    if (!dependsOnContext(key, () => keyOf(args))) return false
+    const message = `the \`key\` of ${show(name)} depends on the caller's async context, so the function runs in ` +
+      "that context, and sees an open transaction too. Set `context: 'caller'` to confirm that, or `context: 'none'`"
+    warnOnce('GROUPCACHE_CALLER_CONTEXT', message, name)
+    return true
+  }
+
+  function makerOf (key: string, self: unknown, given: unknown[], signal: AbortSignal | undefined): Maker<V> {
+    const args = copyOf(given)
+    detector.onMiss()
     return {
       isCall: true,
+      keepsContext: needsContext(key, given),
       errors,
       async make (context, unshare) {
         const { replace, memoized = own } = GroupHandle.settingsOf(group)
+        detector.onLoad()
         // instances are not copied, so the caller may have changed one while it waited for its turn
         if (customKey === undefined && keyOf(args) !== key) unshare()
         try {
@@ -88,27 +112,25 @@ export function memoize<V> (
     }
   }
 
-  async function runAmbiguous (self: unknown, args: unknown[], className: string): Promise<V> {
-    warnOnce(
-      'GROUPCACHE_AMBIGUOUS_ARGUMENT',
-      `${show(name)} runs uncached for an instance of ${className}, whose toJSON() may leave out what the result ` +
-        'depends on. Pass an id or plain data, or set the option `key`',
-      name
-    )
-    try {
-      return await fn.apply(self, args)
-    } catch (cause) {
-      throw errors === 'original' ? cause : new LoadError({ group: name, key: '', isPrivate: true, cause })
-    }
+  /** A function without tags stays cached in a write scope. Any other runs in the writer's context, for it alone. */
+  async function callInWrite (key: string, maker: Maker<V>, signal: AbortSignal | undefined): Promise<V> {
+    const isShared = !detector.hasTags && maker.keepsContext !== true
+    if (!isShared) return GroupHandle.getUnshared(group, key, signal, maker, !detector.hasTags)
+    const cached = await detector.unlessTagged(() => GroupHandle.getOrMake(group, key, signal, () => maker))
+    return cached === undefined ? GroupHandle.getUnshared(group, key, signal, maker, false) : cached.value
   }
 
   // not an async function, which would add two promises to each hit
   function memoized (this: unknown, ...args: unknown[]): Promise<V> {
     try {
       const key = keyOf(args)
-      if (encoder.ambiguousClass !== undefined) return runAmbiguous(this, args, encoder.ambiguousClass)
       const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
-      return GroupHandle.getOrMake(group, key, signal, () => makerOf(key, this, copyOf(args), signal))
+      if (encoder.ambiguousClass !== undefined) {
+        warnOfAmbiguous(name, encoder.ambiguousClass)
+        return GroupHandle.getUnshared(group, key, signal, makerOf(key, this, args, signal), false)
+      }
+      if (writes.isInside) return callInWrite(key, makerOf(key, this, args, signal), signal)
+      return GroupHandle.getOrMake(group, key, signal, () => makerOf(key, this, args, signal))
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
@@ -121,6 +143,25 @@ export function memoize<V> (
     remove: async (...args) => GroupHandle.removeExactly(group, keyOf(args)),
     clear: options => group.clear(options)
   } satisfies Pick<Memoized<unknown[], V>, keyof Memoized<unknown[], V>>)
+}
+
+/** Whether `keyOf` returns `key` only in the current async context. */
+function dependsOnContext (key: string, keyOf: () => string): boolean {
+  try {
+    return outside(keyOf) !== key
+  } catch {
+    // as `storage.getStore().tenant` does without a store
+    return true
+  }
+}
+
+function warnOfAmbiguous (name: string, className: string): void {
+  warnOnce(
+    'GROUPCACHE_AMBIGUOUS_ARGUMENT',
+    `${show(name)} runs uncached for an instance of ${className}, whose toJSON() may leave out what the result ` +
+      'depends on. Pass an id or plain data, or set the option `key`',
+    name
+  )
 }
 
 function encodedKeys (name: string, encoder: KeyEncoder): (args: unknown[]) => string {

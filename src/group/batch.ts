@@ -3,6 +3,7 @@
 // is slow instead of being refused.
 
 import { TimeoutError } from '@libp2p/interface'
+import { currentDependencies } from '../base/dependencies.js'
 import { OverloadedError } from '../base/errors.js'
 import { checkKey } from '../base/validation.js'
 import { MISS } from '../store/group-store.js'
@@ -36,7 +37,7 @@ export function getOne<V> (reader: GroupReader<V>, key: string, options?: WaitOp
   const { group } = reader
   const counts = report?.counts ?? group.counts
   const now = group.clock.now()
-  const value = reader.lookUp(key, now, counts)
+  const value = reader.lookUp(key, now, counts, currentDependencies())
   if (value === MISS) return new Batch(reader, [key], 'value', report).run(options, now) as Promise<V>
   if (report !== undefined) reportHit(report, group)
   return Promise.resolve(value)
@@ -54,6 +55,8 @@ export class Batch<V> {
   private readonly keys: readonly unknown[]
   private readonly yields: 'value' | 'values' | 'outcomes'
   private readonly report: GetReport | undefined
+  /** Those of the load that makes this call. Results arrive in other async contexts. */
+  private readonly dependencies = currentDependencies()
   private readonly values: V[]
   private failures: Map<number, unknown> | undefined = undefined
   /** Holds, at a key's index, the flight that the batch is waiting for. */
@@ -128,7 +131,7 @@ export class Batch<V> {
       try {
         const key = this.keys[index]
         checkKey(key)
-        const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, counts)
+        const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, counts, this.dependencies)
         if (value === MISS) {
           missing.push(index)
           this.underWay++
@@ -191,6 +194,7 @@ export class Batch<V> {
     if (this.isOver) return
     if (result !== undefined) {
       if (this.window < MAX_BATCH_KEYS) this.window++
+      this.dependencies?.add(result)
       if (this.report !== undefined) {
         this.report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
       }

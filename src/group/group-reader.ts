@@ -17,6 +17,7 @@ import { rightAfter } from '../util/clock.js'
 import { MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
 import { NOTHING, separately, type Flight } from './flights.js'
 import { RemoteRead, type FailedRead, type ReadHandler } from './remote-read.js'
+import type { Dependencies } from '../base/dependencies.js'
 import type { GetRoute, Value } from '../rpc/wire/ask.js'
 import type { GroupCounts, GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
@@ -43,13 +44,18 @@ export class GroupReader<V> implements ReadHandler<V> {
     this.loads = loads
   }
 
-  /** Counts a get of a valid key, and looks it up in memory. @throws NotStartedError | CodecError */
-  lookUp (key: string, now: number, counts: GroupCounts): V | typeof MISS {
+  /**
+   * Counts a get of a valid key, and looks it up in memory.
+   * @param dependencies - those of the load that makes the get
+   * @throws NotStartedError | CodecError
+   */
+  lookUp (key: string, now: number, counts: GroupCounts, dependencies: Dependencies | undefined): V | typeof MISS {
     const { group } = this
     const { memory, host: { usage } } = group
     group.checkOpen()
     counts.gets++
     if (--usage.left < 0) usage.look(group.name, key)
+    dependencies?.add(memory.describe(key, now, 'servable'))
     let value
     try {
       value = memory.get(key, now)

@@ -88,7 +88,9 @@ export class GroupState<V> {
     hedgedGets: 0,
     serverGets: 0,
     loads: 0,
-    loadErrors: 0
+    loadErrors: 0,
+    verified: 0,
+    mismatches: 0
   }
 
   readonly times = new LoadTimes()

@@ -1,9 +1,9 @@
 // One run of a loader: its timeout, its signal, its values, and what is measured of it.
 
 import { TimeoutError } from '@libp2p/interface'
+import { Dependencies, recording } from '../base/dependencies.js'
 import { LoadError, rootCauseOf, show } from '../base/errors.js'
-import { isLongTag } from '../base/validation.js'
-import { MAX_TAGS, MAX_TAG_BYTES, UNSET_TTL } from '../util/constants.js'
+import { MAX_TAGS, UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { warnOfLoader } from './loader-warnings.js'
 import type { Abortable } from '../util/cancellation.js'
@@ -42,6 +42,8 @@ export class LoadRun<V> {
   private readonly isNew: boolean
   /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
   private controller: AbortController | undefined = undefined
+  /** What the loader has read from the cache, if the group inherits tags. All keys of the run inherit all of it. */
+  private dependencies: Dependencies | undefined = undefined
 
   /** The caller must {@link call} the loader, and then {@link end} the run. */
   constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable) {
@@ -85,14 +87,16 @@ export class LoadRun<V> {
    * @throws what the loader throws, which may be anything
    */
   call<T> (slot: LoadSlot, loader: () => T | Promise<T>): Promise<T> {
-    const { clock, cycles, settings: { loadTimeout } } = this.group
+    const { clock, cycles, settings: { loadTimeout, inheritTags } } = this.group
     const watched = cycles.begin(this.keys, slot)
+    const dependencies = this.dependencies = inheritTags ? new Dependencies() : undefined
     let isOver = false
     return new Promise<T>((resolve, reject) => {
       const ending = <A>(settle: (outcome: A) => void) => (outcome: A): void => {
         if (isOver) return
         isOver = true
         clock.clearTimeout(timer)
+        dependencies?.end()
         cycles.end(watched, this.abortedWith instanceof TimeoutError)
         const ms = clock.now() - this.begunAt
         this.took = ms / this.keys.length
@@ -111,8 +115,9 @@ export class LoadRun<V> {
       }, loadTimeout)
       this.callers.whenAborted(stop)
       try {
+        if (isOver) return
         // Promise.resolve() guards against a foreign thenable, which may call back more than once
-        if (!isOver) Promise.resolve(cycles.runIn(watched, loader)).then(ending(resolve), fail)
+        recording(dependencies, () => Promise.resolve(cycles.runIn(watched, loader))).then(ending(resolve), fail)
       } catch (err) {
         fail(err)
       }
@@ -125,15 +130,16 @@ export class LoadRun<V> {
     let { value, isError, ttl, tags = NO_TAGS } = this.rows.get(key) as LoadedRow
     if (isError === true) throw new LoadError({ group: name, key, cause: value })
     const bytes = encoder.encode(key, value as V)
-    if (tags.length > MAX_TAGS || tags.some(isLongTag)) {
-      const excess = tags.length > MAX_TAGS ? `${tags.length} tags` : 'a tag that is too long'
-      const problem = `gave ${this.group.isMemoized ? 'a result' : show(key)} ${excess}, so it is not cached: ` +
-        `the limit is ${MAX_TAGS} tags of ${MAX_TAG_BYTES} bytes`
+    if (tags.length > MAX_TAGS) {
+      const subject = this.group.isMemoized ? 'a result' : show(key)
+      const problem = `gave ${subject} ${tags.length} tags, so it is not cached: the limit is ${MAX_TAGS}`
       warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', name, problem)
       ttl = 0
       tags = NO_TAGS
     }
     const isUncacheable = ttl === 0
+    tags = this.dependencies?.tagsWith(tags, name) ?? tags
+    if (this.dependencies?.isStale === true) ttl = 0
     return { bytes, ttl: jittered(ttl ?? settings.ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0 }
   }
 

@@ -45,6 +45,8 @@ export interface GroupSettings<V> {
   staleWhileRevalidate: number | StaleFor<V>
   staleIfError: number | StaleFor<V>
   errorTtl: number
+  inheritTags: boolean
+  verify: number
   hot: false | { maxItems: number, ttl: number, promote: 'always' | 'popular' }
   codec: Codec<V>
   clone: Clone
@@ -67,6 +69,8 @@ export const GROUP_OPTIONS: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'staleWhileRevalidate',
   'staleIfError',
   'errorTtl',
+  'inheritTags',
+  'verify',
   'hot',
   'codec',
   'classes',
@@ -105,6 +109,8 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
     staleWhileRevalidate: staleOption('staleWhileRevalidate', known.staleWhileRevalidate),
     staleIfError: staleOption('staleIfError', known.staleIfError),
     errorTtl: lifetimeOption('errorTtl', known.errorTtl, 0),
+    inheritTags: booleanOption('inheritTags', known.inheritTags, false),
+    verify: numberOption('verify', known.verify, { fallback: 0, min: 0, max: 1 }),
     hot: hotSettings(known.hot),
     codec: codecOption(known.codec, classes),
     clone:

@@ -6,6 +6,7 @@ import { NodeFigures, type Monitored } from './node-figures.js'
 import { nodeMetrics, type NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
 import type { Member } from '../base/types/group.js'
+import type { Mismatch } from '../base/types/groupcache.js'
 import type { WideRemoval } from '../invalidation/removal-log.js'
 import type { RingCore } from '../node/ring-core.js'
 import type { StaleAnswers } from '../group/group-state.js'
@@ -13,6 +14,9 @@ import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 
 /** Least milliseconds between two warnings that a group serves stale values: a source may fail on and off. */
 const STALE_WARNING_INTERVAL = 60_000
+/** Least milliseconds between two warnings of mismatches in a group, and the most tags that one lists. */
+const MISMATCH_WARNING_INTERVAL = 60_000
+const MAX_SHOWN_TAGS = 10
 /** Milliseconds that a leaving member waits for another one to accept its chart history. */
 const HISTORY_TIMEOUT = 1_000
 
@@ -23,6 +27,8 @@ export class Monitor {
   readonly #node: Monitored
   /** A member that is leaving does not log the others, which often stop with it. */
   #isLeaving = false
+  /** The groups that were recently named in a warning of a mismatch. */
+  readonly #mismatched = new Set<string>()
 
   constructor (node: Monitored) {
     const { settings, metrics, clock } = node
@@ -89,6 +95,22 @@ export class Monitor {
         this.log.always('info', 'GROUPCACHE_NEW_VALUES', text, { group })
       }
     }
+  }
+
+  /** Reports a cached value that the option `verify` has found to differ from its source. */
+  readonly onMismatch = (mismatch: Mismatch): void => {
+    const { cache, clock } = this.#node
+    const { group, tags, age, path } = mismatch
+    cache.safeDispatchEvent('group:mismatch', { detail: mismatch })
+    if (this.#mismatched.has(group)) return
+    this.#mismatched.add(group)
+    clock.setTimeout(() => this.#mismatched.delete(group), MISMATCH_WARNING_INTERVAL)
+    const more = tags.length > MAX_SHOWN_TAGS ? ` and ${tags.length - MAX_SHOWN_TAGS} more` : ''
+    const listed = tags.slice(0, MAX_SHOWN_TAGS).map(tag => JSON.stringify(tag)).join(', ') + more
+    const text = `a cached value of group ${show(group)} differs from its source${path === '' ? '' : ` at ${path}`}, ` +
+      `and no removal has reached it. It is ${Math.round(age / 1_000)} s old, and has ` +
+      (tags.length === 0 ? 'no tags' : `the tags ${listed}`)
+    this.log.always('warn', 'GROUPCACHE_MISMATCH', text, { group })
   }
 
   /** Whether a group of the cluster belongs to a memoized function, whose keys are private. */

@@ -35,6 +35,8 @@ const GROUP_COUNTERS: MetricTable = {
   hedgedGets: ['groupcache_hedged_gets_total', 'Values also sought elsewhere, because a member had stalled.'],
   loads: ['groupcache_loads_total', 'Runs of the loader on this node.'],
   loadErrors: ['groupcache_load_errors_total', 'Runs of the loader that returned no value.'],
+  verified: ['groupcache_verified_total', 'Hits that the option verify compared with their source.'],
+  mismatches: ['groupcache_mismatches_total', 'Verified hits that differed from their source, and were not removed.'],
   takenOver: ['groupcache_taken_over_total', 'Values that came from their previous owners instead of a load.'],
   serverGets: ['groupcache_server_gets_total', 'Values that other members requested from this node.'],
   evictions: ['groupcache_evictions_total', 'Entries evicted to stay within the limits.'],

@@ -50,6 +50,16 @@ describe('the live page', () => {
     }, 200)
   }
 
+  it('adds up the verified hits and mismatches of all members', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    let loads = 0
+    const { a, b } = await cluster.group({ verify: 1, load: key => key === 'changing' ? ++loads : 0 })
+    for (const group of [a, a, b]) await Promise.all([group.getMany(['changing', 'constant']), sleep(100)])
+    await sleep(2_000)
+    await open(cluster.member('a'))
+    expect(page.look.whole.groups[0]).to.include({ verified: 4, mismatches: 2 })
+  })
+
   it('adds up the rates of all members, also for the time before it was opened', async () => {
     const cluster = await startCluster(['a', 'b'])
     ask(await cluster.group(), nth => `k${nth % 4}`)

@@ -1,4 +1,4 @@
-// How many tags a value may have.
+// How many tags a value may have, and what they may contain.
 
 import { expect } from 'chai'
 import { rejection } from '../support/thrown.js'
@@ -58,11 +58,25 @@ describe('the tags of a value', () => {
     expect((await rejection(a.set(key, 0, { tags }))).message).to.include('expected at most 1024 tags')
   })
 
-  it('may be too long: callers get the value, and it is not cached', async () => {
-    const [cluster, tags] = [await sharedCluster('a', 'b', 'c'), ['茶'.repeat(90)]]
-    const { a } = await cluster.group(tagging(tags))
-    const key = cluster.key('b')
-    expect([await a.get(key), await a.getOrSet(key, () => 9, { tags }), await a.get(key)]).to.deep.equal([1, 9, 2])
+  it('may have any length, and differ only at their end', async () => {
+    const [cluster, long] = [await sharedCluster('a', 'b', 'c'), `x${'🍵'.repeat(90)}`]
+    const tags = [`${long}1`]
+    const { a, b } = await cluster.group(tagging(tags))
+    await Promise.all([a.get('loaded'), a.getOrSet('made', () => 8, { tags }), a.set('set', 9, { tags })])
+    const held = (): Promise<boolean[]> => Promise.all(['loaded', 'made', 'set'].map(key => b.has(key)))
+    await b.removeByTag(`${long}2`)
+    expect(await held()).to.deep.equal([true, true, true])
+    await cluster.member('c').write(() => {}, { tags })
+    expect(await held()).to.deep.equal([false, false, false])
+  })
+
+  it('cause one warning if a template has put undefined or an object into them', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a } = await cluster.group(tagging(['essay:7', 'essay:[object Object]']))
+    const warnings = await warningsOf('GROUPCACHE_SUSPICIOUS_TAG', async () => {
+      for (const id of ['1', '2']) await a.get(id).then(() => a.removeByTag(`essay:${id}:undefined`))
+    })
+    expect(warnings.map(text => text.split('"')[1])).to.deep.equal(['essay:[object Object]', 'essay:1:undefined'])
   })
 
   for (const end of ['stop', 'kill'] as const) {

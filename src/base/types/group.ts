@@ -58,7 +58,7 @@ export interface LoadContext<V = unknown> {
    */
   setTtl (this: void, ttl: Duration): void
   /**
-   * Tags this value, for `removeByTag`. Replaces the tags of an earlier call. Each has at most 255 bytes.
+   * Tags this value, for `removeByTag`. Replaces the tags of an earlier call.
    * A value with more than 1,024 tags is returned, but not cached. Call this before the loader settles.
    *
    * @throws InvalidParametersError
@@ -238,6 +238,21 @@ export interface GroupOptions<V> {
    * @default 1
    */
   copies?: 1 | 2 | undefined
+  /**
+   * A value gets the tags of every cached value that its loader reads, so that their removal reaches it too. A value
+   * that is built from an expired one counts as expired. On Node.js 20 and 22, every await in the process is slower
+   * while such a loader runs.
+   *
+   * @default true for a memoized function, false for other groups
+   */
+  inheritTags?: boolean | undefined
+  /**
+   * The share of hits, from 0 to 1, for which the value is made again in the background and compared. If it differs,
+   * and no removal reaches it within two seconds, the cache warns and emits `group:mismatch`. No answer changes.
+   *
+   * @default 0
+   */
+  verify?: number | undefined
 }
 
 export interface GetOptions extends SignalOptions {
@@ -518,6 +533,10 @@ export interface GroupStats {
   loads: number
   /** loads that returned no value or, for `loadMany`, not all values. */
   loadErrors: number
+  /** Hits that were compared with their source; see {@link GroupOptions.verify}. They do not count as loads. */
+  verified: number
+  /** Verified hits that differed from their source, and that no removal reached. */
+  mismatches: number
   /** Values that came from their key's previous owner after a change of the ring, instead of from a load. */
   takenOver: number
   /** Values that other members requested from this node. */

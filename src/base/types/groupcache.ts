@@ -129,6 +129,28 @@ export interface OldValues {
   readonly isOver: boolean
 }
 
+/** A cached value differs from its source, and no removal has reached it; see {@link GroupOptions.verify}. */
+export interface Mismatch {
+  readonly group: string
+  /** The tags of the cached value, including the inherited ones. */
+  readonly tags: readonly string[]
+  /** Milliseconds since the cached value was made. */
+  readonly age: number
+  /**
+   * The first field that differs, such as `items[2].price`; empty if the value differs as a whole. A property name that
+   * looks like data, such as an id, is shown as `*`.
+   */
+  readonly path: string
+}
+
+export interface WriteOptions<T> {
+  /**
+   * The tags to remove from every group when the function ends. An array is also removed if the function throws. A
+   * function gets the result, and is not called after an error.
+   */
+  tags?: readonly string[] | ((result: T) => readonly string[]) | undefined
+}
+
 export interface GroupcacheInit {
   /**
    * Nodes of other clusters are never joined. Nodes with the same name are one cluster, whatever code they run. Without
@@ -269,6 +291,8 @@ export interface GroupcacheEvents {
    * again.
    */
   'group:old': CustomEvent<OldValues>
+  /** The option `verify` has found a stale value. */
+  'group:mismatch': CustomEvent<Mismatch>
   /** Progress of a hand-over of values to their new owners. Fires after each batch, and at the end. */
   'handover:progress': CustomEvent<HandOverProgress>
 }
@@ -333,6 +357,19 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * @throws InvalidationIncompleteError when a member could not be reached; its `group` may be the empty string
    */
   removeByTag (tag: string, options?: SignalOptions): Promise<void>
+  /**
+   * Runs a function that writes to the source, and then removes tags. Put the whole transaction inside it.
+   *
+   * ```ts
+   * const order = await cache.write(() => db.transaction(checkout), { tags: ['orders'] })
+   * ```
+   *
+   * Inside, memoized functions whose results have tags run uncached, in the caller's async context. Removals inside,
+   * including those of nested writes, are repeated when the outermost write ends.
+   *
+   * @throws what `fn` throws; otherwise as {@link removeByTag}
+   */
+  write<T> (fn: () => T | PromiseLike<T>, options?: WriteOptions<T>): Promise<T>
   /**
    * Connects to a peer and puts it on the ring. In gossip mode that joins the two clusters; in
    * manual mode it changes this node's view alone.

@@ -23,6 +23,12 @@ export interface MemoizeOptions<Args extends unknown[], V>
    * @default 'wrapped'
    */
   errors?: 'original' | 'wrapped' | undefined
+  /**
+   * The async context in which the function runs. 'none': it sees no AsyncLocalStorage, such as an open transaction.
+   * 'caller': it sees that of the call that misses, so `key` must contain whatever the result takes from there.
+   * @default 'none'; but 'caller', with a warning, for a call whose `key` depends on the context
+   */
+  context?: 'caller' | 'none' | undefined
   /** Tags for `removeByTag`: the same for all results, or computed from each result and its arguments. */
   tags?: readonly string[] | ((value: V, ...args: Args) => readonly string[]) | undefined
 }

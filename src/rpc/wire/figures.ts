@@ -94,6 +94,8 @@ const isGroup = object(OF_GROUP, {
   name: text,
   /** Version 0.2 does not report this. */
   hedgedGets: optional(number),
+  verified: optional(number),
+  mismatches: optional(number),
   /** The slowest loads of the last ten minutes, slowest first. */
   slowest: list(object(['ms'], { key: text })),
   /** The error of the last failed load in the last ten minutes; '' = none failed. */

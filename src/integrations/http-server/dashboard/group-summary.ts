@@ -14,6 +14,9 @@ export interface GroupSummary extends GroupTotal {
   loadErrors: number
   hedgedGets: number
   evictions: number
+  /** Totals of the option `verify`, since the members started. */
+  verified: number
+  mismatches: number
   items: number
   /** Values that other members own: `copies` are local copies, `seconds` are replicas. */
   copies: number
@@ -55,6 +58,8 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
       loadErrors: rate('loadErrors'),
       hedgedGets: rate('hedgedGets'),
       evictions: rate('evictions'),
+      verified: sum('verified'),
+      mismatches: sum('mismatches'),
       copies: sum('hotItems'),
       seconds: sum('secondItems'),
       bytes: sum('bytes') + sum('hotBytes') + sum('secondBytes'),

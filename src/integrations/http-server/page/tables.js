@@ -114,11 +114,12 @@ const showGroups = table('groups', [
     class: 'member',
     value: ({ name }) => name,
     cell (group) {
-      const { name, failure, failedAgo, findings } = group
+      const { name, failure, failedAgo, findings, verified, mismatches } = group
       const failed = `a load failed ${failedAgo === 0 ? 'recently' : `${duration(failedAgo)} ago`}: ${failure}`
       const isNew = failure !== '' && !findings.some(({ text }) => text.endsWith(failure))
       const line = element('span', { class: 'more line1', title: failed }, failed)
-      return [span('name', name), findingsOf(group), isNew && line]
+      const checks = `verified hits: ${compact(verified)}, mismatches: ${compact(mismatches)}`
+      return [span('name', name), findingsOf(group), isNew && line, verified > 0 && span('more', checks)]
     }
   },
   numeric('gets/s', 'gets', compact),

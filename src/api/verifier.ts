@@ -1,0 +1,127 @@
+// The option `verify`: makes a cached value again in the background, and reports it if the source has changed and no
+// removal follows. A check stores nothing, and no caller waits for it.
+
+import { TimeoutError } from '@libp2p/interface'
+import { isMap, isNativeError } from 'node:util/types'
+import { recording } from '../base/dependencies.js'
+import { LoadError, isAnswer } from '../base/errors.js'
+import { ageOf } from '../group/locate.js'
+import { pause, untilNextRound, within } from '../util/clock.js'
+import { Concurrency } from '../util/concurrency.js'
+import { firstDifference } from '../util/first-difference.js'
+import { outside } from '../util/outside.js'
+import { findCached, uncachedContext } from './uncached.js'
+import type { LoadContext } from '../base/types/group.js'
+import type { Mismatch } from '../base/types/groupcache.js'
+import type { Maker } from '../group/claimant.js'
+import type { GroupState } from '../group/group-state.js'
+import type { Content } from '../store/types.js'
+
+/** Milliseconds that a writer has to remove a value after its change has become visible. */
+const GRACE_PERIOD = 2_000
+/** The most checks of a node that query the source at a time. Common connection pools have ten connections. */
+const MAX_RUNNING = 4
+/** The most checks of a node in progress, including those that wait for their turn or for a removal. */
+const MAX_CHECKS = 128
+
+export class Verifier {
+  readonly #report: (mismatch: Mismatch) => void
+  /** The group and key of each check in progress. */
+  readonly #checks = new Set<string>()
+  readonly #running = new Concurrency(MAX_RUNNING)
+
+  constructor (report: (mismatch: Mismatch) => void) {
+    this.#report = report
+  }
+
+  /**
+   * Call this before each get. It checks the group's share of those that turn out to be hits.
+   * @param makerOf - absent if the group's loader makes the value
+   */
+  sample<V> (group: GroupState<V>, key: string, makerOf?: () => Maker<V>): void {
+    if (group.host.random() >= group.settings.verify || this.#checks.size >= MAX_CHECKS) return
+    const id = JSON.stringify([group.name, key])
+    if (this.#checks.has(id)) return
+    const maker = makerOf?.() ?? { make: context => loadOne(group, key, context) }
+    const check = (): void => {
+      this.#check(group, key, maker)
+        .catch((err: unknown) => { group.host.log('a value of group %s could not be verified - %e', group.name, err) })
+        .finally(() => this.#checks.delete(id))
+    }
+    this.#checks.add(id)
+    if (maker.keepsContext === true) check()
+    else outside(check)
+  }
+
+  async #check<V> (group: GroupState<V>, key: string, maker: Maker<V>): Promise<void> {
+    const { name, clock, counts } = group
+    const hitAt = clock.now()
+    const cached = await cachedSince(group, key, hitAt)
+    if (cached === undefined) return
+    // the caller gets its answer first
+    await untilNextRound(clock)
+    const path = await this.#running.run(() => compareWithSource(group, key, maker, cached.bytes))
+    counts.verified++
+    if (path === undefined) return
+    await pause(clock, GRACE_PERIOD)
+    const survivor = await cachedSince(group, key, hitAt)
+    // other bytes mean that the hit was on a local copy whose removal was already under way
+    if (survivor === undefined || Buffer.compare(survivor.bytes, cached.bytes) !== 0) return
+    // a local copy knows only when it was copied
+    const age = Math.max(survivor.age, (await ageOf(group, key))?.age ?? 0)
+    counts.mismatches++
+    this.#report({ group: name, tags: [...cached.tags], age: Math.round(age), path })
+  }
+}
+
+/** The fresh value of a key, if it was stored by `time`. So no removal has reached it since then. */
+async function cachedSince<V> (
+  group: GroupState<V>, key: string, time: number
+): Promise<Content & { age: number } | undefined> {
+  const { memory, clock } = group
+  group.checkOpen()
+  const now = clock.now()
+  const held = memory.peek(key, now, 'fresh')
+  if (held !== undefined && held.age >= now - time) return held
+  if (group.remoteOwner(key) === undefined) return undefined
+  const known = await ageOf(group, key)
+  if (known === undefined || known.age <= clock.now() - time) return undefined
+  const value = await findCached(group, key)
+  return value && { ...value, age: known.age }
+}
+
+/** Makes a value again. @returns see {@link firstDifference} @throws if there is nothing to compare with */
+async function compareWithSource<V> (
+  group: GroupState<V>, key: string, maker: Maker<V>, cached: Uint8Array
+): Promise<string | undefined> {
+  const { clock, encoder, settings: { codec, loadTimeout } } = group
+  group.checkOpen()
+  const controller = new AbortController()
+  const unshare = (): never => { throw new Error('the caller has aborted, or changed its arguments') }
+  let value: V
+  try {
+    const making = recording(undefined, async () => maker.make(uncachedContext(controller.signal), unshare))
+    value = await within(clock, loadTimeout, making, () => {
+      controller.abort(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
+      throw controller.signal.reason
+    })
+  } catch (cause) {
+    // the source says that the value no longer exists
+    if (isAnswer(new LoadError({ ...group.subject(key), cause }))) return ''
+    throw cause
+  }
+  // the new value passes through the codec too, which may change it
+  const bytes = encoder.encode(key, value)
+  if (Buffer.compare(bytes, cached) === 0) return undefined
+  return firstDifference(codec.decode(new Uint8Array(cached)), codec.decode(bytes))
+}
+
+/** Calls a group's `load` or `loadMany` for one key. */
+async function loadOne<V> ({ settings }: GroupState<V>, key: string, context: LoadContext<V>): Promise<V> {
+  const { load, loadMany } = settings
+  if (load !== undefined) return load(key, context)
+  const many = await loadMany?.([key], { signal: context.signal, setTtl () {}, setTags () {} })
+  const value: unknown = isMap(many) ? [...many].find(([id]) => String(id) === key)?.[1] : (many as unknown[])[0]
+  if (value instanceof Error || isNativeError(value)) throw value
+  return value as V
+}
