@@ -3,6 +3,7 @@
 //
 //   npm run bench -- [--quick] [--only remote,large,batch,cold,start,local] [--json FILE] [--help]
 //   npm run bench -- service [--help]     a whole web service, with each cache
+//   npm run bench -- tags [--help]        a service of 24 processes that removes a tag for every write
 //   npm run bench -- fleet [--help]       four processes, in the situations where caches differ
 
 import { open, writeFile } from 'node:fs/promises'
@@ -14,6 +15,7 @@ import { Progress } from './suite/progress.js'
 import { missingLines, reportRow, table, toJson } from './suite/report.js'
 import { countRounds, runScenario } from './suite/rounds.js'
 import { scenarios } from './suite/scenarios.js'
+import { runTags } from './tags/command.js'
 import type { BenchOptions } from './suite/options.js'
 import type { ReportRow } from './suite/report.js'
 
@@ -62,6 +64,7 @@ for (const [signal, code] of [['SIGINT', 130], ['SIGTERM', 143]] as const) proce
 
 if (process.argv[2] === 'service') await runService(process.argv.slice(3))
 else if (process.argv[2] === 'fleet') await runFleet(process.argv.slice(3))
+else if (process.argv[2] === 'tags') await runTags(process.argv.slice(3))
 else {
   const options = await chosenOptions()
   if (options === 'help') console.log(HELP)

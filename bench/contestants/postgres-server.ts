@@ -3,8 +3,8 @@
 import { startPrivatePostgres } from '../../examples/fastify-postgres/private-postgres.js'
 import type { Answer } from './server-process.js'
 
-/** Enough connections for several shops with four workers each, and the extension that counts their queries. */
-const SETTINGS = { shared_preload_libraries: 'pg_stat_statements', max_connections: '500' }
+/** Enough connections for the pools of 64 workers, and the extension that counts their queries. */
+const SETTINGS = { shared_preload_libraries: 'pg_stat_statements', max_connections: '700' }
 
 async function start (): Promise<Answer> {
   try {

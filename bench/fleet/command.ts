@@ -2,8 +2,8 @@
 
 import { parseArgs } from 'node:util'
 import { compile } from '../../examples/demo/compile.js'
-import { MissingError } from '../contestants/contestant.js'
 import { requireBentocache } from '../service/find-bentocache.js'
+import { runCommand } from '../suite/command.js'
 import { describeMachine, machineLine } from '../suite/machine.js'
 import { markdownTable } from '../suite/markdown.js'
 import { wholeNumber } from '../suite/options.js'
@@ -39,16 +39,7 @@ It needs Redis and bentocache. On Debian:
 interface FleetOptions { only: WorkloadName[], seconds: number }
 
 export async function runFleet (args: string[]): Promise<void> {
-  let options: FleetOptions | 'help' | undefined
-  try {
-    options = readOptions(args)
-    if (options === 'help') console.log(HELP)
-    else await run(options)
-  } catch (err) {
-    if (options !== undefined && !(err instanceof MissingError)) throw err
-    console.error((err as Error).message)
-    process.exitCode = options === undefined ? 2 : 1
-  }
+  await runCommand(HELP, () => readOptions(args), run)
 }
 
 async function run ({ only, seconds }: FleetOptions): Promise<void> {

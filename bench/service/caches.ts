@@ -2,6 +2,7 @@
 // uses, because imports are part of what a restart costs.
 
 import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { StandaloneGroupcache } from 'groupcache'
 import type { Redis } from 'ioredis'
 
 /** As the table's columns name them. */
@@ -36,22 +37,21 @@ export interface CacheSettings {
 
 interface Connection { host: string, port: number, enableAutoPipelining: boolean }
 
+interface FactoryContext { setTags (tags: string[]): void }
+
 /** The part of bentocache that the shop uses. Its own types are not installed with the project. */
 interface Bentocache {
-  getOrSet<T> (options: { key: string, ttl: number, factory: () => Promise<T> }): Promise<T>
+  getOrSet<T> (options: { key: string, ttl: number, factory: (context: FactoryContext) => Promise<T> }): Promise<T>
   delete (options: { key: string }): Promise<boolean>
+  deleteByTag (options: { tags: string[] }): Promise<boolean>
   disconnectAll (): Promise<void>
 }
 
-export async function openCache (name: CacheName, { cluster, redisPort, bentocacheUrl }: CacheSettings): Promise<Cache> {
-  const connection: Connection = { host: '127.0.0.1', port: redisPort, enableAutoPipelining: true }
+export async function openCache (name: CacheName, settings: CacheSettings): Promise<Cache> {
   switch (name) {
-    case 'groupcache': return withGroupcache(cluster)
-    case 'Redis': return withRedis(new (await import('ioredis')).Redis(connection))
-    case 'bentocache': {
-      const { connect } = await import(bentocacheUrl) as { connect: (connection: Connection) => Bentocache }
-      return withBentocache(connect(connection))
-    }
+    case 'groupcache': return withGroupcache(await startGroupcache(settings))
+    case 'Redis': return withRedis(new (await import('ioredis')).Redis(connectionOf(settings)))
+    case 'bentocache': return withBentocache(await startBentocache(settings))
     case 'no cache': return batched((_name, loadMany) => ({
       getMany: async keys => {
         const found = await loadMany(keys)
@@ -62,10 +62,23 @@ export async function openCache (name: CacheName, { cluster, redisPort, bentocac
   }
 }
 
-async function withGroupcache (cluster: string): Promise<Cache> {
+function connectionOf ({ redisPort }: CacheSettings): Connection {
+  return { host: '127.0.0.1', port: redisPort, enableAutoPipelining: true }
+}
+
+export async function startBentocache (settings: CacheSettings): Promise<Bentocache> {
+  const { connect } = await import(settings.bentocacheUrl) as { connect: (connection: Connection) => Bentocache }
+  return connect(connectionOf(settings))
+}
+
+export async function startGroupcache ({ cluster }: CacheSettings): Promise<StandaloneGroupcache> {
   const { createGroupcache, host } = await import('groupcache')
   const cache = await createGroupcache({ cluster, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [host()], maxBytes: 200_000_000, log: false })
   await cache.ready({ members: 2, allowAlone: true })
+  return cache
+}
+
+function withGroupcache (cache: StandaloneGroupcache): Cache {
   return {
     values: (name, load, ttl) => cache.group(name, { load, ttl }),
     lists: (name, loadMany, ttl) => cache.group(name, { loadMany, ttl }),

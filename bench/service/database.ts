@@ -101,6 +101,16 @@ export class Database {
     })
   }
 
+  /** @returns the new price */
+  async raisePrice (product: number, by: number): Promise<number | undefined> {
+    const { rows } = await this.#pool.query<{ cents: number }>({
+      name: 'raise',
+      text: 'update prices set cents = cents + $2 where product = $1 returning cents',
+      values: [product, by]
+    })
+    return rows[0]?.cents
+  }
+
   async #ids (name: string, text: string, values: unknown[]): Promise<number[]> {
     const { rows } = await this.#pool.query<{ id: number }>({ name, text, values })
     return rows.map(({ id }) => id)

@@ -1,8 +1,9 @@
 // What is measured. All shops run at the same time and take short turns with the same requests, so a noisy machine slows
 // them equally, and their ratios hold even where the absolute figures do not.
 
+import { WORKERS } from './shops.js'
 import type { RunningShop } from './running-shop.js'
-import type { Visits } from './visitors.js'
+import type { Visits } from './traffic.js'
 
 /** A phase at full speed ends after `requests` to each shop or, on a slow machine, after `seconds` for each shop. */
 interface Phase { readonly requests: number, readonly seconds: number }
@@ -75,7 +76,7 @@ export async function measure (shops: readonly RunningShop[], queries: Queries, 
       warmUp: warmUp[i] as Throughput,
       warm: warm[i] as Throughput,
       steady: latency(steady[i] as Visits[]),
-      deploy: await during(shop, RATE, () => shop.replaceAll()),
+      deploy: await during(shop, RATE, () => shop.replace(WORKERS)),
       kill: await during(shop, RATE, () => shop.killOne())
     })
   }
@@ -113,7 +114,7 @@ export async function during (shop: RunningShop, rate: number, change: () => Pro
   return { duration, ...latency([visits]) }
 }
 
-function latency (turns: readonly Visits[]): Latency {
+export function latency (turns: readonly Visits[]): Latency {
   const sorted = Float64Array.from(turns.flatMap(({ took }) => took)).sort()
   const quantile = (part: number): number => sorted[Math.floor(sorted.length * part)] ?? NaN
   return { median: quantile(0.5), p99: quantile(0.99), failed: sum(turns, 'failed'), retried: sum(turns, 'retried'), stale: sum(turns, 'stale') }
@@ -124,7 +125,7 @@ function sum (turns: readonly Visits[], field: 'seconds' | 'failed' | 'retried' 
 }
 
 /** @returns a function that says whether `ms` milliseconds have passed */
-function after (ms: number): () => boolean {
+export function after (ms: number): () => boolean {
   const began = performance.now()
   return () => performance.now() - began >= ms
 }

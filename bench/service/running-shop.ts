@@ -3,16 +3,16 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { timeOfAll } from '../suite/processor-time.js'
-import { Visitors } from './visitors.js'
 import type { ChildProcess } from 'node:child_process'
-import type { Done, Order, ShopSettings } from './shop-server.js'
+import type { Target, Traffic } from './traffic.js'
+import type { Done, Order, ShopSettings } from './workers.js'
 
 export class RunningShop {
-  readonly visitors: Visitors
+  readonly visitors: Traffic
   readonly #child: ChildProcess
   readonly #cacheServer: number | undefined
 
-  private constructor (child: ChildProcess, visitors: Visitors, cacheServer: number | undefined) {
+  private constructor (child: ChildProcess, visitors: Traffic, cacheServer: number | undefined) {
     this.#child = child
     this.visitors = visitors
     this.#cacheServer = cacheServer
@@ -24,20 +24,25 @@ export class RunningShop {
    * @param program - shop-server.ts, compiled
    * @param cacheServer - the pid of the process that runs the shop's Redis, if it has one
    */
-  static async start (program: string, settings: ShopSettings, seed: number, cacheServer?: number): Promise<RunningShop> {
+  static async start (program: string, settings: ShopSettings, traffic: (target: Target) => Traffic, cacheServer?: number): Promise<RunningShop> {
     const child = fork(program, { execArgv: [], env: { ...process.env, NODE_ENV: 'production' } })
     const { port } = await ask(child, { start: settings })
-    return new RunningShop(child, new Visitors(port, settings.cluster, seed), cacheServer)
+    return new RunningShop(child, traffic({ name: settings.cluster, port, workers: settings.workers }), cacheServer)
   }
 
-  /** Replaces all workers, one at a time. @returns the duration in milliseconds */
-  replaceAll (): Promise<number> {
-    return this.#timed('replace all')
+  /** Replaces that many workers, one at a time. @returns the duration in milliseconds */
+  replace (count: number): Promise<number> {
+    return this.#timed({ replace: count })
   }
 
   /** Kills a worker. @returns milliseconds until its replacement listens */
   killOne (): Promise<number> {
     return this.#timed('kill one')
+  }
+
+  /** What the workers have reported with `process.send`, including those that have ended. */
+  async notes (): Promise<string[]> {
+    return (await ask(this.#child, 'report')).notes
   }
 
   /** Milliseconds of CPU time of its workers, including ended ones, and of its cache server. NaN except on Linux. */

@@ -1,7 +1,7 @@
 // The command `npm run bench -- service`: a web shop's API (Express, PostgreSQL, four workers) with each cache.
 
 import { parseArgs } from 'node:util'
-import { MissingError } from '../contestants/contestant.js'
+import { runCommand } from '../suite/command.js'
 import { describeMachine, machineLine } from '../suite/machine.js'
 import { CACHES } from './caches.js'
 import { measure } from './plan.js'
@@ -29,25 +29,7 @@ It needs PostgreSQL, Redis and bentocache. On Debian:
 interface ServiceOptions { only: CacheName[], scale: number, seed: number }
 
 export async function runService (args: string[]): Promise<void> {
-  let options: ServiceOptions | 'help'
-  try {
-    options = readOptions(args)
-  } catch (err) {
-    console.error(`${(err as Error).message}\nnpm run bench -- service --help lists the options`)
-    process.exitCode = 2
-    return
-  }
-  if (options === 'help') {
-    console.log(HELP)
-    return
-  }
-  try {
-    await run(options)
-  } catch (err) {
-    if (!(err instanceof MissingError)) throw err
-    console.error(err.message)
-    process.exitCode = 1
-  }
+  await runCommand(HELP, () => readOptions(args), run)
 }
 
 async function run ({ only, scale, seed }: ServiceOptions): Promise<void> {

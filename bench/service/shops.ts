@@ -5,7 +5,9 @@ import { compile } from '../../examples/demo/compile.js'
 import { fillDatabase, QueryCount } from './database.js'
 import { BENTOCACHE_URL, requireBentocache } from './find-bentocache.js'
 import { RunningShop } from './running-shop.js'
+import { Visitors } from './visitors.js'
 import type { CacheName } from './caches.js'
+import type { Target, Traffic } from './traffic.js'
 
 export interface Shops {
   /** In the order of the names. */
@@ -16,11 +18,25 @@ export interface Shops {
 
 export const WORKERS = 4
 
+interface ShopKind {
+  /** A program that calls `runShop`. */
+  source: URL
+  /** Passed to each worker, with the addresses of the servers. */
+  settings: { workers: number }
+  Visitors: new (target: Target, seed: number) => Traffic
+}
+
+const WITH_LOADERS: ShopKind = {
+  source: new URL('./shop-server.ts', import.meta.url),
+  settings: { workers: WORKERS },
+  Visitors
+}
+
 /**
  * @param seed - of the traffic; all shops get the same requests
  * @throws MissingError without PostgreSQL, or without what one of the caches needs
  */
-export async function openShops (names: readonly CacheName[], seed: number): Promise<Shops> {
+export async function openShops (names: readonly CacheName[], seed: number, kind = WITH_LOADERS): Promise<Shops> {
   if (names.includes('bentocache')) requireBentocache()
   const ends: Array<() => Promise<void>> = []
   const end = async (): Promise<void> => { for (const each of ends.splice(0).reverse()) await each() }
@@ -36,7 +52,7 @@ export async function openShops (names: readonly CacheName[], seed: number): Pro
     await queries.open()
     ends.push(() => queries.close())
 
-    const program = await compile(new URL('./shop-server.ts', import.meta.url))
+    const program = await compile(kind.source)
     const shops: RunningShop[] = []
     for (const [i, cache] of names.entries()) {
       // each shop has its own Redis, whose CPU time counts as the shop's
@@ -44,11 +60,11 @@ export async function openShops (names: readonly CacheName[], seed: number): Pro
       const shop = await RunningShop.start(program, {
         cache,
         databaseUrl,
-        workers: WORKERS,
+        ...kind.settings,
         cluster: `shop-${process.pid}-${i}`,
         redisPort: Number(redis?.address ?? 0),
         bentocacheUrl: BENTOCACHE_URL
-      }, seed, redis?.pid)
+      }, target => new kind.Visitors(target, seed), redis?.pid)
       ends.push(() => shop.end())
       shops.push(shop)
     }

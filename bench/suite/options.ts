@@ -8,6 +8,7 @@ export const HELP = `Compares single operations of groupcache with the alternati
 
   npm run bench -- [options]
   npm run bench -- service [--help]    a whole web service instead
+  npm run bench -- tags [--help]       a service of 24 processes that removes a tag for every write
   npm run bench -- fleet [--help]      expensive and large values, a network, writes, a blocked process
 
   --quick              fewer and shorter rounds: less than a minute in all

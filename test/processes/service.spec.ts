@@ -29,9 +29,9 @@ describe('a web shop whose four workers are replaced while it has visitors', fun
   it(`fails almost no request, and shows no stale cart; seed ${SEED}`, async () => {
     const { shops, queries } = opened as Shops
     const [uncached, shop] = shops as [RunningShop, RunningShop]
-    const swap = await uncached.replaceAll() / WORKERS
+    const swap = await uncached.replace(WORKERS) / WORKERS
     await throughput([shop], queries, { requests: 4_000, seconds: 60 })
-    const { failed, retried, stale } = await during(shop, REQUESTS_PER_SWAP / swap * 1_000, () => shop.replaceAll())
+    const { failed, retried, stale } = await during(shop, REQUESTS_PER_SWAP / swap * 1_000, () => shop.replace(WORKERS))
     expect(stale).to.equal(0)
     expect(failed + retried).to.be.at.most(5)
   })

@@ -1,0 +1,64 @@
+// What is measured of one shop, and the table of the results.
+
+import { after, during, latency, throughput } from '../service/plan.js'
+import { cpu, markdownTable, ms, whole } from '../suite/markdown.js'
+import type { Change, Latency, Queries, Throughput } from '../service/plan.js'
+import type { RunningShop } from '../service/running-shop.js'
+
+export interface Plan {
+  /** Requests per second in the phases that measure latency. */
+  rate: number
+  /** The length of each measurement. */
+  seconds: number
+  /** How many processes are replaced. */
+  replaced: number
+}
+
+export interface Figures { warmUp: Throughput, warm: Throughput, steady: Latency, deploy: Change, kill: Change }
+
+/** The warm-up is this many times as long as a measurement. */
+const WARM_UP = 3
+
+/** @param report - is called with the name of each phase when it begins */
+export async function measure (
+  shop: RunningShop,
+  queries: Queries,
+  { rate, seconds, replaced }: Plan,
+  report: (phase: string) => void
+): Promise<Figures> {
+  const atFullSpeed = async (seconds: number): Promise<Throughput> =>
+    (await throughput([shop], queries, { requests: Infinity, seconds }))[0] as Throughput
+  report('warming up')
+  const warmUp = await atFullSpeed(WARM_UP * seconds)
+  report('at full speed')
+  const warm = await atFullSpeed(seconds)
+  report(`${rate} requests per second`)
+  const steady = latency([await shop.visitors.atRate(rate, after(seconds * 1_000))])
+  report(`replacing ${replaced} processes`)
+  const deploy = await during(shop, rate, () => shop.replace(replaced))
+  report('killing a process')
+  const kill = await during(shop, rate, () => shop.killOne())
+  return { warmUp, warm, steady, deploy, kill }
+}
+
+/** The sum over all phases, including the warm-up. */
+export function total ({ warmUp, warm, steady, deploy, kill }: Figures, field: 'failed' | 'stale'): number {
+  return warmUp[field] + warm[field] + steady[field] + deploy[field] + kill[field]
+}
+
+export function table (results: ReadonlyMap<string, Figures>, { rate, replaced }: Plan): string {
+  const spread = ({ median, p99 }: Latency): string => `${ms(median)}, ${ms(p99)}`
+  const rows: Array<[string, (figures: Figures) => string]> = [
+    ['Requests per second', ({ warm }) => whole(warm.perSecond)],
+    ['CPU time per request', ({ warm }) => cpu(warm.cpu)],
+    ['Database queries per 1,000 requests', ({ warm }) => whole(warm.queries)],
+    [`Latency at ${rate} requests per second: median, p99`, ({ steady }) => spread(steady)],
+    [`While ${replaced} processes are replaced: median, p99`, ({ deploy }) => spread(deploy)],
+    ['Time to replace one', ({ deploy }) => `${(deploy.duration / replaced / 1_000).toFixed(1)} s`],
+    ['One process killed: median, p99', ({ kill }) => spread(kill)],
+    ['Requests resent on a new connection: replaced, killed', ({ deploy, kill }) => `${deploy.retried}, ${kill.retried}`],
+    ['Failed requests', figures => whole(total(figures, 'failed'))],
+    ['Stale responses', figures => whole(total(figures, 'stale'))]
+  ]
+  return markdownTable([...results.keys()], rows.map(([name, cell]) => [name, ...Array.from(results.values(), cell)]))
+}
