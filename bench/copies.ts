@@ -84,8 +84,8 @@ for (let round = 0; round < ROUNDS; round++) {
   }
 }
 const memory = groups.map(members => {
-  const sum = (what: 'items' | 'bytes' | 'secondItems' | 'secondBytes'): number => members.reduce((sum, group) => sum + group.stats()[what], 0)
-  return sum('bytes') / sum('items') + sum('secondBytes') / Math.max(1, sum('secondItems'))
+  const sum = (what: 'items' | 'bytes' | 'replicaItems' | 'replicaBytes'): number => members.reduce((sum, group) => sum + group.stats()[what], 0)
+  return sum('bytes') / sum('items') + sum('replicaBytes') / Math.max(1, sum('replicaItems'))
 })
 const median = (numbers: readonly number[]): number => [...numbers].sort((a, b) => a - b)[Math.floor(numbers.length / 2)] as number
 const table = (what: string, unit: string, [one, two]: [number[], number[]]): void => {

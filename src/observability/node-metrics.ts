@@ -50,8 +50,8 @@ const GROUP_GAUGES: MetricTable = {
   bytes: ['groupcache_main_bytes', 'Bytes of the main cache, keys and bookkeeping included.'],
   hotItems: ['groupcache_hot_items', 'Copies in the hot cache.'],
   hotBytes: ['groupcache_hot_bytes', 'Bytes of the hot cache, keys and bookkeeping included.'],
-  secondItems: ['groupcache_second_items', 'Replicas of values that other members own.'],
-  secondBytes: ['groupcache_second_bytes', 'Bytes of replicas, keys and bookkeeping included.']
+  replicaItems: ['groupcache_second_items', 'Replicas of values that other members own.'],
+  replicaBytes: ['groupcache_second_bytes', 'Bytes of replicas, keys and bookkeeping included.']
 }
 
 /** Each worker of node:cluster reports the same for these, so they must not be added up. */

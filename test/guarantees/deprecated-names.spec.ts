@@ -18,9 +18,10 @@ describe('the deprecated name', () => {
 
   it('of each field about replicas has the value of the new one', async () => {
     const cluster = await startCluster(['a', 'b'])
-    const { a } = await cluster.group({ copies: 2, load: undefined })
+    const { a, b } = await cluster.group({ copies: 2, load: undefined })
     const key = cluster.key('a')
     await a.set(key, 'value')
+    expect(b.stats()).to.include({ replicaItems: 1, secondItems: 1, secondBytes: b.stats().replicaBytes })
     const { replicaAt, secondAt } = await a.locate(key)
     expect(secondAt).to.have.length(1).and.deep.equal(replicaAt)
   })

@@ -293,7 +293,7 @@ describe('hand-over:', () => {
     const { a, b, c } = await cluster.group({ copies: 2, hot: false })
     const keys = [cluster.key('a', 'b'), cluster.key('a', 'c')]
     await a.getMany(keys)
-    await eventually(() => c.stats().secondItems === 2)
+    await eventually(() => c.stats().replicaItems === 2)
     cluster.isolate('a')
     for (const values of await Promise.all([b.getMany(keys), c.getMany(keys)])) expect(values).to.deep.equal(keys.map(key => `${key} from a`))
   })

@@ -50,7 +50,7 @@ describe('members', () => {
     for (const name of ['store 1', 'store 2'] as const) {
       const { groups } = cluster.member(name).stats()
       expect(Object.keys(groups)).to.deep.equal([app.name])
-      expect(groups[app.name]?.secondItems).to.be.above(0)
+      expect(groups[app.name]?.replicaItems).to.be.above(0)
     }
   })
 })

@@ -13,8 +13,8 @@ describe('with copies: 2,', () => {
       .finally(() => { delete process.env.GROUPCACHE_ZONE })
     const { a, b, far } = await cluster.group({ copies: 2, hot: false })
     await a.getMany(KEYS)
-    await eventually(() => far.stats().items + far.stats().secondItems === KEYS.length)
-    await eventually(() => a.stats().secondItems + b.stats().secondItems === far.stats().items)
+    await eventually(() => far.stats().items + far.stats().replicaItems === KEYS.length)
+    await eventually(() => a.stats().replicaItems + b.stats().replicaItems === far.stats().items)
   })
 
   it('a value survives the crash of its owner as soon as its set has resolved', async () => {
@@ -47,8 +47,8 @@ describe('with copies: 2,', () => {
     const { a } = await cluster.group({ copies: 2, hot: false, maxBytes: 190_000, load: key => key.padEnd(4_000) })
     await a.getMany(KEYS)
     await sleep(2_000)
-    const { bytes, secondBytes, evictions } = a.stats()
-    expect(secondBytes).to.be.within(1, 190_000 - bytes)
+    const { bytes, replicaBytes, evictions } = a.stats()
+    expect(replicaBytes).to.be.within(1, 190_000 - bytes)
     expect(evictions).to.equal(0)
   })
 })

@@ -12,7 +12,7 @@ describe('the stats of a group', () => {
     const { a } = await cluster.group()
     const before = a.stats()
     await a.get(cluster.key('a'))
-    expect(before).to.include.keys('gets', 'takenOver', 'evictions', 'hotBytes', 'secondItems', 'secondBytes')
+    expect(before).to.include.keys('gets', 'takenOver', 'evictions', 'hotBytes', 'replicaItems', 'replicaBytes')
     expect(new Set(Object.values(before))).to.deep.equal(new Set([0]))
     before.loads = 99
     expect(a.stats().loads).to.equal(1)

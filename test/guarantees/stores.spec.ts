@@ -159,10 +159,10 @@ describe('a store', () => {
     await start(['store2', 'a'])
     const { a } = await create(name => name === 'a' ? { copies: 2 } : undefined)
     await a.getMany(cluster.keys(10, 'store2'))
-    await eventually(() => stats()?.secondItems === 10)
+    await eventually(() => stats()?.replicaItems === 10)
     await cluster.stop('a')
     await cluster.add('b')
-    expect(stats()?.secondItems).to.equal(10)
+    expect(stats()?.replicaItems).to.equal(10)
   })
 
   for (const method of ['get', 'getOrSet']) {

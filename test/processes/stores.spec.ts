@@ -43,7 +43,7 @@ describe('two stores, and three applications of weight 0 without an open port', 
     const [values, ...others] = await Promise.all(apps.map(getAll))
     for (const other of others) expect(other).to.deep.equal(values)
     expect((await loadsOf(apps)).sort()).to.deep.equal([...KEYS].sort())
-    for (const app of apps) expect(await app.call('stats')).to.include({ items: 0, secondItems: 0 })
+    for (const app of apps) expect(await app.call('stats')).to.include({ items: 0, replicaItems: 0 })
     const some = KEYS.filter((_, i) => i % 50 === 0)
     await until(() => (apps[0] as WorkerProcess).call('areCopied', some), { timeout: 60_000 })
 

@@ -155,7 +155,7 @@ describe('with replicas, the values of a failed process', () => {
 })
 
 describe('a replica', () => {
-  const missingAt = ({ nodes: [owner, holder] }: Cluster): number => owner.group.stats().items - holder.group.stats().secondItems
+  const missingAt = ({ nodes: [owner, holder] }: Cluster): number => owner.group.stats().items - holder.group.stats().replicaItems
 
   it('is sent again when its holder has dropped everything', async () => {
     const cluster = new Cluster(1, 2)

@@ -91,8 +91,8 @@ describe('a member that is joined by another', () => {
     cluster.start(newcomer)
     await cluster.run(ms)
     const moved = groups * keys.filter(key => first.core.view.ringOf('g').owner(key) === newcomer.id).length
-    const sum = (what: 'items' | 'secondItems'): number => taken.reduce((sum, group) => sum + group.stats()[what], 0)
-    return [sum('items') / moved, sum('secondItems') / (values - moved)]
+    const sum = (what: 'items' | 'replicaItems'): number => taken.reduce((sum, group) => sum + group.stats()[what], 0)
+    return [sum('items') / moved, sum('replicaItems') / (values - moved)]
   }
 
   it('sends all values of many groups', async () => {

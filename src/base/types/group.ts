@@ -549,6 +549,10 @@ export interface GroupStats {
   hotItems: number
   hotBytes: number
   /** Replicas of values that other members own, in a group with `copies: 2`. */
+  replicaItems: number
+  replicaBytes: number
+  /** @deprecated Use {@link replicaItems}. */
   secondItems: number
+  /** @deprecated Use {@link replicaBytes}. */
   secondBytes: number
 }

@@ -297,7 +297,7 @@ class Run {
       const flights = stats.gets - stats.mainHits - stats.hotHits - stats.joined
       asked += stats.peerGets
       served += stats.serverGets
-      if (flights < stats.peerHits + stats.loaded + stats.misses || stats.loadErrors > stats.loads || stats.peerErrors > stats.peerGets || stats.bytes + stats.hotBytes + stats.secondBytes > maxBytes) {
+      if (flights < stats.peerHits + stats.loaded + stats.misses || stats.loadErrors > stats.loads || stats.peerErrors > stats.peerGets || stats.bytes + stats.hotBytes + stats.replicaBytes > maxBytes) {
         this.#checker.fail(`the counts of ${name} do not add up: ${JSON.stringify(stats)}`)
       }
     }

@@ -194,8 +194,8 @@ describe('a store', () => {
         else if (one.do === 'wait') clock.jump(HOT_TTL / 2)
         else if (one.do === 'endTakeOver') store.endTakeOver(() => false)
         else if (one.do === 'count') {
-          const { items, hotItems, secondItems, bytes, hotBytes, secondBytes } = store.stats()
-          expect([items + hotItems + secondItems, bytes + hotBytes + secondBytes]).to.deep.equal([node.size, node.bytes])
+          const { items, hotItems, replicaItems, bytes, hotBytes, replicaBytes } = store.stats()
+          expect([items + hotItems + replicaItems, bytes + hotBytes + replicaBytes]).to.deep.equal([node.size, node.bytes])
           expect(store.snapshot(-Infinity, { role: 'moving' }).size).to.equal(store.count('moving'))
         } else {
           store.clear()

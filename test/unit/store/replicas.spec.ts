@@ -39,7 +39,7 @@ describe('a replica', () => {
     store.reassign(ALONE)
     clock.jump(LEASE)
     expect(owned('k')).to.deep.include({ bytes: content(10).bytes, tags: ['t'], age: LEASE + 5, ttl: 9 * LEASE })
-    expect(store.stats()).to.include({ items: 1, secondItems: 0, secondBytes: 0 })
+    expect(store.stats()).to.include({ items: 1, replicaItems: 0, replicaBytes: 0 })
   })
 
   it('waits for a member that has just joined and owns the key now: its sender may die before it has handed it over', () => {
