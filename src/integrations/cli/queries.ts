@@ -36,7 +36,7 @@ export const status = query(
       `sees ${plural(members, 'member')}, connected to ${connections}; ` +
       `${size(memory.cached)} cached, ${size(memory.rss)} RSS`,
     table(
-      ['group', 'gets', 'local hits', 'loads', 'failed', 'values', 'bytes', 'copies', 'bytes'],
+      ['group', 'gets', 'local hits', 'loads', 'failed', 'values', 'bytes', 'local copies', 'bytes'],
       Object.entries(groups).map(
         ([name, { gets, mainHits, hotHits, loads, loadErrors, items, bytes, hotItems, hotBytes }]) => [
           name,

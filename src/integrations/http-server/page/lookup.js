@@ -97,7 +97,7 @@ function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, val
   const entries = [
     ['owner', owner.displayName],
     ['successor', successor?.displayName],
-    ['copies', names(cachedAt.filter(({ where }) => where === 'hot')) || 'none'],
+    ['local copies', names(cachedAt.filter(({ where }) => where === 'hot')) || 'none'],
     ['replica', names(cachedAt.filter(({ where }) => where === 'second'))],
     ['no answer', names(unknown)]
   ]

@@ -108,7 +108,7 @@ export function pageLink ({ page }, text) {
 // ---- groups ----
 
 /** @type {import('./table.js').ShowItems<Group>} */
-const showGroups = table('groups', [
+const showGroups = table('groups', /** @type {Array<Column<Snapshot['whole']['groups'][number]>>} */ ([
   {
     name: 'group',
     class: 'member',
@@ -129,7 +129,8 @@ const showGroups = table('groups', [
   numeric('errors/s', 'loadErrors', compact),
   numeric('hedged/s', 'hedgedGets', compact, 'spare'),
   numeric('values', 'items', compact, 'minor'),
-  computed('copies', ({ copies, seconds }) => copies + seconds, compact, 'spare'),
+  numeric('local copies', 'copies', compact, 'spare'),
+  numeric('replicas', 'seconds', compact, 'spare'),
   {
     name: 'memory',
     class: 'number wide',
@@ -140,7 +141,7 @@ const showGroups = table('groups', [
       evictions >= IDLE && span('more', `${compact(evictions)} evictions/s`)
     ]
   }
-], ({ name }) => ({ id: name }))
+]), ({ name }) => ({ id: name }))
 
 // ---- keys ----
 
@@ -158,7 +159,7 @@ const showHottest = table('hottest', /** @type {Array<Column<Snapshot['whole']['
   numeric('gets/s', 'rate', compact),
   numeric('size', 'bytes', size, 'minor'),
   { name: 'owner', class: 'owner minor', value: ({ owner }) => owner, cell: ({ owner }) => oneLine(owner ?? NONE) },
-  numeric('copies', 'copies', compact, 'minor')
+  numeric('local copies', 'copies', compact, 'minor')
 ]), keyRow)
 
 const showSlowest = table('slowest', /** @type {Array<Column<Usage['slow'][number]>>} */ ([
