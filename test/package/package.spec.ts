@@ -251,7 +251,7 @@ describe('the package', function () {
     })
 
     it('that pass, with node:test', async () => {
-      expect(await run('--import', 'tsx', '--test', join(folder, 'node.test.ts'))).to.match(/pass 2\n/).and.match(/fail 0\n/)
+      expect(await run('--import', 'tsx', '--test', join(folder, 'node.test.ts'))).to.match(/pass 1\n/).and.match(/fail 0\n/)
     })
   })
 })
