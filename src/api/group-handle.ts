@@ -356,7 +356,8 @@ export class GroupHandle<V> implements Group<V> {
     this.#host.onMake?.()
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
     this.#host.writes?.recordSet(group, key)
-    await this.#change({ group, kind: 'set', keys: [key] }, () =>
+    // not awaited: this call would keep the value in memory after a later set has replaced it
+    return this.#change({ group, kind: 'set', keys: [key] }, () =>
       peers.removals.set(newValue, wait, options.signal, hasTurn))
   }
 
@@ -389,7 +390,7 @@ export class GroupHandle<V> implements Group<V> {
     }
     const tags = tagsOption('tags', options?.tags)
     // later calls must not overtake the sets that have not begun
-    if (isPaced) await removals.inTurn({ kind: 'set', group: this.name, keys: [...all.keys()], tags }, setAll)
+    if (isPaced) await removals.inTurn({ group: this.name, keys: [...all.keys()], tags }, setAll)
     else await setAll()
     for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
   }

@@ -224,11 +224,14 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return this.#writes.run(fn, options)
   }
 
-  async removeByTag (tag: string, options: SignalOptions = {}): Promise<void> {
-    const removal = { kind: 'tag', group: EVERY_GROUP, tag: tagOption('tag', tag) } as const
+  async removeByTag (tag: string | readonly string[], options: SignalOptions = {}): Promise<void> {
+    const tags = Array.isArray(tag) ? Array.from(tag, each => tagOption('each tag', each)) : [tagOption('tag', tag)]
     checkOptions(options, ['signal'])
-    this.#writes.record(removal)
-    await this.#remove(removal, options.signal)
+    await Promise.all(Array.from(new Set(tags), tag => {
+      const removal = { kind: 'tag', group: EVERY_GROUP, tag } as const
+      this.#writes.record(removal)
+      return this.#remove(removal, options.signal)
+    }))
   }
 
   async #remove (removal: Removal, signal?: AbortSignal): Promise<void> {

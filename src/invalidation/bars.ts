@@ -3,9 +3,11 @@
 // if it had arrived right afterwards. See broadcast.ts for who raises and lifts a bar.
 
 import { EVERY_GROUP, type Announced, type Removal, type Ticket } from '../rpc/wire/removal.js'
+import { getOrInsert } from '../util/limits.js'
 
 export class Bars {
   readonly #raised = new Map<Ticket, Announced>()
+  readonly #lifted = new Map<Ticket, PromiseWithResolvers<void>>()
   #current: readonly Removal[] | undefined = undefined
 
   /** The removals whose bars are raised now. The list never changes, so a flight can keep it. */
@@ -29,6 +31,13 @@ export class Bars {
   lift (ticket: Ticket): void {
     this.#raised.delete(ticket)
     this.#current = undefined
+    this.#lifted.get(ticket)?.resolve()
+    this.#lifted.delete(ticket)
+  }
+
+  /** @returns undefined if the bar is not raised */
+  untilLifted (ticket: Ticket): Promise<void> | undefined {
+    return this.has(ticket) ? getOrInsert(this.#lifted, ticket, () => Promise.withResolvers()).promise : undefined
   }
 }
 

@@ -33,7 +33,7 @@ const APPLIED: readonly unknown[] = ['invalidated', 'stored', 'missed'] satisfie
 export type Part = typeof PARTS[number]
 
 /** Stands in the index for a removal of which only the ticket is known, and which may have named any value. */
-const ANY_VALUE: Removal = { kind: 'all', group: EVERY_GROUP }
+const ANY_VALUE: Removal = { kind: 'keys', group: EVERY_GROUP, keys: [''] }
 
 // the columns of the index by ticket
 const PART = VALUE
@@ -145,13 +145,9 @@ export class RemovalLog {
     return APPLIED.includes(this.partOf(ticket))
   }
 
-  heardAt (ticket: Ticket): number | undefined {
-    return this.#read(ticket, TIME)
-  }
-
   /** Whether this member had heard of a removal `ago` milliseconds ago. */
   hadHeard (ticket: Ticket, ago: number): boolean {
-    return (this.heardAt(ticket) ?? Infinity) <= this.#clock.now() - ago
+    return (this.#read(ticket, TIME) ?? Infinity) <= this.#clock.now() - ago
   }
 
   /** See {@link setDigest}. */
@@ -203,8 +199,8 @@ export class RemovalLog {
       }
       return true
     }
-    return this.isCompleteSince(since) && areOlder('keys', group, key) && areOlder('all', group, group) &&
-      tags.every(tag => areOlder('tag', group, tag) && areOlder('tag', EVERY_GROUP, tag))
+    return this.isCompleteSince(since) && areOlder('keys', group, key) && [group, EVERY_GROUP].every(scope =>
+      areOlder('all', scope, scope) && tags.every(tag => areOlder('tag', scope, tag)))
   }
 
   /** As {@link isCurrent}, for the removals of {@link addForgotten}, and so for all values at once. */

@@ -2,6 +2,7 @@
 // keys, or as replicas if the owner cannot be reached. The other members are asked with an ordinary GET that never
 // loads, and removal-check.ts checks the answers.
 
+import { covers } from '../invalidation/bars.js'
 import { within } from '../util/clock.js'
 import { BUSY_FOR, LEASE, MAX_BATCH_KEYS, MISSED_MARGIN, TAKE_OVER_TIMEOUT } from '../util/constants.js'
 import { addTo, shared } from '../util/limits.js'
@@ -264,7 +265,7 @@ export class PreviousValues {
 
   /** Fetches local copies from their owners, for a replacement that will soon be asked for them. Never rejects. */
   async warmUp (keys: readonly string[]): Promise<void> {
-    const { clock, coherence: { log, fence } } = this.#context
+    const { clock, coherence: { log, fence, bars } } = this.#context
     const { name, memory, encoder, history } = this.#group
     const byOwner = new Map<string, Set<string>>()
     for (const key of keys) if (memory.roleOf(key) === undefined) addTo(byOwner, this.#ownerOf(key) ?? '', key)
@@ -273,7 +274,7 @@ export class PreviousValues {
       if (check === undefined || !this.#mayAsk(id)) return
       // as for any local copy, the owner notifies this member of the removals that it hears of later
       const request = { unconfirmed: new Map(), position: log.position }
-      const [ring, lapses] = [history.current, fence.lapses]
+      const [ring, lapses, barred] = [history.current, fence.lapses, bars.current]
       const values = await this.#get(id, wanted, 'second', 'briefly')
       if (lapses !== fence.lapses || !history.current.keepsKeys(id, ring)) return
       const now = clock.now()
@@ -281,6 +282,7 @@ export class PreviousValues {
       for (const [i, key] of wanted.entries()) {
         const value = values[i]
         if (value?.mayKeep !== true || memory.roleOf(key) !== undefined) continue
+        if (barred.some(removal => covers(removal, name, value.tags))) continue
         if (isCurrent?.({ key, tags: value.tags }, now) !== false && encoder.isReadable(value.format, value.bytes)) {
           memory.put(key, value, now, 'copy', value.lease)
         }

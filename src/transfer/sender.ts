@@ -97,7 +97,7 @@ export class Sender {
 
   /** Answers a PULL. The values are read in the same step as the removals that they have outlived. */
   async serve (asker: string, { id, group, mark, tickets }: Pull): Promise<Pulled> {
-    const { groupNamed, clock, coherence: { fence, log, coordinator } } = this.#context
+    const { groupNamed, clock, coherence, coherence: { fence, log } } = this.#context
     // this process was frozen, so its values may be old
     await untilFenceOpen(this.#context)
     if (!fence.isOpenNow) throw new Error('this member has stopped, or is catching up')
@@ -114,7 +114,7 @@ export class Sender {
     }
     return {
       unheard: tickets.filter(ticket => !log.has(ticket)),
-      inProgress: batch === undefined ? [] : coordinator.inProgress(),
+      inProgress: batch === undefined ? [] : coherence.inProgress().map(({ ticket }) => ticket),
       holding: mark === 0 ? 'unknown' : groupNamed(group)?.holding(asker, mark) ?? 'none',
       format: offer?.transfer.group.encoder.format ?? '',
       records: batch?.bytes ?? NO_RECORDS

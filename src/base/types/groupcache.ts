@@ -351,12 +351,13 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    *
    * ```ts
    * await db.updateProduct(7, { price })
-   * await cache.removeByTag('product:7')
+   * await cache.removeByTag(['product:7', 'products'])
    * ```
    *
+   * @param tag - one tag or several, which are sent together
    * @throws InvalidationIncompleteError when a member could not be reached; its `group` may be the empty string
    */
-  removeByTag (tag: string, options?: SignalOptions): Promise<void>
+  removeByTag (tag: string | readonly string[], options?: SignalOptions): Promise<void>
   /**
    * Runs a function that writes to the source, and then removes tags. Put the whole transaction inside it.
    *

@@ -219,14 +219,6 @@ describe('a member that is notified of a removal', () => {
     expect(network.done.slice(2)).to.deep.equal(['notify d 8'])
   })
 
-  for (const removal of [{ kind: 'all', group: 'g' }, { kind: 'tag', group: 'g', tag: 't' }] as const) {
-    it(`notifies all other members if its kind is '${removal.kind}', which has no single owner`, async () => {
-      const { network, coordinator } = start('b', 'me', 'c')
-      await coordinator.onNotified('b', { ticket: 7, removal })
-      expect(network.done).to.deep.equal(['notify c 7'])
-    })
-  }
-
   it('for the second time invalidates its local copies again, and acknowledges without waiting', async () => {
     const { network, group, coordinator } = start('me', 'b', 'c')
     network.onNotify = () => new Promise(() => {})

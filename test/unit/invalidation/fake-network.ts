@@ -6,6 +6,7 @@ import type { Lease } from '../../../src/store/lease.js'
 import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.js'
 import type { Network } from '../../../src/rpc/network.js'
 import type { Peer } from '../../../src/rpc/peer.js'
+import type { BarRequest } from '../../../src/rpc/messages/invalidation.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, NewValue, Ticket } from '../../../src/rpc/wire/removal.js'
 
@@ -81,11 +82,12 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       case 'ping': return void this.done.push(`ping ${id}`)
       case 'store': return void this.done.push(`store ${id} ${hop} ${newValue?.key}`)
       case 'forget':
-        this.done.push(`notify ${id} ${ticket}`)
+        this.done.push(`notify ${id} ${ticket ?? (question as BarRequest).removals.map(each => each.ticket).join()}`)
         return this.onNotify(id)
       case 'catch_up':
         this.done.push(`catch-up ${id} ${question as number}`)
         return { missed: await this.onCatchUp(id), ages: [], forgotten: [], witnessedFor: Infinity, isResyncing: false }
+      case 'lift': return undefined
       case 'is_awaited': return true
       case 'remove':
       case 'set': {
@@ -115,7 +117,6 @@ export const keys = (...keys: string[]): Removal => ({ kind: 'keys', group: 'g',
 export class FakeGroup implements InvalidatedGroup {
   readonly done: string[] = []
   hasAnswered = true
-  isBuilt = true
   transfer = { backupsOf: () => [], keep: () => false, replicated: async () => {} }
 
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }

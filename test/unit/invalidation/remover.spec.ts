@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { digestOf } from '../../../src/invalidation/notifier.js'
-import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS } from '../../../src/util/constants.js'
+import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_STANDSTILL } from '../../../src/util/constants.js'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../../../src/base/errors.js'
 import { LargePacketsLostError } from '../../../src/rpc/peer.js'
 import { rejection } from '../../support/thrown.js'
@@ -147,20 +147,14 @@ describe('a removal that is called on this node', () => {
 
   for (const removal of [{ kind: 'all', group: 'g' }, { kind: 'tag', group: 'g', tag: 't' }] as const) {
     const text = removal.kind === 'all' ? 'all' : 'tag t'
-    it(`goes to every member if its kind is '${removal.kind}', which has no single owner`, async () => {
-      const { remove, network, group } = start('b', 'me', 'c')
-      await remove(removal)
-      expect(network.done.filter(line => line.startsWith('remove'))).to.have.members([`remove b forwarded ${text}`, `remove c forwarded ${text}`])
-      expect(group.done[0]).to.equal(`invalidate ${text}`)
-    })
-
     it(`is retried only at unreached, live members of the ring if its kind is '${removal.kind}'`, async () => {
       const { remove, network, clock } = start('me', 'b', 'dead', 'leaving', 'slow')
       network.gone.add('dead')
       let isSlow = true
       network.onRemove = async id => id === 'b' || (id === 'slow' && !isSlow) ? 1 : fail()
+      network.onNotify = async id => { await network.onRemove(id) }
       const removed = remove(removal)
-      await clock.advance(0)
+      await clock.advance(MAX_STANDSTILL)
       network.ring = ['me', 'b', 'slow']
       isSlow = false
       network.done.length = 0

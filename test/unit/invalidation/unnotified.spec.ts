@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { View } from '../../../src/cluster/view.js'
-import { endUnnotifiedStreams } from '../../../src/invalidation/coordinator.js'
+import { endUnnotifiedStreams } from '../../../src/invalidation/applier.js'
 import { LEASE } from '../../../src/util/constants.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'

@@ -111,6 +111,15 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     })
   },
   INVALIDATE_DELAYED: { question: random => ({ age: random.u32(), ...announced(random) }), answer: () => {} },
+  BAR: {
+    question: random => ({
+      id: aTicket(random),
+      covered: random.list(5, () => random.u32()),
+      removals: random.list(5, () => announced(random)).filter(({ removal }) => removal.kind !== 'keys')
+    }),
+    answer: () => {}
+  },
+  LIFT: { question: aTicket, answer: () => {} },
   REPLACE: { question: aSet, answer: random => random.chance(0.5) },
   IS_AWAITED: { question: aTicket, answer: random => random.chance(0.5) },
   HEARD: { question: random => ({ ago: random.u32(), tickets: [aTicket(random)] }), answer: random => [aTicket(random)] },

@@ -6,7 +6,7 @@ import { CatchUp } from '../../../../src/invalidation/catch-up.js'
 import { Remover } from '../../../../src/invalidation/remover.js'
 import { Coordinator } from '../../../../src/invalidation/coordinator.js'
 import { ReadFence } from '../../../../src/invalidation/read-fence.js'
-import { MissedRemovals } from '../../../../src/invalidation/missed-removals.js'
+import { Broadcaster } from '../../../../src/invalidation/broadcast.js'
 import { CacheGroup } from '../../../../src/group/cache-group.js'
 import { Network } from '../../../../src/rpc/network.js'
 import { Peer } from '../../../../src/rpc/peer.js'
@@ -117,6 +117,6 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a member that hears late of a clear does not notify the others',
     scenario: removals.clearIsHeardLate,
-    apply: () => patch(MissedRemovals, 'passOn', () => async () => {})
+    apply: () => patch(Broadcaster, 'onBar', () => () => undefined)
   }
 ]

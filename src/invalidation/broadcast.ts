@@ -1,0 +1,246 @@
+// Removes tags and whole groups, of which any member may have values. One member, the leader, runs two rounds:
+//
+// 1. BAR: each member drops the values, and raises a bar, under which it stores no such value (bars.ts).
+// 2. LIFT, when all have acknowledged: no old value is left to build on, so each member lifts its bar.
+//
+// A member raises the bar when it first hears of the removal, in whichever way, and only a complete broadcast lifts
+// it. If nobody else leads one, the member does. docs/internals/removals.md has the argument.
+
+import { hash32 } from '../ring/hash-ring.js'
+import { BAR, LIFT, type BarRequest } from '../rpc/messages/invalidation.js'
+import { newTicket, type Announced } from '../rpc/wire/removal.js'
+import { rightAfter, within, type Timer } from '../util/clock.js'
+import { LEASE, MAX_BATCH_KEYS, MAX_STANDSTILL } from '../util/constants.js'
+import { isLegacy, notifyLegacy } from './legacy.js'
+import type { Applier } from './applier.js'
+import type { Bars } from './bars.js'
+import type { Notifier } from './notifier.js'
+import type { Ports } from './ports.js'
+import type { Part } from './removal-log.js'
+
+/** A leader that waits for a silent member sends its next request within this many milliseconds. */
+const ABANDONED_AFTER = LEASE + MAX_STANDSTILL
+/**
+ * Milliseconds between two checks for abandoned bars: the least, plus a random part that grows with the cluster. So the
+ * first member to take over usually reaches the others before they would do the same.
+ */
+const CHECK_INTERVAL = { least: 100, perMember: 50 }
+/** Milliseconds that the second round is awaited. No guarantee depends on it, only that the next load is cached. */
+const LIFT_PATIENCE = 1_000
+
+/** This member's part in one broadcast. */
+interface Broadcast {
+  readonly id: number
+  readonly removals: readonly Announced[]
+  /** The peers that this member is notifying, each with the member that waits for that; undefined = it has finished. */
+  readonly notified: Map<string, string | undefined>
+  /** Those that have acknowledged. */
+  readonly acknowledged: Set<string>
+  /** When the latest BAR arrived, and on which stream. Undefined at the leader. */
+  request: { readonly at: number, readonly stream: { readonly isClosed: boolean } } | undefined
+}
+
+interface BroadcasterParts {
+  readonly applier: Applier
+  readonly bars: Bars
+  readonly notifier: Notifier
+}
+
+export class Broadcaster {
+  readonly #ports: Ports
+  readonly #parts: BroadcasterParts
+  /** The broadcasts in progress, by id. */
+  readonly #open = new Map<number, Broadcast>()
+  /** The broadcast that leaves at the end of this tick. */
+  #next: { removals: Announced[], informants: Set<string>, done: Promise<ReadonlySet<string>> } | undefined
+  #timer: Timer | undefined
+
+  constructor (ports: Ports, parts: BroadcasterParts) {
+    this.#ports = ports
+    this.#parts = parts
+  }
+
+  stop (): void {
+    const { bars } = this.#parts
+    this.#ports.clock.clearTimeout(this.#timer)
+    this.#timer = undefined
+    this.#open.clear()
+    for (const { ticket } of bars.all()) bars.lift(ticket)
+  }
+
+  /**
+   * Applies a removal that is new to this member, and leads its broadcast. Those of one tick travel together. Never
+   * rejects.
+   *
+   * @param from - the peer that has reported the removal, which need not be a member yet
+   * @returns the peers that have acknowledged
+   */
+  lead (announced: Announced, from?: string, part?: Part): Promise<ReadonlySet<string>> {
+    this.#raise(announced, part)
+    return this.#enqueue(announced, from)
+  }
+
+  /** Answers the first round. @returns a promise if this member may acknowledge only when that resolves */
+  onBar (from: string, request: BarRequest, stream: { readonly isClosed: boolean }): Promise<void> | undefined {
+    const { applier, bars } = this.#parts
+    const { id, removals } = request
+    let isNew = false
+    for (const announced of removals) {
+      if (applier.isNew(announced)) {
+        this.#raise(announced)
+        isNew = true
+      } else if (!bars.has(announced.ticket)) applier.invalidateCopies(announced.removal)
+    }
+    const known = this.#open.get(id)
+    const broadcast = known ?? this.#begin(id, removals)
+    const isLeader = known !== undefined && known.request === undefined
+    if (!isLeader) broadcast.request = { at: this.#ports.clock.now(), stream }
+    this.#checkLater()
+    // an earlier broadcast has lifted the bars, so it had reached this member's peers
+    if (!removals.some(({ ticket }) => bars.has(ticket))) return undefined
+    const peers = this.#peers()
+    const covered = new Set(isNew && peers.some(peer => isLegacy(this.#ports, peer)) ? [] : request.covered)
+    // Only one sender waits for each peer, or members that notify each other would wait for each other. That sender
+    // may repeat its request on a new stream
+    const { notified } = broadcast
+    const rest = peers.filter(peer =>
+      peer !== from && !covered.has(hash32(peer)) && (!notified.has(peer) || notified.get(peer) === from))
+    return rest.length === 0 ? undefined : this.#barAt(rest, broadcast, from, request.covered)
+  }
+
+  /** Answers the second round. */
+  onLift (id: number): Promise<void> | undefined {
+    const broadcast = this.#open.get(id)
+    return broadcast && this.#lift(broadcast)
+  }
+
+  /** Answers a notification that belongs to no broadcast. A repeated one waits for nobody, as in {@link onBar}. */
+  async onNotified (from: string, announced: Announced): Promise<void> {
+    const { applier } = this.#parts
+    if (applier.isNew(announced)) await this.lead(announced, from)
+    else applier.invalidateCopies(announced.removal)
+  }
+
+  /** Answers a remover that lacks this member's acknowledgement. Resolves when some broadcast is complete. */
+  async complete (from: string, announced: Announced): Promise<void> {
+    await this.onNotified(from, announced)
+    await this.#parts.bars.untilLifted(announced.ticket)
+  }
+
+  #raise (announced: Announced, part?: Part): void {
+    // first the bar, because invalidating may start the next load
+    this.#parts.bars.raise(announced)
+    this.#parts.applier.apply(announced, part)
+  }
+
+  #begin (id: number, removals: readonly Announced[]): Broadcast {
+    const broadcast: Broadcast = { id, removals, notified: new Map(), acknowledged: new Set(), request: undefined }
+    this.#open.set(id, broadcast)
+    return broadcast
+  }
+
+  #enqueue (announced: Announced, informant?: string): Promise<ReadonlySet<string>> {
+    if (this.#next === undefined || this.#next.removals.length === MAX_BATCH_KEYS) {
+      const { promise: done, resolve } = Promise.withResolvers<ReadonlySet<string>>()
+      const { removals, informants } = this.#next = { removals: [], informants: new Set<string>(), done }
+      rightAfter(() => {
+        this.#next = undefined
+        resolve(this.#run(removals, informants))
+      })
+    }
+    this.#next.removals.push(announced)
+    if (informant !== undefined) this.#next.informants.add(informant)
+    return this.#next.done
+  }
+
+  async #run (removals: readonly Announced[], informants: Iterable<string>): Promise<ReadonlySet<string>> {
+    const { view, random } = this.#ports
+    const broadcast = this.#begin(newTicket(random), removals)
+    const peers = this.#peers(informants)
+    if (peers.length > 0) await this.#barAt(peers, broadcast, view.self, [hash32(view.self)])
+    await this.#lift(broadcast)
+    return broadcast.acknowledged
+  }
+
+  /** The other members, and any other peer that may have values from this member. */
+  #peers (more: Iterable<string> = []): string[] {
+    const { view, network } = this.#ports
+    return [...new Set([...view.others(), ...network.holders().keys(), ...more])]
+  }
+
+  /**
+   * Runs the first round among some peers. The request names all that are covered, and each peer notifies those of its
+   * own peers that it does not name. If one does not acknowledge, the round is repeated without its name. Stale
+   * otherwise:
+   * 1. The leader cannot reach X, and waits until the lease that it gave X has ended.
+   * 2. X is still in contact with B, and serves its copies of B's values.
+   *
+   * @param waiter - the member on whose behalf this one acts
+   * @param coveredElsewhere - the peers that other members notify
+   */
+  async #barAt (
+    peers: readonly string[], broadcast: Broadcast, waiter: string, coveredElsewhere: readonly number[]
+  ): Promise<void> {
+    const { network, lacksLease } = this.#ports
+    const { id, removals, notified, acknowledged } = broadcast
+    for (const peer of peers) notified.set(peer, waiter)
+    for (let asked = peers; asked.length > 0;) {
+      const covered = [...new Set([...coveredElsewhere, ...asked.map(peer => hash32(peer))])]
+      const silent = new Set(asked.filter(peer => !lacksLease(peer)))
+      await this.#parts.notifier.deliver(asked, async peer => {
+        if (isLegacy(this.#ports, peer)) await notifyLegacy(network.peer(peer), removals)
+        else await network.peer(peer).call(BAR, { id, covered, removals })
+        silent.delete(peer)
+        acknowledged.add(peer)
+      })
+      if (silent.size === 0) break
+      for (const peer of silent) acknowledged.delete(peer)
+      asked = [...new Set([...acknowledged, ...asked])].filter(peer => !silent.has(peer))
+    }
+    for (const peer of peers) notified.set(peer, undefined)
+  }
+
+  /** Lifts the bars of a broadcast here, and at the peers that this member has notified. Never rejects. */
+  #lift ({ id, removals, notified, acknowledged }: Broadcast): Promise<void> | undefined {
+    const { network, clock, log, lacksLease } = this.#ports
+    const { applier, bars } = this.#parts
+    this.#open.delete(id)
+    for (const { ticket, removal } of removals) {
+      if (bars.has(ticket)) bars.lift(ticket)
+      // without a bar, this member may have taken a copy from one that heard of the removal only in this broadcast
+      else applier.invalidateCopies(removal)
+    }
+    const answers: Array<Promise<void>> = []
+    for (const peer of notified.keys()) {
+      const isAwaited = !lacksLease(peer)
+      if ((isAwaited && !acknowledged.has(peer)) || isLegacy(this.#ports, peer)) continue
+      const answer = network.peer(peer).call(LIFT, id)
+        .catch((err: unknown) => { log('%s was not told that a removal is complete - %e', peer, err) })
+      if (isAwaited) answers.push(answer)
+    }
+    if (answers.length === 0) return undefined
+    return within(clock, LIFT_PATIENCE, Promise.all(answers), () => {}).then(() => {})
+  }
+
+  #checkLater (): void {
+    const { view, clock, random } = this.#ports
+    if (this.#timer !== undefined || !view.isOpen) return
+    const delay = CHECK_INTERVAL.least + random() * CHECK_INTERVAL.perMember * view.others().length
+    this.#timer = clock.setTimeout(() => {
+      this.#timer = undefined
+      this.#takeOver()
+      if (this.#open.size > 0) this.#checkLater()
+    }, delay)
+  }
+
+  /** Leads a broadcast for the bars that nobody is about to lift, because their leader has died or lost contact. */
+  #takeOver (): void {
+    const now = this.#ports.clock.now()
+    for (const { id, request } of this.#open.values()) {
+      if (request === undefined) continue
+      if (request.stream.isClosed || now > request.at + ABANDONED_AFTER) this.#open.delete(id)
+    }
+    const led = new Set([...this.#open.values()].flatMap(({ removals }) => removals.map(({ ticket }) => ticket)))
+    for (const announced of this.#parts.bars.all()) if (!led.has(announced.ticket)) void this.#enqueue(announced)
+  }
+}
