@@ -2,6 +2,7 @@
 
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { encodeWith, formatOf, isFresh } from '../store/codec/built-in.js'
+import { adviceFor } from '../store/codec/classes.js'
 import { SizeBudget } from '../store/codec/size-budget.js'
 import { CodecError, ValueTooLargeError, show, type KeyErrorInit } from '../base/errors.js'
 import { warnOnce } from '../util/warnings.js'
@@ -13,6 +14,7 @@ export class Encoder<V> {
   private readonly group: string
   private readonly settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes' | 'memoized'>
   private codec: GroupSettings<V>['codec']
+  private hasWarned = false
 
   constructor (group: string, settings: Pick<GroupSettings<V>, 'codec' | 'maxValueBytes' | 'memoized'>) {
     this.group = group
@@ -55,9 +57,11 @@ export class Encoder<V> {
   }
 
   /** Warns once per group, so that a user who counts on a class learns that it is lost. */
-  private readonly warn = (what: string): void => {
+  private readonly warn = (what: string, instance: object): void => {
+    if (this.hasWarned) return
+    this.hasWarned = true
     const advice = 'Its methods and decorators are lost, so a field that the class hides, such as a password hash ' +
-      'with @Exclude, may be sent to clients. List the class in the option `classes`, or return plain data'
+      `with @Exclude, may be sent to clients. ${adviceFor(instance)}`
     warnOnce('GROUPCACHE_CLASS_INSTANCE', `group ${show(this.group)}: ${what}. ${advice}`, this.group)
   }
 

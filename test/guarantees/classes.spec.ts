@@ -60,6 +60,27 @@ describe('the option classes', () => {
     }
   })
 
+  it('keeps builds whose minifier has swapped two names from reading each other\'s values', async () => {
+    const named = (name: string): new () => object => Object.defineProperty(class { id = 1 }, 'name', { value: name })
+    const builds = { a: [named('e'), named('t')], b: [named('t'), named('e')] } as const
+    const cluster = await sharedCluster('a', 'b')
+    const groups = await cluster.group(name => ({ classes: builds[name], load: () => new builds[name][0]() }))
+    const key = cluster.key('a')
+    for (const name of ['a', 'b'] as const) expect(await groups[name].get(key)).to.be.instanceOf(builds[name][0])
+  })
+
+  it('returns the JSON of an instance that would not work with its data alone, and warns', async () => {
+    class Entity {
+      metadata = { serialize: () => ({ id: 1 }) }
+      toJSON (): object { return this.metadata.serialize() }
+    }
+    const { a } = await (await sharedCluster('a', 'b')).group({ classes: [Entity], load: () => new Entity() })
+    const warnings = await warningsOf('GROUPCACHE_CLASS_INSTANCE', async () => {
+      assert.deepEqual(await a.get('k'), { id: 1 })
+    })
+    expect(warnings.join()).to.match(/cannot be restored.*Return a plain object/)
+  })
+
   it('is not needed to remove values, and a get without it names the option but no arguments', async () => {
     const cluster = await sharedCluster('a', 'b')
     const warnings = await warningsOf('GROUPCACHE_SETTINGS_DIFFER', async () => {

@@ -5,28 +5,23 @@
 //
 // - values such as Decimal and ObjectId, whose string stays the same when a new version changes their properties
 // - instances with private fields, which only a constructor can create
-// - Mongoose documents, whose properties refer to their schema and connection
+// - Mongoose documents; see mongoose.ts
 
 import { isDeepStrictEqual, types } from 'node:util'
 import { refuse } from '../../base/validation.js'
+import { dehydrate, hydrate, isModel, type Document } from './mongoose.js'
+import { isScalar, isTemporal } from './scalars.js'
 
 /** A class, with the static members that matter here. */
 export interface ListedClass {
   new (state: unknown): Instance
   readonly prototype: object
   fromJSON? (json: unknown): Instance
-}
-
-/** A Mongoose model. Its documents travel in BSON, as they come from the database. */
-interface Model extends ListedClass {
-  readonly modelName: string
-  readonly base: { mongo: { BSON: Record<'serialize' | 'deserialize', (value: unknown) => unknown> } }
-  hydrate (data: unknown, projection: unknown, options: object): Instance
+  from? (text: unknown): Instance
 }
 
 interface Instance {
   toJSON? (): unknown
-  toObject? (options: object): object
 }
 
 /** The listed classes, by the names under which their instances travel. */
@@ -34,8 +29,8 @@ export type Classes = ReadonlyMap<string, ListedClass>
 
 /** A private field in the source of a class, as it was written or as TypeScript and esbuild compile it. */
 const PRIVATE_FIELD = /this\.#|private\w*Get\(this/i
-/** Overrides the options of a Mongoose schema, so that a document gives its data as it is stored. */
-const AS_STORED = { transform: false, getters: false, virtuals: false, minimize: false, versionKey: true }
+/** The names that a minifier gives. They may stand for other classes in the next build. */
+const MINIFIED_NAME = /^.{1,2}$/
 
 /** @throws InvalidParametersError */
 export function classesOption (list: unknown = []): Classes {
@@ -48,6 +43,14 @@ export function classesOption (list: unknown = []): Classes {
     classes.set(name, Class)
   }
   return classes
+}
+
+/** Describes a set of classes. Members whose descriptions differ do not read each other's values. */
+export function signatureOf (classes: Classes): string {
+  const names = [...classes.keys()]
+  const minified = names.filter(name => MINIFIED_NAME.test(name))
+  // if two builds have swapped these names, the same list has them in another order
+  return [...names.sort(), ...minified.length > 1 ? minified : []].join()
 }
 
 export function nameOf (Class: ListedClass): string {
@@ -65,29 +68,24 @@ export function hasHiddenState (instance: object): boolean {
 }
 
 /** The state from which {@link rebuild} makes an equal instance, or undefined if none is needed or known. */
-export function stateOf (Class: ListedClass, instance: Instance): unknown {
+export function stateOf (Class: ListedClass, instance: Instance): unknown[] | undefined {
   try {
-    if (isModel(Class)) {
-      const stored = Class.base.mongo.BSON.serialize(instance.toObject?.(AS_STORED))
-      // hydrate() adds defaults to populated documents, and omits populated virtuals
-      return JSON.stringify(rebuild(Class, stored)) === JSON.stringify(instance) ? stored : undefined
-    }
+    if (isModel(Class)) return dehydrate(Class, instance as Document)
     const json = instance.toJSON?.()
     if (json === undefined || (typeof json !== 'string' && !hasHiddenState(instance))) return undefined
-    if (Class.fromJSON !== undefined) return json
-    const rebuilt = new Class(json)
-    return isDeepStrictEqual([rebuilt, rebuilt.toJSON?.()], [instance, json]) ? json : undefined
+    if (Class.fromJSON !== undefined) return [json]
+    const rebuilt = rebuild(Class, [json])
+    return isDeepStrictEqual([rebuilt, rebuilt.toJSON?.()], [instance, json]) ? [json] : undefined
   } catch {
     // the constructor expects other arguments
     return undefined
   }
 }
 
-export function rebuild (Class: ListedClass, state: unknown): Instance {
-  if (!isModel(Class)) return Class.fromJSON?.(state) ?? new Class(state)
-  const data = Class.base.mongo.BSON.deserialize(state)
-  // defaults would fill in the fields that the query has left out
-  return Class.hydrate(data, undefined, { hydratedPopulatedDocs: true, defaults: false })
+export function rebuild (Class: ListedClass, state: readonly unknown[]): Instance {
+  if (isModel(Class)) return hydrate(Class, state) as Instance
+  const [json] = state
+  return (isTemporal(Class.prototype) ? Class.from?.(json) : Class.fromJSON?.(json)) ?? new Class(json)
 }
 
 /** Turns the decoded properties of an instance into that instance. */
@@ -98,6 +96,41 @@ export function withClass (Class: ListedClass, data: unknown): object {
   return instance
 }
 
-export function isModel (Class: ListedClass): Class is Model {
-  return 'modelName' in Class && 'hydrate' in Class
+/**
+ * Whether an instance with a `toJSON` still works after it has travelled as its properties. The objects of ORMs and
+ * date libraries do not, because they refer to metadata, locales and functions.
+ *
+ * @param copy - encodes and decodes the instance, and says whether all instances inside it kept their classes
+ */
+export function survives (instance: Instance, copy: () => { copied: unknown, isWhole: boolean }): boolean {
+  const json = jsonOf(instance)
+  // there is nothing to compare with
+  if (json === undefined) return true
+  try {
+    const { copied, isWhole } = copy()
+    // the string of a date shows too little of it to prove that its other methods work
+    if (!isWhole && json.startsWith('"')) return false
+    return jsonOf(copied) === json || jsonOf(instance) !== json
+  } catch {
+    return false
+  }
+}
+
+/** @returns undefined if the value is circular, or a `toJSON` in it fails */
+function jsonOf (value: unknown): string | undefined {
+  try {
+    return JSON.stringify(value, (_name, part: unknown) => typeof part === 'bigint' ? `${part}n` : part)
+  } catch {
+    return undefined
+  }
+}
+
+/** What to do about an instance that has lost its class. It recommends `classes` only where that is known to work. */
+export function adviceFor (instance: Instance): string {
+  if ('$__' in instance) return 'Query with lean(), or return toObject()'
+  if (isScalar(instance as object) || (instance.toJSON === undefined && !hasHiddenState(instance))) {
+    return 'List the class in the option `classes`, or return plain data'
+  }
+  return `Return ${jsonOf(instance)?.startsWith('"') === true ? 'a string' : 'a plain object'} instead, or see ` +
+    'docs/with-your-database.md for what the option `classes` can restore'
 }

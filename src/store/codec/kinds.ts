@@ -9,14 +9,17 @@
 import { C1, addExtension } from 'msgpackr/pack'
 import { types } from 'node:util'
 import {
-  hasHiddenState, isModel, nameOf, rebuild, stateOf, withClass, type Classes, type ListedClass
+  hasHiddenState, nameOf, rebuild, stateOf, survives, withClass, type Classes, type ListedClass
 } from './classes.js'
 import { bufferOf } from '../../util/bytes.js'
+import { isModel } from './mongoose.js'
 import { MAX_DEPTH, VIEWS, WHOLE, isPlainList, isPlainText, minBytes } from './plain.js'
 import type { SizeBudget } from './size-budget.js'
 
 /** Receives a note on how an instance of a class was converted. */
-export type ReportLoss = (what: string) => void
+export type ReportLoss = (what: string, instance: object) => void
+/** Encodes and decodes a part of a value, on trial. */
+export type RoundTrip = (value: object, report: ReportLoss) => unknown
 
 const ERRORS = [EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError]
 /** Marks a function or symbol inside an instance of a class: it is skipped. */
@@ -41,12 +44,15 @@ addExtension({
 
 /**
  * Converts a value into a form that MessagePack can write.
+ * @param roundTrip - without it, listed instances are assumed to survive
  * @throws TypeError that names a part that holds no data, and where it is
  * @throws RangeError as soon as the budget is exceeded
  */
-export function toPlain (value: unknown, classes: Classes, budget: SizeBudget, report: ReportLoss): unknown {
+export function toPlain (
+  value: unknown, classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip?: RoundTrip
+): unknown {
   budget.bytes = 0
-  return new Writer(classes, budget, report).write(value)
+  return new Writer(classes, budget, report, roundTrip).write(value)
 }
 
 /** Undoes {@link toPlain}, in place where it can. @throws TypeError for input that no honest member sends */
@@ -64,6 +70,8 @@ class Writer {
   private readonly classes: Classes
   private readonly budget: SizeBudget
   private readonly report: ReportLoss
+  /** Unset inside an instance that has survived its round trip. */
+  private roundTrip: RoundTrip | undefined
   private circularReferences = 0
   private deepVisits = 0
   private readonly deepObjects = new Set<object>()
@@ -78,7 +86,8 @@ class Writer {
    */
   private instances = 0
 
-  constructor (classes: Classes, budget: SizeBudget, report: ReportLoss) {
+  constructor (classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip: RoundTrip | undefined) {
+    this.roundTrip = roundTrip
     this.classes = classes
     this.budget = budget
     this.report = report
@@ -136,15 +145,31 @@ class Writer {
     const Class = value.constructor as ListedClass
     const name = nameOf(Class)
     const state = stateOf(Class, value)
-    if (state !== undefined) return [C1, 'state', name, this.write(state)]
-    if (isModel(Class)) {
-      this.report(`${this.where()} is a document that ${name}.hydrate() cannot reproduce: callers get its toJSON()`)
-      return this.unlisted(value)
-    }
+    if (state !== undefined) return [C1, 'state', name, ...state.map(part => this.write(part))]
+    if (isModel(Class)) return this.unrestorable(value)
     if (hasHiddenState(value)) {
       throw this.refusal(`is an instance of ${name}, which has private state: give it toJSON() and static fromJSON()`)
     }
-    return [C1, 'instance', name, this.whole(value) ?? this.within(value)]
+    const { roundTrip } = this
+    if (roundTrip !== undefined && 'toJSON' in value) {
+      const works = survives(value as object, () => {
+        let isWhole = true
+        const copied = roundTrip(value, () => { isWhole = false })
+        return { copied, isWhole }
+      })
+      if (!works) return this.unrestorable(value)
+      this.roundTrip = undefined
+    }
+    const written = this.whole(value) ?? this.within(value)
+    this.roundTrip = roundTrip
+    return [C1, 'instance', name, written]
+  }
+
+  /** Treats an instance as if its class were not listed, so that listing a class never breaks working code. */
+  private unrestorable (value: object): unknown {
+    const problem = `is an instance of ${classOf(value)} that cannot be restored`
+    this.report(`${this.where()} ${problem}: callers get the result of its toJSON()`, value)
+    return this.unlisted(value)
   }
 
   private unlisted (value: { toJSON?: unknown }): unknown {
@@ -286,7 +311,7 @@ class Writer {
   /** Reports what callers get in place of an instance, unless its class is restored. */
   private note (value: object, result: string): void {
     if (isPlainObject(value) || this.isListed(value)) return
-    this.report(`${this.where()} is an instance of ${classOf(value)}: callers get ${result}`)
+    this.report(`${this.where()} is an instance of ${classOf(value)}: callers get ${result}`, value)
   }
 
   private where (): string {
@@ -408,7 +433,7 @@ class Reader {
       case 'instance':
         return withClass(this.class(first), this.read(second))
       case 'state':
-        return rebuild(this.class(first), this.read(second))
+        return rebuild(this.class(first), parts.slice(1).map(part => this.read(part)))
       case 'around': {
         const around = typeof first === 'number' ? this.ancestors[first] : undefined
         if (around !== undefined) return around

@@ -4,10 +4,10 @@ import { Packr, RESET_BUFFER_MODE, Unpackr } from 'msgpackr/pack'
 import { hash32 } from '../../ring/hash-ring.js'
 import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { builtIn } from './built-in.js'
-import { fromPlain, toPlain, type ReportLoss } from './kinds.js'
+import { fromPlain, toPlain, type ReportLoss, type RoundTrip } from './kinds.js'
 import { isPlain, isPlainlyRead } from './plain.js'
-import type { SizeBudget } from './size-budget.js'
-import type { Classes } from './classes.js'
+import { SizeBudget } from './size-budget.js'
+import { signatureOf, type Classes } from './classes.js'
 import type { Codec } from '../../base/types/group.js'
 
 const FIRST_BUFFER = 8 * 1024
@@ -31,7 +31,7 @@ export function messagePack<V> (): Codec<V> {
  * member that lacks a class can neither read its instances, nor pass off plain objects as instances.
  */
 export function messagePackWith<V> (classes: Classes): Codec<V> {
-  const format = classes.size === 0 ? DEFAULT_FORMAT : `classes ${hash32([...classes.keys()].sort().join())}`
+  const format = classes.size === 0 ? DEFAULT_FORMAT : `classes ${hash32(signatureOf(classes))}`
   // with copyBuffers, and no extension of ours, a value shares no memory with its bytes
   const options = { useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
   const unpackr = new Unpackr(options)
@@ -40,7 +40,11 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
   const encode = (value: V, report: ReportLoss, budget: SizeBudget): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
-    const plain = isPlain(value, budget) ? value : toPlain(value, classes, budget, report)
+    return pack(isPlain(value, budget) ? value : toPlain(value, classes, budget, report, roundTripWithin(budget)))
+  }
+  const roundTripWithin = ({ limit }: SizeBudget): RoundTrip =>
+    (part, report) => decode(pack(toPlain(part, classes, new SizeBudget(limit), report)))
+  const pack = (plain: unknown): Uint8Array => {
     packr ??= new Packr(options)
     // copy the result, since the next value overwrites packr's buffer. Without that mode packr would return views of
     // buffers that each hold a few values, and that live as long as the last of them
@@ -56,13 +60,11 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
     if (encoded.byteLength > MAX_KEPT_BUFFER) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_BUFFER))
     return encoded
   }
-  return builtIn(format, {
-    encode,
-    decode (bytes) {
-      const value = unpack(unpackr, bytes)
-      return (isPlainlyRead(value) ? value : fromPlain(value, classes)) as V
-    }
-  })
+  const decode = (bytes: Uint8Array): V => {
+    const value = unpack(unpackr, bytes)
+    return (isPlainlyRead(value) ? value : fromPlain(value, classes)) as V
+  }
+  return builtIn(format, { encode, decode })
 }
 
 /**

@@ -11,7 +11,7 @@ const DEFAULT_LIMIT = 2 ** 31
 export class SizeBudget {
   /** A lower bound of the encoded size so far. */
   bytes = 0
-  private readonly limit: number
+  readonly limit: number
   private largeParts: Map<object, { bytes: number, written: unknown }> | undefined = undefined
 
   constructor (limit = DEFAULT_LIMIT) {

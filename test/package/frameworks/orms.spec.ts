@@ -1,0 +1,246 @@
+// The objects of real ORMs and date libraries, as results and as arguments. The results are the rows of the table in
+// docs/with-your-database.md.
+
+/* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-argument,
+   @typescript-eslint/no-unsafe-assignment, @typescript-eslint/no-unsafe-call,
+   @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-return
+   -- the test installs these packages, so their types are unknown here */
+
+import { expect } from 'chai'
+import { randomUUID } from 'node:crypto'
+import { startPrivatePostgres } from '../../../examples/fastify-postgres/private-postgres.js'
+import { stopClusters, testNodes } from '../../support/clusters.js'
+import { usePackages } from '../../support/installed.js'
+import { leaveOut } from '../../support/leave-out.js'
+import { startPrivateMongodb } from '../../support/private-mongodb.js'
+import { rejection } from '../../support/thrown.js'
+import { warningsOf } from '../../support/warnings.js'
+import type { Groupcache } from '../../../src/index.js'
+
+const INSTANT = '2030-01-01T20:00:00Z'
+
+describe('the objects of other packages:', () => {
+  const packages = usePackages(
+    '@js-temporal/polyfill@0', '@mikro-orm/core@6', '@mikro-orm/postgresql@6', '@nestjs/common@11', '@nestjs/core@11',
+    '@nestjs/mongoose@11', '@prisma/client-runtime-utils@7', 'big.js@7', 'dayjs@1', 'decimal.js@10', 'luxon@3',
+    'moment-timezone@0', 'mongoose@8', 'pg@8', 'reflect-metadata@0', 'rxjs@7', 'sequelize@6', 'typeorm@0.3'
+  )
+  const require = packages.require<any>
+  let a: Groupcache, b: Groupcache
+  before(async () => { [a, b] = await testNodes(2) as unknown as [Groupcache, Groupcache] })
+  after(stopClusters)
+
+  /** Caches a result at one member, and reads it at the other. Whatever is listed, a client gets the same JSON. */
+  async function cached (result: unknown, classes: any[]): Promise<{ value: any, warning: string }> {
+    const name = randomUUID()
+    const make = a.memoize(name, () => result, { classes })
+    const read = b.memoize(name, () => expect.fail('the result was not cached') as unknown, { classes })
+    const [warning = ''] = await warningsOf('GROUPCACHE_CLASS_INSTANCE', () => make())
+    const value = await read()
+    expect(JSON.parse(JSON.stringify(value))).to.deep.equal(JSON.parse(JSON.stringify(result)))
+    return { value, warning }
+  }
+
+  async function restored (result: any, classes: any[] = []): Promise<any> {
+    const { value, warning } = await cached(result, classes)
+    expect([warning, value.constructor]).to.deep.equal(['', result.constructor])
+    return value
+  }
+
+  /** With and without the classes, callers get plain data, and the warning has this advice. */
+  async function expectAdvice (result: any, classes: any[], advice: string): Promise<void> {
+    for (const listed of [[], classes]) {
+      const { value, warning } = await cached(result, listed)
+      expect(value).not.to.be.instanceOf(result.constructor)
+      expect(warning).to.include(advice).and.not.include('List the class')
+    }
+  }
+
+  const dayjs = (zone: string): any =>
+    require('dayjs').extend(require('dayjs/plugin/utc')).extend(require('dayjs/plugin/timezone'))(INSTANT).tz(zone)
+  const moment = (zone: string): any => require('moment-timezone')(INSTANT).tz(zone)
+  const luxon = (zone: string): any => require('luxon').DateTime.fromISO(INSTANT, { zone })
+  const temporal = (zone: string): any =>
+    require('@js-temporal/polyfill').Temporal.Instant.from(INSTANT).toZonedDateTimeISO(zone)
+
+  it('decimals are restored, as the warning says', async () => {
+    for (const Class of [require('@prisma/client-runtime-utils').Decimal, require('decimal.js'), require('big.js')]) {
+      expect((await cached(new Class('0.1'), [])).warning).to.include('List the class')
+      expect(String((await restored(new Class('0.1'), [Class])).plus('0.2'))).to.equal('0.3')
+    }
+  })
+
+  it('Temporal values are restored, as the warning says', async () => {
+    const zoned = temporal('Asia/Tokyo')
+    for (const value of [zoned, zoned.toInstant(), zoned.toPlainDate(), zoned.until(zoned)]) {
+      expect((await cached(value, [])).warning).to.include('List the class')
+      const copy = await restored(value, [value.constructor])
+      expect(String(copy.add({ hours: 24 }))).to.equal(String(value.add({ hours: 24 })))
+    }
+  })
+
+  it('a date of Day.js is restored with its time zone', async () => {
+    const date = dayjs('Asia/Tokyo')
+    expect((await restored(date, [date.constructor])).add(1, 'day').format()).to.equal('2030-01-03T05:00:00+09:00')
+  })
+
+  it('the dates of Luxon and Moment become strings', async () => {
+    for (const date of [luxon('Asia/Tokyo'), luxon('utc'), moment('Asia/Tokyo'), require('moment')(INSTANT)]) {
+      await expectAdvice(date, [date.constructor], 'Return a string')
+    }
+  })
+
+  it('equal arguments share a result, and different ones do not', async () => {
+    const { In, Not } = require('typeorm')
+    const { Op } = require('sequelize')
+    const { DbNull, JsonNull, AnyNull } = require('@prisma/client-runtime-utils')
+    const values = (): unknown[] => [
+      ...[dayjs, moment, luxon, temporal].flatMap(at => [at('Asia/Tokyo'), at('Asia/Seoul'), at('America/New_York')]),
+      luxon('Asia/Tokyo').setLocale('de'), moment('Asia/Tokyo').locale('de'),
+      In([1]), In([2]), Not(In([1])), DbNull, JsonNull, AnyNull, { [Op.like]: 'ada' }, { [Op.like]: 'bob' }
+    ]
+    let runs = 0
+    const fn = a.memoize(randomUUID(), (_value: unknown) => runs++)
+    for (const round of [values(), values()]) {
+      for (const [i, value] of round.entries()) expect(await fn(value)).to.equal(i)
+    }
+  })
+
+  it('documents that hide their tenant do not share a result', async () => {
+    const { Schema, model } = require('mongoose')
+    const Account = model('Account', new Schema({ tenant: String }, { toJSON: { transform: () => ({}) } }))
+    const fn = a.memoize(randomUUID(), (account: any) => account.tenant)
+    for (const tenant of ['north', 'south']) expect(await fn(new Account({ tenant }))).to.equal(tenant)
+  })
+
+  describe('from PostgreSQL,', () => {
+    const closers: Array<() => Promise<void>> = []
+    let host: string
+    before(async function () {
+      const server = await startPrivatePostgres().catch((err: Error) => leaveOut(this, err.message))
+      closers.push(() => server.stop())
+      host = decodeURIComponent(new URL(server.url).host)
+      const pool = new (require('pg').Pool)({ connectionString: server.url })
+      await pool.query(`CREATE TABLE author AS SELECT 1 id, 'Ada' AS name;
+        CREATE TABLE book AS SELECT 1 id, 'Notes' title, 1 author_id`)
+      await pool.end()
+    })
+    after(async () => { for (const close of closers.toReversed()) await close() })
+
+    it('TypeORM entities are restored with their relations, as the warning says', async () => {
+      const { DataSource, EntitySchema } = require('typeorm')
+      class Author {}
+      class Book {}
+      const id = { type: 'int', primary: true }
+      const author = { type: 'many-to-one', target: 'Author', joinColumn: { name: 'author_id' }, eager: true }
+      const entities = [
+        { name: 'Author', target: Author, columns: { id, name: { type: 'text' } } },
+        { name: 'Book', target: Book, columns: { id }, relations: { author } }
+      ].map(options => new EntitySchema(options))
+      const source = new DataSource({ type: 'postgres', host, username: 'shop', database: 'postgres', entities })
+      await source.initialize()
+      closers.push(() => source.destroy())
+      const book = await source.manager.findOneBy(Book, { id: 1 })
+      expect((await cached(book, [])).warning).to.include('List the class')
+      expect((await restored(book, [Book, Author])).author).to.be.instanceOf(Author)
+    })
+
+    it('Sequelize models with `include` become plain objects', async () => {
+      const { Sequelize, TEXT } = require('sequelize')
+      const define = { timestamps: false, freezeTableName: true, underscored: true }
+      const sequelize = new Sequelize('postgres', 'shop', '', { dialect: 'postgres', host, logging: false, define })
+      closers.push(() => sequelize.close())
+      const [Author, Book] = [sequelize.define('author', { name: TEXT }), sequelize.define('book', { title: TEXT })]
+      Author.hasMany(Book)
+      const author = await Author.findByPk(1, { include: Book })
+      await expectAdvice(author, [Author, Book], 'Return a plain object')
+      expect((await restored(author.get({ plain: true }))).books[0].title).to.equal('Notes')
+      expect((await restored(await Author.findByPk(1), [Author])).get('name')).to.equal('Ada')
+    })
+
+    it('MikroORM entities become plain objects', async () => {
+      const { EntitySchema, MikroORM, wrap } = require('@mikro-orm/postgresql')
+      class Author {}
+      class Book {}
+      const id = { type: 'number', primary: true }
+      const books = { kind: '1:m', entity: 'Book', mappedBy: 'author' }
+      const entities = [
+        { class: Author, properties: { id, name: { type: 'string', hidden: true }, books } },
+        { class: Book, properties: { id, title: { type: 'string' }, author: { kind: 'm:1', entity: 'Author' } } }
+      ].map(options => new EntitySchema(options))
+      const orm = await MikroORM.init({ user: 'shop', dbName: 'postgres', entities, host })
+      closers.push(() => orm.close())
+      for (const [Class, ...populate] of [[Author, 'books'], [Author], [Book, 'author'], [Book]]) {
+        const entity = await orm.em.fork().findOne(Class, 1, { populate })
+        await expectAdvice(entity, [Author, Book], 'Return a plain object')
+        await restored(wrap(entity).toObject())
+      }
+    })
+  })
+
+  describe('from MongoDB,', () => {
+    let server: ReturnType<typeof startPrivateMongodb>
+    let app: any, Cats: any
+    class Cat {}
+    before(async function () {
+      server = startPrivateMongodb() ?? leaveOut(this, 'not installed: mongod')
+      const { MongooseModule, Prop, Schema, SchemaFactory, getModelToken } = require('@nestjs/mongoose')
+      const fields = {
+        name: { type: String },
+        secret: { type: String, required: true },
+        meals: { type: [Number] },
+        friends: { type: [{ type: 'ObjectId', ref: 'Cat' }] }
+      }
+      for (const [name, options] of Object.entries(fields)) Prop(options)(Cat.prototype, name)
+      Schema()(Cat)
+      const models = [{ name: Cat.name, schema: SchemaFactory.createForClass(Cat) }]
+      const imports = [MongooseModule.forRoot(server.url), MongooseModule.forFeature(models)]
+      app = await require('@nestjs/core').NestFactory
+        .createApplicationContext({ module: class Root {}, imports }, { logger: false, abortOnError: false })
+      Cats = app.get(getModelToken(Cat.name))
+    })
+    after(async () => {
+      await app?.close()
+      await server?.stop()
+    })
+
+    const create = async (friends: unknown[] = []): Promise<unknown> =>
+      (await Cats.create({ name: 'Tom', secret: 's', meals: [1, 2, 3], friends }))._id
+
+    it('a lean result keeps its ObjectIds', async () => {
+      const id = await create()
+      const cat = await restored(await Cats.findById(id).lean(), [require('mongoose').Types.ObjectId])
+      expect(cat._id.equals(id)).to.equal(true)
+    })
+
+    it('the schema class of @nestjs/mongoose restores nothing, and the warning recommends lean()', async () => {
+      await expectAdvice(await Cats.findById(await create()), [Cat], 'lean()')
+    })
+
+    it('a document can be saved without the required fields that its query left out', async () => {
+      for (const projection of ['name', '-secret']) {
+        const id = await create()
+        const cat = await restored(await Cats.findById(id, projection), [Cats])
+        await cat.set({ name: 'Felix' }).save()
+        expect(await Cats.findById(id).lean()).to.deep.include({ name: 'Felix', secret: 's', meals: [1, 2, 3] })
+      }
+    })
+
+    it('a document protects a partly loaded array as the original does', async () => {
+      const outcome = async (through: (cat: any) => any, meals: object): Promise<unknown> => {
+        const id = await create()
+        const cat = await through(await Cats.findById(id, { meals }))
+        cat.meals.set(0, 9)
+        return [(await rejection(cat.save())).name, (await Cats.findById(id).lean()).meals]
+      }
+      for (const meals of [{ $elemMatch: { $gt: 2 } }, { $slice: -1 }]) {
+        expect(await outcome(cat => restored(cat, [Cats]), meals)).to.deep.equal(await outcome(cat => cat, meals))
+      }
+    })
+
+    it('a document with a partly populated array becomes a plain object', async () => {
+      const id = await create([await create(), await create()])
+      await expectAdvice(await Cats.findById(id).populate({ path: 'friends', options: { limit: 1 } }), [Cats], 'lean()')
+    })
+  })
+})
