@@ -4,6 +4,7 @@ import { nextRound } from '../util/clock.js'
 import { booleanOption, durationOption, optionsObject, refuse } from '../base/validation.js'
 import type { Duration } from '../base/types/group.js'
 import type { Server } from 'node:http'
+import type { Socket } from 'node:net'
 
 /**
  * Milliseconds for clients to use their connections once more and get `connection: close`. Closing at once would lose a
@@ -66,6 +67,10 @@ export async function endServer (server: NonNullable<StopOptions['server']>, tim
     setTimeout(resolve, LAST_USE)
   })
   await caughtUp()
+  // Node counts a connection as idle once its response has ended, even if the client is still downloading it. The method
+  // is replaced because `server.close()` calls it too
+  const closeIdleConnections = server.closeIdleConnections.bind(server)
+  server.closeIdleConnections = () => { if (!isSending(server)) closeIdleConnections() }
   const sweep = setInterval(() => { void caughtUp().then(() => { server.closeIdleConnections() }) }, SWEEP)
   let late: NodeJS.Timeout | undefined
   await new Promise(resolve => {
@@ -75,6 +80,14 @@ export async function endServer (server: NonNullable<StopOptions['server']>, tim
   })
   clearInterval(sweep)
   clearTimeout(late)
+  server.closeIdleConnections = closeIdleConnections
+}
+
+/** Whether an idle connection has unsent bytes. Node has no public list of connections; without its own, this says no. */
+function isSending (server: object): boolean {
+  const key = Object.getOwnPropertySymbols(server).find(({ description }) => description === 'http.server.connections')
+  const connections = key && Reflect.get(server, key) as { idle?: () => Array<{ socket?: Socket }> } | undefined
+  return connections?.idle?.().some(({ socket }) => (socket?.writableLength ?? 0) > 0) === true
 }
 
 /**
