@@ -2,8 +2,10 @@
 // loads the values, and the settings on which results depend.
 
 import { uint32Bytes } from '../util/bytes.js'
-import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT } from '../util/constants.js'
+import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT, MAX_RECORD_BYTES } from '../util/constants.js'
+import { getOrInsert } from '../util/limits.js'
 import { hash32 } from '../ring/hash-ring.js'
+import { packTable, unpackTable } from './packed-table.js'
 import type { GroupTerms } from '../group/peers.js'
 
 /**
@@ -11,14 +13,14 @@ import type { GroupTerms } from '../group/peers.js'
  * asked.
  */
 const TAG_LENGTH = 4
-/**
- * Half of the largest record, or the tags of 1,000 groups. A longer announcement is sent without its terms. A member
- * with more groups announces none, and is taken to have every group.
- */
-const MAX_LENGTH = 1_000 * TAG_LENGTH
+/** Up to this length, the terms are written out, which is the only form that members of version 0.3 read. */
+const MAX_PLAIN_LENGTH = 4_000
+/** Leaves room in the largest record for its other fields, including all its addresses. */
+const MAX_LENGTH = MAX_RECORD_BYTES - 1_700
 
 /** Separators that occur in no tag. */
 const BEGIN = '!'
+const BEGIN_PACKED = '~'
 const BETWEEN = ','
 const END = ';'
 
@@ -41,17 +43,38 @@ export function announcedFormat (format: string): string {
   return format === DEFAULT_FORMAT ? format : tagOf(format)
 }
 
-/** Encodes groups for a member's record, whatever their order; undefined = too many. */
+/**
+ * Encodes groups for a member's record, whatever their order. If they are too many, it leaves out their terms.
+ * @returns undefined if even their tags are too many. The member is then taken to have every group
+ */
 export function encodeGroups (groups: Iterable<readonly [string, { readonly terms: GroupTerms }]>): string | undefined {
   const byTag = new Map(Array.from(groups, ([name, { terms }]) => [tagOf(name), encodeTerms(terms)]))
   const tags = [...byTag.keys()].sort()
   const entries = tags.map(tag => byTag.get(tag) === '' ? '' : `${tag}${byTag.get(tag)}${END}`)
-  return [[...tags, BEGIN, ...entries].join(''), tags.join('')].find(text => text.length <= MAX_LENGTH)
+  const plain = [...tags, BEGIN, ...entries].join('')
+  if (plain.length <= MAX_PLAIN_LENGTH) return plain
+  return [encodePacked(byTag), tags.join('')].find(text => text.length <= MAX_LENGTH)
+}
+
+/**
+ * Writes the tags in the order of their terms, and then the terms as a compressed table. Members of version 0.3 take
+ * the table for further tags, and so still know which groups this member has.
+ */
+function encodePacked (byTag: ReadonlyMap<string, string>): string {
+  const entries = Array.from(byTag, ([tag, terms]) => `${terms}${END}${tag}`).sort().map(entry => entry.split(END))
+  const table = packTable(entries.map(([terms = '']) => terms.split(BETWEEN)))
+  return [...entries.map(([, tag]) => tag), BEGIN_PACKED, table].join('')
+}
+
+/** Whether the result of {@link encodeGroups} includes the terms. */
+export function hasTerms (text = ''): boolean {
+  return text.includes(BEGIN) || text.includes(BEGIN_PACKED)
 }
 
 /** Returns the terms of each announced group, by its tag. They are undefined if the announcement has none. */
 export function decodeGroups (text: string): Map<string, GroupTerms | undefined> {
-  const [tags = '', entries] = text.split(BEGIN)
+  const [plain = '', packed] = text.split(BEGIN_PACKED)
+  const [tags = '', entries] = plain.split(BEGIN)
   const groups = new Map<string, GroupTerms | undefined>()
   for (let end = TAG_LENGTH; end <= tags.length; end += TAG_LENGTH) {
     groups.set(tags.slice(end - TAG_LENGTH, end), entries === undefined ? undefined : DEFAULT_TERMS)
@@ -59,6 +82,13 @@ export function decodeGroups (text: string): Map<string, GroupTerms | undefined>
   for (const entry of entries?.split(END) ?? []) {
     const tag = entry.slice(0, TAG_LENGTH)
     if (groups.has(tag)) groups.set(tag, decodeTerms(entry.slice(TAG_LENGTH)))
+  }
+  const rows = packed === undefined ? undefined : unpackTable(packed, groups.size)
+  // most groups share their terms, and so can share one object
+  const decoded = new Map<string, GroupTerms>()
+  for (const [i, tag] of [...groups.keys()].entries()) {
+    const fields = rows?.[i]?.join(BETWEEN)
+    if (fields !== undefined) groups.set(tag, getOrInsert(decoded, fields, () => decodeTerms(fields)))
   }
   return groups
 }

@@ -12,7 +12,7 @@ import { handOver, sayGoodbye } from './leave.js'
 import { PROTOCOL_VERSION } from '../util/constants.js'
 import { Admission } from '../cluster/admission.js'
 import { connectionGuard, type ConnectionGuard } from '../cluster/connection-guard.js'
-import { encodeGroups } from '../cluster/group-terms.js'
+import { encodeGroups, hasTerms } from '../cluster/group-terms.js'
 import { LocalCaches } from '../cluster/local-caches.js'
 import { thisMachine } from '../cluster/machine.js'
 import { ManualMembership } from '../cluster/manual-membership.js'
@@ -64,6 +64,7 @@ export class Cluster {
   #topology: string | undefined
   #handingOver: Promise<void> | undefined
   #isStarted = false
+  #isAnnouncementDue = false
 
   constructor (host: ClusterHost) {
     const { components, components: { registrar }, settings, log } = host
@@ -155,12 +156,27 @@ export class Cluster {
     this.announceGroups()
   }
 
-  /** Announces this node's groups and their current settings. */
+  /** Announces this node's groups and their current settings, once for all changes of this tick. */
   announceGroups (): void {
-    const { groups, settings } = this.#node
-    // a store announces no groups, so all members assume that it has every group
-    if (!settings.store) this.#gossip?.setGroups(encodeGroups(groups))
+    if (this.#isAnnouncementDue) return
+    this.#isAnnouncementDue = true
+    void Promise.resolve().then(() => { this.#announceNow() })
     void this.core.updateLease()
+  }
+
+  #announceNow (): void {
+    const { groups, settings, warn } = this.#node
+    this.#isAnnouncementDue = false
+    // a store announces no groups, so all members assume that it has every group
+    if (settings.store || this.#gossip === undefined) return
+    const announcement = encodeGroups(groups)
+    this.#gossip.setGroups(announcement)
+    if (hasTerms(announcement)) return
+    warn(
+      'GROUPCACHE_TOO_MANY_GROUPS',
+      `the settings of ${groups.size} groups are too many to announce, so stores use their defaults: no replicas, no ` +
+        'stale values, and visible keys. Use fewer groups, or give more of them the same settings'
+    )
   }
 
   /**

@@ -74,7 +74,7 @@ describe('the keys of a group', () => {
     expect(encodeRecord(long).byteLength).to.be.lessThan(MAX_RECORD_BYTES * 0.6)
     expect(decodeRecord(encodeRecord(long))).to.deep.equal(long)
     const encoded = (count: number): string | undefined => encodeGroups(names(count).map(name => [name, { terms: terms(true) }]))
-    expect([encoded(1_000)?.length, encoded(1_001)]).to.deep.equal([4_000, undefined])
+    expect([encoded(1_622)?.length, encoded(1_700)]).to.deep.equal([6_488, undefined])
     const { groups: _groups, ...rest } = { ...long, addresses: Array.from({ length: 16 }, () => `/dns4/${'x'.repeat(300)}`) }
     expect(decodeRecord(encodeRecord({ ...rest, groups: long.groups as string }))).to.deep.equal(rest)
   })
