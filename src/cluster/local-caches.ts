@@ -31,7 +31,7 @@ export class LocalCaches {
   /** @param load - undefined without a loader: a cache that only sets and removes conflicts with no other */
   setLoader (group: string, load: ((...args: never[]) => unknown) | undefined): void {
     if (load === undefined) this.loaders.delete(group)
-    else this.loaders.set(group, Function.prototype.toString.call(load))
+    else this.loaders.set(group, String(load))
     if (running.has(this.#view.self)) notifyAll(group)
   }
 

@@ -1,21 +1,36 @@
-// The decorators. Each wraps a method, which runs unchanged in an instance that has not been given a cache.
+// The decorators. Each wraps a method, which runs unchanged if the process has no application with a cache.
 
 /* eslint-disable @typescript-eslint/no-explicit-any -- a decorator's options cannot infer types from its method */
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { Inject, Optional } from '@nestjs/common'
-import { CACHED_METHODS, GROUPCACHE, METHOD_CACHE, MethodCache, cachedMethodsOf } from './method-cache.js'
+import { functionOption, optionsObject } from '../../base/validation.js'
+import { CACHED_METHODS, GROUPCACHE, METHOD_CACHE, cachedMethodsOf } from './metadata.js'
+import { applicationsOf, callCached, type WriteTags } from './method-cache.js'
 import type { MemoizeOptions } from '../../index.js'
-import type { Method, Provider } from './method-cache.js'
+import type { CachedMethod, Method } from './metadata.js'
 
-export interface CachedOptions extends MemoizeOptions<any[], any> {
+type AsyncMethod = (...args: any[]) => PromiseLike<any>
+
+export interface CachedOptions<M extends AsyncMethod = AsyncMethod>
+  extends MemoizeOptions<Parameters<M>, Awaited<ReturnType<M>>> {
   /** The name of the group. @default the names of the provider and the method, such as `ProductsService.findOne` */
   name?: string | undefined
 }
 
+export interface RemovesTagsOptions<M extends AsyncMethod = AsyncMethod> {
+  /**
+   * Tags that are removed even if the method throws. A function gets the arguments before the method can change them:
+   * TypeORM's `remove` clears the id.
+   */
+  tags?: readonly string[] | ((...args: Parameters<M>) => readonly string[]) | undefined
+  /** Returns further tags, if the method succeeds. */
+  fromResult?: ((result: Awaited<ReturnType<M>>, ...args: Parameters<M>) => readonly string[]) | undefined
+}
+
 /** Decorates a method that returns a promise. */
-export type AsyncMethodDecorator = <M extends (...args: any[]) => PromiseLike<unknown>>(
-  prototype: object, property: string | symbol, descriptor: TypedPropertyDescriptor<M>
+export type AsyncMethodDecorator<M extends AsyncMethod = AsyncMethod> = <Decorated extends M>(
+  prototype: object, property: string | symbol, descriptor: TypedPropertyDescriptor<Decorated>
 ) => void
 
 /** Injects the application's `StandaloneGroupcache`. */
@@ -23,30 +38,53 @@ export function InjectGroupcache (): PropertyDecorator & ParameterDecorator {
   return Inject(GROUPCACHE)
 }
 
-/** Caches the results of a method for the whole cluster, as `memoize` does, with `errors: 'original'` by default. */
-export function Cached (options: CachedOptions = {}): AsyncMethodDecorator {
+/**
+ * Caches the results of a method for the whole cluster, as `memoize` does, with `errors: 'original'` by default.
+ * @typeParam M - the method, as in `@Cached<UsersService['findOne']>(…)`. Without it, the callbacks take `any`
+ */
+export function Cached<M extends AsyncMethod = AsyncMethod> (options: CachedOptions<M> = {}): AsyncMethodDecorator<M> {
   return (prototype, property, descriptor) => {
-    const cached = { property, method: descriptor?.value as Method, options }
-    wrap(prototype, descriptor, (methods, self, args) => methods.memoized(self, cached).apply(self, args))
+    const cached: CachedMethod = {
+      className: prototype.constructor.name,
+      property,
+      method: descriptor?.value as Method,
+      options: options as unknown as CachedMethod['options']
+    }
+    wrap(prototype, descriptor, (self, args) => callCached(self, cached, args))
     Reflect.defineMetadata(CACHED_METHODS, [...cachedMethodsOf(prototype) ?? [], cached], prototype)
   }
 }
 
 /**
- * Removes tags from all groups after a method has succeeded. The method's promise resolves when they are removed.
- * @param tags - a function gets the arguments before the method can change them: TypeORM's `remove` clears the id
+ * Runs a method in a write scope, as `cache.write` does. Its promise settles when the tags are removed from all groups.
+ * @param options - the options, or just their `tags`
+ * @typeParam M - as for {@link Cached}
  */
-export function RemovesTags (tags: readonly string[] | ((...args: any[]) => readonly string[])): AsyncMethodDecorator {
+export function RemovesTags<M extends AsyncMethod = AsyncMethod> (
+  options: NonNullable<RemovesTagsOptions<M>['tags']> | RemovesTagsOptions<M>
+): AsyncMethodDecorator<M> {
+  const given = typeof options === 'object' && !Array.isArray(options) ? options : { tags: options }
+  const { tags = [], fromResult } = optionsObject('@RemovesTags', given as RemovesTagsOptions, ['tags', 'fromResult'])
+  if (fromResult !== undefined) functionOption('@RemovesTags: fromResult', fromResult)
+
+  async function write (self: object | undefined, args: unknown[], method: Method): Promise<unknown> {
+    const known = typeof tags === 'function' ? tags(...args) : tags
+    if (!Array.isArray(known)) {
+      throw new InvalidParametersError(`@RemovesTags: expected an array of tags, got ${typeof known}`)
+    }
+    const scopes: WriteTags[] = fromResult === undefined ? [] : [result => fromResult(result, ...args)]
+    if (known.length > 0 || scopes.length === 0) scopes.push(known)
+    let work = (): unknown => method.apply(self, args)
+    // an instance whose application is unknown removes its tags from all of them, which is always safe
+    for (const application of applicationsOf(self)) {
+      for (const removed of scopes) work = application.write.bind(application, work, removed)
+    }
+    return work()
+  }
+
   return (prototype, _property, descriptor) => {
-    wrap(prototype, descriptor, async ({ cache }, self, args, method) => {
-      const removed = typeof tags === 'function' ? tags(...args) : tags
-      if (!Array.isArray(removed)) {
-        throw new InvalidParametersError(`@RemovesTags: expected an array of tags, got ${typeof removed}`)
-      }
-      const result = await method.apply(self, args)
-      await Promise.all(removed.map((tag: string) => cache.removeByTag(tag)))
-      return result
-    })
+    wrap(prototype, descriptor, (self, args, method) =>
+      applicationsOf(self).length === 0 ? method.apply(self, args) : write(self, args, method))
   }
 }
 
@@ -54,7 +92,7 @@ export function RemovesTags (tags: readonly string[] | ((...args: any[]) => read
 function wrap (
   prototype: object,
   descriptor: PropertyDescriptor | undefined,
-  withCache: (methods: MethodCache, self: Provider, args: unknown[], method: Method) => unknown
+  withCache: (self: object | undefined, args: unknown[], method: Method) => unknown
 ): void {
   if (typeof descriptor?.value !== 'function' || typeof prototype !== 'object') {
     throw new InvalidParametersError('decorator: expected an instance method, got a static method or a property')
@@ -62,11 +100,7 @@ function wrap (
   const method = descriptor.value as Method
   // a proxy keeps the method's name and length
   const wrapped = descriptor.value = new Proxy(method, {
-    apply (_method, self: Provider, args: unknown[]) {
-      const methods = self?.[METHOD_CACHE]
-      // a test that mocks all dependencies injects something else
-      return methods instanceof MethodCache ? withCache(methods, self, args, method) : method.apply(self, args)
-    }
+    apply: (_method, self: object | undefined, args: unknown[]) => withCache(self, args, method)
   })
   // other decorators, such as @Get, keep their settings on the function
   for (const key of Reflect.getMetadataKeys(method)) {

@@ -1,6 +1,7 @@
 // A NestJS module that runs a member, and decorators that cache the results of methods and remove them.
 
-export { Cached, InjectGroupcache, RemovesTags, type AsyncMethodDecorator, type CachedOptions } from './decorators.js'
-export { GROUPCACHE } from './method-cache.js'
+export { Cached, InjectGroupcache, RemovesTags } from './decorators.js'
+export type { AsyncMethodDecorator, CachedOptions, RemovesTagsOptions } from './decorators.js'
+export { GROUPCACHE } from './metadata.js'
 export { GroupcacheModule } from './module.js'
 export type * from './types.js'

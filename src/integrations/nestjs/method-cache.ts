@@ -1,76 +1,149 @@
-// Memoizes the decorated methods of one application.
+// Connects the decorated methods of one application to its cache.
 
-import { InvalidParametersError } from '@libp2p/interface'
-import type { DiscoveryService } from '@nestjs/core'
-import type { Groupcache, MemoizeOptions } from '../../index.js'
+import { warnOnce } from '../../util/warnings.js'
+import { bindingsOf, checkBindings, registeredIn, type Binding } from './group-names.js'
+import { METHOD_CACHE, type CachedMethod, type Method, type MethodOptions } from './metadata.js'
+import type { ModulesContainer } from '@nestjs/core'
+import type { InternalCache } from '../internals.js'
 
-/** The injection token of the cache, for `app.get()`, factories and mocks. */
-export const GROUPCACHE = 'GROUPCACHE'
-/** The injection token of the MethodCache, and the property under which providers have it. */
-export const METHOD_CACHE = Symbol('groupcache')
-/** The key of the metadata that lists the cached methods of a prototype. */
-export const CACHED_METHODS = Symbol('cached methods')
+export type WriteTags = readonly string[] | ((result: unknown) => readonly string[])
 
-export type Method = (...args: unknown[]) => unknown
-export interface Provider { [METHOD_CACHE]?: unknown }
+/**
+ * The applications of this process that have a cache; outside of tests, there is one. Nest injects nothing into the
+ * result of a factory, so an instance that is made after the start has no other way to find its application.
+ */
+const applications = new Set<MethodCache>()
 
-interface CachedMethod {
-  readonly property: string | symbol
-  readonly method: Method
-  readonly options: MemoizeOptions<unknown[], unknown> & { name?: string | undefined }
+/** The application of an instance, or all that it might belong to. */
+export function applicationsOf (instance: unknown): MethodCache[] {
+  const injected = (instance as { [METHOD_CACHE]?: unknown } | undefined)?.[METHOD_CACHE]
+  if (injected instanceof MethodCache) return [injected]
+  // a test that mocks all dependencies injects something else
+  return injected === undefined ? [...applications].filter(({ isRunning }) => isRunning) : []
 }
 
-/** Includes inherited methods. @returns undefined if the class uses none of the decorators */
-export function cachedMethodsOf (target: unknown): CachedMethod[] | undefined {
-  return Reflect.getMetadata(CACHED_METHODS, Object(target) as object) as CachedMethod[] | undefined
+/** Calls a cached method, through its group if the instance has one. */
+export function callCached (instance: object | undefined, cached: CachedMethod, args: unknown[]): unknown {
+  const candidates = applicationsOf(instance)
+  for (const application of candidates) {
+    const memoized = instance && application.memoized(instance, cached)
+    if (memoized !== undefined) return memoized.apply(instance, args)
+  }
+  if (candidates.some(({ isOpen }) => isOpen)) {
+    const name = `${cached.className}.${String(cached.property)}`
+    warnOnce(
+      'GROUPCACHE_UNCACHED_METHOD',
+      `@Cached: ${name} runs uncached, because its instance cannot be told apart from others that may have different ` +
+        'data. Provide it as a singleton with a token of its own, and set no `name` if its class has several instances',
+      name
+    )
+  }
+  return cached.method.apply(instance, args)
 }
 
-/** @internal */
+/**
+ * Every decorated provider depends on this, and the cache's options may depend on such a provider. So it exists before
+ * the cache does, and methods run uncached until then.
+ */
 export class MethodCache {
-  readonly cache: Groupcache
-  readonly #discovery: DiscoveryService
-  /** Instances are named after their tokens, because those of one class may have different data sources. */
-  readonly #names = new WeakMap<Provider, string>()
-  readonly #groups = new Map<string, { Class: unknown, cached: CachedMethod, memoized: Method }>()
+  /** The application has been initialized. */
+  isOpen = false
+  readonly #modules: ModulesContainer
+  #cache: InternalCache | undefined
+  #defaults: MethodOptions = {}
+  #bindings = new Map<object, Map<CachedMethod, Binding>>()
+  readonly #groups = new Map<string, { binding: Binding, memoized: Method }>()
+  /** For each class of which a scan has missed an instance, the number of modules at that time. */
+  readonly #missed = new WeakMap<object, number>()
+  /** The tags of the writes that began before there was a cache. */
+  readonly #earlyTags = new Set<string>()
 
-  constructor (cache: Groupcache, discovery: DiscoveryService) {
-    this.cache = cache
-    this.#discovery = discovery
+  constructor (modules: ModulesContainer) {
+    this.#modules = modules
   }
 
-  /** Opens the groups of all providers and controllers. @throws InvalidParametersError */
-  scan (): void {
-    for (const wrapper of [...this.#discovery.getProviders(), ...this.#discovery.getControllers()]) {
-      const instance = wrapper.instance as Provider
-      const methods = cachedMethodsOf(instance)
-      if (methods === undefined || wrapper.isAlias || this.#names.has(instance)) continue
-      const name = String(wrapper.name)
-      if (methods.length > 0 && !wrapper.isDependencyTreeStatic()) {
-        throw new InvalidParametersError(
-          `@Cached: expected a singleton, got the request-scoped ${name}, whose results may depend on the request`
-        )
-      }
-      // Nest injects nothing into the result of a factory
-      instance[METHOD_CACHE] = this
-      this.#names.set(instance, name)
-      for (const cached of methods) this.memoized(instance, cached)
+  get isRunning (): boolean {
+    return this.#cache?.isRunning === true
+  }
+
+  attach (cache: InternalCache, defaults: MethodOptions = {}): void {
+    this.#cache = cache
+    this.#defaults = defaults
+    applications.add(this)
+  }
+
+  detach (): void {
+    applications.delete(this)
+  }
+
+  /** Opens the groups of all singletons. @throws InvalidParametersError */
+  open (): void {
+    const bindings = this.#scan()
+    checkBindings(bindings)
+    for (const { instance, cached, wrapper } of bindings) {
+      if (wrapper.isDependencyTreeStatic()) this.memoized(instance, cached)
+    }
+    this.isOpen = true
+  }
+
+  /** Call it when the member has joined the others. */
+  async removeEarlyTags (): Promise<void> {
+    await Promise.all(Array.from(this.#earlyTags, async tag => this.#cache?.removeByTag(tag)))
+  }
+
+  /** Runs `work` in a write scope; see Groupcache.write. */
+  async write (work: () => unknown, tags: WriteTags): Promise<unknown> {
+    if (this.#cache !== undefined) return this.#cache.write(work, { tags })
+    let removed = typeof tags === 'function' ? [] : tags
+    try {
+      const result = await work()
+      if (typeof tags === 'function') removed = tags(result)
+      return result
+    } finally {
+      for (const tag of removed) this.#earlyTags.add(tag)
+      if (this.isOpen) await this.removeEarlyTags()
     }
   }
 
-  memoized (instance: Provider, cached: CachedMethod): Method {
-    const Class = instance.constructor
-    // the application has not been initialized yet, or a module was loaded lazily
-    if (!this.#names.has(instance)) this.scan()
-    // a scan does not find the instances of a transient provider
-    if (!this.#names.has(instance)) this.#names.set(instance, Class.name)
-    const name = cached.options.name ?? `${this.#names.get(instance)}.${String(cached.property)}`
-    let group = this.#groups.get(name)
+  /** @returns undefined if the method has to run uncached in this instance */
+  memoized (instance: object, cached: CachedMethod): Method | undefined {
+    if (this.#cache === undefined) return undefined
+    const binding = this.#bindingsOf(instance)?.get(cached)
+    if (binding?.name === undefined) return undefined
+    let group = this.#groups.get(binding.name)
     if (group === undefined) {
-      const { name: _name, ...options } = cached.options
-      group = { Class, cached, memoized: this.cache.memoize(name, cached.method, { errors: 'original', ...options }) }
-      this.#groups.set(name, group)
+      // a get by key has no `this`. Caches in one process compare their functions by the source text
+      const bound = Object.assign(cached.method.bind(instance), { toString: () => String(cached.method) })
+      const memoized = this.#cache.memoize(binding.name, bound, this.#optionsOf(cached))
+      this.#groups.set(binding.name, group = { binding, memoized })
     }
-    if (group.Class === Class && group.cached === cached) return group.memoized
-    throw new InvalidParametersError(`@Cached: expected one method named ${name}, got two. Give each its own \`name\``)
+    return group.binding.instance === instance ? group.memoized : undefined
+  }
+
+  #optionsOf ({ options: { name: _name, ...own } }: CachedMethod): MethodOptions {
+    const { classes, ...defaults } = this.#defaults
+    const options: MethodOptions = { errors: 'original', ...defaults, ...own }
+    // an entity that lost its class would show the fields that the class hides
+    if (classes !== undefined && own.codec === undefined) options.classes = [...classes, ...own.classes ?? []]
+    return options
+  }
+
+  /** Scans for an unknown instance: the application may not be initialized yet, or may have loaded a module lazily. */
+  #bindingsOf (instance: object): Map<CachedMethod, Binding> | undefined {
+    if (!this.#bindings.has(instance) && this.#missed.get(instance.constructor) !== this.#modules.size) {
+      this.#scan()
+      // the next instance of a request-scoped provider would be missed as well
+      if (!this.#bindings.has(instance)) this.#missed.set(instance.constructor, this.#modules.size)
+    }
+    return this.#bindings.get(instance)
+  }
+
+  #scan (): Binding[] {
+    const registered = registeredIn(this.#modules)
+    for (const { instance } of registered) Reflect.set(instance, METHOD_CACHE, this)
+    const bindings = bindingsOf(registered)
+    this.#bindings = new Map(registered.map(({ instance }) => [instance, new Map()]))
+    for (const binding of bindings) this.#bindings.get(binding.instance)?.set(binding.cached, binding)
+    return bindings
   }
 }

@@ -1,16 +1,20 @@
-// The module: starts a member with the application, and hands over its values when the application ends.
+// The module: provides a member to the application.
 
 import { ConfigurableModuleBuilder, Logger } from '@nestjs/common'
-import { DiscoveryModule, DiscoveryService, HttpAdapterHost } from '@nestjs/core'
-import { createGroupcache, endServer, stopOnSignals } from '../../index.js'
-import { GROUPCACHE, METHOD_CACHE, MethodCache } from './method-cache.js'
-import type { BeforeApplicationShutdown, OnApplicationShutdown, OnModuleInit } from '@nestjs/common'
-import type { Server } from 'node:http'
-import type { Groupcache, StandaloneGroupcache } from '../../index.js'
+import { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
+import { booleanOption, objectOption } from '../../base/validation.js'
+import { createGroupcache } from '../../index.js'
+import { Lifecycle } from './lifecycle.js'
+import { GROUPCACHE, METHOD_CACHE } from './metadata.js'
+import { MethodCache } from './method-cache.js'
+import { isolated } from './test-mode.js'
+import type { StandaloneGroupcache } from '../../index.js'
 import type { DynamicModule, GroupcacheModuleAsyncOptions, GroupcacheModuleOptions } from './types.js'
 
 const { ConfigurableModuleClass: OptionsModule, MODULE_OPTIONS_TOKEN: OPTIONS } =
   new ConfigurableModuleBuilder<GroupcacheModuleOptions>().setFactoryMethodName('createGroupcacheOptions').build()
+/** The injection token of the options, once they are checked and adapted to tests. */
+const SETTINGS = Symbol('groupcache settings')
 
 /** Import it once, in the root module. */
 export class GroupcacheModule {
@@ -23,70 +27,43 @@ export class GroupcacheModule {
     return {
       module: GroupcacheModule,
       global: true,
-      imports: [...imports, DiscoveryModule],
+      imports,
       providers: [
         ...providers,
-        { provide: GROUPCACHE, inject: [OPTIONS], useFactory: startMember },
+        { provide: SETTINGS, inject: [OPTIONS], useFactory: settingsOf },
+        { provide: GROUPCACHE, inject: [SETTINGS, METHOD_CACHE], useFactory: startMember },
         {
           provide: METHOD_CACHE,
-          inject: [GROUPCACHE, DiscoveryService],
-          useFactory: (cache: Groupcache, discovery: DiscoveryService) => new MethodCache(cache, discovery)
+          inject: [ModulesContainer],
+          useFactory: (modules: ModulesContainer) => new MethodCache(modules)
         },
-        { provide: lifecycle, inject: [GROUPCACHE, METHOD_CACHE, OPTIONS, HttpAdapterHost], useFactory: lifecycle }
+        {
+          provide: Lifecycle,
+          inject: [GROUPCACHE, METHOD_CACHE, SETTINGS, HttpAdapterHost],
+          useFactory: (...parts: ConstructorParameters<typeof Lifecycle>) => new Lifecycle(...parts)
+        }
       ],
       exports: [GROUPCACHE, METHOD_CACHE]
     }
   }
 }
 
-async function startMember (
-  { ready, shutdownTimeout, isGlobal, ...options }: GroupcacheModuleOptions
-): Promise<StandaloneGroupcache> {
-  const logger = new Logger('Groupcache')
-  // tests must not share values with each other, or with a development server
-  const isTest = process.env.NODE_ENV === 'test'
-  const cache = await createGroupcache({
-    log: { info: logger.log.bind(logger), warn: logger.warn.bind(logger) },
-    ...isTest && { discovery: [], listen: ['127.0.0.1:0'] },
-    ...options
-  })
-  // many tests never close their application
-  return isTest ? cache.unref() : cache
+/** @throws InvalidParametersError */
+function settingsOf (options: GroupcacheModuleOptions): GroupcacheModuleOptions {
+  for (const name of ['defaults', 'http'] as const) if (options[name] !== undefined) objectOption(name, options[name])
+  const isolateTests = booleanOption('isolateTests', options.isolateTests, true)
+  if (process.env.NODE_ENV !== 'test') return options
+  return { discovery: [], listen: ['127.0.0.1:0'], ...isolateTests ? isolated(options) : options }
 }
 
-function lifecycle (
-  cache: StandaloneGroupcache,
-  methods: MethodCache,
-  { ready = { members: 2, allowAlone: true }, shutdownTimeout: timeout }: GroupcacheModuleOptions,
-  host: Partial<HttpAdapterHost>
-): OnModuleInit & BeforeApplicationShutdown & OnApplicationShutdown {
-  let server: Server | undefined
-  let removeListeners: (() => void) | undefined
-  return {
-    async onModuleInit () {
-      const found = host.httpAdapter?.getHttpServer() as Server | undefined
-      // a server for HTTP/2 alone cannot be drained
-      if (found?.closeIdleConnections !== undefined) server = found
-      try {
-        // only groups that are open receive the values of a predecessor
-        methods.scan()
-        await cache.ready(ready)
-        // without enableShutdownHooks(), Nest calls neither of the next two hooks on a signal
-        removeListeners = stopOnSignals(cache, { server, timeout, unlessHandled: true })
-      } catch (err) {
-        await cache.stop()
-        throw err
-      }
-    },
-
-    /** Nest closes the server next, and would wait for as long as any keep-alive client stays busy. */
-    async beforeApplicationShutdown () {
-      await Promise.all([server?.listening === true && endServer(server, timeout), cache.handOver()])
-    },
-
-    async onApplicationShutdown () {
-      removeListeners?.()
-      await cache.stop()
-    }
-  }
+async function startMember (
+  { ready, shutdownTimeout, isGlobal, defaults, http, isolateTests, ...options }: GroupcacheModuleOptions,
+  methods: MethodCache
+): Promise<StandaloneGroupcache> {
+  const logger = new Logger('Groupcache')
+  const log = { info: logger.log.bind(logger), warn: logger.warn.bind(logger) }
+  const cache = await createGroupcache({ log, ...options })
+  methods.attach(cache, defaults)
+  // many tests never close their application
+  return process.env.NODE_ENV === 'test' ? cache.unref() : cache
 }
