@@ -44,7 +44,7 @@ export class GroupRegistry {
     const { settings, groups, cluster: { view } } = node
     this.#node = node
     this.#verifier = new Verifier(node.monitor.onMismatch)
-    node.events.on('ring', this.#compareSettings).on('groups', this.#onAnnouncement)
+    node.events.on('ring', () => { this.#compareSettings() }).on('groups', this.#onAnnouncement)
     if (settings.store) {
       groups.makeOnDemand(name => this.#create(name, storeSettings(view.ringOf(name).termsElsewhere()), true))
     }
@@ -66,9 +66,10 @@ export class GroupRegistry {
     return this.#handleOf(existing ?? this.#create(name, settings, isOnlyNamed))
   }
 
-  /** Warns if another member has different settings for a group. */
-  readonly #compareSettings = (): void => {
-    const { settings, groups, cluster } = this.#node
+  /** Warns if another member has different settings for a group. @param only - the one group that has changed */
+  #compareSettings<V> (only?: CacheGroup<V>): void {
+    const { settings, cluster } = this.#node
+    const groups = only === undefined ? this.#node.groups : new Map([[only.name, only]])
     // a store copies the settings of its groups from the others, so there is nothing to compare
     if (!settings.store) warnOfDifferences(cluster.view, groups, this.#warnOnce)
   }
@@ -119,7 +120,7 @@ export class GroupRegistry {
     groups.set(name, group as CacheGroup<unknown>)
     cluster.begin(name, settings.source)
     group.adoptTtl()
-    this.#compareSettings()
+    this.#compareSettings(group)
     folder?.restore(name)
     return group
   }
@@ -140,7 +141,7 @@ export class GroupRegistry {
     group.reconfigure(replacesAll ? settings : { ...group.settings, ...Object.fromEntries(given) })
     cluster.reconfigured(name, isFirst ? settings.source : undefined)
     if (isFirst && group.format !== format) folder?.restore(name)
-    this.#compareSettings()
+    this.#compareSettings(group)
   }
 
   #handleOf<V> (group: CacheGroup<V>): GroupHandle<V> {
@@ -158,7 +159,7 @@ export class GroupRegistry {
         if (!group.isOnlyNamed || group.makesValues) return
         group.makesValues = true
         cluster.announceGroups()
-        this.#compareSettings()
+        this.#compareSettings(group)
       }
     })
   }

@@ -234,6 +234,13 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     }))
   }
 
+  async clear (options: SignalOptions = {}): Promise<void> {
+    const removal = { kind: 'all', group: EVERY_GROUP } as const
+    checkOptions(options, ['signal'])
+    this.#writes.record(removal)
+    await this.#remove(removal, options.signal)
+  }
+
   async #remove (removal: Removal, signal?: AbortSignal): Promise<void> {
     const { view, coherence } = this.#cluster.core
     if (!view.isOpen) throw notStarted()
@@ -330,7 +337,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   get monitor (): Pick<
-    Monitor, 'figuresOf' | 'isMemoized' | 'ownerOf' | 'shares' | 'wideRemovals' | 'dismiss' | 'setHttpAddress'
+    Monitor,
+    'figuresOf' | 'searchTag' | 'isMemoized' | 'ownerOf' | 'shares' | 'wideRemovals' | 'dismiss' | 'setHttpAddress'
   > {
     return this.#monitor
   }

@@ -1,10 +1,11 @@
 // Reports what happens at a node to everyone who watches it: the metrics, the operator's log and the live page.
 
 import { rootCauseOf, show } from '../base/errors.js'
-import { DAY, DISMISS, FIGURES } from '../rpc/messages/cluster.js'
+import { DAY, DISMISS, FIGURES, TAGGED, type TagQuestion } from '../rpc/messages/cluster.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
 import { nodeMetrics, type NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
+import { searchTag, taggedPage, type TagSearch } from './tag-search.js'
 import type { Member } from '../base/types/group.js'
 import type { Mismatch } from '../base/types/groupcache.js'
 import type { WideRemoval } from '../invalidation/removal-log.js'
@@ -42,6 +43,7 @@ export class Monitor {
   handleRequests ({ answerers, view }: RingCore): void {
     answerers
       .on(FIGURES, (_peer, question) => this.figures.report(question))
+      .on(TAGGED, (_peer, question) => taggedPage(this.#node.groups, question))
       .on(DAY, (peer, day) => {
         view.checkMember(peer)
         this.figures.day.merge(day)
@@ -115,6 +117,11 @@ export class Monitor {
 
   /** Whether a group of the cluster belongs to a memoized function, whose keys are private. */
   readonly isMemoized = (group: string): boolean => this.#node.cluster().view.ringOf(group).memoized !== undefined
+
+  /** Finds up to `limit` values of the cluster that have a tag. */
+  searchTag (search: Omit<TagQuestion, 'from'>, limit: number): Promise<TagSearch> {
+    return searchTag(this.#node, search, limit)
+  }
 
   /** Asks a member for its figures. */
   async figuresOf (id: string, question: FiguresQuestion): Promise<Figures> {

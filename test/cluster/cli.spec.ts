@@ -84,6 +84,37 @@ describe('the command line', () => {
     expect(await output('owner users 42')).to.include('in memory  nowhere')
   })
 
+  it('inspect, keys --tag and remove reveal a misspelled tag, and load nothing', async () => {
+    await notes.set('a', 1, { tags: ['prodcut:7'], ttl: '1h' })
+    await unserved.set('private', 1, { tags: ['prodcut:7'] })
+    expect(await output('inspect notes a')).to.match(/^tags +"prodcut:7"\nage .*expires in .*\(main\)/s)
+    expect(await output('keys --tag prodcut:7')).to.match(/^notes\ta\nunserved\t\(hidden.*\)\n$/)
+    expect(await output('keys notes --tag prodcut:7')).to.equal('a\n')
+    expect(await output('remove --tag product:7 --tag prodcut:7'))
+      .to.equal('found nothing with tag product:7 in any group\nremoved tag prodcut:7 from every group\n')
+    expect(await output('inspect users absent')).to.include('in memory  nowhere')
+    expect(await output('remove users absent')).to.equal('found nothing for absent of users\n')
+  })
+
+  it('keys --tag lists more keys than fit into one answer of a member', async () => {
+    const keys = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(40_000, '.')).sort()
+    await notes.setMany(keys.map(key => [key, 1]), { tags: ['long'] })
+    expect(JSON.parse(await output('keys notes --tag long --json'))).to.deep.equal(keys)
+  })
+
+  it("reaches every group of a server with groups: 'all', under the rules for tokens and private keys", async () => {
+    const { cache } = await openServer()
+    const { url } = await openAt(cache, { groups: 'all', token: TOKEN })
+    cache.memoize('late', (name: string) => `hello ${name}`, { tags: ['t'] })
+    expect(await output(`get late "ada" -u ${url}`)).to.equal('"hello ada"')
+    expect(await output(`keys --tag t -u ${url}`)).to.match(/^late\t\(hidden/)
+    expect(await output(`inspect late "ada" -u ${url}`)).not.to.include('hello')
+    expect((await run(`keys late "a --tag t -u ${url}`)).err).to.include('PrivateKeys')
+    expect((await run(`clear late -u ${url}`, '')).err).to.include('denied access')
+    expect((await run(`clear typo -u ${url}`)).err).to.include('NoSuchGroup')
+    expect(await output(`clear late -u ${url}`)).to.equal('cleared late\n')
+  })
+
   it('status, members, top, check, --help and --version print for people', async () => {
     await Promise.all(Object.entries({
       status: /^member n0 of cluster test, up for .*: sees 2 members/,

@@ -372,6 +372,11 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    */
   write<T> (fn: () => T | PromiseLike<T>, options?: WriteOptions<T>): Promise<T>
   /**
+   * Removes all values from every group of the cluster, for example when a test has reset its database.
+   * @throws as {@link removeByTag}
+   */
+  clear (options?: SignalOptions): Promise<void>
+  /**
    * Connects to a peer and puts it on the ring. In gossip mode that joins the two clusters; in
    * manual mode it changes this node's view alone.
    *

@@ -7,9 +7,12 @@ import { pathOf } from '../http-server/page/events.js'
 import { NONE, duration, percent, plural, size } from '../http-server/page/format.js'
 import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
+import { findTagged, hasKey, hasTag, type Inspection, type KeyLocation, type NamedMember } from './lookups.js'
 import { table } from './terminal.js'
 import type { MemberView } from '../http-server/dashboard/snapshot.js'
 import type { Command, Parsed } from './command.js'
+
+const HIDDEN_KEY = "(hidden: see the server's options groups and showValues)"
 
 /** A command that asks for a result, and prints it as JSON or as lines for people. */
 function query<T> (
@@ -70,14 +73,6 @@ export const members = query(
   ]))]
 )
 
-interface NamedMember { displayName: string, peerId: string }
-interface KeyLocation {
-  owner: NamedMember
-  successor: NamedMember | null
-  cachedAt: Array<NamedMember & { where: string }>
-  unknown: NamedMember[]
-}
-
 export const owner = query(
   {
     name: 'owner',
@@ -85,13 +80,41 @@ export const owner = query(
     summary: "Shows a key's owner and its successor, and which members have the key in memory. Loads nothing."
   },
   (client, { args: [group = '', key = ''] }) => client.get<KeyLocation>(pathOf(group, 'owner', { key })),
-  ({ owner, successor, cachedAt, unknown }) => [
+  locationLines
+)
+
+function locationLines ({ owner, successor, cachedAt, unknown }: KeyLocation): string[] {
+  return [
     `owner      ${nameOf(owner)}  ${owner.peerId}`,
     `successor  ${successor === null ? 'none' : `${nameOf(successor)}  ${successor.peerId}`}`,
     `in memory  ${cachedAt.map(member => `${nameOf(member)} (${member.where})`).join(', ') || 'nowhere'}`,
     ...unknown.length === 0 ? [] : [`no answer  ${unknown.map(nameOf).join(', ')}`]
   ]
+}
+
+export const inspect = query(
+  {
+    name: 'inspect',
+    args: '<group> <key>',
+    summary: "Shows a value's tags, age and size, and which members have it. Loads nothing.",
+    details: `The key of a memoized function is its arguments as JSON, such as 7 or '"ada"'.`
+  },
+  (client, { args: [group = '', key = ''] }) => client.get<Inspection>(pathOf(group, 'look', { key })),
+  ({ held, value, ...location }) => [
+    ...held === null ? [] : heldLines(held),
+    ...locationLines(location),
+    ...typeof value?.text === 'string' ? [`value      ${escaped(value.text)}${value.isWhole ? '' : '…'}`] : []
+  ]
 )
+
+function heldLines ({ tags, age, ttl, bytes }: NonNullable<Inspection['held']>): string[] {
+  const freshness = ttl === null ? 'never expires' : ttl > 0 ? `expires in ${duration(ttl)}` : 'expired'
+  return [
+    `tags       ${tags.map(tag => escaped(JSON.stringify(tag))).join(', ') || 'none'}`,
+    `age        ${duration(age)}, ${freshness}`,
+    `size       ${size(bytes)}`
+  ]
+}
 
 export const get: Command = {
   name: 'get',
@@ -111,15 +134,30 @@ export const get: Command = {
 }
 
 export const keys = query(
-  { name: 'keys', args: '<group> [prefix]', summary: 'Lists the cached keys of a group at all members, one per line.' },
-  async (client, { args: [group = '', prefix = ''] }) => {
-    const path = pathOf(group, 'keys', { prefix, limit: String(MAX_LISTED_KEYS) })
-    const { keys, hasMore } = await client.get<{ keys: string[], hasMore: boolean }>(path)
-    // a script would take a part of the keys for all of them
-    if (hasMore) throw new CliError(`more than ${plural(keys.length, 'key')} match: give a longer prefix`, 1)
-    return keys
+  {
+    name: 'keys',
+    args: '<group> [prefix]',
+    argsWith: ({ tag }) => tag === undefined ? undefined : '[group] [prefix]',
+    summary: 'Lists the cached keys of a group at all members, or with --tag those that have a tag.',
+    details: 'groupcache keys --tag TAG searches all groups, and prints the group before each key.',
+    flags: { tag: { value: 'TAG', help: 'list only the values that have this tag' }, ...CLIENT_FLAGS }
   },
-  all => all.map(escaped)
+  async (client, { args: [group, prefix = ''], flags: { tag } }) => {
+    const search = { prefix, limit: String(MAX_LISTED_KEYS) }
+    const found = typeof tag === 'string'
+      ? await findTagged(client, group, { ...search, tag })
+      : await client.get<{ keys: string[], hasMore: boolean }>(pathOf(group as string, 'keys', search))
+    // a script would take a part of the keys for all of them
+    if (found.hasMore) throw new CliError(`more than ${plural(MAX_LISTED_KEYS, 'key')} match: give a longer prefix`, 1)
+    if ('keys' in found) return found.keys
+    if (found.unknown.length > 0) {
+      throw new CliError(`these members did not answer, or run an older version: ${found.unknown.join(', ')}`, 1)
+    }
+    return group === undefined ? found.values : found.values.map(({ key }) => key)
+  },
+  all => all.map(each => each === null || typeof each === 'string'
+    ? escaped(each ?? HIDDEN_KEY)
+    : `${escaped(each.group)}\t${escaped(each.key ?? HIDDEN_KEY)}`)
 )
 
 export const remove = query(
@@ -133,15 +171,23 @@ export const remove = query(
   },
   async (client, { args: [group, key], flags }) => {
     const tags = flags.tag as string[] | undefined
+    // a removal does not report what it has removed
+    const found = await Promise.all(
+      tags?.map(tag => hasTag(client, group, tag)) ?? [hasKey(client, group as string, key as string)]
+    )
     if (key !== undefined) await client.request(pathOf(group as string, 'key', { key }), { method: 'DELETE' })
     for (const tag of tags ?? []) {
       const path = group === undefined ? 'v1/removeByTag' : pathOf(group, 'removeByTag')
       await client.request(path, { method: 'POST', body: JSON.stringify({ tag }) })
     }
-    return { removed: true, group, key, tags }
+    return { removed: true, group, key, tags, notFound: (tags ?? [key]).filter((_, i) => found[i] === false) }
   },
-  ({ group = 'every group', key, tags }) =>
-    (tags?.map(tag => `removed tag ${tag} from ${group}`) ?? [`removed ${key} of ${group}`]).map(escaped)
+  ({ group, key, tags, notFound }) => {
+    const ofTags = tags?.map(tag => notFound.includes(tag)
+      ? `found nothing with tag ${tag} in ${group ?? 'any group'}`
+      : `removed tag ${tag} from ${group ?? 'every group'}`)
+    return (ofTags ?? [`${notFound.length > 0 ? 'found nothing for' : 'removed'} ${key} of ${group}`]).map(escaped)
+  }
 )
 
 export const clear = query(

@@ -7,12 +7,12 @@ import VERSION from '../../util/version.js'
 import { check } from './check.js'
 import { CliError } from './cli-error.js'
 import { forget } from './forget.js'
-import { clear, get, keys, members, owner, remove, status } from './queries.js'
+import { clear, get, inspect, keys, members, owner, remove, status } from './queries.js'
 import { serve, store } from './serve.js'
 import { top } from './top.js'
 import type { Command, Parsed, Shell } from './command.js'
 
-const COMMANDS = [serve, store, check, top, status, members, get, keys, owner, remove, clear, forget]
+const COMMANDS = [serve, store, check, top, status, members, get, keys, inspect, owner, remove, clear, forget]
 const HELP_FLAG: Command['flags'] = { help: { short: 'h', help: 'show this help' } }
 
 interface MainShell extends Shell {

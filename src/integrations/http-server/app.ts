@@ -13,7 +13,7 @@ import { EventStreams } from './dashboard/event-streams.js'
 import { LocalStatus } from './dashboard/local-status.js'
 import { guard } from './guards.js'
 import { HttpError, errorResponse } from './http-error.js'
-import { bodyField, handleKey, handleOperation } from './operations.js'
+import { bodyField, findTagged, handleKey, handleOperation } from './operations.js'
 import { askOrigin } from './origin/request.js'
 import { applicationGroup, createGroup } from './served-group.js'
 import type { Group } from '../../base/types/group.js'
@@ -41,7 +41,7 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
   }
   const served = new Map(Array.from(settings.groups, ([name, own]) =>
     [name, 'group' in own ? applicationGroup(own.group) : createGroup(name, own, settings, ask)]))
-  const local = new LocalStatus(cache, [...served.keys()])
+  const local = new LocalStatus(cache, settings.servesAll ? 'all' : [...served.keys()])
   const server: ServerState = { ...settings, served, local, locks: cache.group(LOCKS_GROUP) }
   const streams = new EventStreams()
   let monitor: ClusterMonitor | undefined
@@ -87,6 +87,7 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
     return monitor.subscribe(send)
   }))
   app.get('/v1/day', async c => c.json(await lastDay(server)))
+  app.get('/v1/tagged', c => findTagged(server, c))
   app.post('/v1/removeByTag', async c => {
     await cache.removeByTag(await bodyField(c, 'tag'))
     return c.body(null, 204)

@@ -2,14 +2,14 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { isUtf8 } from 'node:buffer'
-import { numberOption } from '../../base/validation.js'
-import { HTTP_SERVER_GROUPS, MAX_LISTED_KEYS } from '../../util/constants.js'
+import { numberOption, tagOption } from '../../base/validation.js'
+import { MAX_LISTED_KEYS } from '../../util/constants.js'
 import { mayShowKeys } from './dashboard/private-keys.js'
 import { bufferOf } from '../../util/bytes.js'
+import { findGroup, servesKeys, servesValues } from './find-group.js'
 import { getMany } from './get-many.js'
 import { valueOf } from './headers.js'
 import { HttpError } from './http-error.js'
-import { applicationGroup, type ServedGroup } from './served-group.js'
 import { deleteValue, forwardToOrigin, getValue, putValue } from './values.js'
 import type { Located, Member } from '../../base/types/group.js'
 import type { GroupRequest, KeyRequest, RequestContext, ServerState } from './context.js'
@@ -35,6 +35,7 @@ const OPERATIONS: Readonly<Record<string, OperationHandler>> = {
   ),
   'GET look': keyInQuery(inspectKey),
   'GET keys': findKeys,
+  'GET tagged': ({ server, c, served }) => findTagged(server, c, served.group.name),
   'POST getMany': async request => getMany(request, await keysInBody(request.c)),
   'POST expire': async ({ c, served }) => {
     const key = await bodyField(c, 'key')
@@ -86,32 +87,6 @@ function methodOf ({ req }: RequestContext): string {
   return req.method === 'HEAD' ? 'GET' : req.method
 }
 
-/**
- * @param usesValues - the request reads or writes values. For other requests, a store accepts any group of the cluster
- * @throws HttpError
- */
-async function findGroup (server: ServerState, name: string, usesValues: boolean): Promise<ServedGroup> {
-  const { cache } = server
-  const served = server.served.get(name)
-  if (served !== undefined) return served
-  if (usesValues || cache.store === undefined || HTTP_SERVER_GROUPS.includes(name)) {
-    const known = Array.from(server.served.keys(), each => JSON.stringify(each)).join(', ')
-    throw new HttpError(404, 'NoSuchGroup', `this server serves ${known}; the request names another group`)
-  }
-  // a store creates any group that it is asked for, so a mistyped name must not get that far
-  if (!Object.hasOwn(cache.stats().groups, name)) {
-    await Promise.any(
-      cache.members.map(async ({ peerId }) => {
-        const figures = await cache.monitor?.figuresOf(String(peerId), { past: false, keys: [] })
-        if (figures?.groups.some(group => group.name === name) !== true) throw new Error('not at this member')
-      })
-    ).catch(() => {
-      throw new HttpError(404, 'NoSuchGroup', 'no member of the cluster reports a group of this name')
-    })
-  }
-  return applicationGroup(cache.group(name))
-}
-
 function keyInQuery (handler: KeyHandler): OperationHandler {
   return request => {
     const key = request.c.req.query('key')
@@ -160,14 +135,32 @@ async function findKeys ({ server, c, served }: GroupRequest): Promise<Response>
   if (!mayShowKeys(server, served.group.name)) {
     throw new HttpError(403, 'PrivateKeys', 'the keys of a memoized function are listed only with showValues')
   }
-  const limit = numberOption('limit', Number(c.req.query('limit') ?? DEFAULT_LIMIT), {
-    fallback: DEFAULT_LIMIT, min: 1, max: MAX_LISTED_KEYS, integer: true
-  })
+  const limit = limitOf(c)
   const keys: string[] = []
   for await (const key of served.group.keys({ prefix: c.req.query('prefix') ?? '' })) {
     if (keys.push(key) > limit) break
   }
   return c.json({ keys: keys.slice(0, limit).sort(), hasMore: keys.length > limit })
+}
+
+/** Responds with the values in memory that have a tag. A key that may not be shown is null. @param group - '' = all */
+export async function findTagged (server: ServerState, c: RequestContext, group = ''): Promise<Response> {
+  const { monitor } = server.cache
+  const isShown = (name: string): boolean => servesKeys(server, name) && mayShowKeys(server, name)
+  const { tag, prefix = '' } = c.req.query()
+  // the counts for one prefix after another would reveal the keys
+  if (prefix !== '' && (group === '' || !isShown(group))) {
+    throw new HttpError(403, 'PrivateKeys', 'a prefix needs a group, and for a memoized function also showValues')
+  }
+  if (monitor === undefined) throw new HttpError(404, 'NoSuchOperation', 'this member cannot search for tags')
+  const found = await monitor.searchTag({ group, prefix, tag: tagOption('tag', tag) }, limitOf(c))
+  return c.json({ ...found, values: found.values.map(value => isShown(value.group) ? value : { ...value, key: null }) })
+}
+
+function limitOf (c: RequestContext): number {
+  return numberOption('limit', Number(c.req.query('limit') ?? DEFAULT_LIMIT), {
+    fallback: DEFAULT_LIMIT, min: 1, max: MAX_LISTED_KEYS, integer: true
+  })
 }
 
 /** Responds with all that is known of a key, without loading it. */
@@ -187,7 +180,7 @@ async function inspectKey (request: KeyRequest): Promise<Response> {
     held,
     // shows only a fresh value: a get of a stale value would reload it. The value may have gone meanwhile, or may not
     // be an envelope
-    value: server.showValues && server.served.has(group.name) && held?.where === 'main'
+    value: server.showValues && servesValues(server, group.name) && held?.where === 'main'
       ? await previewOf(request).catch(() => null)
       : undefined
   })

@@ -51,9 +51,10 @@ export interface HttpServerOptions {
   cache: Groupcache
   /**
    * The groups to serve, by name. Pass a group that `cache.group` returned to let clients read and remove its values.
+   * 'all' does that for every group of the member, including those that it opens later.
    * @default { default: {} }
    */
-  groups?: Record<string, HttpServerGroup | Group<unknown, unknown>> | undefined
+  groups?: Record<string, HttpServerGroup | Group<unknown, unknown>> | 'all' | undefined
   /** Address or name to listen on. Any host but loopback needs a token. @default '127.0.0.1' */
   host?: string | undefined
   /** 0 = any free port. @default 4580 */
@@ -105,6 +106,8 @@ export interface ServedGroupSettings extends Lifetimes {
 export interface ServerSettings {
   cache: InternalCache
   groups: ReadonlyMap<string, ServedGroupSettings | { group: Group<unknown> }>
+  /** Every group that the application opens is served. */
+  servesAll: boolean
   host: string
   port: number
   isLoopback: boolean
@@ -163,6 +166,7 @@ export function serverSettings (options: HttpServerOptions): ServerSettings {
   return {
     cache: known.cache,
     groups: groupsOption(known.groups),
+    servesAll: known.groups === 'all',
     host,
     port: numberOption('port', known.port, { fallback: DEFAULT_PORT, min: 0, max: MAX_PORT, integer: true }),
     isLoopback: isLoopbackHost(host),
@@ -216,6 +220,8 @@ function hostsOption (hosts: unknown = []): ReadonlySet<string> {
 }
 
 function groupsOption (groups: unknown = { default: {} }): ServerSettings['groups'] {
+  if (groups === 'all') return new Map()
+  if (typeof groups === 'string') refuse('groups', 'an object or "all"', groups)
   const entries = Object.entries(objectOption('groups', groups))
   if (entries.length === 0) throw new InvalidParametersError('groups: expected at least one group, got none')
   return new Map(

@@ -1,10 +1,10 @@
-// The requests about members: their health and their figures.
+// The requests about members: their health, their figures, and what they hold.
 
 import { ProtocolViolationError } from '../../base/errors.js'
 import {
   readFigures, readQuestion, writeFigures, writeQuestion, type Figures, type FiguresQuestion
 } from '../wire/figures.js'
-import { shortText, struct } from './layout.js'
+import { list, shortText, struct, text, u16, u32 } from './layout.js'
 import { DONE, answer, done, type Message } from './message.js'
 
 export const PING: Message<void, void> = {
@@ -82,4 +82,27 @@ export const DISMISS: Message<{ readonly name: string, readonly id: string }, vo
   type: 30,
   ...struct({ name: shortText, id: shortText }),
   answer: DONE
+}
+
+export interface TagQuestion {
+  /** '' = all groups. */
+  readonly group: string
+  readonly tag: string
+  readonly prefix: string
+  /** How many values to skip. */
+  readonly from: number
+}
+export interface TaggedKey { readonly group: string, readonly key: string }
+/** @param next - where the next page begins; 0 = there is none */
+export interface TaggedPage { readonly next: number, readonly values: TaggedKey[] }
+
+/** Asks a member which of its values have a tag; see observability/tag-search.ts. */
+export const TAGGED: Message<TagQuestion, TaggedPage> = {
+  name: 'tagged',
+  type: 60,
+  isSince15: true,
+  ...struct({ group: shortText, tag: shortText, prefix: text, from: u32 }),
+  answer: answer(struct({ next: u32, values: list(u16, struct({ group: shortText, key: text })) })),
+  quota: 'requests',
+  mayBeLarge: () => true
 }

@@ -25,7 +25,7 @@ export class LocalStatus {
   /** Counts the keys that HTTP clients ask for. */
   readonly hotKeys = new HotKeys()
   readonly #cache: InternalCache
-  readonly #served: readonly string[]
+  readonly #served: readonly string[] | 'all'
   readonly #startedAt = systemClock.now()
   /** One sample per second, the oldest first. */
   readonly #history: MemberCounts[] = []
@@ -41,7 +41,7 @@ export class LocalStatus {
   #memory = { rss: 0, heapUsed: 0 }
   #seconds = 0
 
-  constructor (cache: InternalCache, served: readonly string[]) {
+  constructor (cache: InternalCache, served: readonly string[] | 'all') {
     this.#cache = cache
     this.#served = served
     this.#totals = countsOf(this.#groups())
@@ -82,7 +82,9 @@ export class LocalStatus {
       uptime: Math.round(systemClock.now() - this.#startedAt),
       members,
       connections,
-      served: [...new Set([...this.#served, ...cache.store === undefined ? [] : Object.keys(groups)])],
+      served: this.#served === 'all'
+        ? Object.keys(groups)
+        : [...new Set([...this.#served, ...cache.store === undefined ? [] : Object.keys(groups)])],
       groups,
       memory: { ...this.#memory, cached: sumBy(Object.values(groups), ({ bytes, hotBytes }) => bytes + hotBytes) }
     }

@@ -85,6 +85,10 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   WAITS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },
   KEYS: { question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32() }), answer: random => ({ keys: random.list(4, () => random.text()), next: random.u32() }) },
   DAY: { question: random => random.bytes(40), answer: () => undefined },
+  TAGGED: {
+    question: random => ({ group: random.text(8), tag: random.text(8), prefix: random.text(8), from: 1 }),
+    answer: random => ({ next: 2, values: [{ group: random.text(8), key: random.text(8) }] })
+  },
   DISMISS: { question: random => ({ name: random.text(8), id: random.text(8) }), answer: () => undefined },
   OFFER: {
     question: random => ({ id: aTicket(random), group: random.pick(GROUPS), role: random.pick(['owned', 'replica'] as const) }),

@@ -1,0 +1,61 @@
+// Asks what the cluster has in memory, without loading anything.
+
+import { pathOf } from '../http-server/page/events.js'
+import { CliError } from './cli-error.js'
+import type { Client } from './client.js'
+
+export interface NamedMember { displayName: string, peerId: string }
+
+export interface KeyLocation {
+  owner: NamedMember
+  successor: NamedMember | null
+  cachedAt: Array<NamedMember & { where: string }>
+  unknown: NamedMember[]
+}
+
+export interface Inspection extends KeyLocation {
+  key: string
+  /** A ttl of null has no end. */
+  held: { bytes: number, age: number, ttl: number | null, tags: string[] } | null
+  value?: { text: string | null, isWhole: boolean } | null
+}
+
+export interface Tagged {
+  /** A key of null may not be shown. */
+  values: Array<{ group: string, key: string | null }>
+  hasMore: boolean
+  /** The names of the members that did not answer. */
+  unknown: string[]
+}
+
+/** @param group - undefined = all groups */
+export function findTagged (
+  client: Client, group: string | undefined, query: { tag: string, limit: string, prefix?: string }
+): Promise<Tagged> {
+  const search = new URLSearchParams(query).toString()
+  return client.get(group === undefined ? `v1/tagged?${search}` : pathOf(group, 'tagged', query))
+}
+
+/** Whether any value has a tag; undefined = unknown. */
+export async function hasTag (client: Client, group: string | undefined, tag: string): Promise<boolean | undefined> {
+  const found = await findTagged(client, group, { tag, limit: '1' }).catch(asUnknown)
+  if (found === undefined || (found.values.length === 0 && found.unknown.length > 0)) return undefined
+  return found.values.length > 0
+}
+
+/** Whether any member that answers has a key; undefined = unknown. For a memoized function, 7 also stands for "7". */
+export async function hasKey (client: Client, group: string, key: string): Promise<boolean | undefined> {
+  const spellings = [key, JSON.stringify(key)]
+  const locations = await Promise.all(spellings.map(key => client.get<KeyLocation>(pathOf(group, 'owner', { key }))))
+    .catch(asUnknown)
+  if (locations === undefined) return undefined
+  if (locations.some(({ cachedAt }) => cachedAt.length > 0)) return true
+  const isOwnerSilent = locations.some(({ owner, unknown }) => unknown.some(({ peerId }) => peerId === owner.peerId))
+  return isOwnerSilent ? undefined : false
+}
+
+/** A removal goes ahead even if the look before it fails, as it does at an older server, and reports its own errors. */
+function asUnknown (err: unknown): undefined {
+  if (err instanceof CliError) return undefined
+  throw err
+}
