@@ -4,7 +4,8 @@ module.exports = {
     script: 'dist/main.js',
     exec_mode: 'cluster',
     instances: 3,
-    // PM2 stops an old worker when the new one listens, which it does only after it has joined the others
+    // PM2 stops an old worker when the module reports that the new one has joined the others and listens
+    wait_ready: true,
     listen_timeout: 30_000,
     // PM2's default of 1.6 s is too short for the requests in progress and the hand-over
     kill_timeout: 15_000

@@ -1,14 +1,16 @@
 // The NestJS module and its decorators, in real applications. examples/nestjs adds HTTP, Jest and PM2.
 
-import { Inject, Injectable, NotFoundException, Scope, SetMetadata } from '@nestjs/common'
-import { NestFactory, REQUEST } from '@nestjs/core'
+import { Inject, Injectable, NotFoundException, Scope, SetMetadata, UseGuards } from '@nestjs/common'
+import { LazyModuleLoader, NestFactory, REQUEST } from '@nestjs/core'
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
 import { bootstrap } from '../../src/index.js'
 import { Cached, GROUPCACHE, GroupcacheModule, RemovesTags } from '../../src/integrations/nestjs/index.js'
 import { rejection } from '../support/thrown.js'
-import type { INestApplicationContext, Provider, Type } from '@nestjs/common'
+import { warningsOf } from '../support/warnings.js'
+import type { DynamicModule, ModuleMetadata, INestApplicationContext, Provider, Type } from '@nestjs/common'
 import type { Groupcache } from '../../src/index.js'
+import type { GroupcacheModuleOptions } from '../../src/integrations/nestjs/index.js'
 
 /** Applies decorators as TypeScript's `experimentalDecorators` does. */
 function decorate ({ prototype }: { prototype: object }, name: string, ...decorators: unknown[]): void {
@@ -30,26 +32,42 @@ decorate(Rows, 'update', RemovesTags(id => [`row:${id}`]))
 describe('the NestJS module', () => {
   const apps: INestApplicationContext[] = []
   const cluster = randomUUID()
+  const logged: string[] = []
+  const log = (line: string): void => { logged.push(line) }
+  const { env } = process
+  afterEach(() => { process.env = env })
   beforeEach(() => { queries = 0 })
   afterEach(() => Promise.all(apps.splice(0).map(app => app.close())))
 
-  async function start (...providers: Provider[]): Promise<INestApplicationContext> {
+  function optionsOfNext (): GroupcacheModuleOptions {
     const discovery = apps.map(app => bootstrap(app.get<Groupcache>(GROUPCACHE).multiaddrs.map(String)))
-    const imports = [GroupcacheModule.forRoot({ cluster, discovery, listen: ['127.0.0.1:0'] })]
-    const root = { module: class Root {}, imports, providers }
-    const app = await NestFactory.createApplicationContext(root, { logger: false, abortOnError: false })
+    return { cluster, discovery, listen: ['127.0.0.1:0'] }
+  }
+
+  async function startWith (
+    { imports = [], ...rest }: ModuleMetadata, options?: GroupcacheModuleOptions | DynamicModule
+  ): Promise<INestApplicationContext> {
+    const isModule = options !== undefined && 'module' in options
+    const cache = isModule ? options : GroupcacheModule.forRoot({ ...optionsOfNext(), ...options })
+    const root = { module: class Root {}, imports: [cache, ...imports], ...rest }
+    const logger = { log, warn: log, error: log }
+    const app = await NestFactory.createApplicationContext(root, { logger, abortOnError: false })
     apps.push(app)
     return app
   }
 
-  it('shares results, removes tags only after a success, and hands over its values when it closes', async () => {
+  const start = (...providers: Provider[]): Promise<INestApplicationContext> => startWith({ providers })
+  const groupsOf = (app: INestApplicationContext): string[] =>
+    Object.keys(app.get<Groupcache>(GROUPCACHE).stats().groups)
+
+  it('shares results, removes tags even after an error, and hands over its values when it closes', async () => {
     const [a, b] = [(await start(Rows)).get(Rows), (await start(Rows)).get(Rows)]
     expect([await a.find(1), await b.find(1)]).to.deep.equal(['rows 1', 'rows 1'])
     expect(await rejection(b.find(-1))).to.equal(MISSING)
     await rejection(a.update(1, MISSING))
-    expect(await b.find(1)).to.equal('rows 1')
-    await a.update(1)
     expect(await b.find(1)).to.equal('rows 2')
+    await a.update(1)
+    expect(await b.find(1)).to.equal('rows 3')
     const all = (rows: Rows): Promise<string[]> => Promise.all(Array.from({ length: 20 }, (_, id) => rows.find(id)))
     const before = await all(a)
     await apps.shift()?.close()
@@ -85,5 +103,109 @@ describe('the NestJS module', () => {
     await app.get(Rows).find(1)
     await (await app.resolve(Writer)).write()
     expect(await app.get(Rows).find(1)).to.equal('rows 2')
+  })
+
+  it('names the instances of one class after their tokens, or else their modules', async () => {
+    const imports = [{ module: class Eu {}, providers: [Rows] }, { module: class Us {}, providers: [Rows] }]
+    const app = await startWith({ imports, providers: [{ provide: 'old', useClass: Rows }] })
+    expect(groupsOf(app)).to.have.members(['Eu.Rows.find', 'Us.Rows.find', 'old.find'])
+    const all = [...app.get(Rows, { each: true }), app.get<Rows>('old')]
+    for (const rows of [...all, ...all]) await rows.find(1)
+    expect(queries).to.equal(3)
+  })
+
+  const INDISTINCT: Record<string, (Class: Type) => ModuleMetadata> = {
+    'a module that is registered twice': Class =>
+      ({ imports: [1, 2].map(() => ({ module: class Feature {}, providers: [Class] })) }),
+    'a transient provider': Class => ({ providers: [{ provide: Class, useClass: Class, scope: Scope.TRANSIENT }] }),
+    'a request-scoped guard': Class => {
+      class Admin {}
+      Injectable({ scope: Scope.REQUEST })(Class)
+      UseGuards(Class)(Admin)
+      return { controllers: [Admin] }
+    }
+  }
+  for (const [way, rootOf] of Object.entries(INDISTINCT)) {
+    it(`runs the method of ${way} uncached, and warns once`, async () => {
+      class Api { async find (): Promise<number> { return ++queries } }
+      Object.defineProperty(Api, 'name', { value: way })
+      decorate(Api, 'find', Cached())
+      const app = await startWith(rootOf(Api))
+      const warnings = await warningsOf('GROUPCACHE_UNCACHED_METHOD', async () => {
+        for (const run of [1, 2]) expect(await (await app.resolve(Api)).find()).to.equal(run)
+      })
+      expect(warnings).to.have.length(1)
+    })
+  }
+
+  it('removes tags from the results of scoped factories, and caches in a lazy module', async () => {
+    const useFactory = (): Rows => new Rows()
+    const scoped = [Scope.REQUEST, Scope.TRANSIENT].map(scope => ({ provide: `scope ${scope}`, useFactory, scope }))
+    const app = await start(...scoped)
+    const lazy = { module: class Lazy {}, providers: [{ provide: Rows, useFactory }] }
+    const rows = (await app.get(LazyModuleLoader).load(() => lazy)).get(Rows)
+    for (const [i, { provide }] of [...scoped, ...scoped].entries()) {
+      await (await app.resolve<Rows>(provide)).update(1)
+      expect([await rows.find(1), await rows.find(1)]).to.deep.equal([`rows ${i + 1}`, `rows ${i + 1}`])
+    }
+  })
+
+  it('caches a method that overrides a cached one and calls it', async () => {
+    class Users extends Rows { override async find (id: number): Promise<string> { return `${await super.find(id)}!` } }
+    decorate(Users, 'find', Cached())
+    const users = (await start(Users)).get(Users)
+    expect([await users.find(1), await users.find(1)]).to.deep.equal(['rows 1!', 'rows 1!'])
+    await users.update(1)
+    expect(await users.find(1)).to.equal('rows 2!')
+  })
+
+  it('takes its options from a decorated service, whose early writes are removed when it has joined', async () => {
+    const other = (await start(Rows)).get(Rows)
+    await other.find(1)
+    await startWith({}, GroupcacheModule.forRootAsync({
+      imports: [{ module: class Settings {}, providers: [Rows], exports: [Rows] }],
+      inject: [Rows],
+      async useFactory (rows: Rows) {
+        expect(await rows.find(1)).to.equal('rows 2')
+        await rows.update(1)
+        return optionsOfNext()
+      }
+    }))
+    expect(await other.find(1)).to.equal('rows 3')
+    expect(logged.at(-1)).to.include(`has joined cluster "${cluster}" as one of 2 members`)
+  })
+
+  it('lets a write read its own row, and takes tags from its arguments and its result', async () => {
+    class Shop extends Rows {
+      async move (id: number): Promise<{ to: number, row: string }> { return { to: id + 1, row: await this.find(id) } }
+    }
+    decorate(Shop, 'move', RemovesTags<Shop['move']>({ tags: id => [`row:${id}`], fromResult: r => [`row:${r.to}`] }))
+    const shop = (await start(Shop)).get(Shop)
+    const read = async (): Promise<string[]> => [await shop.find(1), await shop.find(2), await shop.find(3)]
+    await read()
+    expect((await shop.move(1)).row).to.equal('rows 4')
+    expect(await read()).to.deep.equal(['rows 5', 'rows 6', 'rows 3'])
+    // @ts-expect-error -- the method's result has no such field
+    Cached<Shop['move']>({ tags: ({ from }) => [String(from)] })
+    // @ts-expect-error -- a misspelled option
+    expect(() => RemovesTags({ tag: [] })).to.throw('did you mean `tags`')
+  })
+
+  it('applies its defaults, and serves the methods over HTTP until it closes', async () => {
+    const app = await startWith({ providers: [Rows] }, { defaults: { ttl: '1m' }, http: { port: 0, groups: 'all' } })
+    const url = `${logged.at(-1)?.split(' ').at(-1)}/v1/Rows.find/1`
+    expect([await (await fetch(url)).json(), await app.get(Rows).find(1)]).to.deep.equal(['rows 1', 'rows 1'])
+    expect((await app.get<Groupcache>(GROUPCACHE).group('Rows.find').getEntry('1')).ttl).to.be.within(1, 60_000)
+    await apps.pop()?.close()
+    expect((await rejection(fetch(url))).message).to.equal('fetch failed')
+  })
+
+  it('keeps a test apart from a development server and from other test workers, unless told otherwise', async () => {
+    const found = [await (await start(Rows)).get(Rows).find(1)]
+    for (const [JEST_WORKER_ID, isolateTests] of [['1', undefined], ['2', undefined], ['3', false]] as const) {
+      process.env = { ...env, NODE_ENV: 'test', JEST_WORKER_ID }
+      found.push(await (await startWith({ providers: [Rows] }, { isolateTests })).get(Rows).find(1))
+    }
+    expect(found).to.deep.equal(['rows 1', 'rows 2', 'rows 3', 'rows 1'])
   })
 })

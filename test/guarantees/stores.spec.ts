@@ -3,6 +3,7 @@ import { json } from '../../src/index.js'
 import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { eventually, sleep } from '../support/virtual-time.js'
+import { warningsOf } from '../support/warnings.js'
 import type { Group, LoadContext } from '../../src/index.js'
 import type { MemberOptions, VirtualCluster } from '../support/virtual-cluster.js'
 
@@ -38,6 +39,24 @@ describe('a store', () => {
     name.startsWith('store') ? undefined : typeof options === 'function' ? options(name) : options)
 
   const stats = (name: Name = 'store') => cluster.member(name).stats().groups.g1
+
+  it('adopts the settings of a thousand groups, and the application warns when they become too many', async () => {
+    await start(['a'])
+    const open = (i: number): () => Promise<number> => {
+      let runs = 0
+      const once = (): number => runs++ === 0 ? i : expect.fail('the source is down')
+      return cluster.member('a').memoize(`f${i}`, once, { ttl: 60_000 + 7 * i, staleIfError: i % 2 * 3_600_000 })
+    }
+    const some = Array.from({ length: 1_000 }, (_, i) => open(i)).slice(500, 504)
+    await sleep(2_000)
+    for (const fn of some) await fn()
+    cluster.age(600_000)
+    expect(await Promise.all(some.map(fn => fn().catch(() => 'failed')))).to.deep.equal(['failed', 501, 'failed', 503])
+    const warnings = await warningsOf('GROUPCACHE_TOO_MANY_GROUPS', () => {
+      for (let i = 1_000; i < 1_700; i++) open(i)
+    })
+    expect(warnings).to.have.length(1)
+  })
 
   it('keeps what applications load, with any codec, so that each value is loaded once', async () => {
     await start()

@@ -8,6 +8,7 @@ import { stopOnSignals } from '../../src/api/stop-on-signals.js'
 import { settled } from '../support/fake-clock.js'
 import { patch } from '../support/patch.js'
 import { TimerWatch } from '../support/timers.js'
+import { endServer } from '../../src/api/web-server.js'
 import { until } from '../support/until.js'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
@@ -135,6 +136,19 @@ describe('stopping on a signal', () => {
     await until(() => killed.length === 2, { what: 'it ends by itself' })
     agent.destroy()
   }))
+
+  it('lets a client finish the download of a response that has ended', async () => {
+    // more than the socket buffers hold
+    const body = Buffer.alloc(20_000_000)
+    const server = createServer((_request, response) => { response.end(body) }).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const { port } = server.address() as AddressInfo
+    const [response] = await once(request({ host: '127.0.0.1', port }).end(), 'response') as [IncomingMessage]
+    const ended = endServer(server, 20_000)
+    await until(() => !server.listening)
+    expect(Buffer.concat(await response.toArray() as Buffer[]).length).to.equal(body.length)
+    await ended
+  })
 
   it('answers a late request on an open connection with Connection: close', () => withoutKilling(async killed => {
     const agent = new Agent({ keepAlive: true })

@@ -158,7 +158,7 @@ describe('the objects of other packages:', () => {
       expect((await restored(await Author.findByPk(1), [Author])).get('name')).to.equal('Ada')
     })
 
-    it('MikroORM entities become plain objects', async () => {
+    it('MikroORM entities keep their JSON, and the warning recommends a plain object', async () => {
       const { EntitySchema, MikroORM, wrap } = require('@mikro-orm/postgresql')
       class Author {}
       class Book {}
@@ -172,7 +172,8 @@ describe('the objects of other packages:', () => {
       closers.push(() => orm.close())
       for (const [Class, ...populate] of [[Author, 'books'], [Author], [Book, 'author'], [Book]]) {
         const entity = await orm.em.fork().findOne(Class, 1, { populate })
-        await expectAdvice(entity, [Author, Book], 'Return a plain object')
+        await expectAdvice(entity, [], 'Return a plain object')
+        expect((await cached(entity, [Author, Book])).warning).not.to.include('List the class')
         await restored(wrap(entity).toObject())
       }
     })
@@ -226,16 +227,21 @@ describe('the objects of other packages:', () => {
       }
     })
 
-    it('a document protects a partly loaded array as the original does', async () => {
-      const outcome = async (through: (cat: any) => any, meals: object): Promise<unknown> => {
+    it('a document refuses to overwrite an array of which its query loaded one element', async () => {
+      const cat = await restored(await Cats.findOne({ _id: await create(), meals: 3 }, 'meals.$'), [Cats])
+      cat.meals.set(0, 9)
+      expect((await rejection(cat.save())).name).to.equal('DivergentArrayError')
+    })
+
+    it('a document with a sliced array is saved as the original is', async () => {
+      const saved = async (through: (cat: any) => any): Promise<unknown> => {
         const id = await create()
-        const cat = await through(await Cats.findById(id, { meals }))
-        cat.meals.set(0, 9)
-        return [(await rejection(cat.save())).name, (await Cats.findById(id).lean()).meals]
+        const cat = await through(await Cats.findById(id).slice('meals', -1))
+        cat.meals.push(4)
+        await cat.save()
+        return (await Cats.findById(id).lean()).meals
       }
-      for (const meals of [{ $elemMatch: { $gt: 2 } }, { $slice: -1 }]) {
-        expect(await outcome(cat => restored(cat, [Cats]), meals)).to.deep.equal(await outcome(cat => cat, meals))
-      }
+      expect(await saved(cat => restored(cat, [Cats]))).to.deep.equal(await saved(cat => cat))
     })
 
     it('a document with a partly populated array becomes a plain object', async () => {
