@@ -10,6 +10,7 @@ import { PathProbe } from '../rpc/path-probe.js'
 import { VERSIONS, requestProtocols } from '../rpc/wire/frames.js'
 import { handOver, sayGoodbye } from './leave.js'
 import { PROTOCOL_VERSION } from '../util/constants.js'
+import { warnOnce } from '../util/warnings.js'
 import { Admission } from '../cluster/admission.js'
 import { connectionGuard, type ConnectionGuard } from '../cluster/connection-guard.js'
 import { encodeGroups, hasTerms } from '../cluster/group-terms.js'
@@ -165,14 +166,14 @@ export class Cluster {
   }
 
   #announceNow (): void {
-    const { groups, settings, warn } = this.#node
+    const { groups, settings } = this.#node
     this.#isAnnouncementDue = false
     // a store announces no groups, so all members assume that it has every group
     if (settings.store || this.#gossip === undefined) return
     const announcement = encodeGroups(groups)
     this.#gossip.setGroups(announcement)
     if (hasTerms(announcement)) return
-    warn(
+    warnOnce(
       'GROUPCACHE_TOO_MANY_GROUPS',
       `the settings of ${groups.size} groups are too many to announce, so stores use their defaults: no replicas, no ` +
         'stale values, and visible keys. Use fewer groups, or give more of them the same settings'
