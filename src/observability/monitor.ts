@@ -1,7 +1,7 @@
 // Reports what happens at a node to everyone who watches it: the metrics, the operator's log and the live page.
 
 import { rootCauseOf, show } from '../base/errors.js'
-import { DAY, DISMISS, FIGURES, TAGGED, type TagQuestion } from '../rpc/messages/cluster.js'
+import { DAY, DISMISS, FIGURES, TAGGED, type TaggedQuestion } from '../rpc/messages/cluster.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
 import { nodeMetrics, type NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
@@ -119,7 +119,7 @@ export class Monitor {
   readonly isMemoized = (group: string): boolean => this.#node.cluster().view.ringOf(group).memoized !== undefined
 
   /** Finds up to `limit` values of the cluster that have a tag. */
-  searchTag (search: Omit<TagQuestion, 'from'>, limit: number): Promise<TagSearch> {
+  searchTag (search: Omit<TaggedQuestion, 'from'>, limit: number): Promise<TagSearch> {
     return searchTag(this.#node, search, limit)
   }
 

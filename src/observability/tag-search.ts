@@ -1,6 +1,6 @@
 // Finds the values that have a tag, at all members, so that an operator can see what a removal of it would cover.
 
-import { TAGGED, type TaggedKey, type TaggedPage, type TagQuestion } from '../rpc/messages/cluster.js'
+import { TAGGED, type TaggedKey, type TaggedPage, type TaggedQuestion } from '../rpc/messages/cluster.js'
 import { within } from '../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
 import type { Monitored } from './node-figures.js'
@@ -16,7 +16,7 @@ export interface TagSearch {
 }
 
 /** One page of the values in this member's memory. Those that change between two pages may be missed. */
-export function taggedPage (groups: Monitored['groups'], { group: only, tag, prefix, from }: TagQuestion): TaggedPage {
+export function taggedPage (groups: Monitored['groups'], { group: only, tag, prefix, from }: TaggedQuestion): TaggedPage {
   const values: TaggedKey[] = []
   let position = 0
   let units = 0
@@ -33,7 +33,7 @@ export function taggedPage (groups: Monitored['groups'], { group: only, tag, pre
 }
 
 export async function searchTag (
-  { cluster, groups, clock }: Monitored, search: Omit<TagQuestion, 'from'>, limit: number
+  { cluster, groups, clock }: Monitored, search: Omit<TaggedQuestion, 'from'>, limit: number
 ): Promise<TagSearch> {
   const { view, core: { network } } = cluster()
   const found = new Map<string, TaggedKey>()

@@ -4,7 +4,7 @@ import { ConfigurableModuleBuilder, Logger } from '@nestjs/common'
 import { HttpAdapterHost, ModulesContainer } from '@nestjs/core'
 import { booleanOption, objectOption } from '../../base/validation.js'
 import { createGroupcache } from '../../index.js'
-import { Lifecycle } from './lifecycle.js'
+import { ModuleHooks } from './hooks.js'
 import { GROUPCACHE, METHOD_CACHE } from './metadata.js'
 import { MethodCache } from './method-cache.js'
 import { isolated } from './test-mode.js'
@@ -38,9 +38,9 @@ export class GroupcacheModule {
           useFactory: (modules: ModulesContainer) => new MethodCache(modules)
         },
         {
-          provide: Lifecycle,
+          provide: ModuleHooks,
           inject: [GROUPCACHE, METHOD_CACHE, SETTINGS, HttpAdapterHost],
-          useFactory: (...parts: ConstructorParameters<typeof Lifecycle>) => new Lifecycle(...parts)
+          useFactory: (...parts: ConstructorParameters<typeof ModuleHooks>) => new ModuleHooks(...parts)
         }
       ],
       exports: [GROUPCACHE, METHOD_CACHE]

@@ -84,7 +84,7 @@ export const DISMISS: Message<{ readonly name: string, readonly id: string }, vo
   answer: DONE
 }
 
-export interface TagQuestion {
+export interface TaggedQuestion {
   /** '' = all groups. */
   readonly group: string
   readonly tag: string
@@ -97,7 +97,7 @@ export interface TaggedKey { readonly group: string, readonly key: string }
 export interface TaggedPage { readonly next: number, readonly values: TaggedKey[] }
 
 /** Asks a member which of its values have a tag; see observability/tag-search.ts. */
-export const TAGGED: Message<TagQuestion, TaggedPage> = {
+export const TAGGED: Message<TaggedQuestion, TaggedPage> = {
   name: 'tagged',
   type: 60,
   isSince15: true,

@@ -14,7 +14,7 @@ import type { GroupcacheModuleOptions } from './types.js'
 
 type Hooks = OnModuleInit & OnApplicationBootstrap & BeforeApplicationShutdown & OnApplicationShutdown
 
-export class Lifecycle implements Hooks {
+export class ModuleHooks implements Hooks {
   private readonly cache: StandaloneGroupcache
   private readonly methods: MethodCache
   private readonly options: GroupcacheModuleOptions
