@@ -64,7 +64,9 @@ export function dataOf (value: object): unknown {
 }
 
 /** `Prisma.DbNull`, `JsonNull` and `AnyNull`, whose only private data is their name. */
-function isPrismaNull (value: { _getNamespace?: () => unknown }): value is { _getNamespace: never, toString (): string } {
+function isPrismaNull (
+  value: { _getNamespace?: () => unknown }
+): value is { _getNamespace: never, toString (): string } {
   return typeof value._getNamespace === 'function' && value._getNamespace() === 'NullTypes'
 }
 

@@ -37,12 +37,14 @@ export function omittedBy (value: WithToJSON, json: unknown): object | 'nothing'
   if (omitsPrivateFields(value, names.length === 0 && typeof json !== 'object')) return 'unknown'
   const omitted = names
     .map(name => [String(name), Reflect.get(value, name) as unknown] as const)
-    .filter(([name, part]) => !isShownAs(part, propertyOf(json, name)) && !(names.length === 1 && isShownAs(part, json)))
+    .filter(([name, part]) => !isShownAs(part, propertyOf(json, name)))
+    // the JSON may be the only property itself
+    .filter(([, part]) => names.length > 1 || !isShownAs(part, json))
   if (omitted.length === 0 || isRebuiltFrom(json, value)) return 'nothing'
   return isData(omitted, new Set()) ? Object.fromEntries(omitted) : 'unknown'
 }
 
-/** The time zone and locale of a date. Its properties would not do, because they include caches that change with use. */
+/** The time zone and locale of a date. Its properties would not do: they include caches that change with use. */
 function settingsOfDate (date: LibraryDate): unknown[] | undefined {
   if (date.isLuxonDateTime === true) {
     return [date.zoneName, date.locale, date.numberingSystem, date.outputCalendar, date.loc?.weekSettings]

@@ -67,8 +67,8 @@ export async function endServer (server: NonNullable<StopOptions['server']>, tim
     setTimeout(resolve, LAST_USE)
   })
   await caughtUp()
-  // Node counts a connection as idle once its response has ended, even if the client is still downloading it. The method
-  // is replaced because `server.close()` calls it too
+  // Node counts a connection as idle once its response has ended, even if the client is still downloading it. The
+  // method is replaced because `server.close()` calls it too
   const closeIdleConnections = server.closeIdleConnections.bind(server)
   server.closeIdleConnections = () => { if (!isSending(server)) closeIdleConnections() }
   const sweep = setInterval(() => { void caughtUp().then(() => { server.closeIdleConnections() }) }, SWEEP)
@@ -83,7 +83,10 @@ export async function endServer (server: NonNullable<StopOptions['server']>, tim
   server.closeIdleConnections = closeIdleConnections
 }
 
-/** Whether an idle connection has unsent bytes. Node has no public list of connections; without its own, this says no. */
+/**
+ * Whether an idle connection has unsent bytes. Node has no public list of a server's connections, so this reads the
+ * internal one, and returns false in a runtime that lacks it.
+ */
 function isSending (server: object): boolean {
   const key = Object.getOwnPropertySymbols(server).find(({ description }) => description === 'http.server.connections')
   const connections = key && Reflect.get(server, key) as { idle?: () => Array<{ socket?: Socket }> } | undefined

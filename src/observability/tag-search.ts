@@ -16,7 +16,9 @@ export interface TagSearch {
 }
 
 /** One page of the values in this member's memory. Those that change between two pages may be missed. */
-export function taggedPage (groups: Monitored['groups'], { group: only, tag, prefix, from }: TaggedQuestion): TaggedPage {
+export function taggedPage (
+  groups: Monitored['groups'], { group: only, tag, prefix, from }: TaggedQuestion
+): TaggedPage {
   const values: TaggedKey[] = []
   let position = 0
   let units = 0

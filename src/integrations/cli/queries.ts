@@ -97,7 +97,7 @@ export const inspect = query(
     name: 'inspect',
     args: '<group> <key>',
     summary: "Shows a value's tags, age and size, and which members have it. Loads nothing.",
-    details: `The key of a memoized function is its arguments as JSON, such as 7 or '"ada"'.`
+    details: 'The key of a memoized function is its arguments as JSON, such as 7 or \'"ada"\'.'
   },
   (client, { args: [group = '', key = ''] }) => client.get<Inspection>(pathOf(group, 'look', { key })),
   ({ held, value, ...location }) => [

@@ -9,7 +9,7 @@ import type { DiscoveryService, ModulesContainer } from '@nestjs/core'
 
 type Wrapper = ReturnType<DiscoveryService['getProviders']>[number]
 
-/** Where a module keeps its instances. The injectables are the guards, interceptors, pipes and filters of its routes. */
+/** Where a module keeps its instances. Injectables are the guards, interceptors, pipes and filters of its routes. */
 const COLLECTIONS = ['providers', 'controllers', 'injectables', 'middlewares'] as const
 /** Nest appends a random id to tokens such as APP_GUARD. */
 const RANDOM_SUFFIX = / \(UUID: .*\)$/
@@ -63,7 +63,8 @@ export function bindingsOf (registered: readonly Registered[]): Binding[] {
       const { options, className, property } = cached
       // an overridden method can still be called through `super`
       const method = outermost.get(property) === cached ? String(property) : `${className}.${String(property)}`
-      return { ...each, cached, candidates: [...new Set(each.labels.map(label => options.name ?? `${label}.${method}`))] }
+      const names = new Set(each.labels.map(label => options.name ?? `${label}.${method}`))
+      return { ...each, cached, candidates: [...names] }
     })
   })
   const uses = new Map<string, number>()

@@ -142,7 +142,7 @@ export class MethodCache {
     const registered = registeredIn(this.#modules)
     for (const { instance } of registered) Reflect.set(instance, METHOD_CACHE, this)
     const bindings = bindingsOf(registered)
-    this.#bindings = new Map(registered.map(({ instance }) => [instance, new Map()]))
+    this.#bindings = new Map(registered.map(({ instance }) => [instance, new Map<CachedMethod, Binding>()]))
     for (const binding of bindings) this.#bindings.get(binding.instance)?.set(binding.cached, binding)
     return bindings
   }

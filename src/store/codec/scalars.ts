@@ -10,7 +10,7 @@ interface Marks {
 /** The subtypes of BSON's Binary that its class implies: plain bytes, and a UUID. */
 const IMPLIED_SUBTYPES: readonly unknown[] = [undefined, 0, 4]
 
-/** Whether an instance is a BSON value, a decimal number, a Temporal value or a URL. Its JSON then says all about it. */
+/** Whether an instance is a BSON value, a decimal number, a Temporal value or a URL. Its JSON then omits nothing. */
 export function isScalar (value: Marks): boolean {
   if (value._bsontype !== undefined) return IMPLIED_SUBTYPES.includes(value.sub_type)
   // decimal.js, big.js and bignumber.js name the sign and the exponent alike
