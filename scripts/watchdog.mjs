@@ -47,7 +47,8 @@ function printStacksAndEnd () {
   session.connectToMainThread()
   session.on('Debugger.scriptParsed', ({ params }) => urls.set(params.scriptId, params.url))
   session.on('Debugger.paused', ({ params }) => {
-    writeSync(2, `${params.callFrames.map(({ functionName, location }) => `    at ${functionName} (${urls.get(location.scriptId)}:${location.lineNumber + 1})\n`).join('')}\n`)
+    const frames = params.callFrames.map(({ functionName, location }) => `    at ${functionName} (${urls.get(location.scriptId)}:${location.lineNumber + 1})\n`)
+    writeSync(2, `${frames.join('')}\n`)
     if (++printed === STACKS) end()
     session.post('Debugger.resume', () => setTimeout(() => session.post('Debugger.pause'), 50))
   })

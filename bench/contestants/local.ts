@@ -40,7 +40,7 @@ export async function openAwaitedLru (work: Work): Promise<Contestant> {
   const lru = filled(work)
   return {
     rate: inChunks(async (first, count) => {
-      // eslint-disable-next-line @typescript-eslint/await-thenable -- a cache that might have to ask elsewhere is awaited
+      // eslint-disable-next-line @typescript-eslint/await-thenable -- as callers of a shared cache must
       for (let i = first; i < first + count; i++) checkSize(await lru.get(keys[i % keys.length] as string), size)
     }),
     close: async () => {}

@@ -21,19 +21,25 @@ const SCHEMA = `
   create table brands (id int primary key, name text not null);
   create table categories (id int primary key, name text not null);
   create table products (
-    id int primary key, name text not null, description text not null, sales int not null, changed timestamptz not null default now(),
+    id int primary key, name text not null, description text not null, sales int not null,
+    changed timestamptz not null default now(),
     brand int not null references brands, category int not null references categories
   );
   create table prices (product int primary key references products, cents int not null);
-  create table carts (visitor text, product int references products, quantity int not null, primary key (visitor, product));
+  create table carts (
+    visitor text, product int references products, quantity int not null, primary key (visitor, product)
+  );
   insert into brands select n, 'Brand ' || n from generate_series(0, 399) n;
   insert into categories select n, 'Category ' || n from generate_series(0, ${CATEGORIES - 1}) n;`
 
 /** Numbers are spread by primes, so that neighbours have nothing in common. */
 const FILL = `
   insert into products (id, name, description, sales, brand, category)
-    select n, concat_ws(' ', ($1::text[])[1 + n % ${WORDS[0].length}], ($2::text[])[1 + n / 8 % ${WORDS[1].length}], ($3::text[])[1 + n / 80 % ${WORDS[2].length}], n),
-      repeat('What there is to say of product ' || n || ', by those who sell it. ', 9), n::bigint * 7907 % 99991, n * 29 % 400, n * 13 % ${CATEGORIES}
+    select n, concat_ws(' ', ($1::text[])[1 + n % ${WORDS[0].length}],
+        ($2::text[])[1 + n / 8 % ${WORDS[1].length}],
+        ($3::text[])[1 + n / 80 % ${WORDS[2].length}], n),
+      repeat('What there is to say of product ' || n || ', by those who sell it. ', 9),
+      n::bigint * 7907 % 99991, n * 29 % 400, n * 13 % ${CATEGORIES}
     from generate_series(0, ${PRODUCTS - 1}) n`
 
 const INDEXES = `
@@ -67,7 +73,8 @@ export class Database {
     const { rows } = await this.#pool.query<Product>({
       name: 'products',
       text: `select p.id, p.name, p.description, p.changed, b.name as brand, c.name as category
-        from products p join brands b on b.id = p.brand join categories c on c.id = p.category where p.id = any($1::int[])`,
+        from products p join brands b on b.id = p.brand join categories c on c.id = p.category
+        where p.id = any($1::int[])`,
       values: [ids]
     })
     return new Map(rows.map(row => [String(row.id), row]))

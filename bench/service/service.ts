@@ -11,8 +11,8 @@ import type { CacheName } from './caches.js'
 
 const DEFAULT_CACHES = 'groupcache,Redis,bentocache'
 
-const HELP = `Runs a web shop's API with each cache: at full speed, at a steady rate, and while its workers are replaced.
-Prints a Markdown table after at most about five minutes.
+const HELP = `Runs a web shop's API with each cache: at full speed, at a steady rate, and while its workers are
+replaced. Prints a Markdown table after at most about five minutes.
 
   npm run bench -- service [options]
 

@@ -4,7 +4,8 @@ import { parseArgs } from 'node:util'
 import { PARTS, REMOTE_IN_FLIGHT } from './scenarios.js'
 import type { Part } from './scenarios.js'
 
-export const HELP = `Compares single operations of groupcache with the alternatives, as ratios of medians within one run.
+export const HELP = `Compares single operations of groupcache with the alternatives, as ratios of medians
+within one run.
 
   npm run bench -- [options]
   npm run bench -- service [--help]    a whole web service instead

@@ -115,7 +115,8 @@ function cityFunction (schema: string): string {
       perform nextval('${schema}.' || reader);
       return (
         select json_build_object(
-          'id', city.id, 'name', city.name, 'country', city.country, 'region', city.region, 'population', city.population,
+          'id', city.id, 'name', city.name, 'country', city.country, 'region', city.region,
+          'population', city.population,
           'rankInCountry', (
             select count(*) + 1 from ${schema}.cities other
             where other.country = city.country and other.population > city.population),

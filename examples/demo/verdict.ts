@@ -34,12 +34,13 @@ export function judge (run: Run): Verdict {
   }
 
   const isSlowerAtWorst = uncached.asked > 0 && tally.quantile(0.99) > uncached.quantile(0.99)
+  const reloads = death === undefined ? '' : `, and one more for each of the ${count(death.keysLost)} lost with ${death.name} that was asked for again`
   const lines = [
     ...table(figures).map(line => `  ${line}`),
     ...(isSlowerAtWorst ? ['  (with the cache, the slowest reads waited for a process that had died, until the others knew)'] : []),
     '',
     check(bad === 0, `${bad === 0 ? 'every read was' : `all but ${count(bad)} reads were`} answered, and correctly${tally.cutOff === 0 ? '' : ` (${count(tally.cutOff)} were under way at the killed process itself)`}`),
-    check(run.queries <= queriesPerKey * keys, `one query for each city${death === undefined ? '' : `, and one more for each of the ${count(death.keysLost)} lost with ${death.name} that was asked for again`}: ${count(run.queries)} queries for ${count(tally.distinct.size)} cities`)
+    check(run.queries <= queriesPerKey * keys, `one query for each city${reloads}: ${count(run.queries)} queries for ${count(tally.distinct.size)} cities`)
   ]
   if (death !== undefined) {
     lines.push(check(death.droppedAfter <= dropTarget,

@@ -27,7 +27,9 @@ async function run (...args: string[]): Promise<string> {
 const PROGRAM = `
   import { createGroupcache, host } from 'groupcache'
   async function main () {
-    const options = { listen: ['/ip4/127.0.0.1/tcp/0'], cluster: 'bundle ' + process.pid, secret: 'of the bundle', discovery: [host()] }
+    const options = {
+      listen: ['/ip4/127.0.0.1/tcp/0'], cluster: 'bundle ' + process.pid, secret: 'of the bundle', discovery: [host()]
+    }
     const a = await createGroupcache({ ...options, name: 'a' })
     const b = await createGroupcache({ ...options, name: 'b' })
     await Promise.all([a, b].map(node => node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
@@ -86,7 +88,9 @@ describe('the package', function () {
     expect(await runCode(`
       import { generateKeyPair } from '@libp2p/crypto/keys'
       const nodes = []
-      for (const kind of ['Ed25519', 'secp256k1', 'RSA']) nodes.push(await createGroupcache({ ...HERE, privateKey: await generateKeyPair(kind) }))
+      for (const kind of ['Ed25519', 'secp256k1', 'RSA']) {
+        nodes.push(await createGroupcache({ ...HERE, privateKey: await generateKeyPair(kind) }))
+      }
       for (const node of nodes.slice(1)) await nodes[0].addPeer(node.multiaddrs[0])
       console.log(nodes[0].members.map(({ peerId }) => peerId.type).sort().join())
       await Promise.all(nodes.map(node => node.stop()))`)).to.equal('Ed25519,RSA,secp256k1\n')
@@ -140,7 +144,10 @@ describe('the package', function () {
       const cache = await createGroupcache(HERE)
       const { peerStore } = cache.libp2p
       // a write waits for a read, and no write is lost
-      await Promise.all([peerStore.has(cache.peerId), ...['a', 'b'].map(tag => peerStore.merge(cache.peerId, { tags: { [tag]: {} } }))])
+      await Promise.all([
+        peerStore.has(cache.peerId),
+        ...['a', 'b'].map(tag => peerStore.merge(cache.peerId, { tags: { [tag]: {} } }))
+      ])
       console.log(...(await peerStore.get(cache.peerId)).tags.keys())
       mock.timers.reset()
       await Promise.all([cache.stop(), cluster.stop()])`)).to.equal('a b\n')
@@ -153,7 +160,9 @@ describe('the package', function () {
       import { once } from 'node:events'
       // waits as libp2p does for a connection that the peer resets at that moment
       const closing = () => ({ start () {}, stop: () => once(AbortSignal.timeout(500), 'abort') })
-      const own = await createLibp2p({ services: { identify: identify(), cache: groupcache({ membership: 'manual', discovery: [] }), closing } })
+      const own = await createLibp2p({
+        services: { identify: identify(), cache: groupcache({ membership: 'manual', discovery: [] }), closing }
+      })
       await own.stop()
       console.log('stopped')`)).to.equal('stopped\n')
   })
@@ -169,7 +178,9 @@ describe('the package', function () {
       const { consume } = Uint8ArrayList.prototype
       const other = await createGroupcache({ ...HERE, membership: 'manual' })
       const services = { identify: identify(), cache: groupcache({ membership: 'manual', discovery: [] }) }
-      const own = await createLibp2p({ transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()], services })
+      const own = await createLibp2p({
+        transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()], services
+      })
       await own.services.cache.addPeer(other.multiaddrs[0])
       const [group] = [own.services.cache, other].map(node => node.group('g', { load: () => 'x'.repeat(1e5) }))
       const values = await group.getMany(Array.from({ length: 30 }, (_, i) => 'k' + i))

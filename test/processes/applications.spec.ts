@@ -40,7 +40,9 @@ describe('an application without a cluster name', function () {
     return print(application, `
       const warnings = []
       process.on('warning', ({ message }) => { if (message.includes('cluster')) warnings.push(message) })
-      const cache = await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(seed)}])]${options} })
+      const cache = await createGroupcache({
+        listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(seed)}])]${options}
+      })
       const group = cache.group('users', { load: async key => key + ' of ${application}' })
       while (cache.members.length < 2 && warnings.length === 0) await new Promise(resolve => setTimeout(resolve, 5))
       const users = await group.getMany(Array.from({ length: 20 }, (_, i) => String(i)))
@@ -73,10 +75,15 @@ describe('an application without a cluster name', function () {
     // new members wait for the place of one that stops where a cluster is ten seconds old
     await until(() => performance.now() - begin > 10_500, { what: 'the other one is old' })
     const owners = async (): Promise<{ weights: number[], names: string[] }> => print('crm', `
-      const cache = await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(addressOf(node))}]), host()] })
+      const cache = await createGroupcache({
+        listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(addressOf(node))}]), host()]
+      })
       const group = cache.group('users')
       while (cache.members.length < 2) await new Promise(resolve => setTimeout(resolve, 5))
-      console.log(JSON.stringify({ weights: cache.members.map(({ weight }) => weight), names: Array.from({ length: 20 }, (_, i) => group.owner(String(i)).name) }))
+      console.log(JSON.stringify({
+        weights: cache.members.map(({ weight }) => weight),
+        names: Array.from({ length: 20 }, (_, i) => group.owner(String(i)).name)
+      }))
       // the other one may not have looked yet
       setTimeout(() => cache.stop(), 1_000)`)
     const [one, other] = await Promise.all([owners(), owners()])

@@ -14,7 +14,9 @@ async function warningsOf (options: string, { expected = 0, prefix = [] as strin
   const script = `
     import { bootstrap, createGroupcache } from ${JSON.stringify(INDEX)}
     const said = []
-    process.on('warning', ({ code, message }) => { if (code?.startsWith('GROUPCACHE')) said.push(code + ' ' + message) })
+    process.on('warning', ({ code, message }) => {
+      if (code?.startsWith('GROUPCACHE')) said.push(code + ' ' + message)
+    })
     const options = ${options}
     const nodes = [await createGroupcache(options), await createGroupcache(options)]
     const deadline = Date.now() + 10_000

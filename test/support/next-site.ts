@@ -58,8 +58,8 @@ function cachedPages (page: string): Record<string, string> {
     'middleware.js': AT_THE_EDGE['middleware.js'],
     'app/failing/[id]/page.jsx': `import { cacheLife } from 'next/cache'\n${RENDER}${DATABASE}export const generateStaticParams = () => [{ id: 'built' }]\nexport default async function Page ({ params }) {\n  ${cached(TIMES.thing)}\n  await params\n  await ask()\n  return <p>{await render()}</p>\n}`,
     // notes each run of the function
-    'app/counted/[id]/route.js': `import { cacheLife } from 'next/cache'\nimport { appendFileSync } from 'node:fs'\n${RENDER}async function counted (id) {\n  ${cached(TIMES.counted)}\n  appendFileSync('runs', id + '\\n')\n  return await render()\n}\nexport const GET = async (request, { params }) => new Response(await counted((await params).id))\n`,
-    'app/page.jsx': `import { cacheLife } from 'next/cache'\n${page.replace(/export const revalidate.*\n/, '').replace('function Page () {', `async function Page () {\n  ${cached(TIMES.thing)}`)}`,
+    'app/counted/[id]/route.js': "import { cacheLife } from 'next/cache'\n" + `import { appendFileSync } from 'node:fs'\n${RENDER}async function counted (id) {\n  ${cached(TIMES.counted)}\n  appendFileSync('runs', id + '\\n')\n  return await render()\n}\nexport const GET = async (request, { params }) => new Response(await counted((await params).id))\n`,
+    'app/page.jsx': "import { cacheLife } from 'next/cache'\n" + page.replace(/export const revalidate.*\n/, '').replace('function Page () {', `async function Page () {\n  ${cached(TIMES.thing)}`),
     'app/timed/page.jsx': `import { cacheLife } from 'next/cache'\n${RENDER}export default async function Page () {\n  ${cached(TIMES.timed)}\n  return <p>{await render()}</p>\n}`,
     'app/thing/[id]/page.jsx': `import { cacheLife } from 'next/cache'\n${RENDER}export const generateStaticParams = () => [{ id: 'built' }]\nexport default async function Page ({ params }) {\n  ${cached(TIMES.thing)}\n  const { id } = await params\n  return <p>{await render(${THING}) + ' for ' + id}</p>\n}`
   }

@@ -61,7 +61,8 @@ export class VirtualClock {
     }
     const epoch = Date.now() - this.now
     // eslint-disable-next-line @typescript-eslint/unbound-method -- it does not use `this`
-    this.#replace(systemClock, { now: () => this.now, setTimeout: set(false), clearTimeout: clear(systemClock.clearTimeout) })
+    const clearOnClock = clear(systemClock.clearTimeout)
+    this.#replace(systemClock, { now: () => this.now, setTimeout: set(false), clearTimeout: clearOnClock })
     this.#replace(globalThis, { setTimeout: set(false), setInterval: set(true), clearTimeout: clear(clearTimeout), clearInterval: clear(clearInterval) })
     this.#replace(Date, { now: () => Math.floor(epoch + this.now) })
     this.#replace(AbortSignal, {

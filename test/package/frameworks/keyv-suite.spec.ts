@@ -22,7 +22,9 @@ const store = () => new KeyvGroupcache(cluster.nodes[turn++ % 3])
 
 for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
   describe(name, () => {
-    const test = { beforeEach, afterEach, it: (title, run) => { if (name === 'Keyv5' || !OF_KEYV_5.includes(title)) it(title, run, 30_000) } }
+    const test = { beforeEach, afterEach, it: (title, run) => {
+      if (name === 'Keyv5' || !OF_KEYV_5.includes(title)) it(title, run, 30_000)
+    } }
     keyvTestSuite(test, Keyv, store)
     keyvIteratorTests(test, Keyv, store)
   })

@@ -48,7 +48,7 @@ describe('the driver for unstorage of the examples', function () {
       await folder.write({
         ...Object.fromEntries(printed.map(({ code }) => [/^\/\/ (\S+)/.exec(code)?.[1] ?? '', adapted(code)])),
         // a source of members does not fit into Nitro's configuration, which is JSON
-        'driver.js': `import { host } from 'groupcache'\n${readDocument(DRIVER).replace('createGroupcache(options)', 'createGroupcache({ ...options, discovery: [host()] })')}`,
+        'driver.js': "import { host } from 'groupcache'\n" + readDocument(DRIVER).replace('createGroupcache(options)', 'createGroupcache({ ...options, discovery: [host()] })'),
         'routes/[id].js': adapted("// Nitro 3: import { defineCachedEventHandler } from 'nitro/runtime'\nexport default defineCachedEventHandler(() => crypto.randomUUID(), { maxAge: 600 })")
       })
       await execute('npx', ['--no', 'nitro', 'build'], { cwd: folder.path })

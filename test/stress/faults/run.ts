@@ -23,7 +23,7 @@ const USAGE = `npm run faults -- [options]
   --commit NAME   the commit that they are put into (HEAD; what is not committed is left out)
   --again FILE    the faults of an earlier result, found by their names
   --quick         only the quickest tests that reach each fault, so the share that is found is a lower bound
-  --out FILE      where the result goes, written after each fault; a run that was stopped goes on from there (faults.json)
+  --out FILE      where the result goes, written after each fault; a stopped run resumes from it (faults.json)
 Needs git, Linux, and the right to make a network namespace.`
 
 interface Tried extends Fault {

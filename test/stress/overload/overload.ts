@@ -24,7 +24,9 @@ for (const plan of PLANS) {
   if (values.only !== undefined && values.only !== plan.scenario) continue
   const outcome = await run.run(plan)
   outcomes.push(outcome)
-  console.error(`${row(outcome)}\n${beside(outcome)}\n${[...outcome.faults, ...outcome.bystander.faults.slice(0, 3), ...outcome.bystander.lost.map(name => `${name} was given up`)].join('\n')}`)
+  const deaths = outcome.bystander.lost.map(name => `${name} was declared dead`)
+  const faults = [...outcome.faults, ...outcome.bystander.faults.slice(0, 3), ...deaths]
+  console.error([row(outcome), beside(outcome), ...faults].join('\n'))
 }
 await run.end()
 console.log(`three members, ${process.version}; capacity a second: ${outcomes.map(({ scenario, capacity }) => `${scenario} ${round(capacity, 1)}`).join(', ')}\n`)

@@ -35,7 +35,8 @@ describe('pull()', () => {
   const bad: Array<[string, PullFunction]> = [
     ['throws', () => { throw new Error('no registry') }],
     ['rejects', () => Promise.reject(new Error('no registry'))],
-    ['rejects with undefined', () => Promise.reject()], // eslint-disable-line @typescript-eslint/prefer-promise-reject-errors
+    // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors
+    ['rejects with undefined', () => Promise.reject()],
     ['returns undefined', () => undefined as unknown as string[]],
     ['returns null', () => null as unknown as string[]],
     ['returns a string', () => SEED],

@@ -79,7 +79,9 @@ function anOperation (random: Random): ClientRequest {
 }
 
 function operation (random: Random): string {
-  return `/v1/${random.pick(['g', 'g', 'put', 'nothing', 'a:b', encoded(random)])}:${random.pick(OPERATIONS)}${random.chance(0.6) ? `?${random.pick(['key', 'key', 'keys', 'KEY', '__proto__', encoded(random)])}=${encoded(random)}` : ''}${random.chance(0.1) ? `&${encoded(random)}` : ''}`
+  const path = `/v1/${random.pick(['g', 'g', 'put', 'nothing', 'a:b', encoded(random)])}:${random.pick(OPERATIONS)}`
+  const query = random.chance(0.6) ? `?${random.pick(['key', 'key', 'keys', 'KEY', '__proto__', encoded(random)])}=${encoded(random)}` : ''
+  return `${path}${query}${random.chance(0.1) ? `&${encoded(random)}` : ''}`
 }
 
 /** Percent-encoded as it should be, or in a way of its own. */

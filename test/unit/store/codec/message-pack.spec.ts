@@ -105,7 +105,8 @@ describe('messagePack()', () => {
 
   it('recognises the built-in types of another realm', () => {
     const code = '({ a: [1, { b: new Date(5) }], set: new Set([1]), map: new Map([[1, [2]]]), re: /a/g, u: new Uint8Array([1]), e: new RangeError("x"), buffer: new ArrayBuffer(1) })'
-    const [{ e, ...data }, { e: here, ...expected }] = [again(runInNewContext(code)), (0, eval)(code)] as [{ e: Error }, { e: Error }] // eslint-disable-line no-eval
+    const { e, ...data } = again(runInNewContext(code)) as { e: Error }
+    const { e: here, ...expected } = (0, eval)(code) as { e: Error } // eslint-disable-line no-eval
     assert.deepEqual(data, expected)
     expect(e).to.be.instanceOf(RangeError).and.include({ message: here.message })
   })
