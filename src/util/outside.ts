@@ -13,8 +13,12 @@ for (const symbol of Object.getOwnPropertySymbols(nowhere)) {
   if (symbol.description === 'kResourceStore' || symbol.description === 'context_frame') nowhere[symbol] = undefined
 }
 
+/**
+ * Each call gets a resource of its own. Node.js 20 and 22 keep a store on the current resource, so with a shared one,
+ * nested and later calls would see the stores that `work` enters.
+ */
 export function outside<R> (work: () => R): R {
-  return nowhere.runInAsyncScope(work)
+  return nowhere.runInAsyncScope(() => new AsyncResource('groupcache')).runInAsyncScope(work)
 }
 
 /** The global state that all copies of OpenTelemetry's API in a process share. */

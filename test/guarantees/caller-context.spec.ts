@@ -42,6 +42,22 @@ describe('the async context of a memoized function', () => {
     })
   }
 
+  it("is the caller's if the key depends on a context that another memoized function has just entered", async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const inner = memoizeAll(cluster, key, { key })
+    const outer = memoizeAll(cluster, name => tenant.run(name, inner.a, name))
+    expect(await outer.a('t1')).to.equal('t1')
+  })
+
+  it('does not contain what an earlier run has entered', async () => {
+    const { a } = memoizeAll(await sharedCluster('a', 'b'), name => {
+      const seen = tenant.getStore()
+      tenant.enterWith(name)
+      return seen
+    })
+    expect([await a('t1'), await a('t2')]).to.deep.equal([undefined, undefined])
+  })
+
   it("is not left out by a get by key if it is 'caller'", async () => {
     const fn = memoizeAll(await sharedCluster('a', 'b'), key, { context: 'caller', key: undefined })
     expect((await rejection(fn.a.group.get(fn.a.key('1')))).name).to.equal('LoadError')
