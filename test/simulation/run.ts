@@ -1,8 +1,9 @@
 // Many runs from the command line: npm run simulate -- coherence --from 0 --count 100000
 // One of them, with its trace: npm run simulate -- coherence --seed 17
-// With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, faults, deploys, crashes, restarts, firewalls or islands, that befalls them.
+// With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, faults, deploys, crashes, restarts, firewalls or islands, those faults occur.
 
 import { parseArgs } from 'node:util'
+import { checkLossBudget } from '../support/sim/loss-budget.js'
 import { simulate } from '../support/sim/simulate.js'
 import type { Makers, PlanKind } from '../support/sim/plan.js'
 
@@ -18,7 +19,7 @@ async function replay (seed: number): Promise<void> {
   const { failure, trace, plan, hash, events } = await simulate(seed, { ...options, isTraced: true })
   console.log(JSON.stringify(plan))
   console.log(trace.slice(-Number(values.lines)).join('\n'))
-  console.log(`SEED=${seed} ${failure ?? 'is well'}; ${events} events, hash ${hash}`)
+  console.log(`SEED=${seed} ${failure ?? 'passes'}; ${events} events, hash ${hash}`)
 }
 
 async function runMany (from: number, count: number, most: number): Promise<void> {
@@ -39,7 +40,9 @@ async function runMany (from: number, count: number, most: number): Promise<void
   }
   console.log(JSON.stringify(sums))
   console.log(`${((performance.now() - begin) / 1_000).toFixed(1)} s, ${failed.length} failed`)
-  if (failed.length > 0) process.exitCode = 1
+  const overBudget = checkLossBudget(sums)
+  if (overBudget !== undefined) console.log(overBudget)
+  if (failed.length > 0 || overBudget !== undefined) process.exitCode = 1
 }
 
 process.on('unhandledRejection', err => {

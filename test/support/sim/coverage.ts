@@ -77,6 +77,16 @@ export class Coverage {
   }
 }
 
+/** Call it when a removal begins. @returns whether, by its end, the remover has taken no running process for dead */
+export function reachesAll (remover: SimNode, network: SimNetwork): () => boolean {
+  const calledAt = network.scheduler.now
+  const others = [...network.processes.values()].filter(process => process !== remover)
+  const { view } = remover.core
+  const knowsAll = others.every(({ id }) => view.has(id))
+  return () => knowsAll && others.every(({ id, isUp }) =>
+    !isUp || ((remover.lostAt.get(id) ?? -Infinity) < calledAt && !remover.core.network.peer(id).isGone))
+}
+
 function know (a: SimNode, b: SimNode): boolean {
   return a.membership.get(b.id) !== undefined && b.core.view.get(a.id) !== undefined
 }

@@ -13,14 +13,25 @@ export interface Write extends Period {
 }
 
 export interface Fault extends Period {
-  readonly kind: 'freeze' | 'crash' | 'stop'
+  readonly kind: 'freeze' | 'crash' | 'stop' | 'join'
   readonly node: SimNode
   /** False if the process has `copies: 1`, or is the only one that owns keys. */
   readonly hasReplicas: boolean
+  /** The keys of a frozen process that was declared dead. */
+  orphanedKeys: readonly string[]
+}
+
+/** A value is missing, or is dropped although it is current. */
+export interface Loss {
+  readonly what: string
+  /** The contract allows it; see loss-budget.ts. */
+  readonly isPermitted: boolean
 }
 
 /** Milliseconds after a fault within which each value is at two members again. */
 const REPAIRED_AFTER = 2_000
+/** Milliseconds after a fault within which its notifications and catch-ups have arrived. */
+const AFTERMATH = 5_000
 
 function overlap (a: Period, b: Period, margin = 0): boolean {
   return a.begin <= b.end + margin && b.begin <= a.end + margin
@@ -31,42 +42,56 @@ export class History {
   readonly writes: Write[] = []
   readonly faults: Fault[] = []
 
-  /** @returns what is wrong with the answer to a get, if anything */
-  checkRead (group: string, key: string, read: Period, value: Versioned | undefined): string | undefined {
+  /** @returns what is wrong with the value of a get, if anything */
+  checkValue (group: string, key: string, read: Period, value: Versioned): string | undefined {
+    if (value.key !== key) return `a wrong value: that of ${value.key}`
+    const { end } = this.writes[value.source] as Write
+    const later = this.#writesOf(group, key).find(write => write.begin > end && write.end < read.begin)
+    return later && `stale read: source ${value.source} is older than write ${this.writes.indexOf(later)}`
+  }
+
+  /** Checks a get that has found nothing. A value whose only member has failed does not count as lost. */
+  checkMiss (group: string, key: string, read: Period): Loss | undefined {
     const writes = this.#writesOf(group, key)
-    if (value !== undefined) {
-      const { end } = this.writes[value.source] as Write
-      const later = writes.find(write => write.begin > end && write.end < read.begin)
-      return later && `stale read: source ${value.source} is older than write ${this.writes.indexOf(later)}`
-    }
     const last = writes.findLast(({ kind, end }) => kind === 'set' && end < read.begin)
     if (last === undefined) return undefined
     const since = { begin: last.begin, end: read.end }
     const mayBeRemoved = writes.some(write =>
       overlap(write, since) && (write.kind !== 'set' || write.end === Infinity))
-    return mayBeRemoved || this.#mayLose(since) ? undefined : `lost set: write ${this.writes.indexOf(last)} is missing`
+    if (mayBeRemoved || this.#failuresIn(since).some(fault => !fault.hasReplicas)) return undefined
+    const isPermitted = this.#mayLose(group, key, since)
+    return { what: `lost set: write ${this.writes.indexOf(last)} is missing`, isPermitted }
   }
 
-  /** @returns what is wrong if a removal drops this value at its owner now */
-  checkDrop (group: string, { key, source }: Versioned): string | undefined {
+  /** Checks a value that a removal has dropped at its owner at the time `at`. */
+  checkDrop (group: string, { key, source }: Versioned, at: number): Loss | undefined {
     const made = this.writes[source] as Write
-    const isNewer = this.#writesOf(group, key).every(({ end }) => end < made.begin)
-    return isNewer ? `an old removal drops a newer value: source ${source}` : undefined
+    if (this.#writesOf(group, key).some(({ begin, end }) => begin <= at && end >= made.begin)) return undefined
+    const isPermitted = this.#mayLose(group, key, { begin: made.begin, end: at })
+    return { what: `an old removal drops a newer value: source ${source}`, isPermitted }
   }
 
-  /** A process may drop everything only if it was frozen while another one was frozen too, or ended. */
-  checkDropAll (node: SimNode, now: number): string | undefined {
-    const hasReason = this.faults.some(own => own.node === node && own.kind === 'freeze' && now < own.end + 10_000 &&
-      this.faults.some(other => other.node !== node && overlap(own, other, REPAIRED_AFTER)))
-    return hasReason ? undefined : 'everything is dropped without a reason'
+  /** A process may drop everything if it was frozen while another one was frozen too, or ended. */
+  checkDropAll (node: SimNode, now: number): Loss {
+    const isPermitted = this.faults.some(own => own.node === node && own.kind === 'freeze' && now < own.end + 10_000 &&
+      this.faults.some(other => other.node !== node && other.kind !== 'join' && overlap(own, other, REPAIRED_AFTER)))
+    return { what: 'everything is dropped without a reason', isPermitted }
   }
 
-  /** The documented limits: a value's only member has failed, or two members were away at almost the same time. */
-  #mayLose (period: Period): boolean {
-    const { faults } = this
-    return faults.some(fault => fault.kind !== 'stop' && overlap({ ...fault, end: fault.end + 5_000 }, period) && (
-      !fault.hasReplicas ||
-      faults.some(other => other.node !== fault.node && overlap(fault, other, REPAIRED_AFTER))))
+  /** Whether faults have overlapped, or the key was written while its owner was frozen and declared dead. */
+  #mayLose (group: string, key: string, period: Period): boolean {
+    // the process that replaces a crashed one is no second fault
+    const isSecond = (fault: Fault, other: Fault): boolean => other.kind === 'join'
+      ? overlap(fault, { ...other, end: other.end + REPAIRED_AFTER })
+      : other.node !== fault.node && overlap(fault, other, REPAIRED_AFTER)
+    return this.#failuresIn(period).some(fault => this.faults.some(other => isSecond(fault, other)) ||
+      (fault.orphanedKeys.includes(key) &&
+        this.#writesOf(group, key).some(write => overlap(write, { ...fault, end: fault.end + REPAIRED_AFTER }))))
+  }
+
+  #failuresIn (period: Period): Fault[] {
+    return this.faults.filter(({ kind, begin, end }) =>
+      (kind === 'freeze' || kind === 'crash') && overlap({ begin, end: end + AFTERMATH }, period))
   }
 
   #writesOf (group: string, key: string): Write[] {

@@ -6,7 +6,7 @@ import { GroupHandle } from '../../../src/api/group-handle.js'
 import { Membership } from '../../../src/membership/membership.js'
 import { RingCore } from '../../../src/node/ring-core.js'
 import { Usage } from '../../../src/usage/usage.js'
-import { groupSettings } from '../../../src/group/settings.js'
+import { groupSettings, type MemoizedFunction } from '../../../src/group/settings.js'
 import { encodeGroups } from '../../../src/cluster/group-terms.js'
 import { valuesOfMember } from '../../../src/node/folder.js'
 import { peerIdOf } from './sim-transport.js'
@@ -40,7 +40,7 @@ export interface Member {
   readonly core: RingCore
   readonly membership: Membership
   readonly folder: SavedValues | undefined
-  addGroup: <V>(name: string, options: GroupOptions<V>) => { cacheGroup: CacheGroup<V>, group: GroupHandle<V> }
+  addGroup: <V>(name: string, options: GroupOptions<V>, memoized?: MemoizedFunction<V>) => { cacheGroup: CacheGroup<V>, group: GroupHandle<V> }
 }
 
 /** Builds the member that runs in a simulated process. It has no groups yet, and has not started. */
@@ -81,9 +81,9 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     .on('member', (kind, { peerId }) => { init.onMember(kind, peerId.toString()) })
     .on('ring', () => { network.disturbed() })
     .on('handOver', init.onHandOver)
-  const addGroup: Member['addGroup'] = (name, options) => {
+  const addGroup: Member['addGroup'] = (name, options, memoized) => {
     const host = { cluster: '', clock, random, log, usage: new Usage() }
-    const cacheGroup = new CacheGroup(name, groupSettings(options), core.peersOf(name), host)
+    const cacheGroup = new CacheGroup(name, { ...groupSettings(options), memoized }, core.peersOf(name), host)
     groups.set(name, cacheGroup as CacheGroup<unknown>)
     return { cacheGroup, group: new GroupHandle(cacheGroup, {}) }
   }

@@ -1,14 +1,16 @@
 // A run in which freezes, stops, restarts, crashes and joins overlap under steady writes. The network loses nothing, so
-// values must be kept as well as removed; history.ts has the checks.
+// values must be kept as well as removed; history.ts has the checks. A loss never ends a run, so that all its reads are
+// checked for staleness.
 
 import { TIMINGS } from '../../../src/membership/timings.js'
 import { EVERY_GROUP, concerns } from '../../../src/rpc/wire/removal.js'
 import { pause } from '../../../src/util/clock.js'
 import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.js'
 import { seeded } from '../seeds.js'
-import { History, type Fault, type Write } from './history.js'
+import { History, type Fault, type Loss, type Write } from './history.js'
 import { IDS } from './ids.js'
 import { tagOf, type SimLoadContext, type Versioned } from './origin.js'
+import { PAGE_GROUPS, Pages } from './pages.js'
 import { Scheduler } from './sim-clock.js'
 import { SimNetwork } from './sim-network.js'
 import { SimNode } from './sim-node.js'
@@ -52,22 +54,37 @@ export class OverlapsRun {
   readonly #processes: Process[] = []
   /** The checks of gets, which need to know how the writes have ended. */
   readonly #reads: Array<() => void> = []
+  readonly #drops: Array<() => void> = []
+  readonly #losses: Loss[] = []
+  readonly #pages: Pages | undefined
   #ids = 0
   #failure: string | undefined
 
   constructor (seed: number, isTraced: boolean) {
     this.#seed = seed
     this.#random = seeded(Math.imul(seed, 0x9e3779b1))
+    const hasPages = seed % 2 === 0
+    const lateStreams = { spikes: hasPages ? 0.05 : 0, spike: 60 }
     this.#plan = {
+      hasPages,
       owners: this.#pick([2, 3, 3, 4]),
       clients: this.#pick([0, 0, 1]),
       isUnnamed: this.#random() < 0.5,
       hasMixedCopies: this.#random() < 0.25,
-      weather: { latency: this.#pick([0.05, 0.5, 3]), jitter: this.#pick([0.5, 5, 20]), spikes: 0, spike: 0, loss: 0 },
+      weather: { latency: this.#pick([0.05, 0.5, 3]), jitter: this.#pick([0.5, 5, 20]), ...lateStreams, loss: 0 },
       episodes: [this.#pick(EPISODES), this.#pick(EPISODES)]
     }
     this.#network = new SimNetwork(this.#scheduler, seeded(seed), this.#plan.weather)
     this.#trace = new Trace(isTraced, () => this.#now)
+    if (!hasPages) return
+    this.#pages = new Pages({
+      network: this.#network,
+      random: this.#random,
+      trace: this.#trace,
+      callers: () => this.#processes.flatMap(({ state, node }) => state === 'ready' ? node : []),
+      watch: () => () => true,
+      fail: what => { this.#fail(what, 'pages') }
+    })
   }
 
   async go (): Promise<void> {
@@ -75,13 +92,16 @@ export class OverlapsRun {
     void this.#script().then(() => { isOver = true })
     await this.#scheduler.run(TIME_LIMIT, () => isOver || this.#failure !== undefined)
     if (this.#now >= TIME_LIMIT) this.#fail('the run does not end', 'the cluster')
-    for (const check of this.#failure === undefined ? this.#reads : []) check()
+    for (const check of this.#failure === undefined ? [...this.#reads, ...this.#drops] : []) check()
+    this.#failure ??= this.#losses.find(loss => !loss.isPermitted)?.what
   }
 
   outcome (): Outcome {
     const { hash, count: events } = this.#scheduler
     const result = { seed: this.#seed, failure: this.#failure, trace: this.#trace.lines, plan: this.#plan }
-    return { ...result, hash, events, counts: { checkedReads: this.#reads.length }, sum: {} }
+    const checkedPages = this.#pages?.checkedReads ?? 0
+    const counts = { checkedReads: this.#reads.length, checkedPages, losses: this.#losses.length }
+    return { ...result, hash, events, counts, sum: {} }
   }
 
   async #script (): Promise<void> {
@@ -101,6 +121,7 @@ export class OverlapsRun {
       await Promise.all(GROUPS.flatMap(group => KEYS.map(key => this.#get(this.#pick(this.#awake()), group, key))))
     }
     await this.#checkSlowKey()
+    while (this.#pages?.isBusy === true) await this.#wait(100)
   }
 
   // ---- faults ----
@@ -117,11 +138,17 @@ export class OverlapsRun {
     const fault = this.#note(step === 'freeze' || step === 'crash' ? step : 'stop', node)
     if (step === 'freeze') {
       const ms = 500 + this.#random() * 8_000 * steps
+      const ownKeys = KEYS.filter(key => node.group.owner(key).self)
       node.freeze()
       this.#keepBusy(ms)
       await this.#wait(ms)
       this.#trace.add(node.name, 'wakes')
       node.thaw(this.#pick(['as it came', 'timers first', 'io first'] as const))
+      // the verdict may still fall while the process wakes
+      void this.#wait(1_000).then(() => {
+        const wasDeclaredDead = this.#processes.some(other => (other.node.lostAt.get(node.id) ?? 0) > fault.begin)
+        if (wasDeclaredDead) fault.orphanedKeys = ownKeys
+      })
     } else {
       process.state = 'ending'
       if (step === 'crash') node.crash()
@@ -146,7 +173,7 @@ export class OverlapsRun {
 
   #note (kind: Fault['kind'], node: SimNode): Fault {
     const hasReplicas = node.cacheGroup.settings.copies === 2 && node.core.view.ring.size > 1
-    const fault = { kind, node, hasReplicas, begin: this.#now, end: Infinity }
+    const fault = { kind, node, hasReplicas, orphanedKeys: [], begin: this.#now, end: Infinity }
     this.#trace.add(node.name, kind)
     this.#history.faults.push(fault)
     return fault
@@ -157,9 +184,11 @@ export class OverlapsRun {
     const process = this.#create(isClient, id)
     const { view } = process.node.core
     const hasMet = (other: SimNode): boolean => other.isFrozen || (view.has(other.id) && other.core.view.has(view.self))
+    const join = this.#now > 0 ? this.#note('join', process.node) : undefined
     this.#keepBusy()
     do await this.#wait(20)
     while (view.size === 1 || ![...this.#network.processes.values()].every(hasMet))
+    if (join !== undefined) join.end = this.#now
     process.state = 'ready'
   }
 
@@ -174,7 +203,7 @@ export class OverlapsRun {
       name: `n${index}`,
       origin: { load: (...args) => this.#load(...args), loadMany: async () => [] },
       options,
-      otherGroups: { sessions: options },
+      otherGroups: { sessions: options, ...this.#pages && PAGE_GROUPS },
       isClient,
       isUnnamed: this.#plan.isUnnamed,
       rpcTimeout: 10_000,
@@ -187,6 +216,7 @@ export class OverlapsRun {
     const sessions = node.addCacheGroup<Versioned>('sessions', options)
     const process: Process = { node, groups: { g: node.group, sessions: sessions.group }, isClient, state: 'starting' }
     for (const group of [node.cacheGroup, sessions.cacheGroup]) this.#watchDrops(node, group)
+    this.#pages?.add(node)
     this.#processes.push(process)
     this.#trace.name(id, node.name)
     this.#trace.add(node.name, 'starts', JSON.stringify({ isClient, ...options }))
@@ -198,6 +228,7 @@ export class OverlapsRun {
 
   /** Spreads calls over the next milliseconds, most of them early. A frozen process makes its calls when it wakes. */
   #keepBusy (ms = 600): void {
+    this.#pages?.writeAfter(this.#random() ** 2 * ms)
     for (let left = 24; left > 0; left--) {
       this.#scheduler.after(this.#random() ** 2 * ms, () => {
         const process = this.#pick(this.#processes.filter(({ state }) => state === 'ready')) as Process | undefined
@@ -255,7 +286,10 @@ export class OverlapsRun {
       const read = { begin, end: this.#now }
       this.#trace.add(what, 'finds', value?.source ?? 'nothing')
       if (!process.node.isUp) return
-      this.#reads.push(() => { this.#fail(this.#history.checkRead(group, key, read, value), what) })
+      this.#reads.push(() => {
+        if (value === undefined) this.#lose(this.#history.checkMiss(group, key, read), what)
+        else this.#fail(this.#history.checkValue(group, key, read, value), what)
+      })
     } catch (err) {
       if (process.state === 'ready') this.#fail(`failed get: ${String(err)}`, what)
     }
@@ -283,10 +317,12 @@ export class OverlapsRun {
           const entry = memory.peek(key, node.clock.now(), 'owned')
           const what = `${node.name} drops ${name} ${key} at ${this.#now.toFixed(2)}`
           this.#trace.add(what, memory.roleOf(key))
-          if (entry !== undefined) this.#fail(this.#history.checkDrop(name, memory.decode(key, entry.bytes)), what)
+          if (entry === undefined) continue
+          const [value, at] = [memory.decode(key, entry.bytes), this.#now]
+          this.#drops.push(() => { this.#lose(this.#history.checkDrop(name, value, at), what) })
         }
       } else if (!isNew && node.membership.self.weight > 0) {
-        this.#fail(this.#history.checkDropAll(node, this.#now), node.name)
+        this.#lose(this.#history.checkDropAll(node, this.#now), node.name)
       }
       invalidate(removal)
     }
@@ -302,6 +338,10 @@ export class OverlapsRun {
       await this.#removeByTag(this.#pick(processes), 'another tag')
     }
     this.#fail('never cached', SLOW.key)
+  }
+
+  #lose (loss: Loss | undefined, where: string): void {
+    if (loss !== undefined) this.#losses.push({ ...loss, what: `${loss.what} (${where})` })
   }
 
   #fail (failure: string | undefined, where: string): void {

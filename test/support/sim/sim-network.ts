@@ -21,7 +21,7 @@ export interface Weather {
   /** Milliseconds that a message takes at least. */
   latency: number
   jitter: number
-  /** Part of the messages that take much longer, and how much at most. */
+  /** Part of the messages that take much longer, and how much at most. Their stream waits, while others overtake it. */
   spikes: number
   spike: number
   /** Part of the gossip that is lost. */

@@ -1,11 +1,14 @@
 // One process: a real member but for libp2p, in whose place is the simulated network.
 
+import { memoize } from '../../../src/api/memoize.js'
+import { WriteScopes } from '../../../src/api/write-scope.js'
 import { CacheGroup } from '../../../src/group/cache-group.js'
 import { handOver, sayGoodbye } from '../../../src/node/leave.js'
 import { announceGroups, createMember } from './member.js'
 import { SimClock } from './sim-clock.js'
 import { SimTransport } from './sim-transport.js'
 import type { Group, GroupOptions } from '../../../src/base/types/group.js'
+import type { MemoizeOptions } from '../../../src/base/types/memoize.js'
 import type { Timing } from '../../../src/base/types/groupcache.js'
 import type { GroupHandle } from '../../../src/api/group-handle.js'
 import type { SavedValues } from '../../../src/transfer/folder/saved-values.js'
@@ -157,6 +160,13 @@ export class SimNode implements Host {
   /** Adds a group beside the one that the simulation checks. Call it before the node starts. */
   addGroup<V> (name: string, options: GroupOptions<V>): Group<V> {
     return this.addCacheGroup(name, options).group
+  }
+
+  /** Does what `cache.memoize` does. Call it before the node starts. */
+  memoize<A, V> (name: string, fn: (arg: A) => Promise<V>, options: MemoizeOptions<unknown[], V>): (arg: A) => Promise<V> {
+    const open = (...args: Parameters<Member['addGroup']>): unknown => this.addCacheGroup(...args).group
+    const writes = new WriteScopes(removal => this.core.coherence.remover.remove(removal), () => {})
+    return memoize({ open } as never, writes, name, arg => fn(arg as A), options)
   }
 
   /** It runs, and takes part. */

@@ -2,11 +2,13 @@
 
 import { ageOfOwned } from '../../../src/group/locate.js'
 import { Checker } from './checker.js'
+import { reachesAll } from './coverage.js'
 import { Faults } from './faults.js'
 import { IDS } from './ids.js'
 import { withoutStacks } from './no-stacks.js'
 import { Origin } from './origin.js'
 import { OverlapsRun } from './overlaps.js'
+import { Pages } from './pages.js'
 import { placesOf, planOf, withFirewalls, withMakers } from './plan.js'
 import { Scheduler } from './sim-clock.js'
 import { SimMachine } from './sim-machine.js'
@@ -89,6 +91,7 @@ class Run {
   readonly #checker: Checker
   readonly #workload: Workload
   readonly #faults: Faults
+  readonly #pages: Pages | undefined
   readonly #random: () => number
   /** All processes there ever were. */
   readonly #nodes: SimNode[] = []
@@ -128,6 +131,15 @@ class Run {
     const checker = this.#checker = new Checker({ network, origin, stamp, keys: plan.keys, calmAfter: plan.rpcTimeout + 6_000, hasFailures, ttl: plan.options.ttl, knowsTime: () => machines.every(({ knowsTime }) => knowsTime), loadersGo: makers === 'others', goOn: makers === 'callers' || options.staleWhileRevalidate !== undefined, answersOld: (options.staleWhileRevalidate ?? options.staleIfError) !== undefined, hasSpikes: plan.weather.spikes > 0, queues: options.maxConcurrentLoads !== undefined || (makers === 'callers' && plan.weather.spikes > 0), trace })
     this.#workload = new Workload({ plan, network, origin, checker, random: forWorkload, stamp, makers, extra: forMakers })
     this.#faults = new Faults({ plan, network, checker, random: forFaults, forFirewalls, start: again => this.#start(again), machines, onCrash: node => { origin.lost(node) }, onRing: () => { this.#workload.flurry() }, trace })
+    if (seed % 5 !== 2 || kind === 'restarts' || makers === 'others') return
+    this.#pages = new Pages({
+      network,
+      random: forPlaces,
+      trace,
+      callers: () => this.#nodes.filter(({ isUp }) => isUp),
+      watch: remover => reachesAll(remover, network),
+      fail: what => { checker.fail(what) }
+    })
   }
 
   async go (): Promise<void> {
@@ -135,6 +147,7 @@ class Run {
     await this.#runFor(WARM_UP)
     this.#workload.begin()
     this.#faults.begin()
+    for (let at = 0; at < this.#plan.duration; at += 3_000) this.#pages?.writeAfter(at)
     await this.#runFor(this.#plan.duration)
     this.#faults.end()
     while (this.#faults.isOut && this.#checker.failure === undefined) await this.#runFor(TICK)
@@ -157,7 +170,7 @@ class Run {
       const stats = group.stats()
       for (const name of Object.keys(sums) as Array<keyof typeof sums>) sums[name] += stats[name]
     }
-    const sum = { ...sums, had: this.#had, again: this.#again }
+    const sum = { ...sums, had: this.#had, again: this.#again, checkedPages: this.#pages?.checkedReads ?? 0 }
     return {
       seed: this.#seed,
       failure: this.#checker.failure,
@@ -181,6 +194,7 @@ class Run {
     this.#trace.add(name, 'starts')
     const { options, rpcTimeout, lateness } = this.#plan
     const node = new SimNode({ network: this.#network, id, name, origin: this.#origin, options, makers: this.#makers, isUnnamed: (this.#seed >> 2) % 2 === 1, rpcTimeout, timing: TIMINGS[this.#timing], place: this.#places[index] ?? {}, machine: this.#machineOf(index), random: this.#random, skew: lateness === 0 ? () => 0 : () => this.#random() * lateness, trace: this.#trace })
+    this.#pages?.add(node)
     this.#nodes.push(node)
     this.#checker.starts(node)
     node.start(IDS.slice(0, this.#started))
@@ -212,7 +226,7 @@ class Run {
     for (;;) {
       await this.#runFor(2_000)
       if (this.#checker.failure !== undefined) return
-      const isOver = this.#checker.gets.size === 0 && this.#checker.changes.size === 0
+      const isOver = this.#checker.gets.size === 0 && this.#checker.changes.size === 0 && this.#pages?.isBusy !== true
       if (isOver && this.#scheduler.now - this.#network.disturbedAt > QUIET && this.#checker.isOneView()) return
       if (this.#scheduler.now - begin > HEALED_WITHIN) {
         this.#checker.fail(`not one again ${HEALED_WITHIN} ms after all faults have ended: ${[...this.#network.processes.values()].map(node => `${node.name} sees ${node.core.view.ids.map(id => this.#trace.nameOf(id)).join()}`).join('; ')}`)

@@ -1,0 +1,123 @@
+// Memoized values three levels deep: a page is built from a list, and the list from a row. All have one tag, which is
+// removed while they are being built. A value is the version of the row that it was built from.
+
+import { EVERY_GROUP } from '../../../src/rpc/wire/removal.js'
+import { pause } from '../../../src/util/clock.js'
+import type { GroupOptions } from '../../../src/base/types/group.js'
+import type { Versioned } from './origin.js'
+import type { SimNetwork } from './sim-network.js'
+import type { SimNode } from './sim-node.js'
+import type { Trace } from './trace.js'
+
+const LEVELS = ['rows', 'lists', 'pages']
+const KEYS = 4
+const TAG = 'page'
+/** Calls before and during each removal, and again after it. */
+const CALLS = 8
+
+/** What a member announces of these groups. */
+export const PAGE_GROUPS: Record<string, GroupOptions<Versioned>> =
+  Object.fromEntries(LEVELS.map(name => [name, { load: () => { throw new Error('it is only announced') } }]))
+
+interface PagesInit {
+  network: SimNetwork
+  random: () => number
+  trace: Trace
+  /** The processes that have callers. */
+  callers: () => SimNode[]
+  /** Called when a removal begins. The function says at its end whether the guarantee holds for all processes. */
+  watch: (remover: SimNode) => () => boolean
+  fail: (what: string) => void
+}
+
+export class Pages {
+  checkedReads = 0
+  readonly #init: PagesInit
+  readonly #functions = new Map<SimNode, Array<(id: number) => Promise<number>>>()
+  /** The process of each call that has not settled. */
+  readonly #pending = new Set<{ node: SimNode }>()
+  #version = 0
+  /** Older versions are stale. */
+  #removedUpTo = 0
+
+  constructor (init: PagesInit) {
+    this.#init = init
+  }
+
+  get isBusy (): boolean {
+    return [...this.#pending].some(({ node }) => node.isUp)
+  }
+
+  /** Call it before the process starts. */
+  add (node: SimNode): void {
+    const functions: Array<(id: number) => Promise<number>> = []
+    for (const name of LEVELS) {
+      const below = functions.at(-1)
+      functions.push(node.memoize(name, async (id: number) => {
+        // another key, so that the level below is often at another member
+        const version = below === undefined ? this.#version : await below((id + 1) % KEYS)
+        await pause(node.clock, this.#init.random() * 5)
+        return version
+      }, { tags: [TAG], inheritTags: false }))
+    }
+    this.#functions.set(node, functions)
+  }
+
+  /** Changes the row and removes the tag after `ms` milliseconds, with calls all around that. */
+  writeAfter (ms: number): void {
+    const { random, network: { weather } } = this.#init
+    const span = 6 * (weather.latency + weather.jitter) + 10
+    const readWithin = (from: number, length: number): void => {
+      for (let left = CALLS; left > 0; left--) this.#after(from + random() * length, node => this.#read(node))
+    }
+    readWithin(ms, span)
+    readWithin(ms + 2 * span, span)
+    this.#after(ms + 2 * span, async node => {
+      await this.#write(node)
+      readWithin(0, 2 * span)
+    })
+  }
+
+  #after (ms: number, call: (node: SimNode) => Promise<void>): void {
+    const { network, random, callers, fail } = this.#init
+    network.scheduler.after(ms, () => {
+      const nodes = callers()
+      const node = nodes[Math.floor(random() * nodes.length)]
+      node?.run(() => {
+        if (!callers().includes(node)) return
+        const pending = { node }
+        this.#pending.add(pending)
+        void call(node).catch((err: unknown) => {
+          if (callers().includes(node)) fail(`a call for a page failed at ${node.name}: ${String(err)}`)
+        }).then(() => this.#pending.delete(pending))
+      })
+    })
+  }
+
+  async #write (node: SimNode): Promise<void> {
+    const { trace, watch } = this.#init
+    const version = ++this.#version
+    const coversAll = watch(node)
+    trace.add(node.name, `removes the pages before v${version}`)
+    try {
+      await node.core.coherence.remover.remove({ kind: 'tag', group: EVERY_GROUP, tag: TAG })
+    } catch (err) {
+      // the checks of the main group say when a removal may fail
+      if ((err as Error).name === 'InvalidationIncompleteError') return
+      throw err
+    }
+    trace.add(node.name, `has removed the pages before v${version}`)
+    if (node.isUp && coversAll()) this.#removedUpTo = Math.max(this.#removedUpTo, version)
+  }
+
+  async #read (node: SimNode): Promise<void> {
+    const { random, trace, fail, network: { scheduler } } = this.#init
+    const [level, id] = [Math.floor(random() * LEVELS.length), Math.floor(random() * KEYS)]
+    const what = `${LEVELS[level]}(${id}) at ${node.name}, begun at ${scheduler.now.toFixed(2)},`
+    const least = this.#removedUpTo
+    const version = await this.#functions.get(node)?.[level]?.(id) as number
+    trace.add(what, `finds v${version}`)
+    this.checkedReads++
+    if (node.isUp && !(version >= least)) fail(`stale read: ${what} was built from v${version}, not v${least}`)
+  }
+}
