@@ -10,12 +10,19 @@ import { Concurrency } from '../util/concurrency.js'
 import { putLast, shared } from '../util/limits.js'
 import { isPresent, type MemberRecord } from '../membership/member-record.js'
 import { ManualMembership } from './manual-membership.js'
-import { refusalOf } from './refusal.js'
+import type { Refusal } from './refusal.js'
 import { SharedAddresses } from './shared-addresses.js'
 import type { Member, SignalOptions } from '../base/types/group.js'
 import type { TableExchange } from '../rpc/table-exchange.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { ClusterContext } from './context.js'
+
+interface AdmissionContext extends Pick<
+  ClusterContext,
+  'components' | 'settings' | 'roster' | 'view' | 'network' | 'dialler' | 'membership' | 'clock' | 'random' | 'warn'
+> {
+  readonly refusal: Refusal
+}
 
 interface AdmissionOptions extends SignalOptions {
   /** False for a peer that discovery has found. @default true */
@@ -26,7 +33,7 @@ interface AdmissionOptions extends SignalOptions {
 
 export class Admission {
   readonly sharedAddresses: SharedAddresses
-  readonly #node: ClusterContext
+  readonly #node: AdmissionContext
   readonly #exchange: TableExchange
   /** Dials in flight, by address, so that a peer that is found several times at once is dialled once. */
   readonly #inFlight = new Map<string, Promise<PeerId>>()
@@ -43,11 +50,14 @@ export class Admission {
   /** That count at each peer's last removal, for at most MAX_MEMBERS peers. */
   readonly #removedAt = new Map<string, number>()
 
-  constructor (node: ClusterContext, exchange: TableExchange) {
+  constructor (node: AdmissionContext, exchange: TableExchange) {
     this.#node = node
     this.#exchange = exchange
     this.sharedAddresses = new SharedAddresses({
-      ...node,
+      view: node.view,
+      clock: node.clock,
+      random: node.random,
+      warn: node.warn,
       // another peer than before may answer, or this node
       dial: async address => {
         this.#checkOpen()
@@ -167,7 +177,7 @@ export class Admission {
       const { remotePeer } = connection
       if (remotePeer.toString() === view.self) return remotePeer
       const record = await this.#exchange.swap(remotePeer, signal)
-      refusal = refusalOf(this.#node, record)
+      refusal = this.#node.refusal(record)
       if (refusal !== undefined) throw new Error(refusal)
       await untilAborted(signal, network.peer(remotePeer).connect())
       const isRemoved = (): boolean => (this.#removedAt.get(record.id) ?? 0) > removals

@@ -7,13 +7,18 @@ import { warnOnce } from '../util/warnings.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { ClusterContext } from './context.js'
 
+type RefusalContext = Pick<ClusterContext, 'self' | 'roster' | 'view' | 'network' | 'dialler' | 'displayName' | 'warn'>
+
+/** {@link refusalOf}, bound to a node. */
+export type Refusal = (record: MemberRecord) => string | undefined
+
 /**
  * Checks a peer's own record. A refused peer causes a warning, and is never a member here, even if another member
  * lists it.
  *
  * @returns why the peer is refused; undefined = it may be a member
  */
-export function refusalOf (node: ClusterContext, { id, name, app, protocol }: MemberRecord): string | undefined {
+export function refusalOf (node: RefusalContext, { id, name, app, protocol }: MemberRecord): string | undefined {
   const { self: { app: own }, roster, view, network, dialler, displayName, warn } = node
   // since version 0.3, every member announces its protocol
   const isOutdated = protocol === undefined

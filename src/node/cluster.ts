@@ -21,7 +21,7 @@ import { TIMINGS } from '../membership/timings.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import { OwnAddresses } from '../cluster/own-addresses.js'
 import { RingCore } from './ring-core.js'
-import { refusalOf } from '../cluster/refusal.js'
+import { refusalOf, type Refusal } from '../cluster/refusal.js'
 import { Gossip } from './gossip.js'
 import { warnOfLostPackets, warnOfRelay } from './network-warnings.js'
 import type { HandOverLimits } from '../transfer/hand-over.js'
@@ -52,7 +52,8 @@ export class Cluster {
   readonly view: View
   readonly admission: Admission
   readonly core: RingCore
-  readonly #node: ClusterContext
+  readonly #host: ClusterHost
+  readonly #dialler: Dialler
   readonly #exchange: TableExchange
   readonly #pathProbe: PathProbe
   readonly #membership: Gossip | ManualMembership
@@ -68,9 +69,10 @@ export class Cluster {
   #isAnnouncementDue = false
 
   constructor (host: ClusterHost) {
-    const { components, components: { registrar }, settings, log } = host
+    const { components, settings, displayName, clock, random, log, warn } = host
+    const { registrar } = components
     const prefix = `/groupcache/${encodeURIComponent(settings.cluster)}`
-    const dialler = new Dialler({
+    const dialler = this.#dialler = new Dialler({
       self: components.peerId.toString(),
       connectionManager: components.connectionManager,
       events: components.events,
@@ -82,32 +84,47 @@ export class Cluster {
       log
     })
     const core = this.core = this.#createCore(host, dialler, prefix)
-    const node = this.#node = { ...host, ...core.context, dialler, registrar }
-    this.view = core.view
+    const { self, roster, view, network, membership } = core.context
+    const refusal: Refusal = record => refusalOf({ self, roster, view, network, dialler, displayName, warn }, record)
+    this.#host = host
+    this.view = view
     this.#addresses = new OwnAddresses(components, log)
-    this.#guard = connectionGuard(node)
+    this.#guard = connectionGuard({ components, network })
     this.#pathProbe = new PathProbe({
-      ...node,
+      registrar,
+      dialler,
+      network,
+      clock,
+      log,
       protocol: `${prefix}/passage/1.2.0`,
-      onLargeLost: id => { warnOfLostPackets(node, id) }
+      onLargeLost: id => { warnOfLostPackets({ view, dialler, displayName, warn }, id) }
     })
     this.#exchange = new TableExchange({
-      ...node,
+      registrar,
+      dialler,
+      network,
+      log,
       protocol: `${prefix}/members/${PROTOCOL_VERSION}`,
       records: () => this.#membership.records(),
       beforeSending: peer => core.succession.meet(peer.toString()),
       onRecords: (peer, records) => {
-        if (refusalOf(node, records[0] as MemberRecord) === undefined) this.#gossip?.learn(peer.toString(), records)
+        if (refusal(records[0] as MemberRecord) === undefined) this.#gossip?.learn(peer.toString(), records)
       }
     })
-    this.admission = new Admission(node, this.#exchange)
-    if (settings.membership !== 'manual') this.#gossip = new Gossip(node, core, this.#exchange, settings.membership)
-    this.#membership = this.#gossip ?? new ManualMembership(node)
-    if (node.self.app !== undefined) this.#localCaches = new LocalCaches(core.view)
+    this.admission = new Admission(
+      { components, settings, roster, view, network, dialler, membership, clock, random, warn, refusal },
+      this.#exchange
+    )
+    if (settings.membership !== 'manual') {
+      this.#gossip = new Gossip({ components, settings, dialler, refusal }, core, this.#exchange, settings.membership)
+    }
+    this.#membership = this.#gossip ?? new ManualMembership({ self, roster, network, clock })
+    if (self.app !== undefined) this.#localCaches = new LocalCaches(core.view)
   }
 
   #createCore (host: ClusterHost, dialler: Dialler, prefix: string): RingCore {
     const { name, weight, store, membership, rpc } = host.settings
+    const { displayName, warn } = host
     return new RingCore({
       ...host,
       self: firstRecordOf(host),
@@ -124,12 +141,12 @@ export class Cluster {
       registrar: host.components.registrar,
       observer: host.observer,
       onSilent: peer => { void this.#pathProbe.check(peer) },
-      onApart: (id, via) => { warnOfRelay(this.#node, id, via) }
+      onApart: (id, via) => { warnOfRelay({ view: this.view, dialler, displayName, warn }, id, via) }
     })
   }
 
   async start (): Promise<void> {
-    const { events, registrar } = this.#node.components
+    const { events, registrar } = this.#host.components
     this.#isStarted = true
     await Promise.all([this.core.network.start(), this.#exchange.start(), this.#pathProbe.start()])
     events.addEventListener('peer:disconnect', this.#onDisconnect)
@@ -166,7 +183,7 @@ export class Cluster {
   }
 
   #announceNow (): void {
-    const { groups, settings } = this.#node
+    const { groups, settings } = this.#host
     this.#isAnnouncementDue = false
     // a store announces no groups, so all members assume that it has every group
     if (settings.store || this.#gossip === undefined) return
@@ -192,7 +209,7 @@ export class Cluster {
     this.#localCaches?.start()
     this.#membership.start(this.#addresses.current())
     this.view.put(this.#membership.self)
-    this.#addresses.watch(this.#node.clock, addresses => { this.#membership.readdress(addresses) })
+    this.#addresses.watch(this.#host.clock, addresses => { this.#membership.readdress(addresses) })
     return true
   }
 
@@ -224,7 +241,7 @@ export class Cluster {
   }
 
   async stop (): Promise<void> {
-    const { events, registrar } = this.#node.components
+    const { events, registrar } = this.#host.components
     this.core.close()
     this.#localCaches?.stop()
     this.#isStarted = false
@@ -241,7 +258,7 @@ export class Cluster {
 
   /** How many other members this node is connected to. */
   get connections (): number {
-    return this.view.members.filter(({ peerId }) => this.#node.dialler.isConnected(peerId)).length
+    return this.view.members.filter(({ peerId }) => this.#dialler.isConnected(peerId)).length
   }
 
   /**
@@ -251,7 +268,7 @@ export class Cluster {
   isSettled (peer: PeerId): boolean {
     const id = peer.toString()
     return this.core.roster.isExcluded(id) ||
-      (this.view.has(id) && (this.#gossip !== undefined || this.#node.dialler.isConnected(peer)))
+      (this.view.has(id) && (this.#gossip !== undefined || this.#dialler.isConnected(peer)))
   }
 
   /** Why discovery need not dial an address; undefined = it should. */

@@ -1,23 +1,28 @@
 // Runs the membership over libp2p: records travel by gossipsub and by table exchanges, and probes are requests.
 
 import { PeerUnreachableError } from '../base/errors.js'
-import { refusalOf } from '../cluster/refusal.js'
 import { Membership } from '../membership/membership.js'
 import { newsTopic, newsTopicOf, type NewsTopic } from '../rpc/news-topic.js'
 import { gossipLinks, type GossipLinks } from '../transport/gossip-links.js'
 import type { Timing } from '../base/types/groupcache.js'
 import type { ClusterContext } from '../cluster/context.js'
+import type { Refusal } from '../cluster/refusal.js'
 import type { TableExchange } from '../rpc/table-exchange.js'
 import type { RingCore } from './ring-core.js'
+
+interface GossipContext extends Pick<ClusterContext, 'components' | 'settings' | 'dialler'> {
+  readonly refusal: Refusal
+}
 
 export class Gossip extends Membership {
   readonly #news: NewsTopic
   readonly #links: GossipLinks
 
-  constructor (node: ClusterContext, core: RingCore, exchange: TableExchange, timing: Timing) {
-    const { roster, view, network, dialler, log } = node
+  constructor (node: GossipContext, core: RingCore, exchange: TableExchange, timing: Timing) {
+    const { components, settings, dialler, refusal } = node
+    const { roster, view, network, clock, random, log } = core.context
     super({
-      ...node,
+      ...core.context,
       timing,
       transport: {
         publish: record => { if (core.succession.mayBeAnnounced) this.#news.publish(record) },
@@ -45,15 +50,15 @@ export class Gossip extends Membership {
       }
     })
     this.#news = newsTopic({
-      pubsub: node.components.pubsub,
-      topic: newsTopicOf(node.settings.cluster),
+      pubsub: components.pubsub,
+      topic: newsTopicOf(settings.cluster),
       log,
       onNews: (author, record) => {
-        const isRefused = record.id === author ? refusalOf(node, record) !== undefined : roster.refused.has(author)
+        const isRefused = record.id === author ? refusal(record) !== undefined : roster.refused.has(author)
         if (!isRefused) this.hear(author, record)
       }
     })
-    this.#links = gossipLinks(node)
+    this.#links = gossipLinks({ components, dialler, clock, random, log })
   }
 
   override start (addresses: readonly string[]): void {

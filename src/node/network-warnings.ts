@@ -2,7 +2,9 @@
 
 import type { ClusterContext } from '../cluster/context.js'
 
-export function warnOfLostPackets (node: ClusterContext, id: string): void {
+type WarningContext = Pick<ClusterContext, 'view' | 'dialler' | 'displayName' | 'warn'>
+
+export function warnOfLostPackets (node: WarningContext, id: string): void {
   node.warn(
     'GROUPCACHE_LARGE_PACKETS_LOST',
     `large packets between ${node.displayName} and ${describe(node, id)} are lost, though small ones arrive: check ` +
@@ -12,7 +14,7 @@ export function warnOfLostPackets (node: ClusterContext, id: string): void {
 }
 
 /** This node cannot reach a member, though `via` can. */
-export function warnOfRelay (node: ClusterContext, id: string, via: string): void {
+export function warnOfRelay (node: WarningContext, id: string, via: string): void {
   const { view, warn, displayName } = node
   const relay = view.nameOf(via)
   // this node is not meant to reach a peer that listens nowhere, or that is not a member here
@@ -26,7 +28,7 @@ export function warnOfRelay (node: ClusterContext, id: string, via: string): voi
 }
 
 /** A member's name, and the address at which it was dialled. */
-function describe ({ view, dialler }: ClusterContext, id: string): string {
+function describe ({ view, dialler }: WarningContext, id: string): string {
   const address = dialler.triedAt(view.peerId(id))
   return view.nameOf(id) + (address === undefined ? '' : ` at ${address}`)
 }
