@@ -10,7 +10,6 @@ import { warnOfMissingReturn } from '../group/loader-warnings.js'
 import { ageOf, keysOf, locate } from '../group/locate.js'
 import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
-import { Cancellation } from '../util/cancellation.js'
 import { whenSettled, within } from '../util/clock.js'
 import { detached } from '../util/strings.js'
 import { LoadError, show } from '../base/errors.js'
@@ -21,8 +20,9 @@ import {
 import { checkCallKey, spellingsOf } from './memoize-key.js'
 import { findCached, uncachedContext } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
-import type { Maker, ObtainedClaim } from '../group/claimant.js'
+import type { Maker, Taker } from '../group/offer.js'
 import type { GroupSettings } from '../group/settings.js'
+import type { Turn } from '../rpc/turns.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
@@ -97,7 +97,7 @@ export class GroupHandle<V> implements Group<V> {
     try {
       checkKey(key)
       const wait = waitOptions(options)
-      if (this.#isVerified && this.#group.isReadThrough) this.#host.verifier?.sample(this.#group, key)
+      if (this.#isVerified() && this.#group.isReadThrough) this.#host.verifier?.sample(this.#group, key)
       return this.#group.isMemoized ? this.#getByKey(key, wait, report) : getOne(this.#group.reader, key, wait, report)
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
@@ -146,7 +146,7 @@ export class GroupHandle<V> implements Group<V> {
         }
         // with `clone`, readers may change values, so each occurrence of a key gets its own
         const distinct = settings.clone === false ? [...new Set(all)] : all
-        if (this.#isVerified && this.#group.isReadThrough) {
+        if (this.#isVerified() && this.#group.isReadThrough) {
           for (const key of distinct) if (typeof key === 'string') this.#host.verifier?.sample(this.#group, key)
         }
         const getting = new Batch(reader, distinct, yields).run(wait, clock.now(), all.length) as Promise<T[]>
@@ -252,32 +252,26 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   /** Whether the current call may be checked. A writer's removals come only when its scope ends. */
-  get #isVerified (): boolean {
+  #isVerified (): boolean {
     return this.#group.settings.verify > 0 && this.#host.writes?.isInside !== true
   }
 
   /** A hit returns no promise, so that an async caller does not have to unwrap one. */
   #getOrMake (key: string, makerOf: () => Maker<V>, wait?: WaitOptions, report?: GetReport): V | Promise<V> {
     const group = this.#group
-    if (this.#isVerified) this.#host.verifier?.sample(group, key, makerOf)
-    const cached = group.reader.lookUp(key, group.clock.now(), group.counts, currentDependencies())
+    if (this.#isVerified()) this.#host.verifier?.sample(group, key, makerOf)
+    const cached = group.reader.lookUp(key, group.clock.now(), currentDependencies())
     if (cached === MISS) return this.#make(key, makerOf(), wait, report)
     if (report !== undefined) reportHit(report, group)
-    if (group.memory.hit === 'stale') group.claimant.renew(key, makerOf())
+    if (group.memory.hit === 'stale') group.reader.renew(key, makerOf())
     return cached
   }
 
-  async #make (key: string, maker: Maker<V>, wait?: WaitOptions, report?: GetReport): Promise<V> {
-    const { claimant, times, clock } = this.#group
-    const caller = new Cancellation()
-    try {
-      return await this.#patiently(claimant.getOrMake(key, maker, caller, report), wait)
-    } catch (err) {
-      times.givenUp(err as Error, 1, clock.now())
-      // a caller that has stopped waiting makes no value, unless its function has begun
-      caller.abort(err as Error)
-      throw maker.errors === 'original' && err instanceof LoadError ? err.cause : err
-    }
+  #make (key: string, maker: Taker<V>, wait?: WaitOptions, report?: GetReport): Promise<V> {
+    const { reader, clock } = this.#group
+    const making = new Batch(reader, [key], 'value', report, maker).run(wait, clock.now()) as Promise<V>
+    if (maker.errors !== 'original') return making
+    return making.catch((err: unknown) => { throw err instanceof LoadError ? err.cause : err })
   }
 
   async claim (key: string, options?: GetOptions): Promise<{ value: V } | Claim<V>> {
@@ -285,34 +279,35 @@ export class GroupHandle<V> implements Group<V> {
     const wait = waitOptions(options)
     const group = this.#group
     group.checkOpen()
-    group.counts.gets++
     this.#host.onMake?.()
-    const claiming = group.claimant.claim(key)
-    try {
-      const claimed = await this.#patiently(claiming, wait)
-      return claimed !== 'unclaimed' && 'value' in claimed ? claimed : this.#claimOf(key, claimed)
-    } catch (err) {
-      // the caller has stopped waiting and will make no value, so release a claim that arrives late
-      claiming.then(late => late === 'unclaimed' || 'value' in late || group.claimant.end(late), () => {})
-      throw err
-    }
+    const now = group.clock.now()
+    if (group.memory.describe(key, now, 'fresh') === undefined) group.counts.gets++
+    else return { value: group.reader.lookUp(key, now, currentDependencies()) as V }
+    let claim: Claim<V> | undefined
+    const value = await this.#make(key, { hold: turn => { claim = this.#claimOf(key, turn) } }, wait)
+    return claim ?? { value }
   }
 
-  #claimOf (key: string, held: ObtainedClaim): Claim<V> {
-    const { claimant, encoder } = this.#group
+  #claimOf (key: string, turn: Turn): Claim<V> {
+    const { encoder, clock, settings } = this.#group
     let isOver = false
+    /** @returns whether the claim was still open */
+    const end = (): boolean => {
+      const wasOpen = !isOver
+      isOver = true
+      clock.clearTimeout(timer)
+      return wasOpen
+    }
+    const release = (): void => { if (end()) turn.release() }
+    // another member times its turns itself
+    const timer = turn.grantor === undefined ? clock.setTimeout(release, settings.loadTimeout) : undefined
     return {
       set: async (value, options = {}) => {
         checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
-        const made = { bytes: encoder.encode(key, value), ...this.#valueOptions(key, options) }
-        if (isOver) return false
-        isOver = true
-        return untilAborted(options.signal, claimant.end(held, made))
+        const made = { bytes: encoder.encode(key, value), ...this.#valueOptions(key, options), format: encoder.format }
+        return end() && await untilAborted(options.signal, Promise.resolve(turn.settle(made))) !== 'no'
       },
-      release: () => {
-        if (!isOver) void claimant.end(held)
-        isOver = true
-      }
+      release
     }
   }
 

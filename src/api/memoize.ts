@@ -15,7 +15,7 @@ import { KeyEncoder, decodeArguments, shortened } from './memoize-key.js'
 import { TagDetector } from './tag-detector.js'
 import type { GroupOptions, LoadContext } from '../base/types/group.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
-import type { Maker } from '../group/claimant.js'
+import type { Maker } from '../group/offer.js'
 import type { GroupRegistry } from './group-registry.js'
 import type { WriteScopes } from './write-scope.js'
 

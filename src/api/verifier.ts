@@ -13,7 +13,7 @@ import { outside } from '../util/outside.js'
 import { findCached, uncachedContext } from './uncached.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { Mismatch } from '../base/types/groupcache.js'
-import type { Maker } from '../group/claimant.js'
+import type { Maker } from '../group/offer.js'
 import type { GroupState } from '../group/group-state.js'
 import type { Content } from '../store/types.js'
 

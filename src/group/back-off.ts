@@ -41,16 +41,10 @@ const FEW = 0.005
 export interface LoadReason {
   /** The error with which the owner's own load failed. */
   readonly earlier?: Error | undefined
-  /** The member that wants the value; absent = this member. */
-  readonly asker?: string
-  /** Previous owners and replicas are asked for the value, but no loader runs. */
-  readonly isCachedOnly?: boolean
   /** The back-off has already allowed this load. */
   readonly isAdmitted?: boolean
   /** The owner is another member, and has a stale value. */
   readonly isKnown?: boolean
-  /** The owner is another member and has stalled, so the load must not wait for it. */
-  readonly isHedge?: boolean
 }
 
 /**

@@ -1,21 +1,26 @@
-// One call of `get` or `getMany`: looks its keys up in memory, and waits for the flights of the others, with one
+// One call that reads values: looks its keys up in memory, and waits for the flights of the others, with one
 // promise, one timer and one abort listener. A batch has no more keys under way than members work on, so a long batch
 // is slow instead of being refused.
 
 import { TimeoutError } from '@libp2p/interface'
 import { currentDependencies } from '../base/dependencies.js'
-import { OverloadedError } from '../base/errors.js'
+import { OverloadedError, OwnerUnreachableError, isLoadFailure } from '../base/errors.js'
 import { checkKey } from '../base/validation.js'
 import { MISS } from '../store/group-store.js'
 import { abortReason, onAbortOf } from '../util/abort-signal.js'
 import { inNextRound, rightAfter, type Timer } from '../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../util/constants.js'
-import { currentLoad, releasingSlot } from './cycle-detector.js'
+import { currentLoad } from './cycle-detector.js'
 import { NOTHING, type Flight, type FlightResult, type Waiter } from './flights.js'
+import { Unshared } from './makers.js'
+import { MakeOffer, contextOf, type Taker } from './offer.js'
 import type { SignalOptions } from '../base/types/group.js'
 import type { GetTrace } from '../base/tracing.js'
-import type { GroupCounts, GroupState } from './group-state.js'
+import type { GroupState } from './group-state.js'
 import type { GroupReader } from './group-reader.js'
+
+/** A caller whose wait has been shorter than this many milliseconds runs its closure, however many others have failed. */
+const SHORT_WAIT = 50
 
 export interface WaitOptions extends SignalOptions {
   /** Milliseconds. */
@@ -24,10 +29,6 @@ export interface WaitOptions extends SignalOptions {
 
 /** Receives the details of a get of one key. */
 export interface GetReport {
-  /** Replaces the group's counters, for a call that was counted before. */
-  counts?: GroupCounts | undefined
-  /** The caller makes a missing value, so it need not wait for a stalled owner to confirm the miss. */
-  makesValue?: boolean
   from?: NonNullable<GetTrace['from']>
   found?: 'fresh' | 'stale' | 'nothing'
 }
@@ -35,9 +36,8 @@ export interface GetReport {
 /** Gets one valid key. Only a miss needs a batch, which would add half the cost of a hit. @throws CodecError */
 export function getOne<V> (reader: GroupReader<V>, key: string, options?: WaitOptions, report?: GetReport): Promise<V> {
   const { group } = reader
-  const counts = report?.counts ?? group.counts
   const now = group.clock.now()
-  const value = reader.lookUp(key, now, counts, currentDependencies())
+  const value = reader.lookUp(key, now, currentDependencies())
   if (value === MISS) return new Batch(reader, [key], 'value', report).run(options, now) as Promise<V>
   if (report !== undefined) reportHit(report, group)
   return Promise.resolve(value)
@@ -57,11 +57,19 @@ export class Batch<V> {
   private readonly report: GetReport | undefined
   /** Those of the load that makes this call. Results arrive in other async contexts. */
   private readonly dependencies = currentDependencies()
+  private readonly load = currentLoad()
+  /** How the caller makes the value of its only key, if it can. */
+  private readonly maker: Taker<V> | undefined
+  private readonly enter: MakeOffer['enter'] | undefined
+  /** The purpose of the next flight; undefined = a plain get. */
+  private purpose: 'make' | 'retry' | 'lock' | undefined = undefined
+  /** False once the only key begins again. */
+  private isCounted = true
   private readonly values: V[]
   private failures: Map<number, unknown> | undefined = undefined
   /** Holds, at a key's index, the flight that the batch is waiting for. */
   private readonly flights: Array<Flight | undefined>
-  /** The index of the first key that has not begun, and those of keys that were refused for overload. */
+  /** The index of the first key that has not begun, and those of keys that have to begin again. */
   private next = 0
   private readonly refused: number[] = []
   private underWay = 0
@@ -87,13 +95,20 @@ export class Batch<V> {
     reader: GroupReader<V>,
     keys: readonly unknown[],
     yields: 'value' | 'values' | 'outcomes',
-    report?: GetReport
+    report?: GetReport,
+    maker?: Taker<V>
   ) {
     this.reader = reader
     this.group = reader.group
     this.keys = keys
     this.yields = yields
     this.report = report
+    this.maker = maker
+    this.enter = maker && contextOf(maker)
+    // if only other members have a loader, that comes before the caller's function
+    if (maker !== undefined && (this.group.hasLoader || this.group.ring.mayLoad().length === 0)) {
+      this.purpose = purposeOf(maker)
+    }
     this.values = new Array<V>(keys.length)
     this.flights = new Array<undefined>(keys.length)
   }
@@ -108,7 +123,7 @@ export class Batch<V> {
     this.begin(now)
     if (this.isOver) return promise
     if (options !== undefined) this.limitWait(options, asked)
-    return releasingSlot(promise)
+    return promise
   }
 
   private limitWait ({ signal, timeout }: WaitOptions, asked: number): void {
@@ -122,7 +137,6 @@ export class Batch<V> {
 
   /** Begins as many keys as the window allows, and at most MAX_BATCH_KEYS in one round of the event loop. */
   private begin (now: number): void {
-    const counts = this.report?.counts ?? this.group.counts
     const missing: number[] = []
     this.isBeginning = true
     for (let left = MAX_BATCH_KEYS; left > 0 && this.underWay < this.window && !this.isOver; left--) {
@@ -131,7 +145,7 @@ export class Batch<V> {
       try {
         const key = this.keys[index]
         checkKey(key)
-        const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, counts, this.dependencies)
+        const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, this.dependencies)
         if (value === MISS) {
           missing.push(index)
           this.underWay++
@@ -140,23 +154,25 @@ export class Batch<V> {
         this.fail(index, err)
       }
     }
-    if (missing.length > 0) this.fetch(missing, now, counts)
+    if (missing.length > 0) this.fetch(missing, now)
     this.isBeginning = false
     this.goOn()
   }
 
   /** Joins the flight of each missing key, or starts one. The new flights leave together. */
-  private fetch (missing: readonly number[], now: number, counts: GroupCounts): void {
+  private fetch (missing: readonly number[], now: number): void {
     const group = this.group
     const { gets, cycles } = group
     const resyncing = group.resync(now)
-    const load = currentLoad()
+    const { load, maker, purpose } = this
+    const kind = purpose === 'retry' ? 'make' : purpose ?? 'plain'
     const started: Flight[] = []
     const waiter: Waiter = (result, err, index) => { this.settle(index, result, err) }
     for (const index of missing) {
       const key = this.keys[index] as string
       // if no member loads the group, a get waits for no load and cannot close a cycle
-      const isNested = load !== undefined && (group.isReadThrough || group.ring.loadedUnder(key) !== undefined)
+      const isNested = load !== undefined &&
+        (purpose !== undefined || group.isReadThrough || group.ring.loadedUnder(key) !== undefined)
       try {
         if (gets.waiting >= MAX_WAITING_GETS) {
           throw new OverloadedError(`group ${group.name}: ${gets.waiting} gets wait`)
@@ -166,12 +182,13 @@ export class Batch<V> {
         this.settle(index, undefined, err)
         continue
       }
-      let flight = gets.joinable(key)
-      if (flight === undefined) {
-        started.push(flight = gets.start(key))
-        flight.isCounted = counts === group.counts
-      } else counts.joined++
-      flight.needsLoader ||= this.report?.makesValue !== true
+      let flight = kind === 'lock' ? undefined : gets.joinable(key, kind)
+      // after the removal of a tag, only the owner knows whether its load is new enough
+      if (flight?.isUntouched !== true) {
+        started.push(flight = gets.start(key, kind))
+        flight.isCounted = this.isCounted
+        flight.offer = maker && purpose && new MakeOffer(maker, purpose, this.enter)
+      } else if (this.isCounted) group.counts.joined++
       this.flights[index] = flight
       flight.join(waiter, undefined, index)
       if (isNested) cycles.follow(load, flight)
@@ -192,6 +209,16 @@ export class Batch<V> {
     this.flights[index] = undefined
     this.underWay--
     if (this.isOver) return
+    const { maker, purpose } = this
+    if (maker !== undefined && this.triesAgain(maker, result, err)) {
+      this.isCounted = false
+      this.refused.push(index)
+      if (purpose === undefined) rightAfter(() => { this.begin(this.group.clock.now()) })
+      // yield to the event loop: a function may have failed at once, and so may this caller's
+      else this.goOn()
+      return
+    }
+    if (result === undefined && err instanceof Unshared) ({ result, err } = err)
     if (result !== undefined) {
       if (this.window < MAX_BATCH_KEYS) this.window++
       this.dependencies?.add(result)
@@ -215,6 +242,20 @@ export class Batch<V> {
     if (this.underWay <= (this.next < this.keys.length || this.refused.length > 0 ? this.window / 2 : 0)) {
       this.goOn()
     }
+  }
+
+  /** Decides whether a caller with a maker needs another flight, and sets its purpose. */
+  private triesAgain (maker: Taker<V>, result: FlightResult | undefined, err: unknown): boolean {
+    if (this.purpose === undefined) {
+      this.purpose = purposeOf(maker)
+      if (result === undefined) return isLoadFailure(err) || err instanceof OwnerUnreachableError
+      if (result.ttl > 0) return result === NOTHING
+      if (this.purpose === 'make') this.reader.renew(this.keys[0] as string, maker, this.enter)
+      return this.purpose === 'lock'
+    }
+    if (result !== undefined || !(err instanceof Unshared) || err.maker === maker) return false
+    if (err.failures > 0) this.purpose = 'retry'
+    return err.failures < 2 || this.group.clock.now() - this.begunAt < SHORT_WAIT
   }
 
   /** When the first failure rejects the batch, the flights of the other keys go on, and their values are kept. */
@@ -271,4 +312,8 @@ export class Batch<V> {
     if (this.started > 0) host.usage.waits.add(now - this.begunAt, this.started)
     return now
   }
+}
+
+function purposeOf (maker: Taker<unknown>): 'make' | 'lock' {
+  return maker.hold === undefined ? 'make' : 'lock'
 }

@@ -7,12 +7,12 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError, LoadError } from '../base/errors.js'
-import { WAITS, type KeyOfGroup } from '../rpc/messages/read.js'
+import { BLOCKERS, WAITS, type KeyOfGroup } from '../rpc/messages/read.js'
 import { addTo } from '../util/limits.js'
 import type { Logger } from '@libp2p/interface'
 import type { Clock } from '../util/clock.js'
-import type { Flight } from './flights.js'
-import type { LoadSlot } from './load-slot.js'
+import type { Flight, Flights } from './flights.js'
+import type { QueuedLoad } from './load-queue.js'
 import type { Peers } from './peers.js'
 
 interface DetectorHost {
@@ -22,17 +22,29 @@ interface DetectorHost {
   readonly isMemoized?: (group: string) => boolean
 }
 
+interface DetectedGroup {
+  readonly name: string
+  readonly peers: Peers
+  readonly host: DetectorHost
+  readonly gets: Flights
+  readonly loads: Flights
+}
+
+/** Says whether a search has found what it looks for. */
+type Goal = (key: ClusterKey) => boolean
+
 /** A key of a group of a cluster. There may be several clusters in a process. */
 interface ClusterKey extends KeyOfGroup { readonly cluster: string }
 
 /** A load in this process whose gets are watched. */
-interface WatchedLoad {
+export interface WatchedLoad {
   readonly keys: readonly ClusterKey[]
-  readonly slot: LoadSlot
   /** What the loader waits for, or has waited for, by {@link nameOf}. */
-  readonly waits: Map<string, { readonly target: ClusterKey, readonly work: { readonly isOver: boolean } }>
+  readonly waits: Map<string, { readonly target: ClusterKey, readonly flight: Flight }>
   /** The loader has asked for a key that was not in memory. */
   hasAsked: boolean
+  /** Another load runs under its slot; see nested-loads.ts. */
+  isLending: boolean
 }
 
 /** Cycle detection turns off for a loader after this many loads in a row without a nested get. */
@@ -52,30 +64,27 @@ export function currentLoad (): WatchedLoad | undefined {
   return running.size === 0 ? undefined : current.getStore()?.()
 }
 
-/** Wraps a get that has to wait. If a loader has made it, the load releases its slot meanwhile. */
-export function releasingSlot<T> (get: Promise<T>): Promise<T> {
-  return currentLoad()?.slot.releaseDuring(get) ?? get
+export function isWaiting (load: WatchedLoad): boolean {
+  // only the oldest waits: to go through all of them for each key of a long list would block the process
+  for (const [name, { flight }] of load.waits) {
+    if (!flight.isOver) return true
+    load.waits.delete(name)
+  }
+  return false
 }
 
 export class CycleDetector {
-  private readonly group: string
-  private readonly peers: Peers
-  private readonly host: DetectorHost
+  private readonly group: DetectedGroup
   private loadsToWatch = QUIET_LOADS
 
-  constructor (group: string, peers: Peers, host: DetectorHost) {
+  constructor (group: DetectedGroup) {
     this.group = group
-    this.peers = peers
-    this.host = host
   }
 
-  /**
-   * Registers a load, unless detection is off. The caller must call {@link end} afterwards. Only a watched load can
-   * release its slot, so unwatched loads get at most half of the slots.
-   */
-  begin (keys: readonly string[], slot: LoadSlot): WatchedLoad | undefined {
-    if (this.loadsToWatch === 0 && !slot.queue.isBusy) return undefined
-    const load: WatchedLoad = { keys: keys.map(key => this.keyOf(key)), slot, waits: new Map(), hasAsked: false }
+  /** Registers a load, unless detection is off and not `isNeeded`. The caller must call {@link end} afterwards. */
+  begin (keys: readonly string[], isNeeded: boolean): WatchedLoad | undefined {
+    if (this.loadsToWatch === 0 && !isNeeded) return undefined
+    const load = { keys: keys.map(key => this.keyOf(key)), waits: new Map(), hasAsked: false, isLending: false }
     for (const key of load.keys) addTo(running, nameOf(key), load)
     return load
   }
@@ -99,32 +108,24 @@ export class CycleDetector {
   /** Call this before a loader waits for a key. @throws LoadError when that closes a cycle within this process */
   check (load: WatchedLoad, key: string): void {
     load.hasAsked = true
-    const search = searchFrom(load, this.keyOf(key))
-    let step = search.next()
-    while (step.done !== true) step = search.next([])
-    if (step.value !== undefined) throw this.error(key, step.value)
-  }
-
-  /** Records that a loader waits for a key until `work` is over. */
-  record (load: WatchedLoad, key: string, work: { readonly isOver: boolean }): void {
-    // only the oldest waits: to go through all of them for each key of a long list would block the process
-    for (const [name, wait] of load.waits) {
-      if (!wait.work.isOver) break
-      load.waits.delete(name)
-    }
-    const target = this.keyOf(key)
-    load.waits.set(nameOf(target), { target, work })
+    const cycle = this.searchHere(load, isKeyOf(load), [this.keyOf(key)])
+    if (cycle !== undefined) throw this.error(key, cycle)
   }
 
   /**
-   * As {@link record}, and looks for a cycle through other processes at doubling intervals. A cycle fails the flight,
+   * Records a loader's wait, and looks for a cycle through other processes at doubling intervals. One fails the flight,
    * but only if two searches in a row find one.
    */
   follow (load: WatchedLoad, flight: Flight, ms = FOLLOW_AFTER): void {
-    const { clock, log } = this.host
-    this.record(load, flight.key, flight)
+    const { clock, log } = this.group.host
+    const target = this.keyOf(flight.key)
+    // this drops the waits that are over
+    isWaiting(load)
+    load.waits.set(nameOf(target), { target, flight })
+    const search = async (): Promise<ClusterKey[] | undefined> =>
+      flight.isOver ? undefined : this.search(load, isKeyOf(load), WAITS, [target])
     const look = async (): Promise<void> => {
-      const cycle = await this.search(load, flight) && await this.search(load, flight)
+      const cycle = await search() && await search()
       if (cycle !== undefined) flight.settle(undefined, this.error(flight.key, cycle))
       else if (!flight.isOver) this.follow(load, flight, 2 * ms)
     }
@@ -134,36 +135,71 @@ export class CycleDetector {
     flight.whenAborted(() => { clock.clearTimeout(timer) })
   }
 
-  /** Lists the keys that this member's loads of `key` wait for. */
-  waitsOf (key: string): KeyOfGroup[] {
-    return waitsOf(this.keyOf(key)).slice(0, MAX_WAITS).map(({ group, key }) => ({ group, key }))
+  /** Lists the keys that this member's loads of `key` wait for, wherever they run. */
+  async waitsOf (key: string, question: typeof WAITS, asker?: string): Promise<KeyOfGroup[]> {
+    const { name: group, loads } = this.group
+    const holders = new Set(loads.all([key]).map(({ holder }) => holder).filter(holder => holder !== asker))
+    const elsewhere = await Promise.all(Array.from(holders, holder => this.ask(holder, question, { group, key })))
+    const blockers = question === BLOCKERS ? this.queuedOf(key)[0]?.blockers?.() ?? [] : []
+    return [...waitsOf(this.keyOf(key)), ...elsewhere.flat(), ...blockers.map(key => ({ group, key }))]
+      .slice(0, MAX_WAITS)
   }
 
-  private async search (load: WatchedLoad, flight: Flight): Promise<ClusterKey[] | undefined> {
-    if (flight.isOver) return undefined
-    const { ring, self, network } = this.peers
-    const search = searchFrom(load, this.keyOf(flight.key))
+  /** The calls of a key's loader that wait for a slot in this process. */
+  queuedOf (key: string): QueuedLoad[] {
+    return this.flightsOf(key).flatMap(({ queued }) => queued ?? [])
+  }
+
+  runsUnwatched (key: string): boolean {
+    return !running.has(nameOf(this.keyOf(key))) && this.flightsOf(key).some(({ hasBegun }) => hasBegun)
+  }
+
+  /** Follows the waits of a load within this process. @returns the chain that leads to the goal, if there is one */
+  searchHere (load: WatchedLoad, isGoal: Goal, from: Iterable<ClusterKey> = targetsOf(load)): ClusterKey[] | undefined {
+    const search = searchFrom(load, isGoal, from)
+    let step = search.next()
+    while (step.done !== true) step = search.next([])
+    return step.value
+  }
+
+  /** As {@link searchHere}, and through other processes. Never rejects. */
+  async search (
+    load: WatchedLoad, isGoal: Goal, question: typeof WAITS, from: Iterable<ClusterKey> = targetsOf(load)
+  ): Promise<ClusterKey[] | undefined> {
+    const { peers, host: { cluster } } = this.group
+    const search = searchFrom(load, isGoal, from)
     let step = search.next()
     for (let visited = 0; step.done !== true; visited++) {
       if (visited === MAX_WAITS) return undefined
       const { group, key } = step.value
-      const owner = ring.owner(key) ?? self
-      // an owner that has left names no keys
-      const keys = owner === self ? [] : await network.peer(owner).call(WAITS, { group, key }).catch(() => [])
-      step = search.next(keys.map(next => ({ cluster: this.host.cluster, ...next })))
+      const keys = await Promise.all([
+        peers.cyclesOf(group)?.waitsOf(key, question) ?? [],
+        this.ask(peers.ring.owner(key), question, step.value)
+      ])
+      step = search.next(keys.flat().map(next => ({ cluster, ...next })))
     }
     return step.value
   }
 
+  private async ask (member: string | undefined, question: typeof WAITS, key: KeyOfGroup): Promise<KeyOfGroup[]> {
+    const { self, network } = this.group.peers
+    // a member that has left names no keys
+    return member === undefined || member === self ? [] : network.peer(member).call(question, key).catch(() => [])
+  }
+
+  private flightsOf (key: string): Flight[] {
+    return [...this.group.gets.all([key]), ...this.group.loads.all([key])]
+  }
+
   private keyOf (key: string): ClusterKey {
-    return { cluster: this.host.cluster, group: this.group, key }
+    return { cluster: this.group.host.cluster, group: this.group.name, key }
   }
 
   private error (key: string, cycle: ClusterKey[]): LoadError {
-    const { isMemoized } = this.host
+    const { isMemoized } = this.group.host
     const shown = cycle.map(step => isMemoized?.(step.group) === true ? { ...step, key: '…' } : step)
     const cause = new LoadCircleError(shown)
-    return new LoadError({ group: this.group, key, isPrivate: isMemoized?.(this.group), cause })
+    return new LoadError({ group: this.group.name, key, isPrivate: isMemoized?.(this.group.name), cause })
   }
 }
 
@@ -173,29 +209,34 @@ function nameOf ({ cluster, group, key }: ClusterKey): string {
 
 /** Lists the keys that this process's loads of a key wait for. */
 function waitsOf (key: ClusterKey): ClusterKey[] {
-  return [...running.get(nameOf(key)) ?? []]
-    .flatMap(({ waits }) => [...waits.values()].flatMap(({ target, work }) => work.isOver ? [] : target))
+  return [...running.get(nameOf(key)) ?? []].flatMap(load => [...targetsOf(load)])
+}
+
+function * targetsOf ({ waits }: WatchedLoad): Generator<ClusterKey> {
+  for (const { target, flight } of waits.values()) if (!flight.isOver) yield target
+}
+
+function isKeyOf ({ keys }: WatchedLoad): Goal {
+  return ({ cluster, group, key }) => keys.some(own => own.key === key && own.group === group && own.cluster === cluster)
 }
 
 /**
- * Searches breadth first for a chain of waits that leads from `from` to a key of `load`. Yields each key that it
- * visits, and takes the keys that loads of it in other processes wait for.
- *
- * @returns the cycle, if there is one
+ * Searches breadth first for a chain of waits that leads from `load`, through one of the keys `from`, to the goal.
+ * Yields each key that it visits, and takes the keys that loads of it in other processes wait for.
  */
 function * searchFrom (
-  load: WatchedLoad,
-  from: ClusterKey
+  load: WatchedLoad, isGoal: Goal, from: Iterable<ClusterKey>
 ): Generator<ClusterKey, ClusterKey[] | undefined, ClusterKey[]> {
-  const paths = [[...load.keys.slice(0, 1), from]]
+  const paths = [load.keys.slice(0, 1)]
   const seen = new Set<string>()
   for (const path of paths) {
     const last = path.at(-1) as ClusterKey
-    const { cluster, group, key } = last
-    if (load.keys.some(own => own.key === key && own.group === group && own.cluster === cluster)) return path
-    if (seen.has(nameOf(last))) continue
-    seen.add(nameOf(last))
-    for (const next of [...waitsOf(last), ...yield last]) paths.push([...path, next])
+    for (const next of path.length === 1 ? from : [...waitsOf(last), ...yield last]) {
+      if (isGoal(next)) return [...path, next]
+      const name = nameOf(next)
+      if (!seen.has(name)) paths.push([...path, next])
+      seen.add(name)
+    }
   }
   return undefined
 }

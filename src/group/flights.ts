@@ -1,12 +1,15 @@
 // Single-flight: a "flight" is the work on one key that all its callers share. A group has two tables of flights, one
-// for waiting callers and one for loads; see group-state.ts. A removal detaches the flights of its keys: their waiters
-// still get the result, but nobody joins them, and the result is not kept.
+// for waiting callers and one for loads; see group-state.ts.
+//
+// A removal of keys detaches their flights: the waiters still get the result, but nobody joins them, and the result is
+// not kept. Whether the removal of a tag concerns a flight is known only when it has its result, so a table logs those.
 
 import { AbortError } from '@libp2p/interface'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
-import type { Grant } from '../rpc/messages/read.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Content } from '../store/types.js'
+import type { QueuedLoad } from './load-queue.js'
+import type { MakeOffer } from './offer.js'
 
 /** The encoded value that a flight completes with. */
 export interface FlightResult extends Content {
@@ -35,30 +38,50 @@ export function resultOf (work: (done: OnResult) => void): Promise<FlightResult>
   })
 }
 
+/**
+ * A caller joins only flights of its own kind. 'plain' ones seek a value; the next three are gets whose callers can
+ * make it, named after their purposes; a 'run' makes it in a turn.
+ */
+export type FlightKind = 'plain' | 'make' | 'renew' | 'lock' | 'run'
+
+/**
+ * An entry in a table's log. The table holds only the last one, and each flight the last before its start, so the
+ * garbage collector drops those that no flight needs.
+ */
+interface LoggedRemoval { readonly serial: number, readonly removal?: Removal, next: LoggedRemoval | undefined }
+
+const NO_LOG: LoggedRemoval = { serial: 0, next: undefined }
+
 /** A waiter that aborts only leaves. When the last waiter has left, the flight itself is aborted. */
 export class Flight extends Cancellation {
   readonly key: string
-  /** The flight's name in its table: the key, or {@link separately} of it. */
-  readonly name: string
-  /** The result is not kept, because the key was removed meanwhile, or removals no longer reach this flight. */
+  readonly kind: FlightKind
+  /** The neighbours among the flights of the key that are not over. */
+  older: Flight | undefined = undefined
+  newer: Flight | undefined = undefined
+  /** Nobody joins the flight, and its result is not kept: usually because the key was removed meanwhile. */
   isDetached = false
+  /** Nobody joins the flight, and its result is kept only as a stale value. */
+  isExpired = false
   isOver = false
-  /** Of a get: its outcome counts in the group's statistics. False for a call that was counted before. */
+  /** Of a get: its outcome counts in the group's statistics. */
   isCounted = true
-  /** Tags that were removed meanwhile: a result that has one is not kept. */
-  removedTags: Set<string> | undefined = undefined
+  /** Of a get whose callers can make the value. */
+  offer: MakeOffer | undefined = undefined
   /** {@link Clock.now} at which the flight turned to a source other than the key's owner. */
   strayedAt: number | undefined = undefined
   /** Of a load: the owner that could not be asked, if this member loads the value in its place. */
   inPlaceOf: string | undefined = undefined
-  /** Of a load: it waits for its turn, so the loader has read nothing yet. */
-  isQueued = false
-  /** Of a load: the claim, if a caller makes the value instead of the loader; see claims.ts. */
-  claim: Grant | undefined = undefined
-  /** Some waiter wants more than a value that is cached somewhere. */
-  needsLoader = false
-  /** Of a load that another member runs: see {@link GroupState.watchMaker}. */
-  onAsked: ((asker: string | undefined) => void) | undefined = undefined
+  /** Of a load or a run that waits for a slot, so that the loader has read nothing yet. */
+  queued: QueuedLoad | undefined = undefined
+  /** Of a load or a run: its loader has been called in this process. */
+  hasBegun = false
+  /** Of a load: what makes the value. While this is undefined, the load only asks previous owners and replicas. */
+  source: 'loader' | 'turn' | 'lock' | undefined = undefined
+  /** Of a load: the other member that makes the value, if any. */
+  holder: string | undefined = undefined
+  /** The flight exists because a member has stalled. It is not hedged in turn, since its load may be what stalls. */
+  isHedge = false
   stopWatching: (() => void) | undefined = undefined
   /** Of a get: the latest request to another member that has its key. */
   request: { cancel (flight: Flight, reason: Error): void } | undefined = undefined
@@ -70,22 +93,59 @@ export class Flight extends Cancellation {
   private firstIndex = 0
   private others: Array<[Waiter, index: number]> | undefined = undefined
   private waiters = 0
+  /** The table's serial, the end of its log, and the raised bars when the work began. */
+  private serial = 0
+  private log = NO_LOG
+  private bars!: readonly Removal[]
 
-  constructor (table: Flights, key: string, name: string) {
+  constructor (table: Flights, key: string, kind: FlightKind) {
     super()
     this.table = table
     this.key = key
-    this.name = name
+    this.kind = kind
+    this.restart()
   }
 
-  /** Whether no removal can have affected this flight. A failure has no tags to check, so any removed tag counts. */
+  /** Forgets the removals so far. Call this only while the flight has read nothing. */
+  restart (): void {
+    this.isDetached = this.isExpired = false
+    this.serial = ++this.table.serial
+    this.log = this.table.log
+    this.bars = this.table.rules.bars
+  }
+
+  /** Whether no removal can have affected this flight, whatever its tags turn out to be. */
   get isUntouched (): boolean {
-    return !this.isDetached && this.removedTags === undefined
+    return !this.isDetached && !this.isExpired && this.log.next === undefined && this.bars.length === 0
   }
 
-  /** Whether a result with these tags may be kept. */
+  /** What the removals so far mean for a result with these tags. */
+  fateOf (tags: readonly string[]): 'fresh' | 'stale' | 'removed' {
+    if (this.isUntouched) return 'fresh'
+    const removals = this.removalsOf(tags, Infinity)
+    if (this.isDetached || removals.some(removal => !isExpiry(removal))) return 'removed'
+    return this.isExpired || removals.length > 0 ? 'stale' : 'fresh'
+  }
+
+  /** Whether a result with these tags may be kept as a fresh value. */
   mayKeep (tags: readonly string[]): boolean {
-    return !this.isDetached && (this.removedTags === undefined || !tags.some(tag => this.removedTags?.has(tag)))
+    return this.fateOf(tags) === 'fresh'
+  }
+
+  /**
+   * Whether a waiter has arrived after a removal that concerns the outcome. A failure has no tags, so any tag counts.
+   * @param arrival - {@link Flights.serial} when the waiter arrived
+   */
+  isTooOldFor (arrival: number, result: FlightResult | undefined): boolean {
+    return arrival >= this.serial && this.removalsOf(result?.tags, arrival).length > 0
+  }
+
+  private removalsOf (tags: readonly string[] | undefined, until: number): Removal[] {
+    const removals = [...this.bars]
+    for (let entry = this.log.next; entry !== undefined && entry.serial <= until; entry = entry.next) {
+      removals.push(entry.removal as Removal)
+    }
+    return removals.filter(removal => removal.kind !== 'tag' || tags?.includes(removal.tag) !== false)
   }
 
   /**
@@ -102,11 +162,6 @@ export class Flight extends Cancellation {
     caller?.whenAborted(() => { this.leave() })
   }
 
-  /** As {@link join}, with a promise. */
-  wait (caller?: Abortable): Promise<FlightResult> {
-    return resultOf(done => { this.join(done, caller) })
-  }
-
   leave (): void {
     if (this.isOver) return
     this.table.waiting--
@@ -118,11 +173,13 @@ export class Flight extends Cancellation {
     if (this.isOver) return
     this.isOver = this.isDetached = true
     this.table.waiting -= this.waiters
-    this.table.delete(this, result)
+    this.table.delete(this)
+    this.offer?.answered()
     this.stopWatching?.()
     this.hedge?.leave()
     this.first?.(result, err, this.firstIndex)
     if (this.others !== undefined) for (const [callback, index] of this.others) callback(result, err, index)
+    this.log = NO_LOG
   }
 
   /** Stops the flight's work, and fails its waiters. */
@@ -134,11 +191,8 @@ export class Flight extends Cancellation {
   }
 }
 
-/**
- * Names a flight that removals of `key` must reach, but that gets must not join. No key begins with a lone surrogate.
- */
-export function separately (key: string): string {
-  return `\udc00${key}`
+function isExpiry (removal: Removal): boolean {
+  return removal.kind !== 'all' && removal.isExpiry === true
 }
 
 /**
@@ -148,97 +202,91 @@ export function separately (key: string): string {
  */
 const RENEW_AFTER = 64
 
+interface FlightRules {
+  /** The removals that count for a new flight as if they had arrived right afterwards; see invalidation/bars.ts. */
+  readonly bars: readonly Removal[]
+  /** Decides for a flight that has a {@link Flight.strayedAt}. */
+  mayJoinStrayed (key: string, strayedAt: number): boolean
+}
+
 export class Flights {
+  readonly rules: FlightRules
   /** The number of waiters, over all flights. */
   waiting = 0
-  /** The newest flight of each name that is not over. */
-  private byName = new Map<string, Flight>()
-  /** Older flights that are not over. They are detached, except those in {@link earliest}. */
-  private readonly superseded = new Set<Flight>()
-  /**
-   * One superseded flight of each name, which removals still reach, so that its result may be kept. Otherwise:
-   * 1. A slow load begins.
-   * 2. Some tag is removed, so the next get starts another load, which supersedes the first.
-   * 3. Step 2 repeats before each load ends. The value is never cached.
-   */
-  private readonly earliest = new Map<string, Flight>()
+  /** Counts the starts of flights and the logged removals, to order them. */
+  serial = 0
+  log: LoggedRemoval = { ...NO_LOG }
+  /** The newest flight of each key that is not over. */
+  private byKey = new Map<string, Flight>()
   private deletions = 0
-  private readonly bars: () => readonly Removal[]
-  private readonly mayJoinStrayed: (key: string, strayedAt: number) => boolean
 
-  /** @param mayJoinStrayed - decides for a flight that has a {@link Flight.strayedAt} */
-  constructor (mayJoinStrayed: (key: string, strayedAt: number) => boolean, bars: () => readonly Removal[] = () => []) {
-    this.bars = bars
-    this.mayJoinStrayed = mayJoinStrayed
+  constructor (rules: FlightRules) {
+    this.rules = rules
   }
 
-  /** The flight that a new caller may join. The tags of a result are not known yet, so any removed tag forbids it. */
-  joinable (name: string): Flight | undefined {
-    const flight = this.byName.get(name)
-    if (flight?.isUntouched !== true) return undefined
-    if (flight.strayedAt === undefined || this.mayJoinStrayed(flight.key, flight.strayedAt)) return flight
+  /** The flight that a new caller may join. Unless it is untouched, the caller must check {@link Flight.isTooOldFor}. */
+  joinable (key: string, kind: FlightKind = 'plain'): Flight | undefined {
+    const flight = this.newest(key, kind)
+    if (flight === undefined || flight.isDetached || flight.isExpired) return undefined
+    if (flight.strayedAt === undefined || this.rules.mayJoinStrayed(key, flight.strayedAt)) return flight
     flight.isDetached = true
     return undefined
   }
 
-  /** The newest flight of a name, even if it is detached. */
-  newest (name: string): Flight | undefined {
-    return this.byName.get(name)
+  /** The newest flight of a key and kind, even if it is detached. @param after - only newer flights count */
+  newest (key: string, kind: FlightKind = 'plain', after?: Flight): Flight | undefined {
+    for (let flight = this.byKey.get(key); flight !== undefined && flight !== after; flight = flight.older) {
+      if (flight.kind === kind) return flight
+    }
+    return undefined
   }
 
-  /** The flights that removals reach. */
-  all (): Flight[] {
-    return [...this.earliest.values(), ...this.byName.values()]
+  /** The flights of some keys, or of all. */
+  all (keys: Iterable<string> = this.byKey.keys()): Flight[] {
+    const flights = []
+    for (const key of keys) {
+      for (let flight = this.byKey.get(key); flight !== undefined; flight = flight.older) flights.push(flight)
+    }
+    return flights
   }
 
   /** Adds a flight. The caller joins it, and then starts its work. */
-  start (key: string, name = key): Flight {
-    const older = this.byName.get(name)
-    if (older !== undefined) {
-      if (this.earliest.get(name)?.isDetached === false) older.isDetached = true
-      else this.earliest.set(name, older)
-      this.superseded.add(older)
-    }
-    const flight = new Flight(this, key, name)
-    this.byName.set(name, flight)
-    for (const removal of this.bars()) {
-      if (removal.kind === 'tag') (flight.removedTags ??= new Set()).add(removal.tag)
-      else flight.isDetached = true
-    }
+  start (key: string, kind: FlightKind = 'plain'): Flight {
+    const flight = new Flight(this, key, kind)
+    flight.older = this.byKey.get(key)
+    if (flight.older !== undefined) flight.older.newer = flight
+    this.byKey.set(key, flight)
     return flight
   }
 
   /** Called by a flight that is over. */
-  delete (flight: Flight, result: FlightResult | undefined): void {
-    if (this.superseded.size > 0) {
-      const earliest = this.earliest.get(flight.name)
-      if (earliest === flight) this.earliest.delete(flight.name)
-      if (this.superseded.delete(flight)) return
-      // an earlier result must not overwrite this one
-      if (earliest !== undefined && result !== undefined) earliest.isDetached = true
-    }
-    this.byName.delete(flight.name)
-    if (++this.deletions < RENEW_AFTER + this.byName.size) return
+  delete (flight: Flight): void {
+    const { key, older, newer } = flight
+    flight.older = flight.newer = undefined
+    if (older !== undefined) older.newer = newer
+    if (newer !== undefined) newer.older = older
+    else if (older !== undefined) this.byKey.set(key, older)
+    else this.byKey.delete(key)
+    if (++this.deletions < RENEW_AFTER + this.byKey.size) return
     this.deletions = 0
-    this.byName = new Map(this.byName)
+    this.byKey = new Map(this.byKey)
   }
 
-  /** Detaches the flights that a removal concerns; without a removal, all flights. */
+  /** Applies a removal to the flights. Without a removal, it detaches them all. */
   detach (removal?: Removal): void {
-    if (this.byName.size + this.earliest.size === 0) return
-    const flights = removal?.kind === 'keys'
-      ? removal.keys
-        .flatMap(key => [key, separately(key)])
-        .flatMap(name => [this.earliest.get(name), this.byName.get(name)])
-      : this.all()
-    for (const flight of flights) {
-      if (flight === undefined) continue
-      if (removal?.kind === 'tag') (flight.removedTags ??= new Set()).add(removal.tag)
+    if (this.byKey.size === 0) return
+    if (removal?.kind === 'tag') {
+      this.log = this.log.next = { serial: ++this.serial, removal, next: undefined }
+      return
+    }
+    for (const flight of this.all(removal?.kind === 'keys' ? removal.keys : undefined)) {
+      if (removal !== undefined && isExpiry(removal)) flight.isExpired = true
       else flight.isDetached = true
     }
   }
 
   abort (reason: Error): void {
-    for (const flight of [...this.superseded, ...this.byName.values()]) flight.abort(reason)
+    // the oldest first: a get that leaves its run would abort it for another reason, which nobody hears any more
+    for (const flight of this.all().reverse()) flight.abort(reason)
   }
 }

@@ -3,6 +3,7 @@
 //   in memory ─────────────► answer, in the caller's tick
 //   this member owns it ───► load it here (loads.ts)
 //   else ask the owner ────► answer, and keep a local copy
+//        grants a turn ────► make the value here (makers.ts)
 //        unreachable ──────► ask the successor ──► unreachable, or is this member ──► load here, for a few seconds
 //        stalled ──────────► the same in a second flight, the hedge; the first value wins
 //        its load failed ──► load here, or fail with its error (loadLocallyOnLoadError)
@@ -14,12 +15,17 @@ import {
 import { LOAD, RPC } from '../base/tracing.js'
 import { MISS } from '../store/group-store.js'
 import { rightAfter } from '../util/clock.js'
-import { MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
-import { NOTHING, separately, type Flight } from './flights.js'
+import { DEFAULT_HEDGE, MAX_ASKED, MAX_BATCH_KEYS } from '../util/constants.js'
+import { NOTHING, type Flight, type OnResult } from './flights.js'
+import { Gathering } from './gathering.js'
+import { claimAt } from './legacy-claims.js'
+import { Makers, NO_TURN } from './makers.js'
+import { MakeOffer, type Taker } from './offer.js'
 import { RemoteRead, type FailedRead, type ReadHandler } from './remote-read.js'
 import type { Dependencies } from '../base/dependencies.js'
+import type { Turn } from '../rpc/turns.js'
 import type { GetRoute, Value } from '../rpc/wire/ask.js'
-import type { GroupCounts, GroupState } from './group-state.js'
+import type { GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
 /**
@@ -33,6 +39,9 @@ const MIN_HALF = 8
 export class GroupReader<V> implements ReadHandler<V> {
   readonly group: GroupState<V>
   private readonly loads: Loads<V>
+  private readonly makers: Makers<V>
+  /** That of this tick, if there is one. */
+  private gathering: Gathering | undefined = undefined
   /** The request to each owner that the gets of this tick share, and the number of keys in them all. */
   private unsent = new Map<string, RemoteRead<V>>()
   private unsentKeys = 0
@@ -42,6 +51,7 @@ export class GroupReader<V> implements ReadHandler<V> {
   constructor (group: GroupState<V>, loads: Loads<V>) {
     this.group = group
     this.loads = loads
+    this.makers = new Makers(group, loads.loader)
   }
 
   /**
@@ -49,9 +59,9 @@ export class GroupReader<V> implements ReadHandler<V> {
    * @param dependencies - those of the load that makes the get
    * @throws NotStartedError | CodecError
    */
-  lookUp (key: string, now: number, counts: GroupCounts, dependencies: Dependencies | undefined): V | typeof MISS {
+  lookUp (key: string, now: number, dependencies: Dependencies | undefined): V | typeof MISS {
     const { group } = this
-    const { memory, host: { usage } } = group
+    const { memory, counts, host: { usage } } = group
     group.checkOpen()
     counts.gets++
     if (--usage.left < 0) usage.look(group.name, key)
@@ -72,6 +82,35 @@ export class GroupReader<V> implements ReadHandler<V> {
     return value
   }
 
+  /** Makes a new value after a stale one was answered, unless the loader or another caller of this node does. */
+  renew (key: string, maker: Taker<unknown>, enter?: MakeOffer['enter']): void {
+    const { gets, isReadThrough, host } = this.group
+    if (isReadThrough || gets.joinable(key, 'renew') !== undefined) return
+    const flight = gets.start(key, 'renew')
+    flight.offer = new MakeOffer(maker, 'renew', enter)
+    flight.isCounted = false
+    flight.join((result, err) => { if (result === undefined) host.log('a stale value could not be renewed - %e', err) })
+    this.fetch([flight])
+  }
+
+  /** The offer of a get with `loadAt: 'caller'`. */
+  private offerLoader (): MakeOffer {
+    const { clock, settings: { loadMany, hedge } } = this.group
+    const offer = new MakeOffer({}, 'make')
+    if (loadMany === undefined) return offer
+    if (this.gathering === undefined) {
+      const gathering = this.gathering = new Gathering(clock, Math.min(hedge || Infinity, DEFAULT_HEDGE))
+      // more gets may come in this tick
+      gathering.add()
+      rightAfter(() => {
+        this.gathering = undefined
+        gathering.leave()
+      })
+    }
+    offer.gather(this.gathering)
+    return offer
+  }
+
   /**
    * Does the work of at most MAX_BATCH_KEYS new flights: loads this member's own keys, and asks for the others.
    *
@@ -84,7 +123,9 @@ export class GroupReader<V> implements ReadHandler<V> {
     const half = Math.max(this.lastWaiting, group.gets.waiting) / 2
     const maySplit = this.lastWaiting >= 2 * MIN_HALF && group.settings.loadMany === undefined
     if (this.unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
+    const loadsHere = group.settings.loadAt === 'caller' && group.isReadThrough
     for (const flight of flights) {
+      if (loadsHere) flight.offer ??= this.offerLoader()
       const owner = group.remoteOwner(flight.key)
       if (owner === undefined) {
         this.loadHere(flight)
@@ -92,7 +133,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       }
       const read = this.addTo(this.unsent, owner, 'get', 1, flight)
       if (this.unsentKeys++ === 0) rightAfter(this.sendAll)
-      if (maySplit && read.flights.length >= half && flight === flights.at(-1)) {
+      if (maySplit && flight.offer === undefined && read.flights.length >= half && flight === flights.at(-1)) {
         this.unsent.delete(owner)
         read.send().sendNow()
       }
@@ -113,19 +154,35 @@ export class GroupReader<V> implements ReadHandler<V> {
 
   /** Adds a flight to the request that takes its route. */
   private addTo (
-    reads: Map<string, RemoteRead<V>>, member: string, ask: GetRoute, turn: number, flight: Flight
+    reads: Map<string, RemoteRead<V>>, member: string, route: GetRoute, attempt: number, flight: Flight
   ): RemoteRead<V> {
-    const route = ask === 'get' ? member : `${ask} ${member}`
-    let read = reads.get(route)
-    if (read === undefined) reads.set(route, read = new RemoteRead(this, member, ask, turn))
+    const purpose = flight.offer?.purpose
+    const name = route === 'get' && purpose === undefined ? member : `${purpose} ${route} ${member}`
+    let read = reads.get(name)
+    if (read === undefined) reads.set(name, read = new RemoteRead(this, member, route, attempt, purpose))
     read.add(flight)
     return read
   }
 
   /** Completes a flight with a member's answer, and keeps a local copy if that is allowed and worthwhile. */
-  onAnswer (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
+  onAnswer (read: RemoteRead<V>, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined {
     const { group } = this
-    if (value === undefined || group.hasExpired(value)) {
+    const { member } = read
+    const { key, kind, offer } = flight
+    const isStale = value?.ttl === 0 && value.mayKeep
+    const isMiss = value === undefined || group.hasExpired(value)
+    // only a legacy member answers these two kinds with a stale value
+    if (offer !== undefined && (isMiss || (isStale && (kind === 'renew' || kind === 'lock')))) {
+      if (!group.peers.network.peer(member).isLegacy) this.askAgain(flight, read)
+      else {
+        claimAt(group, member, flight).then(
+          turn => { if (turn === undefined) this.askAgain(flight, read); else this.onTurn(flight, turn) },
+          (err: unknown) => { this.onFailures(read, [{ flight, err: err as Error }]) }
+        )
+      }
+      return undefined
+    }
+    if (isMiss) {
       if (group.isReadThrough) {
         const err = withoutLoader(group, member)
         return { flight, err, isFinal: !(err instanceof GroupNotFoundError) }
@@ -134,7 +191,6 @@ export class GroupReader<V> implements ReadHandler<V> {
       return undefined
     }
     const { memory, encoder, settings: { hot } } = group
-    const { key } = flight
     const { bytes, ttl, tags, loadTime } = value
     if (loadTime !== undefined) group.times.took(loadTime)
     if (value.format !== encoder.format && !encoder.acceptFormat(value.format)) {
@@ -163,34 +219,53 @@ export class GroupReader<V> implements ReadHandler<V> {
     }
     if (flight.isCounted) group.counts.peerHits++
     flight.settle({ bytes, ttl, tags, id, decoded })
+    if (isStale && offer !== undefined) this.renew(key, offer.maker, offer.enter)
     return undefined
+  }
+
+  onTurn (flight: Flight, turn: Turn): void {
+    const { hedge } = flight
+    this.makers.take(flight, turn)
+    flight.hedge = undefined
+    hedge?.leave()
+  }
+
+  /** Repeats a get that has brought neither a value nor the turn. */
+  private askAgain (flight: Flight, read?: RemoteRead<V>): void {
+    const offer = flight.offer as MakeOffer
+    if (flight.isOver) return
+    offer.answered()
+    if (++offer.repeats > MAX_ASKED) this.onTurn(flight, NO_TURN)
+    else if (read === undefined || read.route === 'get') this.fetch([flight])
+    else this.addTo(new Map(), read.member, read.route, read.attempt, flight).send()
   }
 
   /**
    * Fails over with a hedge for each open flight of a request, while the flights go on waiting for the stalled member.
-   * That member may have the value, so a hedge that finds nothing or fails ends a get only if its callers make the
-   * value themselves.
+   * That member may have the value, so a hedge that finds nothing or fails ends a get only if its caller's own
+   * function has run.
    */
   onStall (read: RemoteRead<V>): void {
     const { gets, counts } = this.group
     const err = new PeerUnreachableError(read.member, 'it has stalled')
     this.failOver(read, read.flights.flatMap(flight => {
-      if (flight?.isOver !== false) return []
-      const hedge = flight.hedge = gets.start(flight.key, separately(separately(flight.key)))
+      if (flight?.isOver !== false || flight.isHedge || flight.hedge?.isOver === false) return []
+      const hedge = flight.hedge = gets.start(flight.key, flight.kind)
       hedge.isCounted = flight.isCounted
-      hedge.needsLoader = flight.needsLoader
+      hedge.isHedge = true
+      hedge.offer = flight.offer
       // Later gets must not join. Otherwise:
       // 1. The successor begins to load, and the key is removed.
       // 2. This member is notified first. A get begins, and its hedge joins that load.
       // 3. The successor is notified, and the removal completes.
       // 4. Another get joins that of step 2, and reads the removed value.
       flight.isDetached = hedge.isDetached = true
-      if (!isHedge(flight)) counts.hedgedGets++
+      counts.hedgedGets++
       hedge.join((result, failure) => {
         const isAnswered = result === undefined ? isAnswer(failure) : result !== NOTHING
-        if (flight.isOver || (!isAnswered && flight.needsLoader)) return
+        if (flight.isOver || hedge.reason !== undefined || (!isAnswered && flight.kind === 'plain')) return
         flight.request?.cancel(flight, err)
-        flight.settle(isAnswered ? result : NOTHING, failure)
+        flight.settle(result, failure)
       })
       return { flight: hedge, err }
     }))
@@ -202,7 +277,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     times.unreached += failures.filter(({ err }) => !isLoadFailure(err)).length
     if (failures.some(({ err }) => err instanceof GroupNotFoundError)) ring.lacksGroup(read.member)
     const isSilent = failures.some(({ err }) => err instanceof PeerUnreachableError && !err.refused)
-    if (read.turn > 1 || !isSilent || peers.members.has(read.member)) {
+    if (read.attempt > 1 || !isSilent || peers.members.has(read.member)) {
       this.failOver(read, failures)
       return
     }
@@ -218,12 +293,13 @@ export class GroupReader<V> implements ReadHandler<V> {
   /** Sends each flight to the next member in line, or loads its key here. */
   private failOver (read: RemoteRead<V>, failures: readonly FailedRead[]): void {
     const { group } = this
-    const { member, turn } = read
+    const { member, attempt } = read
     const now = group.clock.now()
     const reads = new Map<string, RemoteRead<V>>()
     for (const failure of failures) {
       const { flight, err, isFinal } = failure
       if (flight.isOver) continue
+      flight.offer?.answered()
       if (flight.hedge?.isOver === false) {
         // the hedge has taken this route already
         flight.hedge.join(() => { this.failOver(read, [failure]) }, flight)
@@ -235,17 +311,19 @@ export class GroupReader<V> implements ReadHandler<V> {
         flight.settle(undefined, reason)
         continue
       }
-      const next = isFinal === true ? undefined : this.next(member, turn, flight.key, err)
+      const next = isFinal === true ? undefined : this.next(member, attempt, flight.key, err)
       const isOwner = next !== undefined && next === group.ring.owner(flight.key)
       flight.strayedAt = isOwner ? undefined : flight.strayedAt ?? now
       // the value may have been loaded here for others, while this get waited for a member that could not answer
       if (!group.isMissing(flight, now)) continue
-      if (next === undefined || next === group.peers.self) this.loadHere(flight, err)
+      // a fallback value would hide the one that was set at the owner, which this member cannot read
+      if (isFinal === true && flight.offer !== undefined && !group.hasLoader) this.onTurn(flight, NO_TURN)
+      else if (next === undefined || next === group.peers.self) this.loadHere(flight, err)
       else {
         // as in onStall(). If the owner is gone, its successor notifies this member, and so hears of a removal first
         if (!isOwner && !isGone(err)) flight.isDetached = true
-        const inPlace = isHedge(flight) ? 'hedged' : 'forwarded'
-        this.addTo(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : inPlace, turn + 1, flight)
+        const inPlace = flight.isHedge ? 'hedged' : 'forwarded'
+        this.addTo(reads, next, isOwner && err instanceof GroupNotFoundError ? 'get' : inPlace, attempt + 1, flight)
       }
     }
     for (const read of reads.values()) read.send()
@@ -256,28 +334,35 @@ export class GroupReader<V> implements ReadHandler<V> {
    * vain for a third member would take longer than a load. If `member` is off the ring by now, the key's new owner is
    * asked, because that owner's successor must not load.
    */
-  private next (member: string, turn: number, key: string, err: unknown): string | undefined {
+  private next (member: string, attempt: number, key: string, err: unknown): string | undefined {
     const { group } = this
-    if (isLoadFailure(err) || turn === MAX_ASKED) return undefined
-    if (turn === 1 || !group.peers.members.has(member)) return group.inPlaceOf(key, member)
+    if (isLoadFailure(err) || attempt === MAX_ASKED) return undefined
+    if (attempt === 1 || !group.peers.members.has(member)) return group.inPlaceOf(key, member)
     return err instanceof GroupNotFoundError || isGone(err) ? group.after(key, member) : undefined
   }
 
   /** @param earlier - why the members asked before could not answer */
   private loadHere (flight: Flight, earlier?: Error): void {
-    this.loads.load(flight.key, flight, (result, err) => {
+    const { key, offer, isHedge } = flight
+    const done: OnResult = (result, err) => {
       if (flight.isOver) return
       if (result === NOTHING) {
-        void this.askLoaders(flight, earlier)
+        if (offer === undefined) void this.askLoaders(flight, earlier)
+        else this.askAgain(flight)
         return
       }
       if (result !== undefined && flight.isCounted) this.group.counts.loaded++
       if (err instanceof LoadError && err !== earlier) err.earlier ??= earlier
       flight.settle(result, err)
-    }, {
+    }
+    this.loads.load({
+      key,
+      caller: flight,
+      done,
+      mode: offer?.purpose,
+      onTurn: offer && (turn => { this.onTurn(flight, turn) }),
       earlier: isLoadFailure(earlier) ? earlier : undefined,
-      isCachedOnly: this.group.isMemoized,
-      isHedge: isHedge(flight)
+      isHedge
     })
   }
 
@@ -291,7 +376,7 @@ export class GroupReader<V> implements ReadHandler<V> {
   private async askLoaders (flight: Flight, earlier?: Error): Promise<void> {
     const { name, peers, ring, encoder, counts } = this.group
     const { key } = flight
-    if (this.group.isMemoized || isHedge(flight)) {
+    if (flight.isHedge) {
       flight.settle(NOTHING)
       return
     }
@@ -321,11 +406,6 @@ export class GroupReader<V> implements ReadHandler<V> {
       flight.settle(undefined, err)
     }
   }
-}
-
-/** Of the flights that a reader works on, only hedges have a name of their own. */
-function isHedge ({ name, key }: Flight): boolean {
-  return name !== key
 }
 
 /** Returns if a get goes on elsewhere after a member's failure. @throws the error that ends the get */

@@ -2,6 +2,7 @@
 
 import { NotStartedError, type Logger } from '@libp2p/interface'
 import { CodecError, PeerUnreachableError, type KeyErrorInit } from '../base/errors.js'
+import { EVERY_GROUP, type Removal } from '../rpc/wire/removal.js'
 import { LoadTimes } from '../usage/load-times.js'
 import { GroupStore } from '../store/group-store.js'
 import { DEFAULT_HEDGE, MAX_ASKED, MAX_STANDSTILL, UNSET_TTL } from '../util/constants.js'
@@ -46,7 +47,7 @@ interface GroupHost {
  * Milliseconds. A removal waits at least MAX_STANDSTILL for a member that does not acknowledge it, and a value may pass
  * through two flights: the asker's and the loader's.
  */
-const MOMENT = MAX_STANDSTILL / 4
+export const MOMENT = MAX_STANDSTILL / 4
 /** By default, a get waits for a stalled member for at least this many typical loads, so expensive loads run once. */
 const HEDGE_LOADS = 10
 
@@ -61,7 +62,7 @@ export class GroupState<V> {
   /** The values in memory. The store checks the read fence: while that is closed, it finds nothing. */
   readonly memory: GroupStore<V>
   /** The gets of this node's callers. They may wait for other members. */
-  readonly gets = new Flights((key, since) => this.mayJoinStrayed(key, since), () => this.bars)
+  readonly gets: Flights = new Flights(this)
   /**
    * The loads in this process. They wait for no member's get, so a request of another member can join them safely. If
    * it joined {@link gets} instead:
@@ -69,7 +70,7 @@ export class GroupState<V> {
    * 2. B asks A, the owner in its own view.
    * 3. A joins its get of step 1, and both hang.
    */
-  readonly loads = new Flights((key, since) => this.mayJoinStrayed(key, since), () => this.bars)
+  readonly loads: Flights = new Flights(this)
   declare readonly transfer: TransferHooks
   readonly cycles: CycleDetector
   readonly round: Round
@@ -105,7 +106,7 @@ export class GroupState<V> {
     this.host = host
     this.clock = host.clock
     this.encoder = new Encoder(name, settings)
-    this.cycles = new CycleDetector(name, peers, host)
+    this.cycles = new CycleDetector(this)
     this.round = new Round(host.clock)
     this.memory = new GroupStore({
       ...settings,
@@ -117,15 +118,17 @@ export class GroupState<V> {
     })
   }
 
-  get bars (): Peers['bars']['current'] {
-    return this.peers.bars.current.filter(({ group }) => group === this.name || group === '')
+  /** The raised bars that concern this group. */
+  get bars (): readonly Removal[] {
+    const { current } = this.peers.bars
+    return current.length === 0 ? current : current.filter(({ group }) => group === this.name || group === EVERY_GROUP)
   }
 
   get hasLoader (): boolean {
     return this.settings.load !== undefined || this.settings.loadMany !== undefined
   }
 
-  /** Whether this node's gets only look for a cached value, because on a miss their callers run a memoized function. */
+  /** Whether the group belongs to a memoized function, which its callers run. */
   get isMemoized (): boolean {
     return this.settings.memoized !== undefined
   }
@@ -185,24 +188,13 @@ export class GroupState<V> {
     return owner === member ? this.after(key, member) : owner
   }
 
-  /** Milliseconds that this group waits for a member that shows no sign of life; false = it never hedges. */
-  private hedgeDelay (member: string): number | false {
-    const { hedge = Math.max(DEFAULT_HEDGE, HEDGE_LOADS * this.times.typical) } = this.settings
-    return member !== this.peers.self && hedge
-  }
-
-  hasStalled (member: string): boolean {
-    const delay = this.hedgeDelay(member)
-    return delay !== false && this.peers.network.peer(member).stalls.silentFor(this.clock.now()) >= delay
-  }
-
   /**
    * Calls `onStall` once if another member shows no sign of life for as long as the option `hedge` allows.
    * @returns a function that ends the wait, unless nothing is watched
    */
   whenStalled (member: string, onStall: () => void): (() => void) | undefined {
-    const delay = this.hedgeDelay(member)
-    return delay === false ? undefined : this.peers.network.peer(member).stalls.watch(delay, onStall)
+    const { hedge = Math.max(DEFAULT_HEDGE, HEDGE_LOADS * this.times.typical) } = this.settings
+    return hedge === false ? undefined : this.peers.network.peer(member).stalls.watch(hedge, onStall)
   }
 
   /** Waits for a member's answer, unless the member stalls first. */
@@ -210,20 +202,6 @@ export class GroupState<V> {
     return new Promise((resolve, reject) => {
       void answer.then(resolve, reject).then(this.whenStalled(member, () => { resolve('stalled') }))
     })
-  }
-
-  /**
-   * Watches the member that makes the value of a load, from the moment when any other member waits for it.
-   * @param onStall - gets that other member; undefined stands for this one
-   */
-  watchMaker (flight: Flight, maker: string, onStall: (asker: string | undefined) => void): void {
-    flight.onAsked = asker => {
-      if (asker === maker) return
-      flight.stopWatching ??= this.whenStalled(maker, () => {
-        this.counts.hedgedGets++
-        onStall(asker)
-      })
-    }
   }
 
   /**
@@ -273,7 +251,7 @@ export class GroupState<V> {
    * So a get joins such a flight in its first moment, and later only if this member would have been notified of a
    * removal. A member without a lease is not waited for, and never joins.
    */
-  private mayJoinStrayed (key: string, strayedAt: number): boolean {
+  mayJoinStrayed (key: string, strayedAt: number): boolean {
     const { self, fence, network } = this.peers
     const now = this.clock.now()
     if (now < fence.leasedFrom) return false
@@ -283,5 +261,3 @@ export class GroupState<V> {
     return id === self || (id !== undefined && (network.peer(id).lease?.since ?? Infinity) <= strayedAt + MOMENT)
   }
 }
-
-export type GroupCounts = GroupState<unknown>['counts']

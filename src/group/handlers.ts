@@ -1,6 +1,8 @@
 // Routes the requests of other members to their groups, except for gets; see get-server.ts.
 
-import { CLAIM, CLAIM_FOR, HOW_OLD, KEYS, SETTLE, WAITS } from '../rpc/messages/read.js'
+import { BLOCKERS, HOW_OLD, KEYS, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
+import { toError } from '../rpc/wire/remote-failure.js'
+import { handleClaims } from './legacy-claims.js'
 import { findAge } from './locate.js'
 import type { Ports } from '../invalidation/ports.js'
 import type { Answerers } from '../rpc/answerers.js'
@@ -10,18 +12,25 @@ import type { CacheGroup } from './cache-group.js'
 export function handleReads (
   answerers: Answerers, groupOf: (name: string) => CacheGroup<unknown>, meet: Ports['meet']
 ): void {
-  for (const kind of [CLAIM, CLAIM_FOR as typeof CLAIM]) {
-    answerers.on(kind, (peer, { group, key, number, purpose }, stream) => {
-      groupOf(group).doubtOwner(key)
-      return groupOf(group).claims.grant(key, peer, purpose, stream, number)
-    })
+  handleClaims(answerers, groupOf)
+  for (const kind of [WAITS, BLOCKERS]) {
+    answerers.on(kind, (peer, { group, key }) => groupOf(group).cycles.waitsOf(key, kind, peer))
   }
   answerers
-    .on(SETTLE, (peer, { group, id, made }) => groupOf(group).claims.settle(id, peer, made))
+    .on(SETTLE, (_peer, { id, made }, { turns }) => {
+      const turn = turns.take(id)?.turn
+      if (made === undefined) turn?.release()
+      return (made && turn?.settle({ ...made, bytes: new Uint8Array(made.bytes) })) ?? 'no'
+    })
+    .on(RELEASE, (peer, { group, id, failure }, { turns }) => {
+      const { peers, isMemoized } = groupOf(group)
+      const { peerId } = peers.network.peer(peer)
+      const held = turns.take(id)
+      held?.turn.release(typeof failure === 'object' ? toError(failure, group, held.key, peerId, isMemoized) : failure)
+    })
     .on(HOW_OLD, async (peer, { group, key }) => {
       await meet(peer)
       return findAge(groupOf(group), key)
     })
-    .on(WAITS, (_peer, { group, key }) => groupOf(group).waitsOf(key))
     .on(KEYS, (_peer, { group, prefix, from }) => groupOf(group).memory.keysFrom(from, prefix))
 }

@@ -6,7 +6,7 @@ import { LOAD, traced } from '../base/tracing.js'
 import { Cancellation } from '../util/cancellation.js'
 import { LoadQueue, type QueuedLoad } from './load-queue.js'
 import { LoadRun } from './load-run.js'
-import { LoadSlot } from './load-slot.js'
+import { NestedLoads } from './nested-loads.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { BackOff, LoadReason } from './back-off.js'
 import type { Flight, FlightResult, OnResult } from './flights.js'
@@ -26,7 +26,7 @@ export interface LoadTask<V> {
   readonly enter: (work: () => void) => void
   readonly done: OnResult
   /** Called when the loader's turn comes. @default this member's own stale value */
-  readonly previous?: () => LoadContext<V>['previous']
+  readonly previous?: (() => LoadContext<V>['previous']) | undefined
 }
 
 interface LoaderFunction<V> {
@@ -44,8 +44,6 @@ export interface LoadCall<V> extends QueuedLoad {
   readonly callers: Cancellation
   /** The call has not begun, and tasks may be added. */
   isOpen: boolean
-  /** Set when the call begins. */
-  slot?: LoadSlot
   /** The error of the first key that has failed. */
   failure?: Error
   /** Ends the trace, if there is one: before the last key gets its outcome, so that a load ends before its get. */
@@ -56,12 +54,14 @@ export class LoadCalls<V> {
   readonly queue: LoadQueue
   private readonly group: GroupState<V>
   private readonly backOff: BackOff<V>
+  private readonly nested: NestedLoads<V>
   private probesLeft = MAX_PROBES
   /** A key of the latest call that returned. Unlike the key of a probe, it is known not to be a bad key. */
   private goodKey: string | undefined = undefined
 
   constructor (group: GroupState<V>, backOff: BackOff<V>) {
     this.queue = new LoadQueue(group.settings, group.clock)
+    this.nested = new NestedLoads(group, this.queue)
     this.group = group
     this.backOff = backOff
   }
@@ -73,6 +73,7 @@ export class LoadCalls<V> {
       tasks: new Map(),
       callers: new Cancellation(),
       isOpen: true,
+      blockers: this.nested.blockers,
       run: () => { first.enter(() => { this.run(call, isForMany) }) },
       refuse: err => {
         call.isOpen = false
@@ -85,7 +86,7 @@ export class LoadCalls<V> {
   add (call: LoadCall<V>, task: LoadTask<V>): void {
     const { flight } = task
     call.tasks.set(flight.key, task)
-    flight.isQueued = true
+    flight.queued = call
     flight.whenAborted(reason => {
       if (!call.tasks.delete(flight.key) || call.tasks.size > 0) return
       call.isOpen = false
@@ -94,16 +95,23 @@ export class LoadCalls<V> {
     })
   }
 
+  enqueue (call: LoadCall<V>): void {
+    this.queue.add(call)
+    this.nested.watch()
+  }
+
   private run (call: LoadCall<V>, isForMany: boolean): void {
     const group = this.group
     const keys = [...call.tasks.keys()]
     const [key = ''] = keys
     const begunAt = group.clock.now()
     call.isOpen = false
-    for (const { flight } of call.tasks.values()) flight.isQueued = false
+    for (const { flight } of call.tasks.values()) {
+      flight.queued = undefined
+      flight.hasBegun = true
+    }
     this.probesLeft = Math.min(MAX_PROBES, this.probesLeft + keys.length / KEYS_PER_PROBE)
-    const slot = call.slot = new LoadSlot(this.queue, group.clock)
-    const done = (): void => { slot.leave('ended') }
+    const done = (): void => { this.nested.end(call, group.clock.now() - begunAt) }
     const load = (): void => {
       this.loadOrSplit(call, keys, begunAt + group.settings.loadTimeout).then(done, (err: unknown) => {
         // keys that have no outcome yet must not wait forever
@@ -167,7 +175,7 @@ export class LoadCalls<V> {
     const run = new LoadRun(this.group, keys, call.callers)
     let hasReturned = false
     try {
-      const result = await run.call(call.slot as LoadSlot, () => call.loader.invoke(run))
+      const result = await run.call(this.nested.begin(call, keys), () => call.loader.invoke(run))
       hasReturned = true
       call.loader.collect(run, result)
     } catch (cause) {

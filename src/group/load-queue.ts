@@ -22,6 +22,8 @@ const GROWTH = 0.1
 const SPANS = 2
 
 export interface QueuedLoad {
+  /** Lists some keys whose loads keep this one waiting; see nested-loads.ts. */
+  readonly blockers?: () => string[]
   /** Runs the load, which must call {@link LoadQueue.done} in a later tick. */
   run (): void
   /** Called instead of `run`. */
@@ -34,8 +36,6 @@ export class LoadQueue {
   private running = 0
   /** The waiting loads in order of arrival, each with its time of arrival. */
   private readonly waiting = new Map<QueuedLoad, number>()
-  /** Loads that have begun, and want a slot again; see load-slot.ts. They go before the waiting ones. */
-  private readonly resuming: Array<() => void> = []
   /** Set while any load waits. It fires when the oldest load may have waited too long. */
   private timer: Timer | undefined = undefined
   /** Milliseconds that a load takes; undefined = none has ended yet. */
@@ -57,15 +57,17 @@ export class LoadQueue {
     return this.running > this.settings.maxConcurrentLoads / 2
   }
 
-  /** Offers the next free slot to a load that has begun. @param take - returns whether the load takes the slot */
-  resume (take: () => boolean): Promise<void> {
-    return new Promise(resolve => {
-      this.resuming.push(() => {
-        if (take()) this.running++
-        resolve()
-      })
-      this.runWaiting()
-    })
+  /** How many loads wait. */
+  get size (): number {
+    return this.waiting.size
+  }
+
+  get newest (): QueuedLoad | undefined {
+    return [...this.waiting.keys()].at(-1)
+  }
+
+  has (load: QueuedLoad): boolean {
+    return this.waiting.has(load)
   }
 
   /** Runs a load now or in its turn. Refuses it if too many wait, or if its turn would come, or has come, too late. */
@@ -92,7 +94,6 @@ export class LoadQueue {
 
   /** Gives the free slots to the loads that have waited longest. Call this when the limit has changed. */
   runWaiting (): void {
-    while (this.resuming.length > 0 && this.running < this.settings.maxConcurrentLoads) this.resuming.shift()?.()
     for (const load of this.waiting.keys()) {
       if (this.running >= this.settings.maxConcurrentLoads) return
       this.delete(load)

@@ -7,9 +7,9 @@ import { MAX_TAGS, UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { warnOfLoader } from './loader-warnings.js'
 import type { Abortable } from '../util/cancellation.js'
+import type { WatchedLoad } from './cycle-detector.js'
 import type { FlightResult } from './flights.js'
 import type { GroupState } from './group-state.js'
-import type { LoadSlot } from './load-slot.js'
 
 /** A value lives up to this fraction shorter than its ttl. */
 const TTL_JITTER = 0.1
@@ -86,9 +86,8 @@ export class LoadRun<V> {
    * Runs the loader until it settles, it times out, or all callers have left. A later result is ignored.
    * @throws what the loader throws, which may be anything
    */
-  call<T> (slot: LoadSlot, loader: () => T | Promise<T>): Promise<T> {
+  call<T> (watched: WatchedLoad | undefined, loader: () => T | Promise<T>): Promise<T> {
     const { clock, cycles, settings: { loadTimeout, inheritTags } } = this.group
-    const watched = cycles.begin(this.keys, slot)
     const dependencies = this.dependencies = inheritTags ? new Dependencies() : undefined
     let isOver = false
     return new Promise<T>((resolve, reject) => {

@@ -7,6 +7,7 @@ import { LoadError, show } from '../base/errors.js'
 import { lifetime, tagsOption } from '../base/validation.js'
 import { inNextRound } from '../util/clock.js'
 import { BackOff } from './back-off.js'
+import { NOTHING } from './flights.js'
 import { LoadCalls, type LoadCall, type LoadTask } from './load-calls.js'
 import { warnOfMissingReturn } from './loader-warnings.js'
 import type { LoadContext, ManyContext } from '../base/types/group.js'
@@ -42,7 +43,7 @@ export class Loader<V> {
 
   /** Call this after the loader was replaced: the failures and the queued loads of the previous one no longer count. */
   reconfigure (): void {
-    for (const flight of this.group.loads.all()) flight.isQueued = false
+    for (const flight of this.group.loads.all()) flight.queued = undefined
     this.backOff.stop()
     this.singles.queue.runWaiting()
     this.batches.queue.runWaiting()
@@ -53,7 +54,8 @@ export class Loader<V> {
     const { load, loadMany, source, maxBatch } = this.group.settings
     const { key } = task.flight
     if (load !== undefined) this.make(task, context => load(key, context), {}, source)
-    else if (loadMany !== undefined && this.admit(task)) {
+    else if (loadMany === undefined) task.done(NOTHING)
+    else if (this.admit(task)) {
       const call = this.gathering
       const hasRoom = call?.isOpen === true && call.tasks.size < maxBatch && !call.tasks.has(key)
       this.batches.add(hasRoom ? call : this.gather(task, loadMany), task)
@@ -85,7 +87,7 @@ export class Loader<V> {
       }
     })
     this.singles.add(call, task)
-    this.singles.queue.add(call)
+    this.singles.enqueue(call)
   }
 
   /** Opens a call of `loadMany`. It accepts keys until it begins, in the next round of the event loop or its turn. */
@@ -108,7 +110,7 @@ export class Loader<V> {
       if (peers.network.waiting > 0 && call.tasks.size > size && ++rounds < MAX_ROUNDS) {
         size = call.tasks.size
         inNextRound(clock, enqueue)
-      } else if (call.isOpen) this.batches.queue.add(call)
+      } else if (call.isOpen) this.batches.enqueue(call)
     }
     inNextRound(clock, enqueue)
     return call

@@ -1,41 +1,67 @@
 // The loads in this process. All who want a key share one load, which takes the value from a previous owner or a
-// replica if there is one, else from the loader, and then stores it. The loads of one tick begin together.
+// replica if there is one, else has it made, and then stores it. The loads of one tick begin together.
+//
+// The value is made by the loader, or by a request that offers to and gets the turn; see rpc/turns.ts. The rules for
+// waiting, removals and stale values are the same for both.
 
 import { OverloadedError, isLoadFailure } from '../base/errors.js'
-import { FallbackLease, type Lease } from '../store/lease.js'
-import { rightAfter, within } from '../util/clock.js'
+import { FallbackLease, Lease } from '../store/lease.js'
+import { inNextRound, rightAfter, within } from '../util/clock.js'
 import { UNSET_TTL } from '../util/constants.js'
 import { outsideButTraced } from '../util/outside.js'
 import { detached } from '../util/strings.js'
 import { NOTHING, type Flight, type FlightResult, type OnResult } from './flights.js'
 import { Loader } from './loader.js'
-import { RemoteLoaders } from './remote-loaders.js'
-import type { Abortable } from '../util/cancellation.js'
+import { MOMENT, type GroupState } from './group-state.js'
+import { loadAt } from './remote-loaders.js'
+import type { Turn } from '../rpc/turns.js'
+import type { GetMode } from '../rpc/wire/ask.js'
+import type { Removal } from '../rpc/wire/removal.js'
+import type { Cancellation } from '../util/cancellation.js'
 import type { LoadReason } from './back-off.js'
-import type { GroupState } from './group-state.js'
 import type { LoadTask } from './load-calls.js'
 import type { FetchedValues } from './peers.js'
 
 /**
  * Milliseconds that a value loaded in place of the owner waits for its lease. If the owner's process has just died,
- * finding that out takes only a moment, unless this member is busy. Without that answer the value is not kept, and the
- * next get loads again.
+ * finding that out takes only a moment, unless this member is busy. Without that answer the value is kept only for a
+ * moment.
  */
 const TOUCH_TIMEOUT = 1_000
 
-/** The claimant of a key has not made its value, so somebody else may. */
-export class NotMadeError extends Error {}
+/** How a turn ends without an outcome for its waiters: nothing was tried, the try has failed, or the holder stalls. */
+const RELEASED = Symbol('released')
+const FAILED = Symbol('failed')
+const STALLED = Symbol('stalled')
+
+interface LoadOrigin extends LoadReason {
+  /** The member that wants the value; absent = this member. */
+  readonly asker?: string
+  /** The owner is another member and has stalled, so the load must not wait for it. */
+  readonly isHedge?: boolean
+  /** A member that has stalled while it was making the value. */
+  stalled?: string | undefined
+}
+
+/** One caller's wish for a value. It ends with one call of `done` or `onTurn`, unless the caller leaves. */
+export interface LoadRequest extends LoadOrigin {
+  readonly key: string
+  readonly caller: Cancellation
+  /** Gets NOTHING if nobody makes the value. If the mode is a purpose, that means "ask again". */
+  readonly done: OnResult
+  mode: GetMode | undefined
+  /** Present if the mode is a purpose. */
+  readonly onTurn: ((turn: Turn) => void) | undefined
+}
 
 interface OwnLoad<V> extends LoadTask<V> {
+  readonly reason: LoadOrigin
   /** Of a load in place of the owner: the lease under which the value may be kept; see {@link Peer.touch}. */
   contact: Promise<Lease | 'dead' | 'lost'> | undefined
 }
 
-export type ClaimedLoad = Pick<OwnLoad<unknown>, 'flight' | 'contact'>
-
 export class Loads<V> {
   readonly loader: Loader<V>
-  readonly remote: RemoteLoaders<V>
   private readonly group: GroupState<V>
   /** The loads that begin at the end of this tick. */
   private readonly starting: Array<OwnLoad<V>> = []
@@ -44,7 +70,6 @@ export class Loads<V> {
     this.group = group
     // only its callers have the arguments of a memoized function, so it is not retried in the background
     this.loader = new Loader(group, key => !group.isMemoized && this.renew(key))
-    this.remote = new RemoteLoaders(group)
   }
 
   /** Whether this member has a loader, or may ask a member that has. */
@@ -54,27 +79,137 @@ export class Loads<V> {
 
   /**
    * Joins the load of a key, or starts it. The value is stored as owned, or as a fallback if another member owns it.
-   * @param caller - stops waiting when it is aborted
+   *
+   * @param arrival - {@link Flights.serial} when the request first came
+   * @param isSought - previous owners and replicas have been asked for it already
    */
-  load (key: string, caller: Abortable, callback: OnResult, reason: LoadReason): void {
-    const flight = this.group.loads.joinable(key) ?? this.start(key, reason)
-    if (flight.claim === undefined || this.canLoad) flight.onAsked?.(reason.asker)
-    if (reason.isCachedOnly !== true) flight.needsLoader = true
-    if (flight.claim === undefined) flight.join(callback, caller)
-    // there is no value yet, and without a loader only claimants wait for a claimed key
-    else if (reason.isCachedOnly === true || !this.canLoad) callback(NOTHING)
-    else {
-      // a set that ends the claim stores its own value right afterwards, which the next load finds
-      flight.join((result, err) => {
-        if (err instanceof NotMadeError) rightAfter(() => { this.load(key, caller, callback, reason) })
-        else callback(result, err)
-      }, caller)
+  load (request: LoadRequest, arrival = this.group.loads.serial, isSought = false): void {
+    const { key, mode, onTurn } = request
+    const running = this.joinable(key)
+    const source = running?.source
+    // without a loader, a plain get does not wait for a caller that makes the value: it may be that caller's own
+    const isImpatient = mode === 'cached' || mode === 'try' ||
+      (mode === undefined && source !== undefined && source !== 'loader' && !this.canLoad)
+    if (source !== undefined && isImpatient) {
+      request.done(NOTHING)
+      return
+    }
+    if (onTurn !== undefined) {
+      const isFree = source === undefined ? isSought || this.isOnlyHere(key) : mode === 'retry' && source !== 'lock'
+      if (isFree) {
+        this.grant(request, onTurn)
+        return
+      }
+    }
+    const flight = running ?? this.start(key, request)
+    if (mode === undefined) flight.source ??= 'loader'
+    flight.join((result, err) => { this.answer(request, arrival, flight, result, err) }, request.caller)
+    this.watchHolder(flight, request.asker)
+  }
+
+  private joinable (key: string): Flight | undefined {
+    const group = this.group
+    const newest = group.loads.newest(key)
+    // a load that has not begun is new enough for any caller. Else each removal of a popular key would queue a load
+    if (newest?.queued !== undefined && newest.strayedAt === undefined && group.isOwner(key)) newest.restart()
+    return newest && group.loads.joinable(key)
+  }
+
+  /** Whether this member's memory alone decides that a key has no value. */
+  private isOnlyHere (key: string): boolean {
+    const { transfer, peers, clock } = this.group
+    return this.group.isOwner(key) && transfer.isSettled() && peers.fence.isOpen(clock.now())
+  }
+
+  /**
+   * Gives a request the outcome of the load that it has joined, or else one more load. That begins after the request
+   * has arrived, so no removal makes anybody wait for a third.
+   */
+  private answer (
+    request: LoadRequest, arrival: number, flight: Flight, result: FlightResult | undefined, err: unknown
+  ): void {
+    const group = this.group
+    const { key, mode, caller, done } = request
+    const canMake = request.onTurn !== undefined
+    if (caller.reason !== undefined) return
+    // the failure of the loader says nothing about a caller's function
+    const isOwnTry = result === undefined &&
+      (err === FAILED || (canMake && flight.source === 'loader' && err !== STALLED))
+    const isUnmade = result === undefined ? isOwnTry || typeof err === 'symbol' : canMake && result === NOTHING
+    const isUsable = !isUnmade && !flight.isTooOldFor(arrival, result) && (mode !== 'lock' || (result?.ttl ?? 0) > 0)
+    if (isUsable || flight.reason !== undefined) {
+      done(result, err)
+      return
+    }
+    if (isOwnTry && canMake && mode !== 'lock') request.mode = 'retry'
+    if (err === STALLED) request.stalled = flight.holder
+    const again = (): void => {
+      if (caller.reason !== undefined) return
+      const hasMoved = flight.inPlaceOf === undefined && group.remoteOwner(key) !== undefined
+      const hasStalled = err === STALLED && request.asker === flight.holder
+      if (group.isEnded || (canMake && (hasMoved || hasStalled))) done(NOTHING)
+      else this.load(request, arrival, result === NOTHING || flight.source !== undefined)
+    }
+    // This member takes a stalled turn last: if the function blocks the event loop, all others would hedge once more
+    if (err === STALLED && request.asker === undefined) inNextRound(group.clock, again)
+    // a set that has ended a lock stores its value first
+    else rightAfter(again)
+  }
+
+  /** Starts a load whose value the request makes. */
+  private grant (request: LoadRequest, onTurn: (turn: Turn) => void): void {
+    const group = this.group
+    const { memory, encoder, clock, times } = group
+    const { key, mode, asker, isHedge = false } = request
+    const now = clock.now()
+    const held = memory.peek(key, now, 'fresh')
+    if (held !== undefined) {
+      request.done(held)
+      return
+    }
+    const flight = this.open(key, request)
+    const contact = flight.inPlaceOf === undefined ? undefined : this.touch(flight.inPlaceOf, isHedge)
+    flight.source = mode === 'lock' ? 'lock' : 'turn'
+    flight.holder = asker
+    flight.join(result => { if (result !== undefined && asker !== undefined) times.took(clock.now() - now) })
+    times.evicted.loaded(key, now)
+    const release: Turn['release'] = failure => {
+      if (failure === undefined || mode === 'lock') flight.settle(undefined, RELEASED)
+      else this.finish({ flight, contact }, undefined, failure === 'private' ? FAILED : failure)
+    }
+    const settle: Turn['settle'] = made => {
+      if (asker !== undefined && !encoder.isReadable(made.format, made.bytes)) release('private')
+      const isKept = group.isOwner(key) && flight.mayKeep(made.tags)
+      if (!flight.isOver) this.finish({ flight, contact }, made)
+      return isKept ? 'here' : 'no'
+    }
+    const hasStale = memory.describe(key, now, 'expired') !== undefined
+    onTurn({ hasStale, isRetry: mode === 'retry', settle, release })
+  }
+
+  /** Passes a turn on if its holder stalls while another member waits for the value. */
+  private watchHolder (flight: Flight, asker: string | undefined): void {
+    const { holder, source } = flight
+    const { ring, counts } = this.group
+    if (holder === undefined || holder === asker || source === 'lock' || flight.isHedge) return
+    flight.stopWatching ??= this.group.whenStalled(holder, () => {
+      if (flight.isOver || (source === 'loader' && ring.loaders(asker).every(id => id === holder))) return
+      counts.hedgedGets++
+      flight.settle(undefined, STALLED)
+    })
+  }
+
+  /** Ends the locks of removed keys. Unlike a function, their holders may never bring a value. */
+  endLocks (removal: Removal): void {
+    if (removal.kind === 'tag') return
+    for (const flight of this.group.loads.all(removal.kind === 'keys' ? removal.keys : undefined)) {
+      if (flight.source === 'lock') flight.settle(undefined, RELEASED)
     }
   }
 
   /** Reloads a value in the background, while the stale value is served. */
   refresh (key: string): void {
-    if (this.group.loads.joinable(key) !== undefined || !this.canLoad) return
+    if (this.joinable(key) !== undefined || !this.canLoad) return
     if (this.loader.backOff.refusal(key, NO_REASON) === undefined) this.renew(key)
   }
 
@@ -85,13 +220,13 @@ export class Loads<V> {
       !this.canLoad ||
       !group.peers.members.isOpen ||
       !group.isOwner(key) ||
-      group.loads.joinable(key) !== undefined ||
+      this.joinable(key) !== undefined ||
       group.memory.describe(key, group.clock.now(), 'owned') !== undefined
     ) { return false }
     const flight = this.start(key, { isAdmitted: true })
-    flight.needsLoader = true
+    flight.source = 'loader'
     flight.join((result, err) => {
-      if (result === undefined) group.host.log('a value could not be reloaded - %e', err)
+      if (result === undefined && err !== STALLED) group.host.log('a value could not be reloaded - %e', err)
     })
     return true
   }
@@ -108,25 +243,23 @@ export class Loads<V> {
     const { loads, ring, peers } = this.group
     for (const flight of loads.all()) {
       const owner = ring.owner(flight.key)
-      const isOwnLoad = flight.name === flight.key
+      const isOwnLoad = flight.kind === 'plain'
       if (isOwnLoad && owner !== peers.self && (owner === undefined || owner !== flight.inPlaceOf)) {
         flight.isDetached = true
       }
     }
   }
 
-  private start (key: string, reason: LoadReason): Flight {
-    const group = this.group
-    const queued = group.loads.newest(key)
-    if (queued?.isQueued === true && queued.strayedAt === undefined && group.isOwner(key) && group.bars.length === 0) {
-      // a load that has not begun is new enough for any caller. Else each removal of a popular key would queue a load
-      queued.isDetached = false
-      queued.removedTags = undefined
-      return queued
-    }
+  private open (key: string, { isHedge, stalled }: LoadOrigin): Flight {
     // failed and slow loads are remembered by their keys
-    const flight = group.loads.start(detached(key))
+    const flight = this.group.loads.start(detached(key))
+    flight.isHedge = isHedge === true || stalled !== undefined
     this.noteOwner(flight)
+    return flight
+  }
+
+  private start (key: string, reason: LoadOrigin): Flight {
+    const flight = this.open(key, reason)
     const load: OwnLoad<V> = {
       flight,
       reason,
@@ -136,16 +269,6 @@ export class Loads<V> {
     }
     if (this.starting.push(load) === 1) rightAfter(this.beginAll)
     return flight
-  }
-
-  /**
-   * Starts the flight of a claim. If another member owns the key, the value is kept as a fallback, but only in a group
-   * with a loader: elsewhere it could hide a value that was set.
-   */
-  startClaim (key: string, isHedge: boolean): ClaimedLoad {
-    const flight = this.group.loads.start(key)
-    if (this.canLoad) this.noteOwner(flight)
-    return { flight, contact: flight.inPlaceOf === undefined ? undefined : this.touch(flight.inPlaceOf, isHedge) }
   }
 
   /** A stalled owner would not answer, so only a lease that is running already counts. */
@@ -225,27 +348,46 @@ export class Loads<V> {
       // the new owner may not have the group yet, and this member still has the value: it only needs contact with that
       // owner to serve it
       void contact.then(() => { if (group.isMissing(flight, group.clock.now())) this.run(load, true) })
-    } else if (!flight.needsLoader) flight.settle(NOTHING)
+    } else if (flight.source === undefined) flight.settle(NOTHING)
     else if (group.hasLoader) this.loader.load(load)
-    else this.remote.load(load)
+    else this.runElsewhere(load)
+  }
+
+  /** Gives the turn to a member that has a loader, the asker if possible. */
+  private runElsewhere ({ flight, reason: { asker, stalled }, done }: OwnLoad<V>): void {
+    const { ring, memory, times, clock } = this.group
+    const members = ring.loaders(asker).toSorted((a, b) => Number(a === stalled) - Number(b === stalled))
+    if (members.length === 0) {
+      done(NOTHING)
+      return
+    }
+    const now = clock.now()
+    // only this member knows that it had evicted the value
+    times.evicted.loaded(flight.key, now)
+    loadAt(this.group, flight, members, memory.describe(flight.key, now, 'expired') !== undefined).then(result => {
+      times.took(clock.now() - now)
+      done(result)
+    }, (err: unknown) => { done(undefined, err) })
+    this.watchHolder(flight, asker)
   }
 
   /** Ends a load with its result or its error. */
-  finish ({ flight, contact }: ClaimedLoad, result: FlightResult | undefined, err?: unknown): void {
+  private finish (
+    { flight, contact }: Pick<OwnLoad<V>, 'flight' | 'contact'>, result: FlightResult | undefined, err?: unknown
+  ): void {
     const group = this.group
     if (result === undefined) {
-      const mayBeStale = (isLoadFailure(err) || err instanceof OverloadedError) && !flight.isDetached
+      const mayBeStale = (err === FAILED || isLoadFailure(err) || err instanceof OverloadedError) && !flight.isDetached
       flight.settle(mayBeStale ? group.memory.peek(flight.key, group.clock.now(), 'ifError') : undefined, err)
     } else if (result === NOTHING) flight.settle(result)
     else if (group.isOwner(flight.key)) this.land(flight, result, 'owned')
     else if (contact === undefined) flight.settle(result)
     else {
       void contact.then(lease => {
-        if (lease === 'lost') flight.settle(result)
-        else {
-          const owner = flight.inPlaceOf as string
-          this.land(flight, result, 'fallback', lease === 'dead' ? new FallbackLease(owner, group.clock.now()) : lease)
-        }
+        const owner = flight.inPlaceOf as string
+        // without contact, the value may be served for as long as its flight could be joined
+        if (lease === 'lost') lease = new Lease(owner, (flight.strayedAt as number) + MOMENT)
+        this.land(flight, result, 'fallback', lease === 'dead' ? new FallbackLease(owner, group.clock.now()) : lease)
       })
     }
   }
@@ -255,8 +397,12 @@ export class Loads<V> {
     const { memory, clock } = this.group
     const { key } = flight
     const now = clock.now()
+    const fate = flight.fateOf(result.tags)
+    if (fate === 'stale') result.ttl = 0
     try {
-      if (flight.mayKeep(result.tags)) {
+      if (fate === 'fresh' || (fate === 'stale' && this.group.mayAnswerStale)) {
+        // an earlier result must not overwrite this one
+        for (let { older } = flight; older !== undefined; older = older.older) older.isDetached = true
         // a value that must not be kept still supersedes the stale one
         if (result.isUncacheable === true) memory.remove(key)
         else result.id = memory.put(key, result, now, role, lease)

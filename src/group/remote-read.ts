@@ -2,9 +2,11 @@
 // only its entry in the table of flights, where gets join it and removals detach it.
 
 import { inThisContext } from '../base/tracing.js'
-import { askFor, type GetRoute, type Value } from '../rpc/wire/ask.js'
+import { remoteTurn, type Turn } from '../rpc/turns.js'
+import { askFor, type GetRoute, type Grant, type Purpose, type Value } from '../rpc/wire/ask.js'
 import type { GetReceiver, SentGet } from '../rpc/pending-get.js'
 import type { SilenceLimit } from '../rpc/pending-request.js'
+import type { Lease } from '../store/lease.js'
 import type { Flight } from './flights.js'
 import type { GroupState } from './group-state.js'
 
@@ -20,7 +22,8 @@ export interface FailedRead {
 export interface ReadHandler<V> {
   readonly group: GroupState<V>
   /** @returns why the answer cannot be used, if it cannot */
-  onAnswer (member: string, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined
+  onAnswer (read: RemoteRead<V>, flight: Flight, value: Value | undefined, now: number): FailedRead | undefined
+  onTurn (flight: Flight, turn: Turn): void
   onFailures (read: RemoteRead<V>, failures: readonly FailedRead[]): void
   onStall (read: RemoteRead<V>): void
 }
@@ -28,14 +31,17 @@ export interface ReadHandler<V> {
 export class RemoteRead<V> implements GetReceiver {
   readonly member: string
   /** 1 for the first member that is asked, 2 for the next, and so on. */
-  readonly turn: number
+  readonly attempt: number
+  readonly route: GetRoute
+  readonly granted: GetReceiver['granted']
+  readonly isPrivate: boolean
   readonly isOnlyThere: boolean
   readonly waits: SilenceLimit
   /** The flight of each key, until the key has an outcome. */
   readonly flights: Array<Flight | undefined> = []
   private readonly keys: string[] = []
   private readonly handler: ReadHandler<V>
-  private readonly ask: GetRoute
+  private readonly purpose: Purpose | undefined
   private readonly failures: FailedRead[] = []
   private open = 0
   private sent: SentGet | undefined = undefined
@@ -45,13 +51,17 @@ export class RemoteRead<V> implements GetReceiver {
   /** Runs in the get's trace context, not in the context of the code that opened the stream. */
   private readonly failOver = inThisContext(() => { this.handler.onFailures(this, this.failures.splice(0)) })
 
-  constructor (handler: ReadHandler<V>, member: string, ask: GetRoute, turn: number) {
+  constructor (handler: ReadHandler<V>, member: string, route: GetRoute, attempt: number, purpose?: Purpose) {
     this.handler = handler
     this.member = member
-    this.ask = ask
-    this.turn = turn
+    this.route = route
+    this.attempt = attempt
+    this.purpose = purpose
+    this.granted = purpose && this.onGrant.bind(this)
+    this.isPrivate = handler.group.isMemoized
     this.isOnlyThere = !handler.group.hasLoader
-    this.waits = turn > 1 ? 'briefly' : 'long'
+    // a hedge may have stalled its member with the very load that has stalled the owner
+    this.waits = purpose === 'lock' ? undefined : attempt > 1 && route !== 'hedged' ? 'briefly' : 'long'
   }
 
   add (flight: Flight): void {
@@ -61,14 +71,14 @@ export class RemoteRead<V> implements GetReceiver {
 
   send (): SentGet {
     const { group } = this.handler
-    const ask = askFor(this.ask, group.isMemoized)
+    const ask = askFor(this.route, this.purpose)
     group.counts.peerGets += this.open
     this.sent = group.peers.network.peer(this.member).get(group.name, this.keys, ask, this)
     for (const flight of this.flights) {
       if (flight?.reason !== undefined) this.cancel(flight, flight.reason)
       else if (flight !== undefined) flight.request = this
     }
-    if (this.open > 0) {
+    if (this.open > 0 && this.route !== 'hedged' && this.purpose !== 'lock') {
       this.stopWatching = group.whenStalled(this.member, inThisContext(() => { this.handler.onStall(this) }))
     }
     return this.sent
@@ -87,8 +97,15 @@ export class RemoteRead<V> implements GetReceiver {
 
   answered (index: number, value: Value | undefined): void {
     this.answeredAt ??= this.handler.group.clock.now()
-    const failure = this.handler.onAnswer(this.member, this.take(index), value, this.answeredAt)
+    const failure = this.handler.onAnswer(this, this.take(index), value, this.answeredAt)
     if (failure !== undefined) this.failures.push(failure)
+  }
+
+  private onGrant (index: number, grant: Grant, lease: Lease): void {
+    const { name, peers } = this.handler.group
+    const turn = remoteTurn(peers.network.peer(this.member), name, grant, lease)
+    if (this.flights[index] === undefined) turn.release()
+    else this.handler.onTurn(this.take(index), turn)
   }
 
   failed (index: number, err: Error): void {

@@ -38,6 +38,7 @@ export interface GroupSettings<V> {
   /** The loader as the user gave it. Only its source text is read; it is never called. */
   source: ((...args: never[]) => unknown) | undefined
   loadMany: GroupOptions<V>['loadMany']
+  loadAt: 'owner' | 'caller'
   maxBatch: number
   maxBytes: number
   maxValueBytes: number
@@ -62,6 +63,7 @@ export interface GroupSettings<V> {
 export const GROUP_OPTIONS: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'load',
   'loadMany',
+  'loadAt',
   'maxBatch',
   'maxBytes',
   'maxValueBytes',
@@ -98,6 +100,7 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
     // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
     source: known.load ?? known.loadMany,
     loadMany: known.loadMany === undefined ? undefined : methodOption(known, 'loadMany'),
+    loadAt: oneOf('loadAt', known.loadAt, ['owner', 'caller'], 'owner'),
     maxBatch: numberOption('maxBatch', known.maxBatch, { fallback: DEFAULT_MAX_BATCH, min: 1, integer: true }),
     maxBytes: sizeOption('maxBytes', known.maxBytes, { fallback: DEFAULT_MAX_BYTES, min: 1024 }),
     maxValueBytes: sizeOption('maxValueBytes', known.maxValueBytes, {

@@ -2,7 +2,7 @@
 
 import { PING } from './messages/cluster.js'
 import type { Message } from './messages/message.js'
-import type { GetHandler } from './served-get.js'
+import type { GetHandler, ReplyStream } from './served-get.js'
 
 /**
  * Answers a request of any other kind. May throw or reject with anything. Bytes in the question are a view of the
@@ -11,7 +11,7 @@ import type { GetHandler } from './served-get.js'
 export type Handler<Question, Answer> = (
   peer: string,
   question: Question,
-  stream: { readonly isClosed: boolean }
+  stream: Pick<ReplyStream, 'isClosed' | 'turns'>
 ) => Answer | Promise<Answer>
 
 export class Answerers {

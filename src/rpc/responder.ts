@@ -14,6 +14,7 @@ import { Outbox, type OutboxOwner } from './outbox.js'
 import { ServedGet, type ReplyStream } from './served-get.js'
 import { readFrame, writeFrame, type Message } from './messages/message.js'
 import { toFailure } from './wire/remote-failure.js'
+import { StreamTurns } from './turns.js'
 import { onEnd } from './streams.js'
 import type { Answerers } from './answerers.js'
 import type { ByteBudget } from './wire/byte-budget.js'
@@ -57,6 +58,8 @@ export class Responder implements ReplyStream, OutboxOwner {
   readonly outbox: Outbox
   readonly quotas: RequestQuotas
   readonly gets = new Map<number, ServedGet>()
+  /** The turns to make values, unlike those of fair-turns.ts. */
+  readonly turns: StreamTurns
   /** {@link Clock.now}. */
   readonly openedAt: number
   /**
@@ -86,6 +89,7 @@ export class Responder implements ReplyStream, OutboxOwner {
     this.settings = settings
     this.peer = init.peer
     this.quotas = init.quotas
+    this.turns = new StreamTurns(settings.clock)
     this.openedAt = settings.clock.now()
     this.outbox = new Outbox(stream, this, settings.outgoing, settings.clock)
     this.reader = new FrameReader(settings.incoming, (id, failure) => { this.outbox.frames.failed(id, failure) })
@@ -110,6 +114,7 @@ export class Responder implements ReplyStream, OutboxOwner {
   close (reason: Error): void {
     if (this.isClosed) return
     this.isClosed = true
+    this.turns.end()
     for (const get of this.isReady ? this.queue.splice(0) : this.gets.values()) get.failAll(reason)
     const cancelAll = (): void => {
       for (const get of this.gets.values()) for (const index of get.keys.keys()) get.cancel(index, reason)
@@ -123,6 +128,8 @@ export class Responder implements ReplyStream, OutboxOwner {
 
   readonly onData = (data: BytesOrList): void => {
     if (this.isReady) this.onSent()
+    // of two streams that the peer has opened at once, it may have kept the one that arrived first
+    this.turns.isEnded = this.isClosed
     this.reader.add(data)
     if (!this.isWaiting && this.takeTurn()) this.waitForTurn()
     this.pressure.pauseIfBehind()

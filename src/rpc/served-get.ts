@@ -1,9 +1,12 @@
 // A peer's request for the values of some keys, and the means to answer each key, at once or later.
 
 import { SERVE, traceOf, traced, type Carrier } from '../base/tracing.js'
+import { writeFrame } from './messages/message.js'
+import { TURN } from './messages/read.js'
 import { FrameType } from './wire/frames.js'
 import { toFailure } from './wire/remote-failure.js'
-import type { Ask, Value } from './wire/ask.js'
+import type { StreamTurns } from './turns.js'
+import type { Ask, Grant, Value } from './wire/ask.js'
 import type { Outbox } from './outbox.js'
 import type { RequestQuotas } from './request-quota.js'
 
@@ -17,6 +20,7 @@ export interface ReplyStream {
   readonly isClosed: boolean
   readonly outbox: Outbox
   readonly quotas: RequestQuotas
+  readonly turns: StreamTurns
   /** The requests that have open keys between two turns, by the id of their first key. */
   readonly gets: Map<number, ServedGet>
 }
@@ -38,7 +42,7 @@ export class ServedGet {
   sendsAge = false
   /** To be set by a handler that leaves keys open. Called for each key that the peer does not want any more. */
   onCancel: ((index: number, reason: Error) => void) | undefined = undefined
-  private readonly stream: ReplyStream
+  readonly stream: ReplyStream
   private readonly carrier: Carrier | undefined
   private readonly openKeys: boolean[] = []
   /** What the keys count in the peer's quota, until the last one is answered. */
@@ -87,6 +91,12 @@ export class ServedGet {
       this.fail(index, err)
       return
     }
+    this.close(index)
+  }
+
+  /** Answers an open key with a turn, which is among those of the stream. */
+  grant (index: number, grant: Grant): void {
+    writeFrame(this.stream.outbox.frames, (this.id + index) >>> 0, TURN, grant)
     this.close(index)
   }
 

@@ -79,12 +79,14 @@ describe('a get', () => {
   })
 
   describe('whose owner is silent', () => {
-    it('is loaded by the successor, which keeps nothing: the owner may remove the value unnoticed', async () => {
+    it('is loaded by the successor, which keeps it only briefly: the owner may remove it unnoticed', async () => {
       const cluster = await startCluster(['a', 'b', 'x'], MANUAL)
       const { a, b } = await cluster.group({ hedge: false })
       const key = cluster.key('x', 'b')
       cluster.isolate('x')
-      expect([await a.get(key), a.peek(key), b.peek(key)]).to.deep.equal([`${key} from b`, undefined, undefined])
+      expect([await a.get(key), a.peek(key)]).to.deep.equal([`${key} from b`, undefined])
+      await sleep(500)
+      expect(b.peek(key)).to.equal(undefined)
     })
 
     it('is loaded by the caller when the successor is silent too, because a third wait takes longer than a load', async () => {

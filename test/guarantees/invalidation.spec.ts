@@ -33,7 +33,7 @@ describe('invalidation:', () => {
         }
       })
 
-      it('lets a running load answer its callers, but later gets do not join it and it is not kept', async () => {
+      it('lets a running load answer its callers, but no later get, and does not keep its value', async () => {
         const cluster = await sharedCluster('a', 'b', 'c')
         const origin = new CountingOrigin({ isSlow: true })
         const { a, b, c } = await cluster.group({ load: origin.load })
@@ -42,6 +42,8 @@ describe('invalidation:', () => {
         await sleep()
         await invalidate(a, key)
         const after = Promise.all([a, b, c].map(group => group.get(key)))
+        // whether the load has the tag is known only when it ends
+        if (way === 'removeByTag') await origin.finish(1)
         if (way !== 'set') await origin.finish(2)
         expect(await after).to.deep.equal(Array(3).fill(next('v2')))
         await origin.finish(1)

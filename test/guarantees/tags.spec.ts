@@ -62,25 +62,18 @@ describe('removeByTag', () => {
     }
   })
 
-  it('makes later gets load again, but caches the first load unless it is removed or overtaken', async () => {
-    const outcomes = { nothing: 'v1', 'its tag': undefined, 'its key': undefined, 'a later load': 'v3' }
-    for (const [event, cached] of Object.entries(outcomes)) {
-      const origin = new CountingOrigin({ isSlow: true })
-      const { a, b } = await cluster.group({ load: origin.load })
-      const gets: Array<Promise<string>> = []
-      for (const tag of ['x', 'y', 'z']) {
-        gets.push(a.get(key))
-        await sleep()
-        await a.removeByTag(tag)
-      }
-      if (event === 'its tag') await a.removeByTag('t')
-      if (event === 'its key') await a.remove(key)
-      if (event === 'a later load') await origin.finish(3)
-      await origin.finish(1)
-      expect([a.peek(key), b.peek(key)], event).to.deep.equal([cached, cached])
-      for (const load of [2, 3]) await origin.finish(load)
-      expect(await Promise.all(gets)).to.deep.equal(['v1', 'v2', 'v3'])
+  it('gives a running load to the gets from before the removal of its tag, and one more to the rest', async () => {
+    const origin = new CountingOrigin({ isSlow: true })
+    const { a, b } = await cluster.group({ load: origin.load })
+    const gets: Array<Promise<string>> = []
+    for (const tag of ['x', 't', 'y', 't']) {
+      gets.push(a.get(key))
+      await sleep()
+      await a.removeByTag(tag)
     }
+    for (const load of [1, 2]) await origin.finish(load)
+    expect(await Promise.all(gets)).to.deep.equal(['v1', 'v1', 'v2', 'v2'])
+    expect([b.peek(key), origin.loads.length]).to.deep.equal(['v2', 2])
   })
 
   it('needs valid tags: a loader that gives others fails, and says so', async () => {

@@ -38,7 +38,7 @@ describe('a claim that waits for another one, in virtual time', () => {
     expect(cluster.now - releasedAt).to.be.at.most(MOMENT)
   })
 
-  for (const losses of [2, 4]) {
+  for (const losses of [1, 2]) {
     it(`is granted soon even if the answer to the earlier claim was lost ${losses} times`, async () => {
       const cluster = new CalmCluster(SEED, {}, 'callers')
       const [owner, first, second] = cluster.nodes
@@ -55,13 +55,13 @@ describe('a claim that waits for another one, in virtual time', () => {
     })
   }
 
-  it('is granted soon even if the earlier claim\'s requests and its release were lost', async () => {
+  it('is granted soon even if the earlier claim\'s request and its release were lost', async () => {
     const cluster = new CalmCluster(SEED, {}, 'callers')
     const [owner, first, second] = cluster.nodes
     cluster.start(owner, first, second)
     await cluster.run(WARM_UP)
     const key = KEYS.find(key => owner.core.view.owner(key) === owner.id) as string
-    const left = loseClaimMessages(owner, first, { requests: 2, results: 2 })
+    const left = loseClaimMessages(owner, first, { requests: 1, results: 2 })
     const claim = await cluster.done(claimed(first, key))
     claim.release()
     await cluster.run(WARM_UP, () => left.results === 0)

@@ -141,6 +141,12 @@ export interface GroupOptions<V> {
    * keys are tried again in smaller calls, so that a bad key fails alone.
    */
   loadMany? (keys: readonly string[], context: ManyContext): Many<V> | Promise<Many<V>>
+  /**
+   * Where `load` and `loadMany` run: at the key's owner, or in the first process that asks for it. Either way a key is
+   * loaded once for the cluster. With 'caller', a list takes one call of `loadMany` instead of one for each owner, and
+   * a miss takes a second round trip. @default 'owner'
+   */
+  loadAt?: 'owner' | 'caller' | undefined
   /** The most keys of one call of `loadMany`. @default 1_000 */
   maxBatch?: number | undefined
   /**
@@ -500,7 +506,6 @@ export interface GroupStats {
    * Gets of valid keys on a started node, those of `getMany` included:
    * mainHits + hotHits + joined + the gets that asked another member or loaded.
    * A key that a batch repeats counts each time, but only once with `clone: false`.
-   * A getOrSet or claim that waits for another caller's value is counted by what it found before it waited.
    */
   gets: number
   /** gets answered by the main cache; stale values within `staleWhileRevalidate` included. */

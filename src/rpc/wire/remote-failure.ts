@@ -108,20 +108,24 @@ export function cutText (text: string): Buffer {
   return bytes.subarray(0, end)
 }
 
-/** Rebuilds the error of another member. An unknown status becomes a plain Error. */
-export function toError (failure: Failure, group: string, key: string, peerId: PeerId): Error {
+/**
+ * Rebuilds the error of another member. An unknown status becomes a plain Error.
+ * @param isPrivate - see {@link KeyErrorInit.isPrivate}
+ */
+export function toError (failure: Failure, group: string, key: string, peerId: PeerId, isPrivate = false): Error {
   const { status, message, details, displayName } = failure
   const cause = causeOf(message, details)
   const peer = peerId.toString()
+  const subject = { group, key, peerId, isPrivate }
   switch (status) {
     case Status.loadFailed:
-      return new LoadError({ group, key, peerId, displayName, cause })
+      return new LoadError({ ...subject, displayName, cause })
     case Status.codecFailed:
-      return new CodecError({ group, key, peerId, cause, action: 'encode' })
+      return new CodecError({ ...subject, cause, action: 'encode' })
     case Status.valueTooLarge: {
       // the defaults cover a peer that breaks the protocol
       const [bytes, limit] = message.split(' ').map(Number)
-      return new ValueTooLargeError({ group, key, peerId, bytes: bytes || 0, limit: limit || MAX_VALUE_BYTES })
+      return new ValueTooLargeError({ ...subject, bytes: bytes || 0, limit: limit || MAX_VALUE_BYTES })
     }
     case Status.groupNotFound:
       return new GroupNotFoundError(group, peerId)

@@ -2,7 +2,9 @@
 
 import { ConnectionLostError } from '../../../src/base/errors.js'
 import { MemberStates } from '../../../src/membership/member-states.js'
+import { RELEASE, SETTLE } from '../../../src/rpc/messages/read.js'
 import { patch } from '../patch.js'
+import type { Handler } from '../../../src/rpc/answerers.js'
 import type { SimNode } from './sim-node.js'
 
 /** How many messages of each kind are still to be lost. */
@@ -21,21 +23,24 @@ export function breakStreams (node: SimNode, other: SimNode): void {
 /** Loses the next messages about claims between an owner and a claimant. The returned counts go down with each loss. */
 export function loseClaimMessages (owner: SimNode, claimant: SimNode, losses: Partial<ClaimLosses>): ClaimLosses {
   const left = { requests: 0, answers: 0, results: 0, ...losses }
-  const lose = (kind: keyof ClaimLosses, holder: string): boolean => {
+  const lose = (kind: keyof ClaimLosses, holder: string | undefined): boolean => {
     if (holder !== claimant.id || left[kind] === 0) return false
     left[kind]--
     breakStreams(owner, claimant)
     return true
   }
-  const claims = owner.cacheGroup.claims
-  const [grant, settle] = [claims.grant.bind(claims), claims.settle.bind(claims)]
-  claims.grant = async (key, holder, ...rest) => {
-    if (lose('requests', holder)) return 'look again'
-    const id = await grant(key, holder, ...rest)
-    lose('answers', holder)
-    return id
+  const { loading } = owner.cacheGroup
+  const load = loading.load.bind(loading)
+  loading.load = (request, ...repeated) => {
+    const { asker, onTurn } = request
+    if (repeated.length > 0 || onTurn === undefined) load(request, ...repeated)
+    else if (!lose('requests', asker)) load({ ...request, onTurn: turn => { onTurn(turn); lose('answers', asker) } })
   }
-  claims.settle = (id, holder, made) => !lose('results', holder) && settle(id, holder, made)
+  for (const { type } of [SETTLE, RELEASE]) {
+    const answerer = owner.core.answerers.byType.get(type) as { handle: Handler<unknown, unknown> }
+    const { handle } = answerer
+    answerer.handle = (peer, ...rest) => lose('results', peer) ? undefined : handle(peer, ...rest)
+  }
   return left
 }
 

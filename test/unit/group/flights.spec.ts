@@ -1,14 +1,17 @@
 import { expect } from 'chai'
-import { Flights, NOTHING, separately } from '../../../src/group/flights.js'
+import { Flights, NOTHING, resultOf, type Flight } from '../../../src/group/flights.js'
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { rejection } from '../../support/thrown.js'
+
+const failureOf = (flight: Flight, caller?: Cancellation): Promise<Error> =>
+  rejection(resultOf(done => { flight.join(done, caller) }))
 
 describe('the single-flight table', () => {
   let flights: Flights
   let mayJoinStrayed: boolean
   beforeEach(() => {
     mayJoinStrayed = true
-    flights = new Flights(() => mayJoinStrayed)
+    flights = new Flights({ bars: [], mayJoinStrayed: () => mayJoinStrayed })
   })
 
   it('gives all waiters the same outcome in the same tick, and then deletes the flight', () => {
@@ -30,7 +33,7 @@ describe('the single-flight table', () => {
   it('aborts a flight when its last waiter has left', async () => {
     const flight = flights.start('k')
     const [first, second] = [new Cancellation(), new Cancellation()]
-    const waits = [first, second].map(caller => rejection(flight.wait(caller)))
+    const waits = [first, second].map(caller => failureOf(flight, caller))
     first.abort(new Error('first'))
     expect([flight.reason, flights.waiting]).to.deep.equal([undefined, 1])
     second.abort(new Error('second'))
@@ -38,18 +41,29 @@ describe('the single-flight table', () => {
     await Promise.all(waits)
   })
 
-  it('detaches the flights of removed keys, separate ones included, and no others', () => {
-    const all = [flights.start('k'), flights.start('k', separately('k')), flights.start('other')]
+  it('detaches the flights of removed keys, of any kind, and no others', () => {
+    const all = [flights.start('k'), flights.start('k', 'run'), flights.start('other')]
     flights.detach({ kind: 'keys', group: 'g', keys: ['k'] })
     expect(all.map(flight => flight.mayKeep([]))).to.deep.equal([false, false, true])
-    expect(all.map(({ name }) => flights.joinable(name))).to.deep.equal([undefined, undefined, all[2]])
+    expect(all.map(({ key, kind }) => flights.joinable(key, kind))).to.deep.equal([undefined, undefined, all[2]])
   })
 
-  it('admits no new waiter after a tag is removed, and lets only results without that tag be cached', () => {
+  it('withholds a failure or a result with a removed tag from later waiters, and from the cache', () => {
     const flight = flights.start('k')
+    const before = flights.serial
     flights.detach({ kind: 'tag', group: 'g', tag: 'red' })
-    expect([flights.joinable('k'), flight.isUntouched]).to.deep.equal([undefined, false])
+    const outcomes = [{ ...NOTHING, tags: ['blue'] }, { ...NOTHING, tags: ['red'] }, undefined]
+    expect(outcomes.map(result => flight.isTooOldFor(before, result))).to.deep.equal([false, false, false])
+    expect(outcomes.map(result => flight.isTooOldFor(flights.serial, result))).to.deep.equal([false, true, true])
     expect([flight.mayKeep(['blue']), flight.mayKeep(['blue', 'red'])]).to.deep.equal([true, false])
+  })
+
+  it('withholds a result that a bar covers from all who came after its flight began', () => {
+    flights = new Flights({ bars: [{ kind: 'all', group: 'g' }], mayJoinStrayed: () => true })
+    const before = flights.serial
+    const flight = flights.start('k')
+    expect([flights.joinable('k'), flight.mayKeep([])]).to.deep.equal([flight, false])
+    expect([before, flights.serial].map(arrival => flight.isTooOldFor(arrival, NOTHING))).to.deep.equal([false, true])
   })
 
   it('detaches a flight that has used a source other than the owner for too long', () => {
@@ -60,7 +74,7 @@ describe('the single-flight table', () => {
   })
 
   it('aborts all flights, superseded ones included, however many have come and gone', async () => {
-    const waits = [flights.start('k'), flights.start('k')].map(flight => rejection(flight.wait()))
+    const waits = [flights.start('k'), flights.start('k')].map(flight => failureOf(flight))
     for (let i = 0; i < 1_000; i++) flights.start(`${i}`).settle(NOTHING)
     const reason = new Error('closed')
     flights.abort(reason)

@@ -4,13 +4,13 @@ import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FrameType, Status } from '../../../../src/rpc/wire/frames.js'
 import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { MISSED, SET } from '../../../../src/rpc/messages/invalidation.js'
-import type { Ask } from '../../../../src/rpc/wire/ask.js'
+import { grantOf, type Ask } from '../../../../src/rpc/wire/ask.js'
 import type { Message } from '../../../../src/rpc/messages/message.js'
 import type { Announced, Hop, Removal, NewValue } from '../../../../src/rpc/wire/removal.js'
 import type { Random } from '../random.js'
 import * as messages from '../../../../src/rpc/messages/all.js'
 
-const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'look', 'outdated']
+const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'look', 'outdated', 'make get']
 const HOPS: readonly Hop[] = ['owner', 'forwarded']
 const GROUPS = ['g', 'users', 'ü', 'nowhere']
 
@@ -77,10 +77,23 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     question: random => ({ ...aKey(random), number: aTicket(random) }),
     answer: random => {
       const id = aTicket(random)
-      return id === 0 ? 'look again' : { id, hasStale: id % 2 === 1 }
+      return id === 0 ? 'look again' : grantOf(id)
     }
   },
-  SETTLE: { question: random => ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).newValue }), answer: random => random.chance(0.5) },
+  SETTLE: {
+    question: random =>
+      ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).newValue }),
+    answer: random => random.pick(['no', 'here', 'elsewhere'] as const)
+  },
+  RELEASE: {
+    question: random => ({
+      group: random.pick(GROUPS),
+      id: aTicket(random),
+      failure: random.pick([undefined, 'private', { status: Status.loadFailed, message: random.text() }] as const)
+    }),
+    answer: () => {}
+  },
+  BLOCKERS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },
   HOW_OLD: { question: aKey, answer: random => random.chance(0.3) ? undefined : { age: random.u32() / 8, ttl: aTtl(random) } },
   WAITS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },
   KEYS: { question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32() }), answer: random => ({ keys: random.list(4, () => random.text()), next: random.u32() }) },

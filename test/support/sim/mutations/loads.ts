@@ -1,50 +1,22 @@
-// Mutations of the safeguards for loads and claims.
+// Mutations of the safeguards for loads and turns.
 
 import { GroupStore } from '../../../../src/store/group-store.js'
-import { Flight, Flights, separately } from '../../../../src/group/flights.js'
-import { Claims } from '../../../../src/group/claims.js'
+import { Flight, Flights } from '../../../../src/group/flights.js'
+import { GroupReader } from '../../../../src/group/group-reader.js'
+import { StreamTurns } from '../../../../src/rpc/turns.js'
 import { Loads } from '../../../../src/group/loads.js'
 import { FallbackLease } from '../../../../src/store/lease.js'
 import { Loader } from '../../../../src/group/loader.js'
-import { all, nothing, patch } from '../../patch.js'
+import { nothing, patch } from '../../patch.js'
 import * as loads from '../scenarios/loads.js'
 import type { Mutation } from '../scenario.js'
-
-/** Has `inside` in force while a method of a group's claims runs, up to where it first waits. */
-function duringClaim (name: 'grant' | 'settle', inside: () => () => void): () => void {
-  return patch(Claims<unknown>, name, original => function (this: Claims<unknown>, ...args: never[]) {
-    const undo = inside()
-    try {
-      return (original as (...args: never[]) => unknown).apply(this, args)
-    } finally {
-      undo()
-    }
-  } as typeof original)
-}
-
-/** The ids of claims come again after a few, and from the first one on in a process that starts again as the same member. */
-function repeatsClaims (): () => void {
-  const given = new WeakMap<object, { count: number, ids: number[] }>()
-  const of = (claims: object): { count: number, ids: number[] } => given.get(claims) ?? given.set(claims, { count: 0, ids: [] }).get(claims) as { count: number, ids: number[] }
-  return all(
-    patch(Claims<unknown>, 'grant', original => async function (this: Claims<unknown>, ...args) {
-      const grant = await original.call(this, ...args)
-      if (grant === 'look again') return grant
-      const known = of(this)
-      const place = known.count++ % 3
-      known.ids[place] = grant.id
-      return { ...grant, id: place + 1 }
-    }),
-    patch(Claims<unknown>, 'settle', original => function (this: Claims<unknown>, id, holder, made) { return original.call(this, of(this).ids[id - 1] ?? 0, holder, made) })
-  )
-}
 
 /** What callers make stays to be joined, whatever is removed. */
 function joinsRemoved (): () => void {
   return patch(Flights, 'detach', original => function (this: Flights, removal) {
-    const making = this.all().filter(({ name, key, isUntouched }) => name === separately(key) && isUntouched)
+    const making = this.all().filter(({ kind, isUntouched }) => kind === 'make' && isUntouched)
     original.call(this, removal)
-    for (const flight of making) Object.assign(flight, { isDetached: false, removedTags: undefined })
+    for (const flight of making) flight.restart()
   })
 }
 
@@ -54,11 +26,11 @@ function joinsLoadForOwner (): () => void {
   return patch(Loader<unknown>, 'load', original => function (this: Loader<unknown>, task) {
     const flights = underWay.get(this) ?? new Map<string, Flight>()
     underWay.set(this, flights)
-    const { name, key } = task.flight
-    const earlier = name === separately(key) ? flights.get(name) : undefined
+    const { kind, key } = task.flight
+    const earlier = kind === 'run' ? flights.get(key) : undefined
     if (earlier?.isOver === false) earlier.join(task.done)
     else {
-      flights.set(name, task.flight)
+      flights.set(key, task.flight)
       original.call(this, task)
     }
   })
@@ -78,14 +50,19 @@ export const mutations: readonly Mutation[] = [
     })
   },
   {
-    name: 'the value of a claim is kept though it was removed meanwhile',
-    scenario: loads.tagRemovalDuringGetOrSet,
-    apply: () => duringClaim('settle', () => patch(Flight, 'mayKeep', () => () => true))
+    name: 'a get takes the result of a load whose tag was removed before it began',
+    scenario: loads.tagRemovalDuringLoad,
+    apply: () => patch(Flight, 'isTooOldFor', () => () => false)
   },
   {
-    name: 'several callers hold the claim of a key at once',
+    name: 'the value of a turn is kept though it was removed meanwhile',
+    scenario: loads.tagRemovalDuringGetOrSet,
+    apply: () => patch(Flight, 'fateOf', () => () => 'fresh')
+  },
+  {
+    name: 'several callers have the turn of a key at once',
     scenario: loads.concurrentGetOrSet,
-    apply: () => duringClaim('grant', () => patch(Flights, 'joinable', () => () => undefined))
+    apply: () => patch(Flights, 'joinable', () => () => undefined)
   },
   {
     name: 'callers join a getOrSet whose key was removed',
@@ -93,9 +70,11 @@ export const mutations: readonly Mutation[] = [
     apply: joinsRemoved
   },
   {
-    name: 'claim ids repeat',
+    name: 'the ids of turns repeat on a new stream',
     scenario: loads.ownerRestartsDuringClaim,
-    apply: repeatsClaims
+    apply: () => patch(StreamTurns, 'add', original => function (this: StreamTurns, key, turn, _random, timeout) {
+      return original.call(this, key, turn, 0, timeout)
+    })
   },
   {
     name: 'a load for an owner joins one in progress',
@@ -105,10 +84,10 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a get joins one that was hedged',
     scenario: loads.removalDuringHedge,
-    apply: () => patch(Flights, 'start', original => function (this: Flights, key, name) {
-      const hedged = name === separately(separately(key)) ? this.joinable(key) : undefined
-      if (hedged !== undefined) queueMicrotask(() => { hedged.isDetached = false })
-      return original.call(this, key, name)
+    apply: () => patch(GroupReader<unknown>, 'onStall', original => function (this: GroupReader<unknown>, read) {
+      const joinable = read.flights.filter(flight => flight?.isUntouched)
+      original.call(this, read)
+      for (const flight of joinable) for (const each of [flight, flight?.hedge]) each?.restart()
     })
   },
   {

@@ -1,0 +1,143 @@
+// Makes a value in this process when one of its gets has the turn; see rpc/turns.ts. The maker is a memoized function,
+// a closure of `getOrSet`, the holder of a claim, or the group's loader with `loadAt: 'caller'`.
+
+import { isAnswer, isCircular, isLoadFailure } from '../base/errors.js'
+import { NOTHING, resultOf, type Flight, type FlightResult } from './flights.js'
+import { fetchPrevious, fetchStale } from './stale-values.js'
+import type { Turn } from '../rpc/turns.js'
+import type { GroupState } from './group-state.js'
+import type { Loader } from './loader.js'
+import type { Taker, MakeOffer } from './offer.js'
+
+/** A flight fails with this if its outcome is only for the caller of one maker. */
+export class Unshared {
+  readonly maker: Taker<unknown>
+  readonly result: FlightResult | undefined
+  readonly err: unknown
+  /** How many loads the flight has seen fail, if the reason is that another caller's closure may succeed. */
+  readonly failures: number
+
+  constructor (maker: Taker<unknown>, result: FlightResult | undefined, err?: unknown, failures = 0) {
+    this.maker = maker
+    this.result = result
+    this.err = err
+    this.failures = failures
+  }
+}
+
+/** For a value that no member would keep. */
+export const NO_TURN: Turn = { hasStale: false, isRetry: false, settle: () => 'no', release: () => {} }
+
+export class Makers<V> {
+  private readonly group: GroupState<V>
+  private readonly loader: Loader<V>
+
+  constructor (group: GroupState<V>, loader: Loader<V>) {
+    this.group = group
+    this.loader = loader
+  }
+
+  /** Ends a get that has a maker with the outcome of its turn. */
+  take (get: Flight, turn: Turn): void {
+    const { gets, counts, clock, hasLoader } = this.group
+    const offer = get.offer as MakeOffer
+    const { maker } = offer
+    if (get.isOver) {
+      turn.release()
+      return
+    }
+    if (maker.hold !== undefined) {
+      if (get.isCounted && !hasLoader) counts.misses++
+      maker.hold(turn)
+      get.settle(NOTHING)
+      return
+    }
+    // no request is open while the value is made, so this member may lose contact with the owner unnoticed
+    get.strayedAt ??= clock.now()
+    // A run that has begun after this get is new enough for it. After a failure, all gets of a key have a turn at once
+    const running = gets.newest(get.key, 'run', get)
+    const run = running ?? gets.start(get.key, 'run')
+    run.join((result, err) => {
+      if (result !== undefined && get.isCounted && !get.isOver) counts[hasLoader ? 'loaded' : 'misses']++
+      get.settle(result, err)
+    }, get)
+    if (running === undefined) {
+      this.run(run, offer, turn).catch((err: unknown) => {
+        turn.release()
+        run.settle(undefined, err)
+      })
+    } else turn.release()
+    offer.answered()
+  }
+
+  private async run (run: Flight, { maker, enter, gathering }: MakeOffer, turn: Turn): Promise<void> {
+    const { group, loader } = this
+    const { settings } = group
+    const { make, ttl, tags } = maker as Taker<V>
+    const { grantor, hasStale } = turn
+    const isClosure = make !== undefined && maker.isCall !== true
+    const state = { isTried: false, isUnshared: false }
+    const begin = (): void => {
+      state.isTried = true
+      // callers at any member may wait for the value, so the run goes on when those of this process have left
+      run.join(() => {})
+    }
+    // the maker must not run on the stack of its caller, or of the code that reads the stream
+    await gathering?.complete
+    const takesPrevious = !group.isMemoized && (isClosure || settings.load !== undefined)
+    const previous = takesPrevious && hasStale && grantor !== undefined
+      ? await fetchPrevious(group, grantor, run)
+      : undefined
+    let made
+    try {
+      made = await resultOf(done => {
+        run.whenAborted(reason => { done(undefined, reason) })
+        if (run.isOver) return
+        const task = { flight: run, reason: { isKnown: hasStale }, enter, previous, done }
+        if (make === undefined) {
+          begin()
+          loader.load(task)
+          return
+        }
+        loader.make(task, context => {
+          begin()
+          return make(context, () => { state.isUnshared = run.isDetached = true })
+        }, { ttl, tags }, settings.memoized?.source)
+      })
+    } catch (err) {
+      if (run.isOver || state.isUnshared) {
+        turn.release()
+        run.settle(undefined, new Unshared(maker, undefined, err))
+        return
+      }
+      // An error loses its class on the way to another process. So functions get their own, even for a 404
+      const isFinal = !settings.loadLocallyOnLoadError || (make === undefined && (isAnswer(err) || isCircular(err)))
+      turn.release(isFinal && !isClosure && isLoadFailure(err) ? err : 'private')
+      // Another caller's closure may succeed. But a refusal is shared, or each caller of a crowd would be refused in
+      // turn, and wake all the others
+      const isOwn = isClosure && (state.isTried || !run.isUntouched)
+      const stale = hasStale ? await fetchStale(group, grantor, run) : undefined
+      run.settle(stale, isOwn ? new Unshared(maker, undefined, err, turn.isRetry ? 2 : 1) : err)
+      return
+    }
+    if (state.isUnshared || made === NOTHING) turn.release()
+    else await this.deliver(run, turn, made)
+    if (state.isUnshared) run.settle(undefined, new Unshared(maker, made))
+    else run.settle(made)
+  }
+
+  /** Settles a turn, so that all members find the value once its caller has it, and keeps a local copy. */
+  private async deliver (run: Flight, turn: Turn, made: FlightResult): Promise<void> {
+    const { group } = this
+    const { memory, encoder, clock, settings: { hot } } = group
+    const { grantor, lease } = turn
+    const madeAt = clock.now()
+    const settling = turn.settle(Object.assign(made, { format: encoder.format }))
+    if (grantor === undefined || await group.unlessStalled(grantor, Promise.resolve(settling)) !== 'here') return
+    // the lease is as old as the turn, so while it runs, every removal since then has reached the flight
+    const mayCopy = run.mayKeep(made.tags) && group.ring.owner(run.key) === grantor
+    if (mayCopy && group.hasLoader && hot !== false && hot.promote === 'always') {
+      made.id = memory.put(run.key, made, madeAt, 'copy', lease)
+    }
+  }
+}

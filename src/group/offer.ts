@@ -1,0 +1,66 @@
+// What a get carries if its caller can make the value. See makers.ts for what happens when it has the turn.
+
+import { AsyncResource } from 'node:async_hooks'
+import { outsideButTraced } from '../util/outside.js'
+import type { LoadContext } from '../base/types/group.js'
+import type { Turn } from '../rpc/turns.js'
+import type { Purpose } from '../rpc/wire/ask.js'
+import type { Gathering } from './gathering.js'
+
+/** A caller's way to make a missing value. Its ttl and tags apply unless `make` sets others. */
+export interface Maker<V> {
+  readonly ttl?: number | undefined
+  readonly tags?: readonly string[] | undefined
+  /** @param unshare - declares that the outcome is for this caller alone: it is not kept, and the others try again */
+  make (this: void, context: LoadContext<V>, unshare: () => void): V | Promise<V>
+  /** `make` sees its caller's async context. */
+  readonly keepsContext?: boolean
+  /** `make` is a call of a memoized function, so the callers that wait for it would fail in the same way. */
+  readonly isCall?: true
+  /** See MemoizeOptions.errors. */
+  readonly errors?: 'original' | 'wrapped'
+}
+
+/** Whatever takes a turn: a maker, the holder of a claim, or else the group's loader. */
+export interface Taker<V> extends Partial<Maker<V>> {
+  /** Keeps the turn, to settle it later. The get then ends without a value. */
+  hold? (turn: Turn): void
+}
+
+/** Returns a function that runs work in the async context that a maker is to see. Call it in that of the caller. */
+export function contextOf ({ keepsContext }: Taker<unknown>): (work: () => void) => void {
+  if (keepsContext !== true) return outsideButTraced()
+  // AsyncResource.bind() costs as much as a load
+  const resource = new AsyncResource('groupcache')
+  return work => { resource.runInAsyncScope(work) }
+}
+
+export class MakeOffer {
+  readonly maker: Taker<unknown>
+  readonly enter: (work: () => void) => void
+  purpose: Purpose
+  /** Set while the purpose is 'try'. */
+  gathering: Gathering | undefined = undefined
+  /** How often the get was told to ask again. */
+  repeats = 0
+
+  constructor (maker: Taker<unknown>, purpose: Purpose, enter = contextOf(maker)) {
+    this.maker = maker
+    this.purpose = purpose
+    this.enter = enter
+  }
+
+  gather (gathering: Gathering): void {
+    this.gathering = gathering
+    this.purpose = 'try'
+    gathering.add()
+  }
+
+  /** Call this when the get has its first answer, or goes elsewhere. */
+  answered (): void {
+    if (this.gathering === undefined) return
+    this.gathering.leave()
+    this.gathering = undefined
+    this.purpose = 'make'
+  }
+}

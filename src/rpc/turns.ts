@@ -1,0 +1,96 @@
+// A turn is the right to make the value of a key for the member that runs the key's load. This file carries turns
+// across a stream; group/loads.ts decides who gets one.
+//
+//   asker ── GET, "I can make it" ──► owner
+//   asker ◄── TURN ────────────────── owner      later gets of the key wait at the owner
+//   asker ── SETTLE or RELEASE ─────► owner      the owner stores the value, and answers them
+
+import { MAX_WAITING_GETS } from '../util/constants.js'
+import { RELEASE, SETTLE, type Kept, type MadeValue, type TurnFailure } from './messages/read.js'
+import { newGrant, type Grant } from './wire/ask.js'
+import { toFailure } from './wire/remote-failure.js'
+import type { Lease } from '../store/lease.js'
+import type { Clock, Timer } from '../util/clock.js'
+import type { Message } from './messages/message.js'
+
+/** Whoever has a turn must settle or release it. Neither throws, and only the first call has an effect. */
+export interface Turn extends Omit<Grant, 'id'> {
+  /** The member that has granted the turn; absent = this one. */
+  readonly grantor?: string
+  /** The grantor's lease at that time. */
+  readonly lease?: Lease | undefined
+  settle (made: MadeValue): Kept | Promise<Kept>
+  /** @param failure - absent if nothing was tried: the turn then passes to the next waiter */
+  release (failure?: TurnFailure<Error>): void
+}
+
+interface Grantor {
+  readonly id: string
+  call<Question, Answer> (message: Message<Question, Answer>, question: Question): Promise<Answer>
+}
+
+/** A turn that a peer has granted to this node. */
+export function remoteTurn (peer: Grantor, group: string, { id, hasStale, isRetry }: Grant, lease?: Lease): Turn {
+  const release: Turn['release'] = reason => {
+    const failure = typeof reason === 'object' ? toFailure(reason) : reason
+    // this request is small and urgent, so it fails only with the stream, which ends the turn as well
+    peer.call(RELEASE, { group, id, failure }).catch(() => {})
+  }
+  const settle: Turn['settle'] = made => peer.call(SETTLE, { group, id, made }).catch(() => {
+    // the value may be too large for the network or the peer's limits
+    release('private')
+    return 'no'
+  })
+  return { grantor: peer.id, lease, hasStale, isRetry, settle, release }
+}
+
+/** A peer's turn for a third member, which may keep no copy: it has no lease from that peer. */
+function passedOn (turn: Turn): Turn {
+  return { ...turn, settle: async made => await turn.settle(made) === 'no' ? 'no' : 'elsewhere' }
+}
+
+/**
+ * The turns that were granted on one stream. They end with it, so no key waits for a TURN or a SETTLE that was lost.
+ */
+export class StreamTurns {
+  /** No turn may be added any more. */
+  isEnded = false
+  private readonly clock: Clock
+  private readonly open = new Map<number, { key: string, turn: Turn, timer: Timer }>()
+  private count = 0
+
+  constructor (clock: Clock) {
+    this.clock = clock
+  }
+
+  /**
+   * @param random - from 0 to 1
+   * @param timeout - milliseconds after which the turn counts as failed
+   * @returns what to send the peer; undefined = it cannot have the turn, which is released
+   */
+  add (key: string, turn: Turn, random: number, timeout: number): Grant | undefined {
+    if (this.isEnded || this.open.size >= MAX_WAITING_GETS) {
+      turn.release()
+      return undefined
+    }
+    // the count keeps ids apart in an application whose tests have replaced Math.random
+    const grant = newGrant((random + ++this.count / 2 ** 50) % 1, turn)
+    const { id } = grant
+    const timer = this.clock.setTimeout(() => { this.take(id)?.turn.release('private') }, timeout)
+    this.open.set(id, { key, turn: turn.grantor === undefined ? turn : passedOn(turn), timer })
+    return grant
+  }
+
+  /** @returns undefined if the turn has ended */
+  take (id: number): { key: string, turn: Turn } | undefined {
+    const entry = this.open.get(id)
+    this.open.delete(id)
+    this.clock.clearTimeout(entry?.timer)
+    return entry
+  }
+
+  end (): void {
+    this.isEnded = true
+    for (const id of this.open.keys()) this.take(id)?.turn.release()
+  }
+}
