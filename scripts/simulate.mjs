@@ -2,13 +2,14 @@
 //
 //     npm run simulate -- coherence --count 20000     more: test/simulation/run.ts
 //     npm run simulate -- membership --count 20000    more: test/simulation/membership-run.ts
+//     npm run simulate -- traffic --members 200       more: test/simulation/traffic-run.ts
 
 import { spawnSync } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { FLAGS, compile } from './compile.mjs'
 
-const RUNS = { coherence: 'run.js', membership: 'membership-run.js' }
+const RUNS = { coherence: 'run.js', membership: 'membership-run.js', traffic: 'traffic-run.js' }
 /** A run leaves much garbage. With half a gigabyte, V8 collects it less often. */
 const LARGE_HEAP = ['--min-semi-space-size=128', '--max-semi-space-size=128', '--initial-old-space-size=400']
 /** A process keeps some memory of each run, and would exhaust its heap after a few thousand. */

@@ -7,7 +7,7 @@ import { InvalidParametersError, type PrivateKey } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { tcp } from '@libp2p/tcp'
-import { MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/constants.js'
+import { HANDSHAKE_TIMEOUT, MAX_MEMBERS, MAX_PENDING_CONNECTIONS, STREAM_BYTES } from '../util/constants.js'
 import { ownGossipsub } from '../transport/own-gossipsub.js'
 import { lockWithoutTimers } from '../transport/peer-store-lock.js'
 import { listenInRanges, parseAddresses } from '../transport/port-ranges.js'
@@ -128,6 +128,7 @@ export async function buildStandalone ({
     connectionManager: {
       // keeps the order in which our dialler has sorted the addresses
       addressSorter: () => 0,
+      addressDialTimeout: HANDSHAKE_TIMEOUT,
       maxConnections: MAX_CONNECTIONS,
       inboundConnectionThreshold: INBOUND_CONNECTIONS_PER_SECOND,
       maxIncomingPendingConnections: MAX_PENDING_CONNECTIONS
@@ -135,7 +136,8 @@ export async function buildStandalone ({
     // the membership checks liveness; libp2p's monitor would open a stream a second on an idle node in a cluster of ten
     connectionMonitor: { enabled: false },
     services: {
-      identify: identify(),
+      // neither gossip nor tables use a connection whose peer was not identified
+      identify: identify({ timeout: HANDSHAKE_TIMEOUT }),
       pubsub: (components: GossipSubComponents) => ownGossipsub(components, topics),
       groupcache: (components: GroupcacheComponents & { transportManager: TransportManager }) => {
         listenInRanges(components.transportManager, ranges)

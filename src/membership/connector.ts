@@ -14,6 +14,8 @@ interface ConnectorContext extends MembershipContext {
   table: Pick<MemberTable, 'isMember'>
   states: Pick<MemberStates, 'declareDead'>
   detector: Pick<Detector, 'probe'>
+  /** Called after a failed dial: that member may have to hear of this node by gossip. */
+  onUnreached: (id: string) => void
 }
 
 /** Lasts from a start of the membership to its stop. */
@@ -45,12 +47,18 @@ export class Connector {
 
   /** Dials until the member is connected, by either side, or is declared dead. @param delay - default: RETRY_DELAY */
   async #keepDialling (id: string, dialling: Set<string>, delay?: number): Promise<void> {
-    const { transport, timers, random, table, states, detector } = this.#context
+    const { transport, timers, random, table, states, detector, onUnreached } = this.#context
     const isWanted = (): boolean => this.#isRunning && table.isMember(id) && !transport.isConnected(id)
     if (dialling.has(id)) return
     dialling.add(id)
     while (isWanted()) {
       const outcome = await transport.connect(id)
+      // a dial that has timed out for lack of CPU time says nothing about the member
+      if (outcome === 'failed' && transport.isCrowded?.() === true) {
+        await timers.sleep(delay ?? RETRY_DELAY * random())
+        continue
+      }
+      if (outcome !== 'connected' && isWanted()) onUnreached(id)
       const report = outcome === 'connected' ? 'heard' : await transport.unreached(id)
       // the member may have dialled this node while this node's own dial was still waiting for an answer
       if (isWanted()) {

@@ -110,9 +110,12 @@ export class Detector {
       return true
     }
     const left = timeout - (clock.now() - begin)
-    const helpers =
-      left <= 0 ? [] : this.order.sample(timing.indirectProbes, other => other !== id && transport.isConnected(other))
+    const count = left <= 0 || this.#excuse(id) ? 0 : timing.indirectProbes
+    const helpers = this.order.sample(count, other => other !== id && transport.isConnected(other))
     const asked = helpers.map(via => transport.pingBy(via, id, left))
+    // Indirect probes of a member that was only slow add to the load that made it slow. If most answers are late, the
+    // probes therefore become rarer and more patient.
+    void direct.then(isAnswered => { if (isAnswered) this.awareness.worse() })
     if (await anyOf([direct, ...asked.map(answer => answer.then(heard => heard === 'answers'))])) return true
     const answers = await Promise.all(asked)
     // a healthy node hears at least one of the members that it asks; the rest may have died with the probed member

@@ -43,7 +43,7 @@ export class JoinGossip {
     this.#init = init
   }
 
-  /** Call when this node hears of a member that it did not know. */
+  /** Call when the sponsor names a member that this node did not know, or when a new member cannot be dialled. */
   onNewMember (): void {
     const { timers, size } = this.#init
     this.pullSoon()

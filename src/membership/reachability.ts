@@ -11,6 +11,11 @@ import type { IndirectReport, MembershipTransport } from './context.js'
 /** How many members are asked first whether they reach another one. The rest are asked only if none of these does. */
 const FIRST_ASKED = 3
 /**
+ * How many more are asked once an answer has ruled out a certain death. Each of them pings or dials the member, which
+ * may only be overloaded. The next search asks others.
+ */
+const FURTHER_ASKED = 3
+/**
  * If up to this many of the asked members refuse too, this node asks the others about them. If more refuse, they are
  * assumed to have died together on their machine.
  */
@@ -118,7 +123,8 @@ export class Reachability {
     let result: IndirectReport = this.isKnownOnlyByGossip(id) ? 'unknown' : 'silent'
     const answered: string[] = []
     const refused: string[] = []
-    for (const some of [members.slice(0, firstCount), members.slice(firstCount)]) {
+    for (const round of [members.slice(0, firstCount), members.slice(firstCount)]) {
+      const some: string[] = result === 'silent' ? round : round.slice(0, FURTHER_ASKED)
       // when all members are overloaded, each would ask all others about all others
       if (some.length > FIRST_ASKED && transport.isCrowded?.() === true) return 'unknown'
       for await (const { via, report } of inOrderOfArrival(

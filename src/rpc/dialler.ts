@@ -1,16 +1,16 @@
 // Connections to peers: the only code that dials.
 
-import { CONNECT_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/constants.js'
+import { CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/constants.js'
 import { ConnectionLostError, HandshakeRefusedError } from '../base/errors.js'
 import { dialQueue, type DialQueue } from './dial-queue.js'
-import { firstOf, untilAborted } from '../util/abort-signal.js'
+import { firstOf, onAbortOf, untilAborted } from '../util/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from '../transport/addresses.js'
 import { hangUp } from '../transport/yamux.js'
 import { isRefusal, refusalReason, withoutOwnAnswers } from '../transport/error-texts.js'
 import { getOrInsert, putLast } from '../util/limits.js'
 import { DialOrder } from './dial-order.js'
 import type { AbortOptions, Connection, Libp2pEvents, Logger, PeerId, Stream } from '@libp2p/interface'
-import type { ConnectionManager } from '@libp2p/interface-internal'
+import type { ConnectionManager, OpenConnectionOptions } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { TypedEventTarget } from 'main-event'
 
@@ -57,6 +57,7 @@ export class Dialler {
     this.queue = init.queue ?? dialQueue
     init.events.addEventListener('connection:open', ({ detail: { remotePeer, remoteAddr } }) => {
       putLast(this.hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS)
+      void this.queue.watchLoad()
     })
   }
 
@@ -73,7 +74,7 @@ export class Dialler {
   async connect (target: PeerId | Multiaddr, signal?: AbortSignal): Promise<Connection> {
     if (!isPeerId(target)) {
       const dialAddress = (): Promise<Connection> =>
-        this.dial(target, dial => dial(target, either(AbortSignal.timeout(CONNECT_TIMEOUT), signal)))
+        this.dial(target, dial => patiently(target, dial, AbortSignal.timeout(CONNECT_TIMEOUT), signal))
       return untilAborted(signal, this.queue.run(dialAddress, true))
     }
     const id = target.toString()
@@ -89,7 +90,7 @@ export class Dialler {
    * 2. The peer cuts them.
    * 3. This node opens a stream before it knows that, and fails on both.
    * Other failures, except those in FINAL, are retried once. A connection on which nobody answers for `timeout` is cut:
-   * the process behind it is frozen, or gone.
+   * the process behind it is frozen, or gone. A crowded process cannot tell, and keeps the connection.
    */
   async openStream (
     peer: PeerId,
@@ -101,7 +102,7 @@ export class Dialler {
       const connection = await this.connect(peer, signal)
       onConnected?.()
       try {
-        return await openOn(connection, protocol, timeout, signal)
+        return await openOn(connection, protocol, timeout, signal, this.queue)
       } catch (err) {
         const { name } = err as Error
         const isClosing = name === CLOSING
@@ -196,9 +197,9 @@ export class Dialler {
     const isGone = (address: Multiaddr, err: unknown): boolean =>
       hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
     try {
-      return await this.dial(peer, dial =>
-        addresses.length < 2 ? dial(addresses[0] ?? peer, signal) : oneAfterTheOther(addresses, dial, signal, isGone)
-      )
+      return await this.dial(peer, dial => addresses.length < 2
+        ? patiently(addresses[0] ?? peer, dial, signal)
+        : oneAfterTheOther(addresses, dial, signal, isGone))
     } catch (err) {
       if (signal.aborted) this.order.ranOutOfTime(peer, turn)
       throw err
@@ -207,7 +208,7 @@ export class Dialler {
 
   private async dial (who: PeerId | Multiaddr, work: (dial: Dial) => Promise<Connection>): Promise<Connection> {
     try {
-      return await work((where, signal) => this.init.connectionManager.openConnection(where, { signal }))
+      return await work((where, options) => this.init.connectionManager.openConnection(where, options))
     } catch (err) {
       const reason = refusalReason(err)
       throw reason === undefined
@@ -221,7 +222,25 @@ export class Dialler {
   }
 }
 
-type Dial = (where: PeerId | Multiaddr, signal: AbortSignal) => Promise<Connection>
+type Dial = (where: PeerId | Multiaddr, options: OpenConnectionOptions) => Promise<Connection>
+
+/**
+ * Dials, and rejects at `deadline`. A handshake that has begun by then goes on, and a later dial finds its connection.
+ * Otherwise:
+ * 1. Many processes dial a busy seed, and their connections queue up at its port.
+ * 2. Each gives up before its handshake has ended, and dials again.
+ * 3. The seed spends all its time on handshakes that nobody finishes.
+ */
+function patiently (
+  where: PeerId | Multiaddr, dial: Dial, deadline: AbortSignal, signal?: AbortSignal
+): Promise<Connection> {
+  const unanswered = new AbortController()
+  const stopListening = onAbortOf(deadline, () => { unanswered.abort(deadline.reason) })
+  return untilAborted(deadline, dial(where, {
+    signal: either(firstOf(unanswered.signal, AbortSignal.timeout(HANDSHAKE_TIMEOUT)), signal),
+    onProgress: ({ type }) => { if (type === 'upgrader:encrypt-outbound-connection') stopListening() }
+  })).finally(stopListening)
+}
 
 /** Milliseconds that each of several addresses gets to answer in the first round; doubled in each further round. */
 const ADDRESS_TIMEOUT = 1_000
@@ -248,7 +267,7 @@ async function oneAfterTheOther (
       // the only address that has not failed gets all the remaining time
       const silence = late.length === 0 && address === left.at(-1) ? undefined : AbortSignal.timeout(timeout)
       try {
-        return await dial(address, either(signal, silence))
+        return await dial(address, { signal: either(signal, silence) })
       } catch (err) {
         if (signal.aborted || isGone(address, err)) throw err
         if (silence?.aborted === true) late.push(address)
@@ -269,7 +288,8 @@ async function openOn (
   connection: Connection,
   protocol: string | string[],
   timeout: number,
-  signal: AbortSignal | undefined
+  signal: AbortSignal | undefined,
+  queue: Pick<DialQueue, 'isCrowded'>
 ): Promise<Stream> {
   const silence = AbortSignal.timeout(timeout)
   try {
@@ -278,7 +298,7 @@ async function openOn (
     // libp2p may throw the event that the stream was closed with
     const reason =
       err instanceof Error ? err : new ConnectionLostError('the stream was closed while it was being opened')
-    if (silence.aborted || reason.name === CLOSING) hangUp(connection, reason)
+    if ((silence.aborted && !queue.isCrowded) || reason.name === CLOSING) hangUp(connection, reason)
     throw reason
   }
 }

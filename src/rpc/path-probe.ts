@@ -22,7 +22,7 @@ import type { Connection, StreamHandler } from '@libp2p/interface'
 interface PathProbeInit extends ProtocolInit {
   /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */
   protocol: string
-  dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>
+  dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo' | 'isCrowded'>
   network: Pick<Network, 'peer' | 'reach'>
   onLargeLost: (id: string) => void
   clock: Clock
@@ -46,7 +46,8 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
   /** Called when a member does not answer on a direct connection. Never rejects. */
   async check (peer: Peer): Promise<void> {
     const { dialler, log, onLargeLost } = this.init
-    if (this.checking.has(peer.id) || this.checking.size >= MAX_CHECKS) return
+    // a further handshake would only delay those that this process is behind with
+    if (dialler.isCrowded || this.checking.has(peer.id) || this.checking.size >= MAX_CHECKS) return
     this.checking.add(peer.id)
     try {
       const fresh = await this.reconnect(peer)

@@ -51,7 +51,7 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
     const silence = AbortSignal.timeout(CONNECT_TIMEOUT)
     // a peer that does not answer this is frozen, or gone: the connection is of no use
     const stopListening = onAbortOf(silence, () => {
-      this.init.dialler.abortConnectionOf(stream, peer, silence.reason as Error)
+      if (!this.init.dialler.isCrowded) this.init.dialler.abortConnectionOf(stream, peer, silence.reason as Error)
     })
     try {
       return await abortOnFailure(stream, silence, async () => {

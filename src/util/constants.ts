@@ -9,6 +9,11 @@ export const DEFAULT_CLUSTER = 'default'
 export const DEFAULT_RPC_TIMEOUT = 10_000
 /** Time to open a connection and a stream; libp2p's own default is 10 s, too long for a get to wait. */
 export const CONNECT_TIMEOUT = 5_000
+/**
+ * How long the set-up of a connection may go on in the background, once the peer's host has accepted it. Processes that
+ * lack CPU time would otherwise discard their handshakes, and begin them again.
+ */
+export const HANDSHAKE_TIMEOUT = 30_000
 /** After a failed connect a peer is not tried again for this long, so that a burst of gets makes one attempt. */
 export const CONNECT_PAUSE = 100
 

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { Scenario, allSee } from '../../support/membership-sim/scenario.js'
+import { countTraffic } from '../../support/membership-sim/traffic.js'
 import { SEEDS } from '../../support/seeds.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
 import type { SimProcess } from '../../support/membership-sim/sim-process.js'
@@ -17,6 +18,12 @@ for (const seed of SEEDS) {
         expect(await net.until(() => net.isOneView(), 10_000, 'all see all')).to.be.lessThan(6_000)
       })
     }
+
+    it('spends about one table exchange per member on a join, and hardly any gossip', async () => {
+      const { idle, join } = await countTraffic(24, seed)
+      expect(join.exchange - idle.exchange).to.be.at.most(2 * 24)
+      expect(join.publish).to.be.at.most(2)
+    })
 
     it('joins with half of the gossip and of the pings lost', async () => {
       const net = new Scenario({ seed, loss: 0.5 })

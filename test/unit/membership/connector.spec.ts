@@ -30,6 +30,7 @@ function start (): Started {
     table: { isMember: id => isPresent(members.get(id)) },
     states: { declareDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) } },
     detector: { probe: async id => { said.push(`unreachable ${id}`) } },
+    onUnreached: () => {},
     ...contextOf(clock, seeded(9), {
       connect: async id => {
         dialled.push([id, clock.now()])

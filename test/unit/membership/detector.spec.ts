@@ -67,6 +67,20 @@ function start (ids: string[], timing: Partial<Timing> = {}, isCrowded = false):
 const TIMEOUT = TIMINGS.lan.probeTimeout
 
 describe('a probe', () => {
+  it('that is answered late makes the next one wait longer before it asks others', async () => {
+    const { clock, detector, behaviour, asked } = start(['x', 'helper'])
+    behaviour.set('x', { after: 0.6 * TIMEOUT })
+    for (let i = 0; i < 2; i++) await Promise.all([detector.probe('x'), clock.advance(TIMEOUT)])
+    expect(asked).to.have.length(1)
+  })
+
+  it('of a crowded process asks no others', async () => {
+    const { clock, detector, behaviour, asked } = start(['x', 'helper'], {}, true)
+    behaviour.set('x', 'silent')
+    await Promise.all([detector.probe('x'), clock.advance(TIMEOUT)])
+    expect(asked).to.deep.equal([])
+  })
+
   it('that is answered leaves no timer', async () => {
     const { clock, detector, heard } = start(['x'])
     await detector.probe('x')

@@ -47,6 +47,11 @@ describe('a member that refuses a connection', () => {
     expect([await reach.unreached('x'), asked.length]).to.deep.equal(['unknown', 3])
   })
 
+  it('is pinged by six of many members at most, once its death cannot be certain', async () => {
+    const { reach, asked } = start(Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`m${i}`, 'silent'])))
+    expect([await reach.unreached('x'), asked.length]).to.deep.equal(['unknown', 6])
+  })
+
   it('may be healthy if another member gets neither an answer nor a refusal from it', async () => {
     expect(await start({ a: 'gone', b: 'silent' }).reach.unreached('x')).to.equal('unknown')
   })

@@ -78,6 +78,28 @@ describe('a dial', () => {
     dial.reject(new Error('no answer'))
   })
 
+  for (const isAccepted of [true, false]) {
+    it(`fails in time, and ${isAccepted ? 'lets a handshake go on' : 'ends if the host is silent'}`, async () => {
+      let dialSignal: AbortSignal | undefined
+      const dialler = new Dialler({
+        self: NEAR.toString(),
+        connectionManager: {
+          getConnections: () => [],
+          openConnection: (_where, { signal, onProgress } = {}) => new Promise(() => {
+            dialSignal = signal
+            if (isAccepted) onProgress?.({ type: 'upgrader:encrypt-outbound-connection', detail: undefined })
+          })
+        },
+        events: new TypedEventEmitter<Libp2pEvents>(),
+        addressesOf: () => [],
+        queue: new DialQueue(new FakeClock()),
+        log: fakeLog()
+      })
+      expect(await dialled(() => dialler.tryConnect(FAR))).to.equal('failed')
+      expect(dialSignal?.aborted).to.equal(!isAccepted)
+    })
+  }
+
   it('does not resolve with the connection of another peer', async () => {
     const { dialler, dial, opened } = setUp()
     const connected = dialler.connect(FAR)
@@ -297,7 +319,7 @@ describe('concurrent dials', () => {
 
   it('are made four at a time, those to members last', async () => {
     const { dialler, begun, end } = crowd()
-    for (const target of [at(1), at(2), at(3), at(4), FAR, NEAR, at(5)]) void dialler.connect(target)
+    for (const target of [at(1), at(2), at(3), at(4), FAR, NEAR, at(5)]) void Promise.allSettled([dialler.connect(target)])
     await settled()
     expect(begun).to.have.length(4)
     for (const index of [0, 1, 2]) await end(index)
@@ -306,12 +328,26 @@ describe('concurrent dials', () => {
 
   it('do not wait behind unanswered ones, unless the event loop is late', async () => {
     const { dialler, clock, begun } = crowd()
-    for (let port = 1; port <= 16; port++) void dialler.connect(at(port))
+    for (let port = 1; port <= 16; port++) void Promise.allSettled([dialler.connect(at(port))])
     await clock.advance(5)
     expect([begun.length, dialler.isCrowded]).to.deep.equal([8, false])
     for (let round = 0; round < 19; round++) await clock.sleep(200)
     expect([begun.length, dialler.isCrowded]).to.deep.equal([8, true])
     await clock.sleep(200)
     expect(begun).to.have.length(12)
+  })
+})
+
+describe('a process that gets a new connection', () => {
+  it('counts as crowded for a while if its event loop is late repeatedly, but not after one stall', async () => {
+    const clock = new FakeClock()
+    const queue = new DialQueue(clock)
+    void queue.watchLoad()
+    await clock.sleep(1_000)
+    expect(queue.isCrowded).to.equal(false)
+    for (let round = 0; round < 2; round++) await clock.sleep(200)
+    expect(queue.isCrowded).to.equal(true)
+    await clock.advance(CONNECT_TIMEOUT)
+    expect(queue.isCrowded).to.equal(false)
   })
 })

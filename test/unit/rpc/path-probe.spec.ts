@@ -62,6 +62,7 @@ async function look ({ connects = true, losesLarge = false, report = 'silent', w
   const probeOf = (at: 'near' | 'far', other: PeerId): PathProbe => new PathProbe({
     protocol: '/passage/1.2.0',
     dialler: {
+      isCrowded: false,
       connectionsTo: () => at === 'near' ? [...connections] : [],
       connectAnew: async () => {
         if (!connects) throw new Error('no answer')
