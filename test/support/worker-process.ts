@@ -10,7 +10,7 @@ import type { GroupcacheOptions, GroupOptions, GroupStats } from '../../src/inde
 import type { FailedRead, Read, Update, UpdateKind } from './history.js'
 import type { Answer } from './ipc-calls.js'
 import type { SpanRecord } from './spans.js'
-import type { Report } from './traffic.js'
+import type { Report, TrafficInit } from './traffic.js'
 
 export interface WorkerOptions extends Omit<GroupcacheOptions, 'discovery' | 'privateKey'> {
   discovery: 'host' | 'mdns' | string[]
@@ -57,7 +57,7 @@ export interface Calls {
   /** @returns the gets that failed */
   endHammer (): string[]
   /** Reads from the cache in front of the origin, until `endTraffic`; they arrive in `reads` and `failures`. */
-  startTraffic (options: { seed: number, perSecond: number, keys?: readonly string[], isZipf?: boolean }): void
+  startTraffic (options: Pick<TrafficInit, 'seed' | 'perSecond' | 'keys' | 'isZipf' | 'tick'>): void
   endTraffic (): Promise<void>
   /** Reads every key once. */
   sweep (): Promise<void>

@@ -1,0 +1,124 @@
+// A large cluster of real processes on this machine, with reads, writes of all kinds and a replacement. It fails on a
+// stale or failed read, a rejected write, or a death. Each process takes about 100 MB.
+//
+//     npm run large-cluster -- --members 64 --at-once 4 --seconds 15 [--quorum 33]
+
+import { randomUUID } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { slowest, staleReads, tell } from '../../support/history.js'
+import { Origin } from '../../support/origin.js'
+import { SEED, seeded } from '../../support/seeds.js'
+import { until } from '../../support/until.js'
+import { Updates } from '../../support/updates.js'
+import { WorkerProcess, endWorkers } from '../../support/worker-process.js'
+
+/** Each process reads twice a second, and the whole cluster writes as often: all share the cores of one machine. */
+const READS = { perSecond: 2, tick: 500 }
+const WRITE_INTERVAL = 500
+/** Frequent questions would take CPU time from the handshakes. */
+const POLL_INTERVAL = 100
+const CONNECTED_WITHIN = 180_000
+
+const { values } = parseArgs({
+  options: {
+    members: { type: 'string', default: '64' },
+    'at-once': { type: 'string', default: '4' },
+    seconds: { type: 'string', default: '15' },
+    quorum: { type: 'string' }
+  }
+})
+
+function count (flag: keyof typeof values): number {
+  const value = Number(values[flag])
+  if (Number.isInteger(value) && value > 0) return value
+  throw new RangeError(`--${flag}: expected a whole number above 0, got ${values[flag]}`)
+}
+
+const [size, atOnce, phase] = [count('members'), count('at-once'), 1_000 * count('seconds')]
+const quorum = values.quorum === undefined ? {} : { quorum: count('quorum') }
+const cluster = randomUUID()
+const origin = await Origin.start()
+const updates = new Updates(seeded(SEED))
+const workers: WorkerProcess[] = []
+let discovery: string[] = []
+
+const running = (): WorkerProcess[] => workers.filter(({ isDead }) => !isDead)
+const secondsSince = (begin: number): number => Math.round((performance.now() - begin) / 1_000)
+
+/** Starts some processes, and waits until they are connected to all others. */
+async function grow (by: number): Promise<WorkerProcess[]> {
+  const added = Array.from({ length: by }, (_, i) => new WorkerProcess(`p${workers.length + i}`))
+  workers.push(...added)
+  const [addresses = []] = await Promise.all(added.map(worker =>
+    worker.call('start', { name: worker.name, cluster, discovery, origin: origin.path, ...quorum })))
+  if (discovery.length === 0) discovery = addresses
+  for (const worker of added) {
+    const isConnected = async (): Promise<boolean> => {
+      await sleep(POLL_INTERVAL)
+      return await worker.call('connections') === running().length - 1
+    }
+    await until(isConnected, { timeout: CONNECTED_WITHIN, what: `${worker.name} is connected to all` })
+  }
+  return added
+}
+
+async function startReads (readers: readonly WorkerProcess[]): Promise<void> {
+  await Promise.all(readers.map(worker =>
+    worker.call('startTraffic', { seed: SEED + workers.indexOf(worker), ...READS })))
+}
+
+/** Replaces the last process, while the others go on writing. */
+async function replaceOne (): Promise<void> {
+  const [staying, old] = [workers.slice(0, -1), workers.at(-1) as WorkerProcess]
+  await updates.settled()
+  const writing = setInterval(() => { updates.begin(staying) }, WRITE_INTERVAL)
+  try {
+    await startReads(await grow(1))
+    await old.call('endTraffic')
+    await old.stop()
+  } finally {
+    clearInterval(writing)
+  }
+}
+
+function timesOf (calls: ReadonlyArray<{ begin: number, end: number }>): string {
+  const times = calls.map(({ begin, end }) => (end - begin) / 1e6).sort((a, b) => a - b)
+  return `median ${times[times.length >> 1]?.toFixed(1)} ms, slowest ${slowest(calls)} ms`
+}
+
+function report (): void {
+  const reads = workers.flatMap(worker => worker.reads)
+  const problems = {
+    'stale reads': staleReads(reads, updates.done).map(stale => tell(stale)),
+    'failed reads': workers.flatMap(({ failures }) => failures.map(({ error }) => error)),
+    'rejected writes': updates.done.flatMap(({ error }) => error?.message ?? []),
+    deaths: workers.flatMap(({ name, events }) =>
+      events.filter(({ event }) => event === 'member:fail').map(dead => `${name} declared ${dead.name} dead`))
+  }
+  console.log(`${reads.length} reads: ${timesOf(reads)}\n${updates.done.length} writes: ${timesOf(updates.done)}`)
+  for (const [kind, found] of Object.entries(problems)) {
+    console.log([`${found.length} ${kind}`, ...found.slice(0, 5)].join('\n  '))
+    if (found.length > 0) process.exitCode = 1
+  }
+}
+
+try {
+  const startedAt = performance.now()
+  while (workers.length < size) {
+    await grow(workers.length === 0 ? 1 : Math.min(atOnce, size - workers.length))
+    console.log(`${workers.length} members after ${secondsSince(startedAt)} s`)
+  }
+  await startReads(workers)
+  await updates.keepUp(workers, phase, WRITE_INTERVAL)
+  const replacedAt = performance.now()
+  await replaceOne()
+  console.log(`one replaced in ${secondsSince(replacedAt)} s; seed ${SEED}`)
+  await updates.keepUp(running(), phase, WRITE_INTERVAL)
+  await updates.settled()
+  await Promise.all(running().map(worker => worker.call('endTraffic')))
+  report()
+} finally {
+  await endWorkers()
+  await origin.stop()
+}
