@@ -18,7 +18,7 @@ import {
   tagOption, tagsOption
 } from '../base/validation.js'
 import { checkCallKey, spellingsOf } from './memoize-key.js'
-import { findCached, uncachedContext } from './uncached.js'
+import { getUnshared } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker, Taker } from '../group/offer.js'
 import type { GroupSettings } from '../group/settings.js'
@@ -74,12 +74,12 @@ export class GroupHandle<V> implements Group<V> {
       : Promise.resolve(handle.#getOrMake(key, makerOf, wait))
   }
 
-  /** See `#getUnshared`. */
+  /** See uncached.ts. */
   static getUnshared<V> (
     handle: GroupHandle<V>, key: string, signal: AbortSignal | undefined, maker: Maker<V>, mayBeCached: boolean
   ): Promise<V> {
     const wait = waitOptions({ signal })
-    return handle.#patiently(handle.#getUnshared(key, maker, mayBeCached, signal), wait)
+    return handle.#patiently(getUnshared(handle.#group, key, maker, mayBeCached), wait)
   }
 
   static removeExactly<V> (handle: GroupHandle<V>, key: string): Promise<void> {
@@ -230,28 +230,13 @@ export class GroupHandle<V> implements Group<V> {
     }
     if (this.#host.writes?.isInside !== true) return this.#getOrMake(key, makerOf, wait)
     const maker = makerOf()
-    return this.#patiently(this.#getUnshared(key, maker, maker.tags?.length === 0, wait?.signal), wait)
+    return this.#patiently(getUnshared(this.#group, key, maker, maker.tags?.length === 0), wait)
   }
 
   /**
-   * Runs `maker` in the caller's context, for this caller alone: in a write scope, it may see uncommitted data.
-   * @param mayBeCached - a cached value is used instead, unless it has tags, which the write may be about to remove
+   * Whether the current call may be checked: a writer's removals come only when its scope ends. This is not a getter,
+   * because a private one makes a hit 5 % slower on Node.js 20.
    */
-  async #getUnshared (key: string, maker: Maker<V>, mayBeCached: boolean, signal?: AbortSignal): Promise<V> {
-    const group = this.#group
-    group.checkOpen()
-    const cached = mayBeCached ? await findCached(group, key) : undefined
-    if (cached?.tags.length === 0) return group.decode(key, cached)
-    const context = uncachedContext<V>(signal ?? new AbortController().signal)
-    context.setTags(maker.tags ?? [])
-    try {
-      return await maker.make(context, () => {})
-    } catch (cause) {
-      throw maker.errors === 'original' ? cause : new LoadError({ ...group.subject(key), cause })
-    }
-  }
-
-  /** Whether the current call may be checked. A writer's removals come only when its scope ends. */
   #isVerified (): boolean {
     return this.#group.settings.verify > 0 && this.#host.writes?.isInside !== true
   }

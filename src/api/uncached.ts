@@ -1,10 +1,14 @@
 // The two halves of a get, each without the other: to look a value up without making it, and to make a value without
 // sharing it. Write scopes and `verify` use them.
 
+import { TimeoutError } from '@libp2p/interface'
 import { currentDependencies } from '../base/dependencies.js'
+import { LoadError } from '../base/errors.js'
 import { lifetime, tagsOption } from '../base/validation.js'
+import { within } from '../util/clock.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { GroupState } from '../group/group-state.js'
+import type { Maker } from '../group/offer.js'
 import type { Content } from '../store/types.js'
 
 /** Milliseconds that the owner has to answer. */
@@ -26,14 +30,44 @@ export async function findCached<V> (group: GroupState<V>, key: string): Promise
   }
 }
 
-/** The context for a function whose result is not stored. A load that uses the result still inherits its tags. */
-export function uncachedContext<V> (signal: AbortSignal): LoadContext<V> {
-  return {
-    signal,
+/**
+ * Runs a maker in the current async context, and stores nothing. A load that uses the result still inherits its tags.
+ * @throws what the maker throws; TimeoutError after `loadTimeout`
+ */
+export async function makeUncached<V> (
+  group: GroupState<V>, maker: Maker<V>, unshare: () => void = () => {}
+): Promise<V> {
+  const { clock, settings: { loadTimeout } } = group
+  const controller = new AbortController()
+  const dependencies = currentDependencies()
+  dependencies?.add({ tags: maker.tags ?? [] })
+  const context: LoadContext<V> = {
+    signal: controller.signal,
     setTtl (ttl) { lifetime('setTtl', ttl) },
     setTags (tags) {
       const checked = tagsOption('setTags', tags, Infinity)
-      currentDependencies()?.add({ tags: checked })
+      dependencies?.add({ tags: checked })
     }
+  }
+  return within(clock, loadTimeout, Promise.resolve(maker.make(context, unshare)), () => {
+    controller.abort(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
+    throw controller.signal.reason
+  })
+}
+
+/**
+ * Gets a value for this caller alone: in a write scope, its maker may see uncommitted data.
+ * @param mayBeCached - a cached value is used instead, unless it has tags, which the write may be about to remove
+ */
+export async function getUnshared<V> (
+  group: GroupState<V>, key: string, maker: Maker<V>, mayBeCached: boolean
+): Promise<V> {
+  group.checkOpen()
+  const cached = mayBeCached ? await findCached(group, key) : undefined
+  if (cached?.tags.length === 0) return group.decode(key, cached)
+  try {
+    return await makeUncached(group, maker)
+  } catch (cause) {
+    throw maker.errors === 'original' ? cause : new LoadError({ ...group.subject(key), cause })
   }
 }

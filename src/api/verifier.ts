@@ -1,16 +1,15 @@
 // The option `verify`: makes a cached value again in the background, and reports it if the source has changed and no
 // removal follows. A check stores nothing, and no caller waits for it.
 
-import { TimeoutError } from '@libp2p/interface'
 import { isMap, isNativeError } from 'node:util/types'
 import { recording } from '../base/dependencies.js'
 import { LoadError, isAnswer } from '../base/errors.js'
 import { ageOf } from '../group/locate.js'
-import { pause, untilNextRound, within } from '../util/clock.js'
+import { pause, untilNextRound } from '../util/clock.js'
 import { Concurrency } from '../util/concurrency.js'
 import { firstDifference } from '../util/first-difference.js'
 import { outside } from '../util/outside.js'
-import { findCached, uncachedContext } from './uncached.js'
+import { findCached, makeUncached } from './uncached.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { Mismatch } from '../base/types/groupcache.js'
 import type { Maker } from '../group/offer.js'
@@ -94,17 +93,12 @@ async function cachedSince<V> (
 async function compareWithSource<V> (
   group: GroupState<V>, key: string, maker: Maker<V>, cached: Uint8Array
 ): Promise<string | undefined> {
-  const { clock, encoder, settings: { codec, loadTimeout } } = group
+  const { encoder, settings: { codec } } = group
   group.checkOpen()
-  const controller = new AbortController()
   const unshare = (): never => { throw new Error('the caller has aborted, or changed its arguments') }
   let value: V
   try {
-    const making = recording(undefined, async () => maker.make(uncachedContext(controller.signal), unshare))
-    value = await within(clock, loadTimeout, making, () => {
-      controller.abort(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
-      throw controller.signal.reason
-    })
+    value = await recording(undefined, () => makeUncached(group, maker, unshare))
   } catch (cause) {
     // the source says that the value no longer exists
     if (isAnswer(new LoadError({ ...group.subject(key), cause }))) return ''

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { ROW_TAGS, memoizeAll } from '../support/memoized.js'
-import { sharedCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
+import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
 import { warningsOf } from '../support/warnings.js'
 import type { GroupOptions, LoadContext } from '../../src/index.js'
@@ -54,6 +54,10 @@ describe('inherited tags', () => {
       const fn = memoizeAll(cluster, (id, member) => make(id, { setTags () {} }, member), { ...options, ...tags })
       return (id, member) => fn[member](id)
     }
+  }
+
+  for (const [way, cache] of Object.entries(ways).filter(([way]) => way.startsWith('load'))) {
+    ways[`${way} at the caller`] = (make, options) => cache(make, { ...options, loadAt: 'caller' })
   }
 
   for (const [way, cache] of Object.entries(ways)) {
@@ -114,6 +118,23 @@ describe('inherited tags', () => {
     }
   })
 
+  it('do not let a value outlast an outage in which it was built from an expired one', async () => {
+    let isDown = false
+    const row = memoizeAll(cluster, async () => isDown ? Promise.reject(new Error('down')) : version, {
+      ttl: '1m', staleIfError: '1h'
+    })
+    const page = memoizeAll(cluster, id => row.a(id))
+    for (const id of [cluster.key('a'), cluster.key('b')]) {
+      const old = await row.a(id)
+      version++
+      cluster.age(61_000)
+      isDown = true
+      expect(await page.a(id)).to.equal(old)
+      isDown = false
+      expect(await page.a(id)).to.equal(version)
+    }
+  })
+
   it('keep a value out of the cache if one of them is removed while it is built', async () => {
     const row = memoizeAll(cluster, () => version, ROW_TAGS)
     const page = memoizeAll(cluster, (id, member) => row[member](id).finally(() => sleep(100)))
@@ -142,5 +163,19 @@ describe('inherited tags', () => {
     expect(await read()).to.deep.equal([2, 1])
     await update('own')
     expect(await read()).to.deep.equal([2, 3])
+  })
+
+  it('reach the clients of a store that keep no copies', async () => {
+    cluster = await startCluster(['a', 'b', 'c'], name => name === 'c' ? { store: true } : { weight: 0 })
+    const [a, b] = (['a', 'b'] as const).map(name => {
+      const row = cluster.member(name).memoize('row', (_id: string) => version, { ...ROW_TAGS, hot: false })
+      return { row, page: cluster.member(name).memoize('page', (id: string) => row(id), { hot: false }) }
+    })
+    await sleep(1_000)
+    expect([await b?.row('1'), await a?.page('1')]).to.deep.equal([1, 1])
+    await update('2')
+    expect(await b?.page('1')).to.equal(1)
+    await update('1')
+    expect(await b?.page('1')).to.equal(3)
   })
 })

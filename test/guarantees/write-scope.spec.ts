@@ -112,9 +112,12 @@ describe('a write scope', () => {
   })
 
   it('leaves get cached, and its loader outside the transaction', async () => {
-    const { a } = await cluster.group({ load: (id, { setTags }) => { setTags(['rows']); return table.select(id) } })
-    const key = cluster.key('a')
-    expect([await readUncommitted(key, () => a.get(key)), a.peek(key)]).to.deep.equal(['old', 'old'])
+    for (const [loadAt, key] of [['owner', cluster.key('a')], ['caller', cluster.key('b')]] as const) {
+      const { a } = await cluster.group({
+        loadAt, load: (id, { setTags }) => { setTags(['rows']); return table.select(id) }
+      })
+      expect([await readUncommitted(key, () => a.get(key)), a.peek(key)]).to.deep.equal(['old', 'old'])
+    }
   })
 
   for (const owner of ['a', 'b'] as const) {
@@ -137,6 +140,11 @@ describe('a write scope', () => {
     const original = memoizeAll(cluster, () => Promise.reject(failure), { ...ROW_TAGS, errors: 'original' })
     expect(await rejection(cache.write(() => wrapped.a('1')))).to.include({ name: 'LoadError', cause: failure })
     expect(await rejection(cache.write(() => original.a('1')))).to.equal(failure)
+  })
+
+  it('ends an uncached call that hangs at loadTimeout', async () => {
+    const { a } = memoizeAll(cluster, () => new Promise(() => {}), { ...ROW_TAGS, loadTimeout: 100 })
+    expect((await rejection(cache.write(() => a('1')))).cause).to.include({ name: 'TimeoutError' })
   })
 
   it('covers a lazy thenable, but neither concurrent calls nor work that outlives it', async () => {
