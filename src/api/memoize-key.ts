@@ -120,7 +120,9 @@ export class KeyEncoder {
     const omitted = omittedBy(value, json)
     if (omitted === 'nothing') return undefined
     try {
-      if (omitted !== 'unknown') return this.#encode(omitted, depth + 1)
+      const text = omitted === 'unknown' ? undefined : this.#encode(omitted, depth + 1)
+      // if a part is ambiguous, the warning should still name the class that the caller knows
+      if (text !== undefined && this.ambiguousClass === undefined) return text
     } catch (err) {
       if (!(err instanceof Unidentifiable)) throw err
     }

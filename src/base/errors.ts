@@ -160,7 +160,10 @@ function isClientError ({ statusCode = 0 }: HttpFields): boolean {
 /** A memoized function has no result for a key, and cannot be run with the key alone. */
 export class UnknownArgumentsError extends InvalidParametersError {
   constructor () {
-    super('key: expected the encoded arguments of a call, such as 7,"USD", got a key that does not contain them')
+    super(
+      'key: expected the encoded arguments of a call, such as 7,"USD", got a key that is not cached and is not enough ' +
+        "to run the function. Only its callers can run one that needs `this`, the option `key` or `context: 'caller'`"
+    )
   }
 }
 
