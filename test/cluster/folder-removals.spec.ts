@@ -54,6 +54,18 @@ describe('a value in a folder does not come back', () => {
     expect(await group.get('removed')).to.equal(undefined)
   })
 
+  for (const isRestarted of [false, true]) {
+    it(`if the cache was cleared before its group was opened${isRestarted ? ', by an earlier run' : ''}`, async () => {
+      await leaveValues(await startNode({ folder }))
+      let node = await startNode({ folder })
+      await node.clear()
+      if (isRestarted) node = await node.stop().then(() => startNode({ folder }))
+      const group = node.group('group')
+      await node.ready({ members: 1 })
+      expect(await group.get('removed')).to.equal(undefined)
+    })
+  }
+
   for (const end of ['stop', 'kill'] as const) {
     it(`if a script without the folder removed it before its ${end}; other values do`, async () => {
       const first = await startNode({ folder })

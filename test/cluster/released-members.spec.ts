@@ -113,6 +113,17 @@ describe('members of the last release and of today', function () {
     }
   })
 
+  it('lose the values of every group when a new member clears the cache', async () => {
+    const old = [await join('released', 'a'), await join('released', 'b')]
+    const { node } = await join('new', 'c')
+    const pages = old.map(({ node, group }) => node.group<string>('pages', { load: key => group.get(key) }))
+    for (const group of pages) await group.getMany(KEYS)
+    for (const key of KEYS) origin.set(key, 'second')
+    await node.clear()
+    await expectFresh()
+    for (const group of pages) expect(new Set(await group.getMany(KEYS))).to.deep.equal(new Set(['second']))
+  })
+
   it('are replaced one after the other, while all are asked, and no get fails or is stale', async () => {
     for (const name of ['a', 'b', 'c']) await join('released', name)
     await expectFresh()

@@ -21,9 +21,11 @@ const INSTANT = '2030-01-01T20:00:00Z'
 
 describe('the objects of other packages:', () => {
   const packages = usePackages(
-    '@js-temporal/polyfill@0', '@mikro-orm/core@6', '@mikro-orm/postgresql@6', '@nestjs/common@11', '@nestjs/core@11',
-    '@nestjs/mongoose@11', '@prisma/client-runtime-utils@7', 'big.js@7', 'dayjs@1', 'decimal.js@10', 'luxon@3',
-    'moment-timezone@0', 'mongoose@8', 'pg@8', 'reflect-metadata@0', 'rxjs@7', 'sequelize@6', 'typeorm@0.3'
+    // MikroORM demands the very same version of all its packages
+    '@mikro-orm/core@6.6.17', '@mikro-orm/postgresql@6.6.17',
+    '@js-temporal/polyfill@0', '@nestjs/common@11', '@nestjs/core@11', '@nestjs/mongoose@11',
+    '@prisma/client-runtime-utils@7', 'big.js@7', 'dayjs@1', 'decimal.js@10', 'luxon@3', 'moment-timezone@0',
+    'mongoose@8', 'pg@8', 'reflect-metadata@0', 'rxjs@7', 'sequelize@6', 'typeorm@0.3'
   )
   const require = packages.require<any>
   let a: Groupcache, b: Groupcache

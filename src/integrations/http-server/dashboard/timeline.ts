@@ -76,7 +76,7 @@ export function withRemovals (marks: readonly Mark[], cache: InternalCache, span
   const now = Date.now()
   const removals = (cache.monitor?.wideRemovals() ?? []).flatMap(({ ago, removal }): Mark | Mark[] => {
     const { group } = removal
-    if (removal.kind !== 'tag') return { at: now - ago, kind: 'group', name: group }
+    if (removal.kind !== 'tag') return { at: now - ago, kind: 'group', name: group || '(all)' }
     return removal.tag.startsWith(VARIANTS_TAG) ? [] : { at: now - ago, kind: 'tag', name: removal.tag, group }
   })
   // a service may remove a tag with each write
