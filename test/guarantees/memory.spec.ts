@@ -17,6 +17,17 @@ function alive (kind: 'heapUsed' | 'arrayBuffers'): number {
 describe('the memory of a group stays near maxBytes', () => {
   useVirtualTime()
 
+  it('when many sets of one key wait for a silent member', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a } = await cluster.group<Uint8Array>({ load: undefined })
+    const release = cluster.hold('a', 'b')
+    const before = alive('arrayBuffers')
+    const sets = Array.from({ length: 100 }, () => a.set(cluster.key('a'), new Uint8Array(200_000)))
+    expect(alive('arrayBuffers') - before).to.be.below(MAX_BYTES)
+    release()
+    await Promise.all(sets)
+  })
+
   it('when keys and tags are cut from long strings', async () => {
     const cut = (name: string): string => name.padEnd(500_000).slice(0, 30)
     const cluster = await sharedCluster('a')

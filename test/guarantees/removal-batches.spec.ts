@@ -23,6 +23,15 @@ describe('removals of one tick', () => {
     })
   }
 
+  it('share one broadcast if they name tags or whole groups', async () => {
+    const registry = new Registry()
+    const metrics = prometheusMetrics({ registry, collectDefaultMetrics: false })
+    const cluster = await startCluster(['a', 'b'], name => name === 'a' ? { metrics } : {})
+    const { a } = await cluster.group()
+    await Promise.all([cluster.member('a').removeByTag(['x', 'y']), a.expireByTag('z'), a.clear()])
+    expect(await registry.metrics()).to.match(/^groupcache_rpc_duration_seconds_count\{.*"forget".*\} 1$/m)
+  })
+
   it('keep their kind: an expiry leaves the stale value, and a removal does not', async () => {
     const cluster = await sharedCluster('a', 'b')
     let version = 1

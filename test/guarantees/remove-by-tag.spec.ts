@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { LEASE } from '../../src/util/constants.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { eventually, sleep } from '../support/virtual-time.js'
@@ -29,6 +30,31 @@ describe('cache.removeByTag', () => {
       expect(cluster.member('owner').stats().groups).to.have.keys(groups.map(({ web }) => web.name))
     })
   }
+
+  it('takes an array, and removes nothing if one of its tags is invalid', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { b } = await cluster.group(tagged)
+    const keys = ['first', 'second', 'kept']
+    await b.getMany(keys)
+    version++
+    for (const tags of [['first', 'second', 'first'], []]) await cluster.member('a').removeByTag(tags)
+    expect((await rejection(cluster.member('a').removeByTag(['kept', '']))).name).to.equal('InvalidParametersError')
+    expect(await b.getMany(keys)).to.deep.equal([2, 2, 1])
+  })
+
+  it('reaches a member that only another member knows, which then caches the tag again', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
+    await cluster.setRing(['a', 'b'], 'a')
+    await cluster.setRing(['b', 'c'], 'c')
+    const { c } = await cluster.group(name => name === 'c' ? tagged : undefined)
+    const key = cluster.key('c')
+    await c.get(key)
+    cluster.hold('a', 'c')
+    await sleep(LEASE)
+    version++
+    await cluster.member('a').removeByTag(key)
+    expect([await c.get(key), c.peek(key)]).to.deep.equal([2, 2])
+  })
 
   it('covers a value that a loader is building from a value of another group', async () => {
     const cluster = await sharedCluster('a', 'b')

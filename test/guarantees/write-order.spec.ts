@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { duration, sleep } from '../support/virtual-time.js'
+import type { Group } from '../../src/index.js'
 
 const LARGE = 'o'.repeat(150_000)
 
@@ -39,7 +40,7 @@ describe('the writes of one process to one key take effect in the order of the c
     const { a, b } = await cluster.group()
     const key = cluster.key('b')
     await a.clear()
-    const release = cluster.hold('c', 'b')
+    const release = cluster.hold('a', 'b')
     const writes = [cluster.member('a').removeByTag('t'), a.set(key, 'new', { tags: ['t'] })]
     await Promise.all([...writes, sleep(100).then(release)])
     expect(await b.get(key)).to.equal('new')
@@ -52,6 +53,51 @@ describe('the writes of one process to one key take effect in the order of the c
     const seen = await Promise.all([1, 2, 3, 4].map(value => a.set(key, value).then(() => b.peek(key))))
     expect(seen).to.deep.equal([1, 4, 4, 4])
   })
+
+  it('when a removal follows a set that is still waiting', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const other = await cluster.group({ load: undefined })
+    const { a, b } = await cluster.group({ load: undefined, staleWhileRevalidate: 60_000 })
+    const key = cluster.key('b')
+    const laterWrites: Array<[() => Promise<unknown>, string?]> = [
+      [() => a.removeByTag('t')],
+      [() => a.expireByTag('t'), 'second'],
+      [() => other.a.removeByTag('t').then(() => sleep()), 'second']
+    ]
+    for (const [write, expected] of laterWrites) {
+      const sets = [a.set(key, 'first'), a.set(key, 'second', { tags: ['t'] })]
+      await write()
+      expect(b.peek(key), String(write)).to.equal(expected)
+      expect(await b.has(key), `fresh after ${String(write)}`).to.equal(write === laterWrites.at(-1)?.[0])
+      await Promise.all(sets)
+    }
+  })
+
+  const STEADY_WRITES: Record<string, (group: Group<string>, i: number) => Array<Promise<void>>> = {
+    'a tag and its keys': (group, i) => [group.removeByTag('t'), group.set(`k${19 - i}`, `${i}`, { tags: ['t'] })],
+    'one key': (group, i) => [group.remove('k0'), group.set('k0', `${i}`)],
+    'one key with changing tags': (group, i) => [group.removeByTag(`${i}`), group.set('k0', `${i}`, { tags: [`${i}`] })]
+  }
+  for (const [what, write] of Object.entries(STEADY_WRITES)) {
+    it(`without a growing queue, if writes of ${what} come faster than busy members answer`, async () => {
+      const turn = 100
+      const cluster = await sharedCluster('a', 'b', 'c')
+      const { a, b } = await cluster.group({ load: undefined })
+      const durations: Array<Promise<number>> = []
+      // a gets the answers of the others only at the end of each turn
+      const hold = (): Array<() => void> => [cluster.hold('b', 'a'), cluster.hold('c', 'a')]
+      let releases = hold()
+      for (let i = 0; i < 30; i++) {
+        if (i < 20) durations.push(...write(a, i).map(duration))
+        await sleep(turn)
+        for (const release of releases) release()
+        releases = hold()
+      }
+      for (const release of releases) release()
+      expect(Math.max(...await Promise.all(durations))).to.be.at.most(5 * turn)
+      expect(await b.get('k0')).to.equal('19')
+    })
+  }
 
   it('when the key gets another owner between them', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })

@@ -1,3 +1,7 @@
+import { publicKeyFromRaw } from '@libp2p/crypto/keys'
+import { peerIdFromPublicKey } from '@libp2p/peer-id'
+import { createHash } from 'node:crypto'
+
 /** Of the processes in simulations. */
 export const IDS = [
   '12D3KooWLdLSro6nfnw5fz4aEuRzAtNbWzeXTU6Djpx2JSSKApVV',
@@ -13,3 +17,8 @@ export const IDS = [
   '12D3KooWEXKZbHpwdE6rAdoeZwgKhuPjmYUX4MmHb1s9RpYsun8K',
   '12D3KooWMJ6i5xW6vfRNSZgKwfdQiUAGMniFVuoR7jFWoVSxPxLu'
 ] as const
+
+/** The id of a process in a cluster of any size. */
+export function idOf (index: number): string {
+  return IDS[index] ?? String(peerIdFromPublicKey(publicKeyFromRaw(createHash('sha256').update(`${index}`).digest())))
+}

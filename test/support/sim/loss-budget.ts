@@ -2,7 +2,7 @@
 // single run fails for that, but many runs do if it becomes common.
 
 /** The share of the checked reads that may miss a value, or have its loss noted. */
-const BUDGET = 0.02
+const BUDGET = 0.005
 /** What one unlucky run may lose, so that a few runs can be judged too. */
 const ALLOWANCE = 50
 

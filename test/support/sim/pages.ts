@@ -10,10 +10,13 @@ import type { SimNode } from './sim-node.js'
 import type { Trace } from './trace.js'
 
 const LEVELS = ['rows', 'lists', 'pages']
-const KEYS = 4
+/** The keys of each level. Most rows are cached, and most pages are not. */
+const KEYS = [2, 4, 8]
 const TAG = 'page'
 /** Calls before and during each removal, and again after it. */
 const CALLS = 8
+/** Milliseconds by which streams are served late. Nobody hedges within that time. */
+const MAX_DELAY = 50
 
 /** What a member announces of these groups. */
 export const PAGE_GROUPS: Record<string, GroupOptions<Versioned>> =
@@ -51,11 +54,11 @@ export class Pages {
   /** Call it before the process starts. */
   add (node: SimNode): void {
     const functions: Array<(id: number) => Promise<number>> = []
-    for (const name of LEVELS) {
+    for (const [level, name] of LEVELS.entries()) {
       const below = functions.at(-1)
       functions.push(node.memoize(name, async (id: number) => {
         // another key, so that the level below is often at another member
-        const version = below === undefined ? this.#version : await below((id + 1) % KEYS)
+        const version = below === undefined ? this.#version : await below((id + 1) % (KEYS[level - 1] as number))
         await pause(node.clock, this.#init.random() * 5)
         return version
       }, { tags: [TAG], inheritTags: false }))
@@ -73,9 +76,20 @@ export class Pages {
     readWithin(ms, span)
     readWithin(ms + 2 * span, span)
     this.#after(ms + 2 * span, async node => {
+      if (random() < 0.5) this.#delayRequests(Math.min(span, MAX_DELAY))
       await this.#write(node)
       readWithin(0, 2 * span)
     })
+  }
+
+  /** One process serves the requests of all others late, while the answers to its own requests overtake them. */
+  #delayRequests (ms: number): void {
+    const { network, random } = this.#init
+    const ids = [...network.processes.keys()]
+    const late = ids[Math.floor(random() * ids.length)] as string
+    for (const { streams } of ids.flatMap(id => network.endsBetween(id, late))) {
+      for (const stream of streams) stream.delayRequests(network.scheduler.now + ms)
+    }
   }
 
   #after (ms: number, call: (node: SimNode) => Promise<void>): void {
@@ -112,7 +126,8 @@ export class Pages {
 
   async #read (node: SimNode): Promise<void> {
     const { random, trace, fail, network: { scheduler } } = this.#init
-    const [level, id] = [Math.floor(random() * LEVELS.length), Math.floor(random() * KEYS)]
+    const level = Math.floor(Math.sqrt(random()) * LEVELS.length)
+    const id = Math.floor(random() * (KEYS[level] as number))
     const what = `${LEVELS[level]}(${id}) at ${node.name}, begun at ${scheduler.now.toFixed(2)},`
     const least = this.#removedUpTo
     const version = await this.#functions.get(node)?.[level]?.(id) as number

@@ -6,7 +6,7 @@ import { PendingGet } from '../../../src/rpc/pending-get.js'
 import { seeded } from '../seeds.js'
 import { rejection } from '../thrown.js'
 import { Database, TAG } from './database.js'
-import { IDS } from './ids.js'
+import { idOf } from './ids.js'
 import { EVERY_GROUP } from '../../../src/rpc/wire/removal.js'
 import { Scheduler } from './sim-clock.js'
 import { SimMachine } from './sim-machine.js'
@@ -181,7 +181,7 @@ export class Process {
   #derived: Group<Versioned> | undefined
 
   constructor (world: World, index: number, machine: SimMachine | undefined, settings: ProcessSettings) {
-    this.id = IDS[index] as string
+    this.id = idOf(index)
     this.#name = `n${index}`
     this.#world = world
     this.#machine = machine
@@ -299,6 +299,10 @@ export class Process {
     return keys
   }
 
+  owns (key: string): boolean {
+    return this.#node.group.owner(key).self
+  }
+
   get ownKeys (): string[] {
     return this.keysOf(this)
   }
@@ -361,6 +365,10 @@ export class Process {
   /** Removes the tag that all values have. */
   removeByTag (): Promise<void> {
     return this.#write('removeByTag', this.#world.keys, () => this.#node.group.removeByTag(TAG))
+  }
+
+  expireByTag (): Promise<void> {
+    return this.#write('expireByTag', this.#world.keys, () => this.#node.group.expireByTag(TAG))
   }
 
   /** Does what `cache.removeByTag` does. */

@@ -15,6 +15,7 @@ export class SimStream {
   readonly #pipe: Pipe
   readonly #listeners = new Map<string, Listener[]>()
   #other: SimStream | undefined
+  #isOpener = false
   #isOpen = true
   #isPaused = false
   #unread: Uint8Array[] = []
@@ -34,7 +35,14 @@ export class SimStream {
     return this.#isOpen ? 'open' : 'reset'
   }
 
+  /** If this end sends requests, the peer gets to them only at this time, as if it were busy with earlier ones. */
+  delayRequests (until: number): void {
+    if (this.#isOpener) this.#pipe.lastAt = Math.max(this.#pipe.lastAt, until)
+  }
+
+  /** Call it on the end that opens the stream. */
   join (other: SimStream): void {
+    this.#isOpener = true
     this.#other = other
     other.#other = this
   }

@@ -31,6 +31,8 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   readonly strangers = new Set<string>()
   /** What happened, as 'notify b 7', 'cut b'. */
   readonly done: string[] = []
+  /** What the last BAR to each peer has named as covered. */
+  readonly covered = new Map<string, readonly number[]>()
   /** How old the contact had to be that was cut last. */
   cutSince: number | undefined
   /** What members do when they are notified of a removal, or asked to coordinate one. */
@@ -82,6 +84,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       case 'ping': return void this.done.push(`ping ${id}`)
       case 'store': return void this.done.push(`store ${id} ${hop} ${newValue?.key}`)
       case 'forget':
+        this.covered.set(id, (question as BarRequest).covered)
         this.done.push(`notify ${id} ${ticket ?? (question as BarRequest).removals.map(each => each.ticket).join()}`)
         return this.onNotify(id)
       case 'catch_up':

@@ -6,6 +6,7 @@ import { CatchUp } from '../../../../src/invalidation/catch-up.js'
 import { Remover } from '../../../../src/invalidation/remover.js'
 import { Coordinator } from '../../../../src/invalidation/coordinator.js'
 import { ReadFence } from '../../../../src/invalidation/read-fence.js'
+import { Bars } from '../../../../src/invalidation/bars.js'
 import { Broadcaster } from '../../../../src/invalidation/broadcast.js'
 import { CacheGroup } from '../../../../src/group/cache-group.js'
 import { Network } from '../../../../src/rpc/network.js'
@@ -51,6 +52,11 @@ export const mutations: readonly Mutation[] = [
     name: 'a tag is removed from one group after the other',
     scenario: removals.loaderBuildsOnTaggedValue,
     apply: removesGroupByGroup
+  },
+  {
+    name: 'a member caches a tag again before all others have removed it',
+    scenario: removals.loaderBuildsOnTaggedValue,
+    apply: () => patch(Bars, 'all', () => () => [])
   },
   {
     name: 'a removal does not wait for acknowledgements',

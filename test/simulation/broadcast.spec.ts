@@ -1,0 +1,66 @@
+// The removal of a tag, while callers read values that are built from each other three levels deep.
+
+import { BAR, LIFT } from '../../src/rpc/messages/invalidation.js'
+import { MOMENT, SETTLED, expectOutcome, type Process, type Scenario, type World } from '../support/sim/scenario.js'
+
+function guarantee (title: string, script: Scenario['script'], settings?: Partial<Scenario>): void {
+  const scenario: Scenario = { guardsAgainst: 'stale read', derivedGroups: 2, script, ...settings }
+  it(title, () => expectOutcome(scenario, 1, 'no violation'))
+}
+
+async function expectCurrentAndCached (world: World, members: Process[]): Promise<void> {
+  for (const member of members) await member.expectCurrent(world.keys)
+  for (const member of members) await member.expectCached(world.keys)
+}
+
+describe('the removal of a tag leaves nothing stale, and caching resumes,', () => {
+  for (const fault of ['crash', 'freeze'] as const) {
+    guarantee(`after a ${fault} of the remover that has reached only one member`, async world => {
+      const [remover, reached, late] = await world.cluster(3)
+      await reached.get(world.keys)
+      remover.loseNext(BAR, late)
+      void remover.removeByTagEverywhere()
+      await world.wait(MOMENT)
+      await reached.get(world.keys)
+      remover[fault]()
+      await world.wait(fault === 'crash' ? 20 * MOMENT : SETTLED)
+      await expectCurrentAndCached(world, [reached, late])
+    })
+  }
+
+  guarantee('if the second round is lost on its way to a member', async world => {
+    const [remover, other] = await world.cluster(2)
+    await other.get(world.keys)
+    remover.loseNext(LIFT, other)
+    await remover.removeByTagEverywhere()
+    await world.wait(SETTLED)
+    await expectCurrentAndCached(world, [other])
+  })
+
+  guarantee('if a member joins between the two rounds', async world => {
+    const [remover, reached, late] = await world.cluster(3)
+    const newcomer = world.process()
+    await reached.get(world.keys)
+    for (const member of [remover, reached, newcomer]) member.delay(BAR, late, 15 * MOMENT)
+    const removal = remover.removeByTagEverywhere()
+    await world.wait(MOMENT)
+    const repair = world.cut(newcomer, late)
+    newcomer.start(reached)
+    await world.until(() => newcomer.sees(reached))
+    await Promise.all([newcomer.get(world.keys), removal])
+    await newcomer.expectCurrent(world.keys)
+    repair()
+    await world.wait(SETTLED)
+    await expectCurrentAndCached(world, [newcomer, remover, late])
+  })
+
+  guarantee('if a firewall keeps one member from the remover', async world => {
+    const [remover, apart, third] = await world.cluster(3)
+    await apart.get(world.keys)
+    world.cut(remover, apart)
+    await Promise.all([remover.removeByTagEverywhere(), world.wait(MOMENT).then(() => third.get(world.keys))])
+    for (const member of [third, apart]) await member.expectCurrent(world.keys)
+    await world.wait(SETTLED)
+    await expectCurrentAndCached(world, [third, apart])
+  })
+})
