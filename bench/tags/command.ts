@@ -17,8 +17,9 @@ const MAX_RATE = 100_000
 const MAX_SECONDS = 600
 const MAX_SEED = 999_999
 
-const HELP = `Runs a web shop with memoized, tagged queries and 5 % writes, first with groupcache and then with bentocache
-(Redis with a memory tier). Fails if a request to groupcache's shop fails or is stale. Takes about four minutes.
+const HELP = `Runs a web shop with memoized, tagged queries and 5 % writes, first with groupcache and then with
+bentocache (Redis with a memory tier). Fails if a request to groupcache's shop fails or is stale.
+Takes about four minutes.
 
   npm run bench -- tags [options]
 

@@ -4,6 +4,7 @@ import { after, during, latency, throughput } from '../service/plan.js'
 import { cpu, markdownTable, ms, whole } from '../suite/markdown.js'
 import type { Change, Latency, Queries, Throughput } from '../service/plan.js'
 import type { RunningShop } from '../service/running-shop.js'
+import type { Visitors } from './visitors.js'
 
 export interface Plan {
   /** Requests per second in the phases that measure latency. */
@@ -14,7 +15,14 @@ export interface Plan {
   replaced: number
 }
 
-export interface Figures { warmUp: Throughput, warm: Throughput, steady: Latency, deploy: Change, kill: Change }
+export interface Figures {
+  warmUp: Throughput
+  warm: Throughput
+  writes: Throughput
+  steady: Latency
+  deploy: Change
+  kill: Change
+}
 
 /** The warm-up is this many times as long as a measurement. */
 const WARM_UP = 3
@@ -26,6 +34,7 @@ export async function measure (
   { rate, seconds, replaced }: Plan,
   report: (phase: string) => void
 ): Promise<Figures> {
+  const visitors = shop.visitors as Visitors
   const atFullSpeed = async (seconds: number): Promise<Throughput> =>
     (await throughput([shop], queries, { requests: Infinity, seconds }))[0] as Throughput
   report('warming up')
@@ -33,17 +42,21 @@ export async function measure (
   report('at full speed')
   const warm = await atFullSpeed(seconds)
   report(`${rate} requests per second`)
-  const steady = latency([await shop.visitors.atRate(rate, after(seconds * 1_000))])
-  report(`replacing ${replaced} processes`)
+  const steady = latency([await visitors.atRate(rate, after(seconds * 1_000))])
+  report('only writes')
+  visitors.onlyWrites = true
+  const writes = await atFullSpeed(seconds / 2)
+  visitors.onlyWrites = false
+  report('replacing processes')
   const deploy = await during(shop, rate, () => shop.replace(replaced))
   report('killing a process')
   const kill = await during(shop, rate, () => shop.killOne())
-  return { warmUp, warm, steady, deploy, kill }
+  return { warmUp, warm, writes, steady, deploy, kill }
 }
 
 /** The sum over all phases, including the warm-up. */
-export function total ({ warmUp, warm, steady, deploy, kill }: Figures, field: 'failed' | 'stale'): number {
-  return warmUp[field] + warm[field] + steady[field] + deploy[field] + kill[field]
+export function total ({ warmUp, warm, writes, steady, deploy, kill }: Figures, field: 'failed' | 'stale'): number {
+  return warmUp[field] + warm[field] + writes[field] + steady[field] + deploy[field] + kill[field]
 }
 
 export function table (results: ReadonlyMap<string, Figures>, { rate, replaced }: Plan): string {
@@ -53,10 +66,11 @@ export function table (results: ReadonlyMap<string, Figures>, { rate, replaced }
     ['CPU time per request', ({ warm }) => cpu(warm.cpu)],
     ['Database queries per 1,000 requests', ({ warm }) => whole(warm.queries)],
     [`Latency at ${rate} requests per second: median, p99`, ({ steady }) => spread(steady)],
-    [`While ${replaced} processes are replaced: median, p99`, ({ deploy }) => spread(deploy)],
+    ['Only writes: per second, CPU time of each', ({ writes }) => `${whole(writes.perSecond)}, ${cpu(writes.cpu)}`],
+    ['While processes are replaced: median, p99', ({ deploy }) => spread(deploy)],
     ['Time to replace one', ({ deploy }) => `${(deploy.duration / replaced / 1_000).toFixed(1)} s`],
     ['One process killed: median, p99', ({ kill }) => spread(kill)],
-    ['Requests resent on a new connection: replaced, killed', ({ deploy, kill }) => `${deploy.retried}, ${kill.retried}`],
+    ['Requests sent again: replaced, killed', ({ deploy, kill }) => `${deploy.retried}, ${kill.retried}`],
     ['Failed requests', figures => whole(total(figures, 'failed'))],
     ['Stale responses', figures => whole(total(figures, 'stale'))]
   ]

@@ -2,18 +2,20 @@
 // Prices and quantities only grow. So a response is stale if it has a smaller one than a write that had been
 // acknowledged before the request began.
 
-import { CATEGORIES } from '../service/database.js'
+import { CATEGORIES, PRODUCTS } from '../service/database.js'
 import { Traffic, type Target } from '../service/traffic.js'
 import { generator, zipf } from '../zipf.js'
 import type { CartItem, Offer } from './shop.js'
 
 /** The products that visitors look at. */
-const PRODUCTS = 2_000
+const POPULAR = 2_000
 const VISITORS = 200
 /** Products that a visitor puts in the cart again and again. */
 const FAVOURITES = 3
 
 export class Visitors extends Traffic {
+  /** While this is set, every request changes the price of a random product. */
+  onlyWrites = false
   readonly #random: () => number
   readonly #product: () => number
   readonly #category: () => number
@@ -27,7 +29,7 @@ export class Visitors extends Traffic {
   constructor (target: Target, seed: number) {
     super(target)
     this.#random = generator(seed)
-    this.#product = zipf(PRODUCTS, 1, this.#random)
+    this.#product = zipf(POPULAR, 1, this.#random)
     this.#category = zipf(CATEGORIES, 1, this.#random)
   }
 
@@ -37,7 +39,8 @@ export class Visitors extends Traffic {
     const cart = `/carts/${this.name}-${visitor}`
     const lines = Array.from({ length: FAVOURITES }, (_, i) => `${cart}/${visitor + i}`)
     const line = lines[Math.floor(this.#random() * FAVOURITES)] as string
-    if (what < 0.65) await this.#read(`/products/${this.#product()}`)
+    if (this.onlyWrites) await this.#write(`/prices/${Math.floor(what * PRODUCTS)}`, { raise: 1 })
+    else if (what < 0.65) await this.#read(`/products/${this.#product()}`)
     else if (what < 0.85) await this.#read(`/categories/${this.#category()}`)
     else if (what < 0.95) await this.#read(cart, lines)
     else if (what < 0.975 || this.#changing.has(line)) await this.#write(`/prices/${this.#lastSeen}`, { raise: 1 })
