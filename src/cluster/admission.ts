@@ -7,7 +7,8 @@ import { isName, isPeerId, parseAddress, parsePeerId, peerIdIn } from '../transp
 import { untilAborted } from '../util/abort-signal.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS } from '../util/constants.js'
 import { Concurrency } from '../util/concurrency.js'
-import { putLast, shared } from '../util/limits.js'
+import { putLast } from '../util/limits.js'
+import { singleFlight } from '../util/single-flight.js'
 import { isPresent, type MemberRecord } from '../membership/member-record.js'
 import { ManualMembership } from './manual-membership.js'
 import type { Refusal } from './refusal.js'
@@ -158,7 +159,8 @@ export class Admission {
   #dialOnce (address: Multiaddr, options: AdmissionOptions): Promise<PeerId> {
     // such a caller gets a dial of its own: it must neither fail nor delay other callers
     if (options.signal !== undefined || options.deferred !== undefined) return this.#dial(address, options)
-    return shared(this.#inFlight, `${options.byUser ?? true} ${address.toString()}`, () => this.#dial(address, options))
+    const key = `${options.byUser ?? true} ${address.toString()}`
+    return singleFlight(this.#inFlight, key, () => this.#dial(address, options))
   }
 
   /** Connects, exchanges tables, and admits the peer. @returns its id, which may be this node's */

@@ -5,7 +5,8 @@
 import { covers } from '../invalidation/bars.js'
 import { within } from '../util/clock.js'
 import { BUSY_FOR, LEASE, MAX_BATCH_KEYS, MISSED_MARGIN, TAKE_OVER_TIMEOUT } from '../util/constants.js'
-import { addTo, shared } from '../util/limits.js'
+import { addTo } from '../util/limits.js'
+import { singleFlight } from '../util/single-flight.js'
 import { hash32 } from '../ring/hash-ring.js'
 import { placement } from '../ring/placement.js'
 import { MovingLease, type Lease } from '../store/lease.js'
@@ -75,7 +76,7 @@ export class PreviousValues {
   /** Compares removals with a member, and asks whether it holds values for this member. Never rejects. */
   #probe (id: string): Promise<void> {
     const { name, history, sources } = this.#group
-    return shared(sources.probing, id, async () => {
+    return singleFlight(sources.probing, id, async () => {
       try {
         // a member gains no further values for this member until the ring changes again
         const { holding } = await this.#receiver.pull(id, name, 0, history.current.mark)

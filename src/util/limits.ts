@@ -26,8 +26,3 @@ export function getOrInsert<K, V> (map: Map<K, V>, key: K, make: () => NoInfer<V
 export function addTo<K, V> (sets: Map<K, Set<V>>, key: K, item: V): void {
   sets.set(key, (sets.get(key) ?? new Set<V>()).add(item))
 }
-
-/** Returns the promise that is pending for a key, or else starts `work` and keeps its promise until it settles. */
-export function shared<K, V> (pending: Map<K, Promise<V>>, key: K, work: () => Promise<V>): Promise<V> {
-  return getOrInsert(pending, key, () => work().finally(() => pending.delete(key)))
-}
