@@ -226,12 +226,25 @@ export function isLoadFailure (err: unknown): err is Error {
 /** The 4xx codes that say nothing about the key: the same request may succeed later, or elsewhere. */
 const TRANSIENT = [408, 425, 429]
 
+/** The names of the errors for a missing row in TypeORM, MikroORM, Sequelize and Mongoose. Prisma has a code. */
+const NOT_FOUND_NAMES = ['EntityNotFoundError', 'NotFoundError', 'SequelizeEmptyResultError', 'DocumentNotFoundError']
+const PRISMA_NOT_FOUND = 'P2025'
+
 /**
  * Whether a loader threw a definite answer of its source, such as a 404. The source is healthy, and another member
  * would get the same answer.
  */
 export function isAnswer (err: unknown): boolean {
-  return err instanceof LoadError && isClientError(err) && !TRANSIENT.includes(err.statusCode as number)
+  if (!(err instanceof LoadError)) return false
+  if (err.statusCode !== undefined) return isClientError(err) && !TRANSIENT.includes(err.statusCode)
+  try {
+    const { name, code } = Object(err.cause) as Record<string, string>
+    // the loader may have passed on the error of another cached function
+    return code === PRISMA_NOT_FOUND || NOT_FOUND_NAMES.includes(name as string) || isAnswer(err.cause)
+  } catch {
+    // a getter may throw anything
+    return false
+  }
 }
 
 /** A member was asked for a group that it does not have (a rolling deploy, most often). */

@@ -74,12 +74,13 @@ function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefine
   return value && { age: value.age ?? 0, ttl: value.ttl === UNSET_TTL ? Infinity : value.ttl }
 }
 
-/** Asks the owner for {@link findAge}, which a copy does not tell. An owner that has gone gives undefined. */
+/** Asks for {@link findAge}, which a copy does not tell: the owner, or else the member that finds the replica. */
 export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
-  const owner = group.remoteOwner(key)
-  return owner === undefined
-    ? findAge(group, key)
-    : group.peers.network.peer(owner).call(HOW_OLD, { group: group.name, key }).catch(() => undefined)
+  const { name, ring, peers: { self, network } } = group
+  const ask = (member = self): Promise<Age | undefined> =>
+    member === self ? findAge(group, key) : network.peer(member).call(HOW_OLD, { group: name, key })
+  const owner = ring.owner(key) ?? self
+  return ask(owner).catch(() => ask(group.inPlaceOf(key, owner))).catch(() => undefined)
 }
 
 /** See {@link Group.keys}. */

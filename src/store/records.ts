@@ -53,7 +53,7 @@ export class RecordReader {
   keyAt = 0
   /** Bytes of the encoded value. */
   length = 0
-  /** Milliseconds for which the value is fresh, and since it was loaded. */
+  /** Milliseconds for which the value is fresh, negative if it is stale, and since it was loaded. */
   ttl = 0
   age = 0
   tags = NO_TAGS
@@ -84,7 +84,7 @@ export class RecordReader {
     const end = this.end = tagsAt + numbers.getUint32(at + TAGS_LENGTH, true)
     const tags: unknown = end === tagsAt ? NO_TAGS : JSON.parse(bytes.toString('utf8', tagsAt, end))
     const hasValidTags = Array.isArray(tags) && tags.every(tag => typeof tag === 'string')
-    if (end > bytes.length || !(this.ttl >= 0 && this.age >= 0) || !hasValidTags) {
+    if (end > bytes.length || !(this.ttl > -Infinity && this.age >= 0) || !hasValidTags) {
       throw new RangeError(`the record at byte ${at} of a batch is malformed`)
     }
     this.tags = tags

@@ -70,7 +70,7 @@ export class RingChange<V> {
       table.move(slot, list, fate)
       return
     }
-    if (fate === 'gone' || now >= (table.freshUntil[slot] as number)) {
+    if (fate === 'gone' || now >= (table.freshUntil[slot] as number) + table.maxStale) {
       eviction.delete(slot)
       return
     }

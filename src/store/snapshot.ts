@@ -38,9 +38,9 @@ export class Snapshot {
     for (const slot of slots) this.bytes += table.cost[slot] as number
   }
 
-  /** The fresh entries of a selection, the most recently used first, as far as their cost fits into `maxCost`. */
+  /** The servable entries of a selection, the most recently used first, as far as their cost fits into `maxCost`. */
   static of (table: EntryTable<unknown>, now: number, selection: Selection, maxCost: number): Snapshot {
-    const slots = selectedSlots(table, now, selection)
+    const slots = selectedSlots(table, selection.role === 'copy' ? now : now - table.maxStale, selection)
     let from = maxCost === Infinity ? 0 : slots.length
     while (from > 0 && (maxCost -= table.cost[slots[from - 1] as number] as number) >= 0) from--
     return new Snapshot(table, slots.slice(from))
@@ -78,16 +78,18 @@ export class Snapshot {
 
   /**
    * Packs the next entries into a new buffer of at most `maxBytes`. A larger record makes a batch of its own.
+   * @param withStale - includes the values that `staleWhileRevalidate` or `staleIfError` may still serve
    * @returns undefined if there are no more
    */
-  next (now: number, maxBytes: number): PackedBatch | undefined {
+  next (now: number, maxBytes: number, withStale = false): PackedBatch | undefined {
     const table = this.table
+    const freshAt = withStale ? now - table.maxStale : now
     const slots: number[] = []
     const ids: number[] = []
     let size = 0
     for (let id = this.ids.pop(); id !== undefined; id = this.ids.pop()) {
       const slot = table.slotOf(id)
-      if (slot === NONE || now >= (table.freshUntil[slot] as number) || table.isDetached(slot)) continue
+      if (slot === NONE || freshAt >= (table.freshUntil[slot] as number) || table.isDetached(slot)) continue
       const bytes = recordBytes(table, slot)
       if (ids.length === MAX_RECORDS || (size > 0 && size + bytes > maxBytes)) {
         this.ids.push(id)
@@ -134,7 +136,7 @@ export class Snapshot {
  * Merges the lists from their oldest entries on. From the other end, an entry that eviction has spared, with its old
  * time, would hold back all those behind it.
  */
-function selectedSlots (table: EntryTable<unknown>, now: number, { role, skipsSent }: Selection): number[] {
+function selectedSlots (table: EntryTable<unknown>, freshAt: number, { role, skipsSent }: Selection): number[] {
   const { newer, usedAt, isSent, freshUntil } = table
   const [first, last] = role === 'copy' ? [COPY, COPY] : [NEW, DELIVERED]
   const next = newer.slice(0, last + 1)
@@ -147,7 +149,7 @@ function selectedSlots (table: EntryTable<unknown>, now: number, { role, skipsSe
     }
     if (slot === NONE) return slots
     next[table.list[slot] as number] = newer[slot] as number
-    if (now >= (freshUntil[slot] as number) || (skipsSent === true && isSent[slot] === 1)) continue
+    if (freshAt >= (freshUntil[slot] as number) || (skipsSent === true && isSent[slot] === 1)) continue
     if (role === undefined || role === table.roleOf(slot)) slots.push(slot)
   }
 }
