@@ -10,7 +10,7 @@
 
 import {
   CodecError, GroupNotFoundError, LoadError, OverloadedError, OwnerUnreachableError, PeerUnreachableError, isAnswer,
-  isCircular, isLoadFailure, messageOf
+  isLoadFailure, messageOf
 } from '../base/errors.js'
 import { LOAD, RPC } from '../base/tracing.js'
 import { MISS } from '../store/group-store.js'
@@ -413,7 +413,7 @@ export function checkFailOver<V> (group: GroupState<V>, err: unknown): void {
   group.checkOpen()
   // sending a busy member's requests elsewhere does not help: they would take the next member down as well
   if (err instanceof OverloadedError) throw err
-  if (isLoadFailure(err) && (!group.settings.loadLocallyOnLoadError || isCircular(err) || isAnswer(err))) throw err
+  if (group.isFinal(err)) throw err
   group.host.log('a get in group %s goes on elsewhere - %e', group.name, err)
 }
 

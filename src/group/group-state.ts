@@ -1,7 +1,9 @@
 // What all parts of a group's read path share: its settings, its store, its two tables of flights and its counters.
 
 import { NotStartedError, type Logger } from '@libp2p/interface'
-import { CodecError, PeerUnreachableError, type KeyErrorInit } from '../base/errors.js'
+import {
+  CodecError, PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit
+} from '../base/errors.js'
 import { EVERY_GROUP, type Removal } from '../rpc/wire/removal.js'
 import { LoadTimes } from '../usage/load-times.js'
 import { GroupStore } from '../store/group-store.js'
@@ -146,6 +148,11 @@ export class GroupState<V> {
   /** Whether a value may be answered after its ttl. */
   get mayAnswerStale (): boolean {
     return this.settings.staleWhileRevalidate !== 0 || this.settings.staleIfError !== 0
+  }
+
+  /** Whether the failure of a load counts for all members, so that none of them tries for itself. */
+  isFinal (err: unknown): err is Error {
+    return isLoadFailure(err) && (!this.settings.loadLocallyOnLoadError || isCircular(err) || isAnswer(err))
   }
 
   /** The ttl for a value that is given none: that of the members that load the group, else this member's own. */

@@ -136,7 +136,8 @@ export class Loads<V> {
     const isOwnTry = result === undefined &&
       (err === FAILED || (canMake && flight.source === 'loader' && err !== STALLED))
     const isUnmade = result === undefined ? isOwnTry || typeof err === 'symbol' : canMake && result === NOTHING
-    const isUsable = !isUnmade && !flight.isTooOldFor(arrival, result) && (mode !== 'lock' || (result?.ttl ?? 0) > 0)
+    const isTooOld = flight.isTooOldFor(arrival, result) && (result !== undefined || !this.failsOver(request, err))
+    const isUsable = !isUnmade && !isTooOld && (mode !== 'lock' || (result?.ttl ?? 0) > 0)
     if (isUsable || flight.reason !== undefined) {
       done(result, err)
       return
@@ -154,6 +155,12 @@ export class Loads<V> {
     if (err === STALLED && request.asker === undefined) inNextRound(group.clock, again)
     // a set that has ended a lock stores its value first
     else rightAfter(again)
+  }
+
+  /** Whether the asker runs its own loader after this failure, which is its one more load. */
+  private failsOver ({ asker, mode }: LoadRequest, err: unknown): boolean {
+    return mode === undefined && asker !== undefined && this.group.ring.termsOf(asker)?.hasLoader !== false &&
+      isLoadFailure(err) && !this.group.isFinal(err)
   }
 
   /** Starts a load whose value the request makes. */
@@ -284,7 +291,11 @@ export class Loads<V> {
     if (flight.inPlaceOf !== undefined) flight.strayedAt ??= this.group.clock.now()
   }
 
-  private readonly beginAll = (): void => { this.begin(this.starting.splice(0)) }
+  private readonly beginAll = (): void => {
+    // the work begins only now, so it is new enough for all who have joined in this tick
+    for (const { flight } of this.starting) if (!flight.isDetached && !flight.isExpired) flight.restart()
+    this.begin(this.starting.splice(0))
+  }
 
   private begin (all: ReadonlyArray<OwnLoad<V>>): void {
     const group = this.group

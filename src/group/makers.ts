@@ -1,7 +1,6 @@
 // Makes a value in this process when one of its gets has the turn; see rpc/turns.ts. The maker is a memoized function,
 // a closure of `getOrSet`, the holder of a claim, or the group's loader with `loadAt: 'caller'`.
 
-import { isAnswer, isCircular, isLoadFailure } from '../base/errors.js'
 import { NOTHING, resultOf, type Flight, type FlightResult } from './flights.js'
 import { fetchPrevious, fetchStale } from './stale-values.js'
 import type { Turn } from '../rpc/turns.js'
@@ -111,8 +110,8 @@ export class Makers<V> {
         return
       }
       // An error loses its class on the way to another process. So functions get their own, even for a 404
-      const isFinal = !settings.loadLocallyOnLoadError || (make === undefined && (isAnswer(err) || isCircular(err)))
-      turn.release(isFinal && !isClosure && isLoadFailure(err) ? err : 'private')
+      const mayShare = make === undefined || (!isClosure && !settings.loadLocallyOnLoadError)
+      turn.release(mayShare && group.isFinal(err) ? err : 'private')
       // Another caller's closure may succeed. But a refusal is shared, or each caller of a crowd would be refused in
       // turn, and wake all the others
       const isOwn = isClosure && (state.isTried || !run.isUntouched)

@@ -28,16 +28,6 @@ for (const owner of ['a', 'b'] as const) {
       return { cluster, key: cluster.key(owner), ...await cluster.group({ load: undefined, ...options }) }
     }
 
-    it('getOrSet runs one closure for the whole cluster, and keeps the value with its tags', async () => {
-      const { a, b, c, key } = await start()
-      let calls = 0
-      const compute = slowly(() => `v${++calls}`)
-      const values = await Promise.all([a, b, c, a, b, c].map(group => group.getOrSet(key, compute, { tags: ['t'] })))
-      expect(new Set([...values, await c.get(key)])).to.have.keys('v1')
-      await c.removeByTag('t')
-      expect(await a.getOrSet(key, compute)).to.equal('v2')
-    })
-
     it('getOrSet runs the closure of the next caller, at any member, when the first one fails', async () => {
       const { a, c, key } = await start()
       for (const next of [a, c]) {

@@ -96,13 +96,22 @@ describe('a source that is down', () => {
     expect(database.queries).to.be.within(4, gets)
   })
 
-  it('is not assumed after a 404, which no other member tries again', async () => {
-    let queries = 0
-    const cluster = await sharedCluster('a', 'b')
-    const { a } = await cluster.group({ load: () => { queries++; throw Object.assign(new Error('no product'), { status: 404 }) } })
-    for (let i = 0; i < 10; i++) await rejection(a.get(cluster.key('b')))
-    expect(queries).to.equal(10)
-  })
+  for (const [answer, fields] of Object.entries({
+    'a 404': { status: 404 },
+    'a missing row in Prisma': { name: 'PrismaClientKnownRequestError', code: 'P2025' },
+    'a missing row in TypeORM': { name: 'EntityNotFoundError' },
+    'a missing row in MikroORM': { name: 'NotFoundError' },
+    'a missing row in Sequelize': { name: 'SequelizeEmptyResultError' },
+    'a missing document in Mongoose': { name: 'DocumentNotFoundError' }
+  })) {
+    it(`is not assumed after ${answer}, which no other member tries again`, async () => {
+      let queries = 0
+      const cluster = await sharedCluster('a', 'b')
+      const { a } = await cluster.group({ load: () => { queries++; throw Object.assign(new Error('no row'), fields) } })
+      for (let i = 0; i < 10; i++) await rejection(a.get(cluster.key('b')))
+      expect([queries, a.stats().loads]).to.deep.equal([10, 0])
+    })
+  }
 })
 
 describe('requests for rows that do not exist', () => {

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { LoadError } from '../../src/index.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, sleep } from '../support/virtual-time.js'
+import { duration, isPending, sleep } from '../support/virtual-time.js'
 import type { Claim } from '../../src/index.js'
 
 describe('getOrSet', () => {
@@ -20,7 +20,7 @@ describe('getOrSet', () => {
   })
 
   for (const way of ['clear', 'remove'] as const) {
-    it(`stops waiting for a claim at ${way}(), also if the key was claimed again after the removal of a tag`, async () => {
+    it(`stops waiting for a claim at ${way}(), but not at the removal of a tag`, async () => {
       const cluster = await sharedCluster('a', 'b')
       const { a, b } = await cluster.group({ load: undefined })
       const key = cluster.key('a')
@@ -28,7 +28,7 @@ describe('getOrSet', () => {
       const waiting = b.getOrSet(key, () => 'made')
       await sleep()
       await a.removeByTag('t')
-      await a.claim(key)
+      expect(await isPending(a.claim(key), 100)).to.equal(true)
       await (way === 'clear' ? a.clear() : a.remove(key))
       expect([await duration(waiting), await waiting]).to.deep.equal([0, 'made'])
     })

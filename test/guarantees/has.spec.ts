@@ -21,4 +21,14 @@ describe('has()', () => {
     const answers = await Promise.all([groups.a.has(key), groups.b.has(key), groups.b.has(missing)])
     expect([answers, groups.b.stats().items, cluster.loads.length]).to.deep.equal([[true, true, false], 0, 1])
   })
+
+  it('is true for the replica of an owner that has just been killed', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a } = await cluster.group({ copies: 2 })
+    const keys = [cluster.key('c', 'a'), cluster.key('c', 'b')]
+    await a.setMany(keys.map(key => [key, 'set']))
+    const killed = cluster.kill('c')
+    expect(await Promise.all(keys.map(key => a.has(key)))).to.deep.equal([true, true])
+    await killed
+  })
 })

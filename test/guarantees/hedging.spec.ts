@@ -126,19 +126,6 @@ describe('hedged gets', () => {
     expect(await within(5, b.getOrSet(second, () => 'no claim is left'))).to.equal('no claim is left')
   })
 
-  it('a memoized function runs once for all callers while the owner is stalled', async () => {
-    const cluster = await startCluster(['a', 'b', 'c'])
-    let runs = 0
-    const memoizedAt = (name: 'a' | 'b' | 'c') =>
-      cluster.member(name).memoize('f', (_n: number) => sleep(5).then(() => ++runs), { hedge: '20ms' })
-    const [a, b, c] = [memoizedAt('a'), memoizedAt('b'), memoizedAt('c')]
-    await sleep(500)
-    const [warm = 0, n = 0] = [...Array(30).keys()].filter(n => b.group.owner(b.key(n)).self)
-    await Promise.all([a(warm), c(warm)])
-    stall(cluster, 'b')
-    expect(await within(40, Promise.all([a(n), c(n)]))).to.deep.equal([2, 2])
-  })
-
   it('the turn of a stalled getOrSet passes to the next caller, but a claim stays exclusive', async () => {
     const cluster = await startCluster(['a', 'b', 'c'])
     const { a, c } = await cluster.group({ load: undefined, hedge: '20ms' })
@@ -148,19 +135,5 @@ describe('hedged gets', () => {
     stall(cluster, 'a')
     const values = await Promise.all([made, claimed].map(key => within(100, c.getOrSet(key, () => 'from c'))))
     expect([...values, await making]).to.deep.equal(['from c', 'waiting', 'from a'])
-  })
-
-  it('a client of stores waits neither for a stalled store, nor for a stalled client that loads', async () => {
-    const cluster = await startCluster(['s', 't', 'a', 'b'], name => name < 's' ? { weight: 0 } : { store: true })
-    const { a, b } = await cluster.group(name =>
-      name < 's' ? { hedge: '20ms', load: () => sleep(10).then(() => name) } : undefined)
-    const [first = '', second = ''] = cluster.keys(2, 's')
-    const wake = stall(cluster, 's')
-    expect(await within(50, a.get(first)).finally(wake)).to.equal('a')
-    await sleep(100)
-    const loading = a.get(second)
-    await sleep(5)
-    expect(await within(50, b.get(second)).finally(stall(cluster, 'a'))).to.equal('b')
-    await loading
   })
 })

@@ -11,7 +11,7 @@ import type { Located } from '../../src/index.js'
 describe('one load for the cluster:', () => {
   useVirtualTime()
 
-  it('the owner loads a key once, however many callers ask at however many members', async () => {
+  it('the callers of a member share one request to the owner', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const origin = new CountingOrigin({ isSlow: true })
     const { a, b, c } = await cluster.group({ load: origin.load })

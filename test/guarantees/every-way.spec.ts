@@ -1,0 +1,240 @@
+// One table of guarantees for every way to make a value, with and without steady removals of other tags.
+
+import { expect } from 'chai'
+import { rejection } from '../support/thrown.js'
+import { useVirtualTime, type MemberOptions } from '../support/virtual-cluster.js'
+import { duration, sleep } from '../support/virtual-time.js'
+import { CALLERS, Fleet, TAG, WAYS, type WayOptions } from '../support/ways.js'
+
+interface Guarantee {
+  options?: WayOptions
+  /** Present if the test disturbs the members. */
+  members?: MemberOptions
+  /** Only for the ways in which a caller makes the value. */
+  isOfMaker?: true
+  check (fleet: Fleet): Promise<void>
+}
+
+/** Milliseconds of a query, and those that timers may add to a wait. */
+const LOAD = 100
+const SLACK = 10
+const HEDGE = 50
+
+/** Makes two calls at each caller in each of several rounds. @returns their results, and the longest wait */
+async function visit<T> (
+  call: (member: string) => Promise<T>, { rounds = 3, interval = 30, before = async (): Promise<void> => {} } = {}
+): Promise<{ results: T[], longest: number }> {
+  const calls: Array<Promise<T>> = []
+  const waits: Array<Promise<number>> = []
+  for (let round = 0; round < rounds; round++) {
+    await before()
+    const begun = [...CALLERS, ...CALLERS].map(member => call(member))
+    calls.push(...begun)
+    waits.push(duration(Promise.allSettled(begun)))
+    await sleep(interval)
+  }
+  return { results: [...new Set(await Promise.all(calls))], longest: Math.max(...await Promise.all(waits)) }
+}
+
+/** Reads while each round begins with a write. The results are how many writes each read is behind. */
+function visitUnderWrites (fleet: Fleet, remove: () => Promise<void>): ReturnType<typeof visit<number>> {
+  return visit(async member => fleet.version - await fleet.get(member), {
+    rounds: 10,
+    before: () => {
+      fleet.version++
+      return remove()
+    }
+  })
+}
+
+function freshUnder (remove: (fleet: Fleet) => Promise<void>): Guarantee {
+  return {
+    async check (fleet) {
+      const { results, longest } = await visitUnderWrites(fleet, () => remove(fleet))
+      expect(Math.max(...results), 'writes behind').to.equal(0)
+      expect(longest).to.be.at.most(2 * LOAD + SLACK)
+      expect(fleet.queries.length).to.be.at.most(10)
+    }
+  }
+}
+
+function recentUnder (expire: (fleet: Fleet) => Promise<void>): Guarantee {
+  return {
+    options: { staleWhileRevalidate: '1h' },
+    async check (fleet) {
+      fleet.queryTime = 50
+      await fleet.get('a')
+      const { results, longest } = await visitUnderWrites(fleet, () => expire(fleet))
+      expect(Math.max(...results), 'writes behind').to.be.at.most(4)
+      expect(longest).to.equal(0)
+    }
+  }
+}
+
+function failsSoon (failure: Error): Guarantee {
+  return {
+    async check (fleet) {
+      fleet.failure = failure
+      const { results, longest } = await visit(async member => (await rejection(fleet.get(member))).name)
+      expect(results).to.deep.equal(['LoadError'])
+      expect(longest).to.be.at.most(2 * LOAD + SLACK)
+      expect(fleet.queries.length).to.be.at.most(2 + CALLERS.length)
+    }
+  }
+}
+
+/** Member 'c' asks first, and 'a' and 'b' wait for its load when the fault comes. */
+function survives (fault: (fleet: Fleet) => unknown, within: number): Guarantee {
+  return {
+    options: { hedge: HEDGE },
+    members: {},
+    async check (fleet) {
+      const first = Promise.allSettled([fleet.get('c')])
+      await sleep(10)
+      const others = Promise.all([fleet.get('a'), fleet.get('b')])
+      await sleep(10)
+      await fault(fleet)
+      expect(await duration(others)).to.be.at.most(within)
+      expect(await others).to.deep.equal([1, 1])
+      expect(fleet.queries.length).to.be.at.most(2)
+      await first
+    }
+  }
+}
+
+function pauseFor (ms: number, fleet: Fleet, member: string): void {
+  void sleep(ms).then(fleet.pause(member))
+}
+
+const GUARANTEES: Record<string, Guarantee> = {
+  'a key is loaded once for all callers, and then cached': {
+    async check (fleet) {
+      const { results, longest } = await visit(member => fleet.get(member), { rounds: 5 })
+      expect([results, fleet.queries.length, longest]).to.deep.equal([[1], 1, LOAD])
+    }
+  },
+  'no read is stale or waits for more than two loads while its tag is removed':
+    freshUnder(({ cluster }) => cluster.member('b').removeByTag(TAG)),
+  'no read is stale or waits for more than two loads while its key is removed':
+    freshUnder(({ group, key }) => group.remove(key)),
+  'a stale value is recent while its key expires faster than it loads':
+    recentUnder(({ group, key }) => group.expire(key)),
+  'a stale value is recent while its tag expires faster than it loads':
+    recentUnder(({ group }) => group.expireByTag(TAG)),
+  'all callers hear of a failing source within two loads': failsSoon(new Error('the source is down')),
+  'all callers hear of a 404 within two loads': failsSoon(Object.assign(new Error('no such row'), { status: 404 })),
+  'all callers get the stale value after one failed load': {
+    options: { ttl: '1m', staleIfError: '1h' },
+    async check (fleet) {
+      await fleet.get('a')
+      fleet.cluster.age(120_000)
+      fleet.failure = new Error('the source is down')
+      const { results, longest } = await visit(member => fleet.get(member))
+      expect([results, fleet.queries.length, longest]).to.deep.equal([[1], 2, LOAD])
+    }
+  },
+  'a get after a removal does not fail with the 404 of an earlier load': {
+    async check (fleet) {
+      fleet.onQuery = async () => {
+        if (fleet.version > 1) return
+        await sleep(LOAD)
+        throw Object.assign(new Error('no such row'), { status: 404 })
+      }
+      const early = rejection(fleet.get('a'))
+      await sleep(10)
+      fleet.version++
+      await fleet.group.removeByTag(TAG)
+      expect(await Promise.all(CALLERS.map(member => fleet.get(member)))).to.deep.equal([2, 2, 2])
+      await early
+    }
+  },
+  'a load may get other keys of its group although all slots are taken': {
+    options: { maxConcurrentLoads: 1 },
+    async check (fleet) {
+      fleet.queryTime = 1
+      fleet.onQuery = (member, key) => key.length > 1 && fleet.get(member, key.slice(1))
+      const gets = Promise.all(CALLERS.flatMap(member => ['12', '34'].map(end => fleet.get(member, member + end))))
+      expect(await duration(gets)).to.be.below(LOAD)
+      expect(await gets).to.deep.equal(Array(6).fill(1))
+    }
+  },
+  'a paused owner costs one more load': survives(fleet => { pauseFor(900, fleet, 'x') }, 2 * HEDGE + LOAD),
+  'a killed owner costs one more load': survives(({ cluster }) => cluster.kill('x'), 1_000),
+  'a paused maker costs one more load':
+    { ...survives(fleet => { pauseFor(900, fleet, 'c') }, 2 * HEDGE + LOAD), isOfMaker: true },
+  'a killed maker costs one more load': { ...survives(({ cluster }) => cluster.kill('c'), 1_000), isOfMaker: true },
+  'a lost connection costs one more load': survives(({ cluster }) => {
+    for (const connection of cluster.member('c').libp2p.getConnections(cluster.member('x').peerId)) {
+      connection.abort(new Error('cut'))
+    }
+  }, 1_000),
+  'a load that stalls its process runs twice at most': {
+    options: { hedge: HEDGE },
+    members: {},
+    async check (fleet) {
+      fleet.onQuery = member => sleep(1_500).then(fleet.pause(member))
+      // a paused member's timers go on here, so each caller asks only once
+      expect(await Promise.all(CALLERS.map(member => fleet.get(member)))).to.deep.equal([1, 1, 1])
+      expect(new Set(fleet.queries).size).to.be.at.most(2)
+    }
+  },
+  'the source is not flooded while the owner is paused for longer than its lease': {
+    options: { hedge: HEDGE, ttl: '1s' },
+    members: { membership: { preset: 'wan' } },
+    async check (fleet) {
+      fleet.queryTime = 2
+      const wake = fleet.pause('x')
+      const { results } = await visit(member => fleet.get(member), { rounds: 80, interval: 100 }).finally(wake)
+      expect(results).to.deep.equal([1])
+      expect(fleet.queries.length).to.be.at.most(20)
+    }
+  },
+  'a deploy keeps the fresh values, and the stale ones that may be served': {
+    options: { ttl: '1m', staleIfError: '1h' },
+    members: {},
+    async check (fleet) {
+      const keys = fleet.cluster.keys(8, 'x')
+      const getAll = (member: string, some = keys): Promise<number[]> =>
+        Promise.all(some.map(key => fleet.get(member, key)))
+      await getAll('a', keys.slice(4))
+      fleet.cluster.age(120_000)
+      await getAll('a', keys.slice(0, 4))
+      fleet.failure = new Error('the source is down')
+      await fleet.add('z')
+      await sleep(1_000)
+      await fleet.cluster.stop('x')
+      expect([await getAll('b', keys.slice(0, 4)), fleet.queries.length]).to.deep.equal([[1, 1, 1, 1], 8])
+      expect(await getAll('b')).to.deep.equal(Array(8).fill(1))
+      fleet.cluster.age(3_600_000)
+      expect((await rejection(fleet.get('b', keys.at(-1)))).name).to.equal('LoadError')
+    }
+  }
+}
+
+/** Runs `work` while a member removes a new tag every 25 ms. */
+async function underRemovals ({ cluster }: Fleet, work: () => Promise<void>): Promise<void> {
+  const removals: Array<Promise<void>> = []
+  const timer = setInterval(() => removals.push(cluster.member('a').removeByTag(`other ${removals.length}`)), 25)
+  await work().finally(() => { clearInterval(timer) })
+  await Promise.all(removals)
+}
+
+describe('every way to make a value:', () => {
+  useVirtualTime()
+
+  for (const way of WAYS) {
+    for (const hasRemovals of [false, true]) {
+      describe(`${way.name}${hasRemovals ? ', while other tags are removed' : ''}:`, () => {
+        for (const [title, guarantee] of Object.entries(GUARANTEES)) {
+          const { options = {}, members, isOfMaker } = guarantee
+          if (isOfMaker === true && !way.isAtCaller) continue
+          const isQuick = members === undefined && way.hasStores !== true && hasRemovals === (way.name === 'memoize')
+          it(isQuick ? title : `${title} [long]`, async () => {
+            const fleet = await Fleet.start(way, options, members)
+            await (hasRemovals ? underRemovals(fleet, () => guarantee.check(fleet)) : guarantee.check(fleet))
+          })
+        }
+      })
+    }
+  }
+})
