@@ -28,7 +28,7 @@ import type { TransferGroup } from './transfer-group.js'
 const TAKE_OVER_PATIENCE = LEASE
 
 /** The most members that are asked for one key. */
-const MAX_ASKED = 3
+const MAX_SOURCES = 3
 /** How often one member is asked for a value that fails the check, from the last attempt that met a write. */
 const MAX_ATTEMPTS = 3
 /**
@@ -164,7 +164,7 @@ export class PreviousValues {
       // a member that has not answered may be frozen, so it is asked only for the keys that it has owned
       const holders = [...history.current.owners(hash, MAX_IN_A_ROW), ...sources.keys()]
       // when two members join together, the previous owner comes after both, and may have heard of only one
-      const likely = [...previous, ...holders.slice(0, MAX_ASKED).filter(id => sources.undecided.has(id))]
+      const likely = [...previous, ...holders.slice(0, MAX_SOURCES).filter(id => sources.undecided.has(id))]
       ids = [...likely.filter(id => sources.has(id)), ...holders.filter(id => sources.get(id))]
     } else {
       // The member that sent the get here may not know yet that the holder of the replica is the owner now. And just
@@ -178,7 +178,7 @@ export class PreviousValues {
     }
     return [...new Set(ids)]
       .filter((id): id is string => id !== undefined && this.#mayAsk(id))
-      .slice(0, MAX_ASKED)
+      .slice(0, MAX_SOURCES)
   }
 
   /** Whether another member's values could pass the check. */
@@ -211,14 +211,16 @@ export class PreviousValues {
     const { name, encoder, history, copies } = this.#group
     // an owner may set a key without pause, so a get that has failed over loads instead of waiting, if it can
     const deadline = clock.now() + (mode === 'moved' || waits === undefined ? TAKE_OVER_TIMEOUT : 0)
-    for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
+    let attemptsLeft = MAX_ATTEMPTS
+    while (attemptsLeft > 0) {
+      const isFirst = attemptsLeft === MAX_ATTEMPTS
       const check = this.#receiver.checks.get(id)
       if (check === undefined) return
       catchUp.onTakeOver()
       const request = check.begin()
       const askedAt = clock.now()
       // the next keys need not be asked for there if the member has sent everything by now
-      if (attempt === 0 && this.#group.sources.has(id)) void this.#probe(id)
+      if (isFirst && this.#group.sources.has(id)) void this.#probe(id)
       const answers = await this.#get(id, keys, mode, waits)
       if (!this.#mayAsk(id)) return
       const isCurrent = check.of(request, name)
@@ -235,7 +237,8 @@ export class PreviousValues {
       await this.#probe(id)
       // each notification of a set puts its key in doubt again, even if the member holds the value of that very set
       const isWritten = keys.some(key => !log.isCurrent(name, key, [], askedAt, () => false))
-      if (isWritten && clock.now() < deadline) attempt = 0
+      const startsOver = isWritten && clock.now() < deadline
+      attemptsLeft = (startsOver ? MAX_ATTEMPTS : attemptsLeft) - 1
     }
   }
 

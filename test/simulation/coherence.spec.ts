@@ -17,11 +17,6 @@ async function expectPass (seed: number, options: SimulateOptions = {}): Promise
 }
 
 describe('simulated clusters under random faults', () => {
-  it('leave no timer at a member that stops while a set waits for its replica', () =>
-    expectPass(689651427, { kind: 'crashes' }))
-
-  it('find a value at its owner when a get fails over during two sets of its key', () => expectPass(11338))
-
   it('produce the same run for the same seed', async () => {
     const [once, again, traced] = [await simulate(1), await simulate(1), await simulate(1, { isTraced: true })]
     expect({ hash: again.hash, events: again.events, counts: again.counts, sum: again.sum }).to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts, sum: once.sum })

@@ -126,15 +126,6 @@ describe('when faults overlap', () => {
     await other.expectCached(keys)
   }, { options: {} })
 
-  guarantee('a finished removal of a tag from every group spares newer values when a member joins', async world => {
-    const [a, b, c] = await world.cluster(3)
-    await a.removeByTagEverywhere()
-    await a.get(world.keys)
-    world.process().start(a, b, c)
-    await world.wait(SETTLED)
-    await b.expectCached(world.keys)
-  })
-
   for (const ms of [2_500, SETTLED]) {
     guarantee(`the last of several writes to an owner that is frozen for ${ms} ms is kept`, async world => {
       const [owner, writer] = await world.cluster(3)
@@ -183,20 +174,20 @@ describe('when faults overlap', () => {
     await owner.expectCurrent([last])
   })
 
-  guarantee('an old removal that one newcomer passes on spares the values of another', async world => {
-    const [first] = await world.cluster(2)
-    const [witness, skipping, last] = [world.process(), world.process(), world.process()]
-    await first.remove(world.keys)
-    await first.set(world.keys)
-    // The witness logs the removal late, and so reports it to members that would not hear of it otherwise.
-    const joins = [[8_000, witness, first], [4_000, skipping, first], [3_000, last, witness]] as const
-    for (const [ms, newcomer, seed] of joins) {
-      await world.wait(ms)
-      newcomer.start(seed)
+  guarantee('a new owner keeps asking for a value while notifications of its key put each answer in doubt', async world => {
+    const [previous] = await world.cluster(1)
+    const next = world.process()
+    await previous.set(world.keys)
+    previous.delay(OFFER, next, SETTLED)
+    next.start(previous)
+    await world.wait(5 * MOMENT)
+    const reading = next.expectCached(next.ownKeys)
+    for (let ms = 0; ms < MOMENT / 2; ms++) {
+      void previous.repeatNotifications(next)
+      await world.wait(1)
     }
-    await world.wait(SETTLED)
-    await first.expectCached(world.keys)
-  })
+    await reading
+  }, { options: {} })
 
   guarantee('values that were set survive a join during a freeze in which the logs overflow', async world => {
     const [frozen, a, b] = await world.cluster(3)

@@ -272,6 +272,12 @@ export class Process {
     return () => Promise.all(sent.map(send => send()))
   }
 
+  /** Notifies another process once more of all removals in its log, as a member does that has heard of them late. */
+  repeatNotifications (other: Process): Promise<unknown> {
+    const { coherence } = this.#node.core
+    return Promise.all(coherence.heardOf().removals.map(announced => coherence.notifier.notify([other.id], announced)))
+  }
+
   /** Its gets at another process fail from now on, while other requests arrive. */
   failGetsAt (other: Process): void {
     this.#node.core.network.peer(other.id).get = (...args) => {

@@ -1,5 +1,6 @@
 // Mutations of the safeguards for faults that overlap.
 
+import { Applier } from '../../../../src/invalidation/applier.js'
 import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
 import { TransferGroup } from '../../../../src/transfer/transfer-group.js'
 import { patch } from '../../patch.js'
@@ -7,6 +8,24 @@ import * as overlaps from '../scenarios/overlaps.js'
 import type { Mutation } from '../scenario.js'
 
 export const mutations: readonly Mutation[] = [
+  {
+    name: 'a newcomer does not skip the removals that are older than itself',
+    scenario: overlaps.oldWritesReachNewcomer,
+    apply: () => patch(RemovalLog, 'hadHeard', () => () => false)
+  },
+  {
+    name: 'a newcomer applies a removal that it has skipped when it is notified of it',
+    scenario: overlaps.oldWritesReachNewcomer,
+    apply: () => patch(RemovalLog, 'partOf', original => function (this: RemovalLog, ticket) {
+      const part = original.call(this, ticket)
+      return part === 'skipped' ? 'unheard' : part
+    })
+  },
+  {
+    name: 'each broadcast of a removal drops values, not only the first',
+    scenario: overlaps.newcomerBroadcastsOldRemoval,
+    apply: () => patch(Applier, 'isNew', () => () => true)
+  },
   {
     name: 'a newcomer takes a frozen owner to have its own number of copies',
     scenario: overlaps.joinBesideFrozenOwner,

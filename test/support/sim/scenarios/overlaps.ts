@@ -46,3 +46,41 @@ export const valueArrivesAfterMissedRemoval: Scenario = {
     await holder.expectCurrent(keys)
   }
 }
+
+/**
+ * 1. Keys are set, and a member freezes.
+ * 2. A newcomer takes the values over.
+ * 3. The frozen member wakes, and reports the sets to the newcomer. Later they are announced once more.
+ */
+export const oldWritesReachNewcomer: Scenario = {
+  guardsAgainst: 'second load',
+  async script (world) {
+    const [writer, frozen] = await world.cluster(2)
+    const newcomer = world.process()
+    const keys = writer.ownKeys
+    await writer.set(keys)
+    const wake = frozen.freeze()
+    await world.wait(SETTLED)
+    newcomer.start(writer)
+    await world.wait(SETTLED).then(wake)
+    await world.wait(SETTLED)
+    await frozen.repeatNotifications(newcomer)
+    await newcomer.expectCached(keys)
+  }
+}
+
+/**
+ * 1. A tag is removed, and its values are loaded again.
+ * 2. A newcomer finds the removal in a log, and broadcasts it.
+ */
+export const newcomerBroadcastsOldRemoval: Scenario = {
+  guardsAgainst: 'second load',
+  async script (world) {
+    const [a, b, c] = await world.cluster(3)
+    await a.removeByTagEverywhere()
+    await a.get(world.keys)
+    world.process().start(a, b, c)
+    await world.wait(SETTLED)
+    await b.expectCached(world.keys)
+  }
+}
