@@ -17,7 +17,7 @@ import {
   checkKey, durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption,
   tagOption, tagsOption
 } from '../base/validation.js'
-import { checkCallKey, spellingsOf } from './memoize-key.js'
+import { checkCallKey, isCallKey, spellingsOf } from './memoize-key.js'
 import { getUnshared } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker, Taker } from '../group/offer.js'
@@ -397,7 +397,12 @@ export class GroupHandle<V> implements Group<V> {
 
   async removeMany (keys: readonly string[], options?: SignalOptions): Promise<void> {
     checkKeys(keys)
-    if (keys.length > 0) await this.#remove(this.#removalOf(keys), options)
+    for (const key of keys) checkKey(key)
+    // one misspelt key must not leave the others stale
+    const misspelt = new Set(this.#group.ring.memoized === 'arguments' ? keys.filter(key => !isCallKey(key)) : [])
+    const valid = keys.filter(key => !misspelt.has(key))
+    if (valid.length > 0) await this.#remove(this.#removalOf(valid), options)
+    for (const key of misspelt) checkCallKey(this.name, key)
   }
 
   /**

@@ -211,9 +211,14 @@ function decode (node: unknown): unknown {
   return Object.hasOwn(CONSTANTS, node) ? CONSTANTS[node] : Number(node)
 }
 
+/** Whether some call can have this key. */
+export function isCallKey (key: string): boolean {
+  return decodeArguments(key.replace(STRING_OR_CLASS, '$1')) !== undefined
+}
+
 /** @throws InvalidParametersError unless some call can have this key */
 export function checkCallKey (group: string, key: string): void {
-  if (decodeArguments(key.replace(STRING_OR_CLASS, '$1')) !== undefined) return
+  if (isCallKey(key)) return
   throw new InvalidParametersError(
     `key: ${show(group)} is a memoized function, so expected its arguments as JSON without spaces, with strings in ` +
     'quotes and properties sorted, such as "ada" or 7,"USD", got a key that no call has'

@@ -72,8 +72,8 @@ export function memoize<V> (
     inheritTags,
     ttl: typeof ttl === 'function' ? undefined : ttl,
     load (key, context: LoadContext<V>) {
-      // a get by key does not come from the context that the function needs
-      const args = customKey === undefined && !isInContext ? decodeArguments(key) : undefined
+      // a get by key has neither the context nor the `this` of a call
+      const args = customKey === undefined && !isInContext && !readsThis(fn) ? decodeArguments(key) : undefined
       if (args === undefined) throw new UnknownArgumentsError()
       return own.run(undefined, args, context)
     }
@@ -153,6 +153,13 @@ function dependsOnContext (key: string, keyOf: () => string): boolean {
     // as `storage.getStore().tenant` does without a store
     return true
   }
+}
+
+/** Whether a function reads a property of its caller's `this`. Arrow functions and bound functions have their own. */
+function readsThis (fn: (...args: never[]) => unknown): boolean {
+  const source = Function.prototype.toString.call(fn)
+  const isArrow = /^(?:async\b\s*)?(?:\(|[\w$]+\s*=>)/.test(source)
+  return !isArrow && /\bthis\.[\w$#]/.test(source)
 }
 
 function warnOfAmbiguous (name: string, className: string): void {

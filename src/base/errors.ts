@@ -161,8 +161,9 @@ function isClientError ({ statusCode = 0 }: HttpFields): boolean {
 export class UnknownArgumentsError extends InvalidParametersError {
   constructor () {
     super(
-      'key: expected the encoded arguments of a call, such as 7,"USD", got a key that is not cached and is not enough ' +
-        "to run the function. Only its callers can run one that needs `this`, the option `key` or `context: 'caller'`"
+      'key: expected the encoded arguments of a call, such as 7,"USD", got a key that is not cached and is not ' +
+        'enough to run the function. ' +
+        "Only its callers can run one that needs `this`, the option `key` or `context: 'caller'`"
     )
   }
 }

@@ -4,6 +4,7 @@ import { ObjectId } from 'bson'
 import { expect } from 'chai'
 import { Decimal } from 'decimal.js'
 import { randomUUID } from 'node:crypto'
+import { rejection } from '../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { warningsOf } from '../support/warnings.js'
 import type { MemoizeOptions, Memoized } from '../../src/index.js'
@@ -86,6 +87,20 @@ describe('the key of a memoized call', () => {
   it('depends on the order of properties if the option `key` returns an array', async () => {
     const queries = [{ a: /x/, b: 1 }, { b: 1, a: /x/ }, { a: /y/, b: 1 }, { a: /x/, b: 1 }]
     expect(await runsFor(await counter({ key: (...args) => args }), queries)).to.deep.equal([1, 2, 3, 1])
+  })
+
+  it('is removed by removeMany even if another key is misspelt', async () => {
+    const fn = await counter()
+    await fn('ada')
+    expect((await rejection(fn.group.removeMany(['bob', '"ada"']))).name).to.equal('InvalidParametersError')
+    expect(await fn('ada')).to.equal(2)
+  })
+
+  it('is not enough to run a function that needs `this`', async () => {
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    const find = cache.memoize(randomUUID(), function (this: { table: string }, id: number) { return this.table + id })
+    expect((await rejection(find.group.get('1'))).message).to.include('needs `this`')
+    expect([await find.call({ table: 't' }, 1), await find.group.get('1')]).to.deep.equal(['t1', 't1'])
   })
 
   it('identifies an instance without properties by its getters', async () => {

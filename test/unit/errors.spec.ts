@@ -29,7 +29,8 @@ const rows: Row[] = [
     err: new errors.UnknownArgumentsError(),
     name: 'InvalidParametersError',
     message: 'key: expected the encoded arguments of a call, such as 7,"USD", ' +
-      'got a key that does not contain them'
+      'got a key that is not cached and is not enough to run the function. ' +
+      "Only its callers can run one that needs `this`, the option `key` or `context: 'caller'`"
   },
   { err: new errors.OverloadedError('busy'), name: 'OverloadedError', message: 'busy' },
   { err: new errors.NameTakenError({ name: 'n', peerId: PEER_ID }), name: 'NameTakenError', message: `the name "n" is taken by ${id}, which is older and still running: give each process its own \`name\`. This one owns no keys.`, fields: { taken: 'n', peerId: PEER_ID } },

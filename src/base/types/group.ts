@@ -449,7 +449,10 @@ export interface Group<V, Absent = never> {
   expire (key: string, options?: SignalOptions): Promise<void>
   /** As {@link expire}, for all values with a tag. */
   expireByTag (tag: string, options?: SignalOptions): Promise<void>
-  /** As {@link remove}, with one request to each owner. */
+  /**
+   * As {@link remove}, with one request to each owner. A key that is not the arguments of this memoized function is
+   * refused after the other keys have been removed.
+   */
   removeMany (keys: readonly string[], options?: SignalOptions): Promise<void>
   /**
    * As {@link remove}, for all values with a tag. Any member may own some, so all members take part.
