@@ -26,7 +26,7 @@ const KEYS = 200_000
 const WARM_UP_GETS = 150_000
 const IN_FLIGHT = 100
 const SAMPLE_EVERY = 100
-const OPEN_FENCE = { isOpen: () => true, leasedFrom: -Infinity }
+const OPEN_FENCE = { mayServe: () => true, leasedFrom: -Infinity }
 
 type Get = (key: string) => Promise<unknown>
 interface Subject { open (maxBytes: number): { get: Get, items: () => number }, close (): Promise<void> }

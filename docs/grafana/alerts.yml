@@ -43,6 +43,25 @@ groups:
           description: Some members cannot reach the others, so they load and remove values separately.
           manual: /manual#a-process-finds-no-others
 
+      - alert: GroupcacheQuorumLost
+        expr: sum by (job) (groupcache_quorum_lost) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} of the members of {{ $labels.job }} lack their quorum'
+          description: They cache nothing, and reject removals and sets. Start the missing members, or repair the network.
+          manual: /manual#a-member-lacks-its-quorum
+
+      - alert: GroupcacheRemovalsRejected
+        expr: sum by (job) (increase(groupcache_rejected_removals_total[5m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: Removals or sets of {{ $labels.job }} were rejected
+          description: Members may serve old values. Repeat the removals once all members reach each other.
+          manual: /manual#removals-are-rejected
+
       - alert: GroupcacheMemoryTooSmall
         expr: job_group:groupcache_loaded_again:ratio15m > 0.1
         for: 10m

@@ -158,6 +158,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         this.#warnIfNoOwners()
         this.safeDispatchEvent('ring:change', { detail: { members: this.members } })
       })
+      .on('quorum', isHeld => { monitor.onQuorum(isHeld) })
       .on('handOver', progress => {
         monitor.metrics?.handOver(progress)
         this.safeDispatchEvent('handover:progress', { detail: progress })

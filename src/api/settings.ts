@@ -2,7 +2,9 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { homedir } from 'node:os'
-import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
+import {
+  DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_MEMBERS, MAX_STANDSTILL
+} from '../util/constants.js'
 import { bootstrap } from '../discovery/bootstrap.js'
 import { dns } from '../discovery/dns.js'
 import { host, mdns } from '../discovery/mdns.js'
@@ -41,6 +43,9 @@ const OPTIONS = {
   store: value => booleanOption('store', value, false),
   discovery: discoveryOption,
   membership: membershipOption,
+  quorum: value => value === undefined
+    ? undefined
+    : numberOption('quorum', value, { fallback: 1, min: 1, max: MAX_MEMBERS, integer: true }),
   rpc: value => {
     const { timeout } = optionsObject('rpc', value, ['timeout'])
     return { timeout: durationOption('rpc.timeout', timeout, DEFAULT_RPC_TIMEOUT, 10) }

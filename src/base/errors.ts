@@ -297,11 +297,11 @@ export class OwnerUnreachableError extends KeyError {
 export class InvalidationIncompleteError extends Error {
   override name = 'InvalidationIncompleteError'
   readonly group: string
-  /** The members that were not reached. Empty if this process has weight 0 and knows no member that keeps values. */
+  /** The members that were not reached. Empty if this process lacks its quorum, or knows no member with keys. */
   readonly members: readonly PeerId[]
 
-  constructor (init: { group: string; members: readonly PeerId[]; cause?: unknown }) {
-    const members = init.members.join(', ') || 'any store'
+  constructor (init: { group: string; members: readonly PeerId[]; target?: string; cause?: unknown }) {
+    const members = init.target ?? (init.members.join(', ') || 'any store')
     super(`a removal in group ${show(init.group)} did not reach ${members}: ${messageOf(init.cause)}`, causeOf(init))
     this.group = init.group
     this.members = init.members

@@ -27,6 +27,8 @@ export interface NodeEvents {
   groups: []
   /** A check of this node's name has ended; see name-check.ts. */
   nameChecked: []
+  /** This node lacks its quorum, or has it again. */
+  quorum: [isHeld: boolean]
   handOver: [progress: HandOverProgress]
 }
 
@@ -41,6 +43,8 @@ export interface NodeContext extends OwnGroups {
   readonly log: Logger
   /** Whether this node may take the ring position of a member that stops. */
   readonly mayReplace: boolean
+  /** The option `quorum`. */
+  readonly quorum?: number | undefined
   /** Whether a peer may be a member at all. @default every peer may */
   readonly mayJoin?: ((id: string) => boolean) | undefined
 }

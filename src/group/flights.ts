@@ -108,7 +108,8 @@ export class Flight extends Cancellation {
 
   /** Forgets the removals so far. Call this only while the flight has read nothing. */
   restart (): void {
-    this.isDetached = this.isExpired = false
+    this.isDetached = this.table.rules.lacksQuorum
+    this.isExpired = false
     this.serial = ++this.table.serial
     this.log = this.table.log
     this.bars = this.table.rules.bars
@@ -205,6 +206,8 @@ const RENEW_AFTER = 64
 interface FlightRules {
   /** The removals that count for a new flight as if they had arrived right afterwards; see invalidation/bars.ts. */
   readonly bars: readonly Removal[]
+  /** While this is true, flights start detached, and nobody joins the earlier ones. */
+  readonly lacksQuorum: boolean
   /** Decides for a flight that has a {@link Flight.strayedAt}. */
   mayJoinStrayed (key: string, strayedAt: number): boolean
 }
@@ -227,7 +230,7 @@ export class Flights {
   /** The flight that a new caller may join. Unless it is untouched, the caller must check {@link Flight.isTooOldFor}. */
   joinable (key: string, kind: FlightKind = 'plain'): Flight | undefined {
     const flight = this.newest(key, kind)
-    if (flight === undefined || flight.isDetached || flight.isExpired) return undefined
+    if (flight === undefined || flight.isDetached || flight.isExpired || this.rules.lacksQuorum) return undefined
     if (flight.strayedAt === undefined || this.rules.mayJoinStrayed(key, flight.strayedAt)) return flight
     flight.isDetached = true
     return undefined

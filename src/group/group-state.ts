@@ -126,6 +126,11 @@ export class GroupState<V> {
     return current.length === 0 ? current : current.filter(({ group }) => group === this.name || group === EVERY_GROUP)
   }
 
+  /** This member may be missing removals. So each get runs the loader here, and shares and keeps nothing. */
+  get lacksQuorum (): boolean {
+    return this.peers.fence.lacksQuorum
+  }
+
   get hasLoader (): boolean {
     return this.settings.load !== undefined || this.settings.loadMany !== undefined
   }
@@ -173,10 +178,10 @@ export class GroupState<V> {
     return member
   }
 
-  /** The owner of a key, unless that is this member or nobody. */
+  /** The owner of a key, unless that is this member or nobody. Without its quorum, this member asks no owner. */
   remoteOwner (key: string): string | undefined {
     const owner = this.ring.owner(key)
-    return owner === this.peers.self ? undefined : owner
+    return owner === this.peers.self || this.lacksQuorum ? undefined : owner
   }
 
   isOwner (key: string): boolean {

@@ -111,6 +111,7 @@ export class Loads<V> {
     const group = this.group
     const newest = group.loads.newest(key)
     // a load that has not begun is new enough for any caller. Else each removal of a popular key would queue a load
+    if (newest?.queued !== undefined && group.lacksQuorum) return newest
     if (newest?.queued !== undefined && newest.strayedAt === undefined && group.isOwner(key)) newest.restart()
     return newest && group.loads.joinable(key)
   }
@@ -324,7 +325,7 @@ export class Loads<V> {
       }
       load.contact = owner === undefined ? undefined : contacts.get(owner)
     }
-    const isSettled = contacts.size === 0 && group.transfer.isSettled()
+    const isSettled = group.lacksQuorum || (contacts.size === 0 && group.transfer.isSettled())
     const fetching = isSettled ? undefined : group.transfer.fetch(keys, now, stalled)
     if (fetching === undefined) for (const load of loads) this.run(load)
     else void fetching.then(values => { this.fetched(loads, values) })

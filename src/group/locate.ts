@@ -20,7 +20,7 @@ export function tierOf ({ role, ttl }: Pick<Entry, 'role' | 'ttl'>): 'main' | 's
 /** Answers the mode 'look': in which tier this member has a key. */
 export function locationOf<V> ({ memory, peers }: GroupState<V>, key: string, now: number): Value | undefined {
   const entry = memory.describe(key, now, 'servable')
-  if (entry === undefined && !(memory.hasReplica(key) && peers.fence.isOpen(now))) return undefined
+  if (entry === undefined && !(memory.hasReplica(key) && peers.fence.mayServe(now))) return undefined
   const bytes = Uint8Array.of(TIERS.indexOf(entry === undefined ? 'replica' : tierOf(entry)))
   return { bytes, ttl: 0, tags: [], format: '', mayKeep: false, isPopular: false }
 }

@@ -60,7 +60,8 @@ export class Delivery {
     log('%s could not be notified of a removal - %e', id, err)
     // once the others have declared the peer dead, a firewall looks like its death, while its lease may still run
     if (this.#pending.get(id) === 'in contact') {
-      if (network.peer(id).isGone) return this.#end(id, true)
+      // for the same reason, a quorum confirms the removal only when that peer's votes have expired
+      if (network.peer(id).isGone) return this.#end(id, this.#ports.quorum === undefined)
       if (clock.now() + RESEND_INTERVAL >= this.#startedAt + MAX_STANDSTILL) {
         this.#cutOff(id)
         this.#checkAfter(0)

@@ -1,5 +1,6 @@
 // Whether this process may answer from memory. A process that was frozen may not: meanwhile the others may have
-// declared it dead, given its keys to another owner, and removed values that it still has.
+// declared it dead, given its keys to another owner, and removed values that it still has. Nor may a process that
+// lacks its quorum; but nobody waits for that, because it may last.
 
 import { LEASE, MAX_STANDSTILL } from '../util/constants.js'
 import type { Clock, Timer } from '../util/clock.js'
@@ -21,6 +22,8 @@ export class ReadFence {
    * other members own, nor let a get join an earlier request for one.
    */
   leasedFrom = -Infinity
+  /** This process has its quorum until this {@link Clock.now}; see quorum.ts. Infinity = it needs none. */
+  quorumUntil = Infinity
   /** How often this process had to ask what it missed. */
   lapses = 0
   private readonly init: ReadFenceInit
@@ -47,7 +50,21 @@ export class ReadFence {
     this.timer = undefined
   }
 
-  /** Whether this process may answer from memory at `now`, a {@link Clock.now}. If not, call {@link resync}. */
+  /** Whether this process may answer from memory at `now`, a {@link Clock.now}. */
+  mayServe (now: number): boolean {
+    return this.isOpen(now) && this.hasQuorum(now)
+  }
+
+  hasQuorum (now: number): boolean {
+    return now < this.quorumUntil
+  }
+
+  /** The opposite of {@link hasQuorum}, for callers that have not read the clock. */
+  get lacksQuorum (): boolean {
+    return this.quorumUntil !== Infinity && !this.hasQuorum(this.init.clock.now())
+  }
+
+  /** Whether this process has no freeze to catch up on at `now`. If it has, call {@link resync}. */
   isOpen (now: number): boolean {
     return now < this.until
   }

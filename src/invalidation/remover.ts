@@ -31,6 +31,8 @@ interface RemoverParts {
 }
 
 export class Remover {
+  /** How many calls have failed, other than by their signal or a stop. Merged removals of one tick count once. */
+  rejected = 0
   readonly #order: WriteOrder
   readonly #ports: Ports
   readonly #parts: RemoverParts
@@ -104,6 +106,7 @@ export class Remover {
     const fail = (err: Error): void => {
       if (!this.#callers.delete(fail)) return
       stopListening()
+      if (signal?.aborted !== true && view.isOpen) this.rejected++
       // even if the removal fails, this node drops its copies. A value that it owns may be that of a later set
       this.#parts.applier.invalidateCopies(removal)
       reject(err)
@@ -112,6 +115,7 @@ export class Remover {
       this.#callers.delete(fail)
       stopListening()
       if (wasInReach && this.#reachesOwner()) return resolve()
+      this.rejected++
       const cause = new Error('this process has weight 0, and so have all members that it reaches')
       reject(new InvalidationIncompleteError({ group: removal.group, members: [], cause }))
     }

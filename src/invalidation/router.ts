@@ -12,6 +12,7 @@ import { NO_DIGEST, digestOf, type Notifier } from './notifier.js'
 import { Retries, type Caller } from './retries.js'
 import type { Message } from '../rpc/messages/message.js'
 import type { Broadcaster } from './broadcast.js'
+import type { Confirmer } from './confirmer.js'
 import type { Ports } from './ports.js'
 import type { ReadFence } from './read-fence.js'
 import type { RemovalLog } from './removal-log.js'
@@ -24,11 +25,15 @@ interface RouterParts {
   readonly broadcaster: Broadcaster
   readonly sets: SetGate
   readonly fence: ReadFence
+  /** Undefined without the option `quorum`. */
+  readonly confirmer: Confirmer | undefined
 }
 
 export class Router {
   readonly #ports: Ports
   readonly #parts: RouterParts
+  /** With a quorum: the members that have acknowledged a write of keys. */
+  readonly #acknowledged = new WeakMap<Announced, ReadonlySet<string>>()
 
   constructor (ports: Ports, parts: RouterParts) {
     this.#ports = ports
@@ -82,10 +87,12 @@ export class Router {
   #removeKeys (removal: KeyRemoval, retries: Retries): Promise<unknown> {
     return Promise.all(retries.byOwner(removal.keys).map(async batch => {
       const announced = { ticket: newTicket(this.#ports.random), removal: { ...removal, keys: batch.keys } }
+      this.#checkQuorum(announced)
       // two owners that forwarded the batch to each other would wait for each other
       await retries.atOwner(batch, (id, hop, keys) =>
         this.#removeAt(id, keys.length < batch.keys.length ? 'forwarded' : hop, announced))
       if (retries.unreached.size > 0) this.#giveUp(announced)
+      else await this.#confirm(announced)
     }))
   }
 
@@ -96,10 +103,12 @@ export class Router {
   async #removeEverywhere (removal: Removal, retries: Retries): Promise<void> {
     const { view, network, random } = this.#ports
     const announced = { ticket: newTicket(random), removal }
+    this.#checkQuorum(announced)
     const members = view.others()
     const acknowledged = await this.#parts.broadcaster.lead(announced)
     const rest = members.filter(id => !acknowledged.has(id) || network.peer(id).isLegacy)
     await Promise.all(rest.map(id => retries.atMember(id, () => this.#askToRemove(id, 'forwarded', announced))))
+    if (retries.unreached.size === 0) await this.#confirm(announced, acknowledged)
   }
 
   async #set (newValue: NewValue, wait: 'all' | 'owner', callers: readonly Caller[]): Promise<void> {
@@ -108,6 +117,7 @@ export class Router {
     const ticket = newTicket(random)
     const removal = removalOf(newValue)
     const announced = { ticket, removal }
+    this.#checkQuorum(announced)
     const retries = new Retries(this.#ports, removal.group, callers)
     const isAwaited = (): boolean => callers.some(caller => caller.isWaiting())
     await sets.sending(ticket, isAwaited, () => retries.atOwners(removal.keys, (id, hop) => {
@@ -120,7 +130,28 @@ export class Router {
     if (failure instanceof LargePacketsLostError) await this.remove(removal, callers)
     else if (retries.unreached.size > 0) this.#giveUp(announced)
     this.#checkOwnerReached(removal, retries)
-    if (wait === 'owner') void this.#followUp(announced, removal.keys)
+    if (wait === 'all') return this.#confirm(announced)
+    void this.#followUp(announced, removal.keys)
+    this.#checkQuorum(announced)
+  }
+
+  /**
+   * Refuses a write while this member lacks its quorum. The write is still logged as a removal, which the others hear
+   * of after the partition.
+   *
+   * @throws InvalidationIncompleteError
+   */
+  #checkQuorum (announced: Announced): void {
+    const refusal = this.#parts.confirmer?.refusalOf(announced.removal)
+    if (refusal === undefined) return
+    if (announced.removal.kind === 'keys') this.#giveUp(announced)
+    else void this.#parts.broadcaster.lead(announced)
+    throw refusal
+  }
+
+  /** See {@link Confirmer.confirm}. */
+  #confirm (announced: Announced, acknowledged?: ReadonlySet<string>): Promise<void> | undefined {
+    return this.#parts.confirmer?.confirm(announced, acknowledged ?? this.#acknowledged.get(announced) ?? new Set())
   }
 
   #checkOwnerReached ({ group, keys: [key = ''] }: KeyRemoval, retries: Retries): void {
@@ -195,16 +226,20 @@ export class Router {
    */
   async #notifyRest (owner: string, answer: Promise<number>, announced: Announced): Promise<void> {
     const { view } = this.#ports
+    const { notifier, confirmer } = this.#parts
     const digest = await answer
     // As the owner, this node has notified everybody, unless it has no digest:
     // 1. The owner notifies this node.
     // 2. It dies before it has notified another member.
     // 3. This node owns the key, and has notified nobody. It does so below.
-    if (owner === view.self && digest !== NO_DIGEST) return
+    // A quorum also needs to know who has acknowledged, which a digest that differs does not say.
+    if (owner === view.self && digest !== NO_DIGEST && confirmer === undefined) return
     const members = view.others()
     const applying = this.#applyHere(announced)
     if (applying !== undefined) await applying
-    if (digest !== digestOf([view.self, ...members])) await this.#parts.notifier.notify(members, announced)
+    const isComplete = digest === digestOf([view.self, ...members])
+    const acknowledged = isComplete ? members : await notifier.notify(members, announced)
+    if (confirmer !== undefined) this.#acknowledged.set(announced, new Set(acknowledged))
   }
 
   /** Does this node's part if the owner has not notified it, as when this node is not on the owner's ring. */

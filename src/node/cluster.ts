@@ -123,12 +123,13 @@ export class Cluster {
   }
 
   #createCore (host: ClusterHost, dialler: Dialler, prefix: string): RingCore {
-    const { name, weight, store, membership, rpc } = host.settings
+    const { name, weight, store, membership, rpc, quorum } = host.settings
     const { displayName, warn } = host
     return new RingCore({
       ...host,
       self: firstRecordOf(host),
       isStore: store,
+      quorum,
       mayReplace: membership !== 'manual' && name === undefined && weight > 0 && !store,
       isOther: (id, group) => this.#localCaches?.isOther(id, group) === true,
       membership: () => this.#membership

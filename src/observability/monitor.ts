@@ -28,6 +28,7 @@ export class Monitor {
   readonly #node: Monitored
   /** A member that is leaving does not log the others, which often stop with it. */
   #isLeaving = false
+  #hasWarnedOfQuorum = false
   /** The groups that were recently named in a warning of a mismatch. */
   readonly #mismatched = new Set<string>()
 
@@ -70,11 +71,25 @@ export class Monitor {
   onRing (): void {
     const { view } = this.#node.cluster()
     this.metrics?.event('ring_change')
+    this.#checkQuorumSize(view.ownerCount)
     for (const member of view.members) {
       const id = member.peerId.toString()
       const replaced = this.figures.events.onRing(id, view.ringNameOf(id), member.self)
       if (replaced !== undefined && !this.#isLeaving) this.log.member('join', member, replaced, view.size)
     }
+  }
+
+  onQuorum (isHeld: boolean): void {
+    const { quorum } = this.#node.settings
+    if (quorum !== undefined && !this.#isLeaving) this.log.quorum(quorum, isHeld)
+  }
+
+  /** Warns each time that the cluster grows so large that both sides of a partition could have the quorum. */
+  #checkQuorumSize (owners: number): void {
+    const { quorum = Infinity } = this.#node.settings
+    const isTooSmall = owners >= 2 * quorum
+    if (isTooSmall && !this.#hasWarnedOfQuorum) this.log.smallQuorum(quorum, owners)
+    this.#hasWarnedOfQuorum = isTooSmall
   }
 
   /** Returns the callback by which a group reports that it serves stale values, or (undefined) fresh ones again. */

@@ -47,7 +47,7 @@ const RUNTIME =
 
 export interface Monitored extends Pick<NodeContext, 'groups' | 'clock' | 'log'> {
   cache: Pick<Groupcache, 'members' | 'safeDispatchEvent'>
-  settings: { cluster: string, weight: number, log: GroupcacheLog | false | undefined }
+  settings: { cluster: string, weight: number, quorum?: number | undefined, log: GroupcacheLog | false | undefined }
   memory: NodeMemory
   /** A function, because the cluster is built after its monitor. */
   cluster: () => Cluster
@@ -103,7 +103,7 @@ export class NodeFigures {
 
   /** Answers a member whose live page is open. */
   report ({ past, news = false, day = false, keys }: FiguresQuestion): Figures {
-    const { groups, memory, cluster, clock } = this.#node
+    const { groups, memory, cluster, clock, settings } = this.#node
     const { usage, events } = this
     const now = clock.now()
     this.#watchedUntil = now + WATCHED_FOR
@@ -129,7 +129,8 @@ export class NodeFigures {
         delay: Math.max(...this.#delays),
         cpu: (user + system) / 1_000,
         recentSlow: usage.waits.slow - (this.#slow[0] ?? 0),
-        news: events.count
+        news: events.count,
+        ...cluster().core.coherence.fence.lacksQuorum && { lackedQuorum: settings.quorum }
       },
       waits: usage.waits.counts(),
       groups: figures,

@@ -89,6 +89,22 @@ export class OperatorLog {
     }
   }
 
+  /** This member lacks its quorum, or has it again. */
+  quorum (quorum: number, isHeld: boolean): void {
+    if (isHeld) {
+      this.#log('info', 'GROUPCACHE_QUORUM_BACK', `this member has reached its quorum of ${quorum}`, { quorum })
+      return
+    }
+    const text = `this member lacks its quorum of ${quorum}: every get runs the loader, and removals and sets fail`
+    this.#log('warn', 'GROUPCACHE_NO_QUORUM', text, { quorum })
+  }
+
+  smallQuorum (quorum: number, members: number): void {
+    const text = `with ${members} members, both sides of a partition could have the quorum of ${quorum}. ` +
+      `Raise it to at least ${Math.floor(members / 2) + 1}`
+    this.#log('warn', 'GROUPCACHE_QUORUM_SMALL', text, { quorum, members })
+  }
+
   /** Logs troubles of the groups. Call this every few seconds. */
   groups (groups: ReadonlyArray<GroupFigures & Partial<RecentlyServed>>): void {
     const now = this.#init.clock.now()

@@ -101,6 +101,7 @@ export class Sender {
     // this process was frozen, so its values may be old
     await untilFenceOpen(this.#context)
     if (!fence.isOpenNow) throw new Error('this member has stopped, or is catching up')
+    if (fence.lacksQuorum) throw new Error('this member lacks its quorum, so its values may be old')
     const offer = this.#offers.get(id)
     let batch: PackedBatch | undefined
     if (id !== 0) {

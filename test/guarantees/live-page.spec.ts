@@ -50,6 +50,12 @@ describe('the live page', () => {
     }, 200)
   }
 
+  it('says that a member lacks its quorum', async () => {
+    await open((await startCluster(['a'], { quorum: 2 })).member('a'))
+    await eventually(() => reasons() !== '')
+    expect(reasons()).to.equal('a lacks its quorum of 2: it caches nothing, and its writes fail')
+  })
+
   it('adds up the verified hits and mismatches of all members', async () => {
     const cluster = await startCluster(['a', 'b'])
     let loads = 0

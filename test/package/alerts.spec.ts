@@ -63,6 +63,7 @@ describe('Prometheus', () => {
       Array.from({ length: DAY }, (_, minute) => exceptions.find(([from, to]) => minute >= from && minute < to)?.[2] ?? usual).join(' ')
     const DAY = 24 * 60
     const [deploy, outage, small, death, split] = [[100, 112], [400, 430], [700, 760], [1_000, 1_030], [1_200, 1_240]] as const
+    const [minority, rejections] = [[200, 240], [540, 580]] as const
     const series = ['a', 'b', 'c'].flatMap((instance, i) => {
       const of = (name: string, labels = ''): string => `${name}{job="shop",instance="${instance}"${labels}}`
       return [
@@ -78,10 +79,19 @@ describe('Prometheus', () => {
         // loads hang in the outage, and wait for their turn where the memory is too small
         [of('groupcache_get_wait_seconds_bucket', ',le="1"'), counter(700, [[...outage, 100], [...small, 300]])],
         [of('groupcache_members', ',state="alive"'), gauge(3, [[deploy[0] + 2, deploy[0] + 4 + i, 2], [deploy[0] + 8, deploy[0] + 10 - i, 2], [...death, 2], [...split, 1]])],
+        [of('groupcache_quorum_lost'), gauge(0, [[deploy[0], deploy[0] + 1, 1], [...minority, Number(i === 0)]])],
+        [of('groupcache_rejected_removals_total'), counter(0, [[...rejections, 3]])],
         [of('groupcache_missing_members'), gauge(0, [[...death, 1]])]
       ].map(([series, values]) => ({ series, values }))
     })
-    const troubles = [[outage, 'GroupcacheGetsFail', 'critical', {}], [small, 'GroupcacheMemoryTooSmall', 'warning', { group: 'reports' }], [death, 'GroupcacheMemberMissing', 'warning', {}], [split, 'GroupcacheMembersDisagree', 'critical', {}]] as const
+    const troubles = [
+      [minority, 'GroupcacheQuorumLost', 'critical', {}],
+      [rejections, 'GroupcacheRemovalsRejected', 'warning', {}],
+      [outage, 'GroupcacheGetsFail', 'critical', {}],
+      [small, 'GroupcacheMemoryTooSmall', 'warning', { group: 'reports' }],
+      [death, 'GroupcacheMemberMissing', 'warning', {}],
+      [split, 'GroupcacheMembersDisagree', 'critical', {}]
+    ] as const
     const tests = Array.from({ length: DAY / 10 - 1 }, (_, i) => 10 * (i + 1)).flatMap(minute => {
       // when an alert begins and ends within a quarter of an hour is up to the rule
       if (troubles.some(([[from, to]]) => (minute >= from && minute < from + 20) || (minute >= to && minute < to + 20))) return []

@@ -1,6 +1,7 @@
 // Many runs from the command line: npm run simulate -- coherence --from 0 --count 100000
 // One of them, with its trace: npm run simulate -- coherence --seed 17
 // With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, faults, deploys, crashes, restarts, firewalls or islands, those faults occur.
+// With --quorum, all clusters have a quorum, and no read may be stale during their partitions either.
 
 import { parseArgs } from 'node:util'
 import { checkLossBudget } from '../support/sim/loss-budget.js'
@@ -8,9 +9,10 @@ import { simulate } from '../support/sim/simulate.js'
 import type { Makers, PlanKind } from '../support/sim/plan.js'
 
 const { values } = parseArgs({
-  options: { from: { type: 'string', default: '0' }, count: { type: 'string', default: '1000' }, seed: { type: 'string' }, lines: { type: 'string', default: '60' }, failures: { type: 'string', default: '1' }, makers: { type: 'string' }, kind: { type: 'string' } }
+  options: { from: { type: 'string', default: '0' }, count: { type: 'string', default: '1000' }, seed: { type: 'string' }, lines: { type: 'string', default: '60' }, failures: { type: 'string', default: '1' }, makers: { type: 'string' }, kind: { type: 'string' }, quorum: { type: 'boolean' } }
 })
 const options = {
+  ...values.quorum === true && { quorum: true },
   ...values.makers === undefined ? {} : { makers: values.makers as Makers },
   ...values.kind === undefined ? {} : { kind: values.kind as PlanKind }
 }

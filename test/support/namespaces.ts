@@ -92,6 +92,24 @@ export class Lan {
   }
 
   /**
+   * Puts a firewall between two sets of hosts, which also hits their open connections.
+   * @param verdict - in nftables' words
+   * @returns a function that removes it
+   */
+  split (some: readonly Host[], others: readonly Host[], verdict: string): () => void {
+    const nft = ({ namespace }: Host, input: string): void => {
+      execFileSync('ip', ['netns', 'exec', namespace, 'nft', '-f', '-'], { input, stdio: 'pipe' })
+    }
+    for (const [side, opposite] of [[some, others], [others, some]] as const) {
+      // the resets of the other side's firewall have to pass
+      const rule = `ip saddr { ${opposite.map(({ address }) => address).join()} } tcp flags & rst == 0 ${verdict}`
+      const table = `table ip split {\n chain i {\n type filter hook input priority 0;\n ${rule}\n }\n}\n`
+      for (const host of side) nft(host, table)
+    }
+    return () => { for (const host of [...some, ...others]) nft(host, 'delete table ip split\n') }
+  }
+
+  /**
    * From now on packets of more than so many bytes are lost on the way from and to a host, and nobody is told: as behind an overlay whose MTU is set too large.
    *
    * @param other - the only one that it concerns. @default all

@@ -277,6 +277,12 @@ export class VirtualCluster<Name extends string> {
     this.#network.partition('silent')
   }
 
+  /** Cuts these members off from the rest, like a firewall that resets and refuses connections. */
+  refuse (...names: Name[]): void {
+    this.isolate(...names)
+    this.#network.partition('refused')
+  }
+
   heal (): void {
     for (const { host } of this.#members.values()) host.side = 0
     this.#network.heal()

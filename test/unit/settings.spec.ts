@@ -183,7 +183,7 @@ describe('the options of a group:', () => {
     // room for each item is set aside at once; more than this many would take seconds and gigabytes
     expect(largest, 'items').to.be.at.most(2 ** 24)
     const before = process.memoryUsage().rss
-    expect(new GroupStore({ clock: new FakeClock(), fence: { isOpen: () => true, leasedFrom: 0 }, maxBytes: 1024, hot: { maxItems: Math.min(largest, 2 ** 20), ttl: 5 }, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 }).size).to.equal(0)
+    expect(new GroupStore({ clock: new FakeClock(), fence: { mayServe: () => true, leasedFrom: 0 }, maxBytes: 1024, hot: { maxItems: Math.min(largest, 2 ** 20), ttl: 5 }, codec: messagePack(), staleWhileRevalidate: 0, staleIfError: 0 }).size).to.equal(0)
     expect(process.memoryUsage().rss - before).to.be.lessThan(512 * 1024 * 1024)
   })
 })

@@ -185,6 +185,14 @@ export interface GroupcacheInit {
    */
   zone?: string | undefined
   /**
+   * Protects against split brain. While this node is in contact with fewer members of weight above 0, itself included,
+   * it serves and stores nothing: its gets run the loader, and its removals and sets reject with
+   * InvalidationIncompleteError. Give all members the same number: more than half of the most that ever run at once.
+   *
+   * @default no quorum: each side of a partition goes on by itself
+   */
+  quorum?: number | undefined
+  /**
    * This node keeps values of every group that any member has, and needs no code for them. If a value is missing, a
    * member that asks for it and has the loader loads it, once for the cluster.
    *

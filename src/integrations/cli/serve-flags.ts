@@ -7,6 +7,7 @@ export const SERVE_FLAGS: Command['flags'] = {
   cluster: { value: 'NAME', help: 'members join only a cluster of the same name; default "default"' },
   name: { value: 'NAME', help: "decides this member's ring position; default its peer id, shown as host and pid" },
   zone: { value: 'NAME', help: 'where it runs, such as eu-1a: replicas go to another zone' },
+  quorum: { value: 'N', help: 'serves cached values only while it reaches this many members, itself included' },
   listen: {
     multiple: true,
     value: 'ADDR',

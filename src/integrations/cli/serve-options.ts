@@ -37,6 +37,7 @@ export async function serveOptions (flags: Parsed['flags'], env: Shell['env'], i
       cluster: config.string('cluster'),
       name: config.string('name'),
       zone: config.string('zone'),
+      quorum: config.number('quorum'),
       listen: config.list('listen') ?? (isLocal ? ['/ip4/127.0.0.1/tcp/0'] : undefined),
       announce: config.list('announce'),
       discovery: discoveryOf(discovery),

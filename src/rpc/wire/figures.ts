@@ -151,7 +151,10 @@ const isFigures = object([], {
   version: text,
   /** For example `Node.js 22.1.0`. */
   runtime: text,
-  process: object(OF_PROCESS, {}),
+  process: object(OF_PROCESS, {
+    /** The option `quorum`, while the member is in contact with too few others. */
+    lackedQuorum: optional(number)
+  }),
   /** How long callers waited for what was not in the memory of the process. */
   waits,
   groups: list(isGroup),

@@ -22,6 +22,12 @@ export class AllBars {
     else if (owner !== undefined && owner !== process) this.#copies.set(process, key, bar, owner)
   }
 
+  /** The change holds at these processes, and at all that start later. */
+  coverAll (processes: Iterable<SimNode>, key: string, bar: number): void {
+    raise(this.lasting.beforeStop, key, bar)
+    for (const process of processes) this.#raise(process, key, bar)
+  }
+
   /** All is well again: what was changed anywhere holds here. */
   settle (process: SimNode): void {
     for (const key of this.lasting.keys()) this.#raise(process, key, this.lasting.at(key))

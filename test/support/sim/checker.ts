@@ -14,6 +14,8 @@
 //   where it still takes the owner for the owner, its copies are covered.
 // - When all has been well again for a while: everything everywhere, if one of those who knew of it is left.
 //
+// With a quorum there are no such exceptions: a removal covers every get of every process, later ones included.
+//
 // Of what has expired the same holds, but for one thing: it may be answered with as long as nobody takes it for fresh.
 
 import { ageOfOwned } from '../../../src/group/locate.js'
@@ -39,6 +41,7 @@ const LONGEST_ECHO = 35_000
 export interface CheckerInit extends Pick<LoadCheckerInit, 'hasFailures' | 'goOn' | 'queues' | 'hasSpikes' | 'keys' | 'origin'> {
   /** Members that have the loader come and go, apart from those that own keys. */
   loadersGo: boolean
+  quorum?: number | undefined
   network: SimNetwork
   stamp: () => number
   ttl: number | undefined
@@ -81,7 +84,14 @@ export class Checker {
   /** Nothing was done to the cluster for so long that it should be as good as new. */
   isCalmSince (at: number): boolean {
     const { network, calmAfter } = this.#init
-    return at - network.disturbedAt > calmAfter && this.isOneView()
+    return at - network.disturbedAt > calmAfter && this.isOneView() && !this.#mayLackQuorum
+  }
+
+  /** Too few processes are left, or their votes may come too late. */
+  get #mayLackQuorum (): boolean {
+    const { quorum, network: { processes, weather } } = this.#init
+    const voters = [...processes.values()].filter(({ core }) => core.context.self.weight > 0)
+    return quorum !== undefined && (voters.length < quorum || (weather.spikes > 0 && weather.spike > 1_000))
   }
 
   isOneView (): boolean {
@@ -196,6 +206,7 @@ export class Checker {
     const bars = change.isExpiry ? this.#old : this.#gone
     this.#init.trace.add(node.name, `${change.what} of ${keys.join()} called at ${change.calledAt.toFixed(2)} resolved`)
     keys.forEach((key, i) => {
+      if (this.#init.quorum !== undefined) return bars.coverAll(network.processes.values(), key, called)
       const covered = this.#coverage.of(change, i)
       const owner = this.#coverage.ownerOf(key, node)
       const isApart = (process: SimNode): boolean => [node, owner].some(other => other !== undefined && network.wasCut(process, other, change.calledAt))
@@ -221,6 +232,7 @@ export class Checker {
     this.counts.unresolved++
     this.#init.trace.add(change.node.name, `${change.what} of ${change.keys.join()} failed: ${err.name}: ${err.message}`)
     if (change.node.isStopped || (change.mayLeave && err.name === 'AbortError')) return
+    if (err.message.includes('did not reach a quorum') && !this.isCalmSince(change.calledAt)) return
     // a client-only member has no store in reach
     if (this.#init.loadersGo && (err as { members?: unknown[] }).members?.length === 0) return
     if (this.#init.network.hasOnlyFirewalls(change.calledAt - this.#init.calmAfter)) this.fail(`a removal failed though others reach whomever it did not: ${change.what} of ${change.keys.join()} at ${change.node.name}: ${err.name}: ${err.message}`)

@@ -53,6 +53,7 @@ export class Faults {
     switch (kind) {
       case 'freeze': return this.#freeze()
       case 'partition': return this.#partition()
+      case 'split': return this.#split()
       case 'one way': return this.#oneWay()
       case 'break': return this.#break()
       case 'crash': return this.#crash()
@@ -135,10 +136,24 @@ export class Faults {
     for (const other of nodes) if (one !== undefined && other !== one) this.#keepApart(one, other, () => ms + random() ** 2 * 10_000, onRing)
   }
 
-  #keepApart (a: SimNode, b: SimNode, time: () => number, onOver?: () => void): void {
+  /** Firewalls come between two sides, and go one after the other. Callers are busy at each of these moments. */
+  #split (): void {
+    const { forFirewalls: random, onRing } = this.#init
+    const nodes = this.#nodes()
+    const side = nodes.filter(() => random() < 0.4)
+    const ms = 500 + random() ** 2 * 15_000
+    const refusing = random() < 0.7 ? 1 : 0.5
+    for (const other of nodes.filter(node => !side.includes(node))) {
+      for (const one of side) this.#keepApart(one, other, () => ms + random() ** 2 * 5_000, onRing, refusing)
+    }
+    onRing()
+  }
+
+  /** @param refusing - the chance that the firewall refuses connections */
+  #keepApart (a: SimNode, b: SimNode, time: () => number, onOver?: () => void, refusing = 0.5): void {
     const { forFirewalls: random, network, trace } = this.#init
     if (network.isApart(a.id, b.id)) return
-    const how = random() < 0.5 ? 'drops' : 'refuses'
+    const how = random() < 1 - refusing ? 'drops' : 'refuses'
     const ms = time()
     trace.add(`a firewall between ${a.name} and ${b.name} ${how} what they send for ${ms.toFixed(0)} ms`)
     network.separate(a.id, b.id, how)

@@ -24,6 +24,7 @@ export interface MemberInit {
   self: MemberRecord
   /** Whether the member may take the ring position of one that stops. */
   mayReplace: boolean
+  quorum: number | undefined
   rpcTimeout: number
   timing: Timing
   /** The machine whose folder keeps the member's values. Without one, they end with the process. */
@@ -49,7 +50,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   const { self, timing, machine, log } = init
   const groups = new Map<string, CacheGroup<unknown>>()
   const events = new EventEmitter<NodeEvents>()
-  const node = { self, groups, events, clock, random, log, mayReplace: init.mayReplace }
+  const node = { self, groups, events, clock, random, log, mayReplace: init.mayReplace, quorum: init.quorum }
   const core: RingCore = new RingCore({ ...node, membership: () => membership }, {
     protocols: ['/rpc/1.5.0'],
     relayProtocol: '/relay/1.2.0',
@@ -80,6 +81,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   events
     .on('member', (kind, { peerId }) => { init.onMember(kind, peerId.toString()) })
     .on('ring', () => { network.disturbed() })
+    .on('quorum', isHeld => { log(isHeld ? 'has its quorum again' : 'lacks its quorum') })
     .on('handOver', init.onHandOver)
   const addGroup: Member['addGroup'] = (name, options, memoized) => {
     const host = { cluster: '', clock, random, log, usage: new Usage() }

@@ -5,10 +5,13 @@ import type { Versioned } from './origin.js'
 import type { Place } from './sim-node.js'
 import type { Weather } from './sim-network.js'
 
-export type FaultKind = 'freeze' | 'partition' | 'one way' | 'break' | 'crash' | 'join' | 'leave' | 'restart' | 'outage'
+export type FaultKind =
+  'freeze' | 'partition' | 'split' | 'one way' | 'break' | 'crash' | 'join' | 'leave' | 'restart' | 'outage'
 
 export interface Plan {
   nodes: number
+  /** The option of all members. Fewer than twice as many processes run at a time. */
+  quorum?: number
   keys: string[]
   weather: Weather
   options: GroupOptions<Versioned> & { ttl?: number | undefined, maxBytes?: number | undefined }
@@ -104,6 +107,12 @@ export function withFirewalls (plan: Plan, kind: PlanKind, random: () => number)
   if (kind === 'islands') return plan
   const hasSome = random() < (kind === 'firewalls' ? 1 : 0.4)
   return hasSome ? { ...plan, firewalls: 1 + Math.floor(random() * 2.5) } : plan
+}
+
+/** Adds a quorum, and partitions that put it to use. A 'split' is one by firewalls, which may refuse connections. */
+export function withQuorum (plan: Plan, random: () => number): Plan {
+  const partitions = Array.from({ length: 1 + Math.floor(random() * 2) }, () => random() < 0.6 ? 'split' : 'partition')
+  return { ...plan, quorum: Math.floor(plan.nodes / 2) + 1, faults: [...plan.faults, ...partitions] }
 }
 
 /** Where processes run: in most clusters on two or three machines, in some of these in two zones. Some say nothing of it, as those of earlier versions. */

@@ -49,6 +49,7 @@ export interface SimNodeInit {
   isClient?: boolean
   /** It may take the place of one that stops. @default false */
   isUnnamed?: boolean
+  quorum?: number | undefined
   rpcTimeout: number
   timing: Timing
   place: Place
@@ -84,6 +85,7 @@ export class SimNode implements Host {
   /** It stopped before it knew what it had missed, and left nothing in its folder: to the others there it is as one that was killed. */
   hasLeftNothing = false
   startedAt = 0
+  endedAt = Infinity
   frozenAt = -Infinity
   wokenAt = -Infinity
   /** When a peer last opened a stream to it. */
@@ -105,7 +107,7 @@ export class SimNode implements Host {
   #hasLooked = false
   #held: Array<{ task: () => void, cause: Cause }> = []
 
-  constructor ({ network, id, name, origin, options, otherGroups, makers = 'load', isClient = false, isUnnamed = false, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
+  constructor ({ network, id, name, origin, options, otherGroups, makers = 'load', isClient = false, isUnnamed = false, quorum, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
     this.network = network
     this.id = id
     this.name = name
@@ -126,6 +128,7 @@ export class SimNode implements Host {
     const member = createMember(this, {
       self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: Math.floor(network.scheduler.now), addresses: [], lease: 'held', protocol: '1.5.0', ...place, ...groups },
       mayReplace: isUnnamed && !onlyAsks,
+      quorum,
       rpcTimeout,
       timing,
       machine,
@@ -250,6 +253,7 @@ export class SimNode implements Host {
   #end (): void {
     this.membership.stop()
     this.isStopped = true
+    this.endedAt = this.network.scheduler.now
     this.core.close()
     void this.core.network.stop()
     this.core.view.clear()
@@ -259,6 +263,7 @@ export class SimNode implements Host {
 
   crash (): void {
     this.isGone = true
+    this.endedAt = this.network.scheduler.now
     this.#crashed.resolve()
     this.#held = []
     this.network.vanish(this)

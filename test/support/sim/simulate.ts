@@ -9,14 +9,14 @@ import { withoutStacks } from './no-stacks.js'
 import { Origin } from './origin.js'
 import { OverlapsRun } from './overlaps.js'
 import { Pages } from './pages.js'
-import { placesOf, planOf, withFirewalls, withMakers } from './plan.js'
+import { placesOf, planOf, withFirewalls, withMakers, withQuorum } from './plan.js'
 import { Scheduler } from './sim-clock.js'
 import { SimMachine } from './sim-machine.js'
 import { SimNetwork } from './sim-network.js'
 import { SimNode } from './sim-node.js'
 import { Trace } from './trace.js'
 import { Workload } from './workload.js'
-import { REPLICA_DELAY, FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../src/util/constants.js'
+import { REPLICA_DELAY, FOLDER_PATIENCE, FOLDER_WINDOW, LEASE } from '../../../src/util/constants.js'
 import { hash32 } from '../../../src/ring/hash-ring.js'
 import { placement } from '../../../src/ring/placement.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
@@ -63,10 +63,12 @@ export interface SimulateOptions {
   kind?: PlanKind | 'overlaps'
   /** @default by the seed: in half of them a loader for each key */
   makers?: Makers
+  /** The members have a quorum, except in 'overlaps'. @default by the seed, unless `kind` or `makers` is given */
+  quorum?: boolean
 }
 
-function kindOf (seed: number): PlanKind | 'overlaps' {
-  if (seed % 5 >= 3) return 'overlaps'
+function kindOf (seed: number, needsQuorum = false): PlanKind | 'overlaps' {
+  if (seed % 5 >= 3 && !needsQuorum) return 'overlaps'
   return seed % 3 === 0 ? 'deploys' : 'faults'
 }
 
@@ -74,8 +76,12 @@ function makersOf (seed: number): Makers {
   return seed % 2 === 0 ? 'load' : seed % 4 === 1 ? 'loadMany' : 'callers'
 }
 
-export async function simulate (seed: number, { isTraced = false, timing = 'lan', kind = kindOf(seed), makers = makersOf(seed) }: SimulateOptions = {}): Promise<Outcome> {
-  const run = kind === 'overlaps' ? new OverlapsRun(seed, isTraced) : new Run(seed, isTraced, timing, kind, makers)
+export async function simulate (seed: number, options: SimulateOptions = {}): Promise<Outcome> {
+  const { isTraced = false, timing = 'lan', kind = kindOf(seed, options.quorum), makers = makersOf(seed) } = options
+  const { quorum = (options.kind ?? options.makers) === undefined && seed % 11 < 3 } = options
+  const run = kind === 'overlaps'
+    ? new OverlapsRun(seed, isTraced)
+    : new Run(seed, isTraced, timing, kind, makers, quorum)
   await withoutStacks(isTraced, () => run.go())
   return run.outcome()
 }
@@ -107,7 +113,7 @@ class Run {
   #stamp = 0
   #started = 0
 
-  constructor (seed: number, isTraced: boolean, timing: TimingPreset, kind: PlanKind, makers: Makers) {
+  constructor (seed: number, isTraced: boolean, timing: TimingPreset, kind: PlanKind, makers: Makers, quorum: boolean) {
     this.#makers = makers
     // a stream of its own for each concern: the schedule does not change with what the code makes of it
     const [forPlan, forNetwork, forOrigin, forWorkload, forFaults, forNodes, forMakers, forFirewalls, forPlaces] = Array.from({ length: 9 }, (_, i) => seeded(Math.imul(seed, 0x9e3779b1) + i * 0x85ebca6b)) as [() => number, () => number, () => number, () => number, () => number, () => number, () => number, () => number, () => number]
@@ -115,7 +121,8 @@ class Run {
     this.#timing = timing
     this.#random = forNodes
     this.#places = placesOf(IDS.length, forPlaces)
-    const plan = this.#plan = withFirewalls(withMakers(planOf(kind, forPlan), makers, forMakers), kind, forFirewalls)
+    const basic = withFirewalls(withMakers(planOf(kind, forPlan), makers, forMakers), kind, forFirewalls)
+    const plan = this.#plan = quorum ? withQuorum(basic, forFirewalls) : basic
     // the short delay exceeds a round trip, so only faults and spikes cause hedges
     plan.options.hedge = ([undefined, 100, 100, 100, undefined, 100, false] as const)[seed % 7]
     const now = (): number => this.#scheduler.now
@@ -128,7 +135,7 @@ class Run {
     const { failing, slow, hanging, options } = plan
     const origin = this.#origin = new Origin({ random: forOrigin, stamp, now, failing, slow, hanging, trace, onLoad: load => { this.#checker.loads.begins(load) }, onPrevious: (...renewal) => { this.#checker.renews(...renewal) } })
     const hasFailures = failing > 0 || hanging > 0
-    const checker = this.#checker = new Checker({ network, origin, stamp, keys: plan.keys, calmAfter: plan.rpcTimeout + 6_000, hasFailures, ttl: plan.options.ttl, knowsTime: () => machines.every(({ knowsTime }) => knowsTime), loadersGo: makers === 'others', goOn: makers === 'callers' || options.staleWhileRevalidate !== undefined, answersOld: (options.staleWhileRevalidate ?? options.staleIfError) !== undefined, hasSpikes: plan.weather.spikes > 0, queues: options.maxConcurrentLoads !== undefined || (makers === 'callers' && plan.weather.spikes > 0), trace })
+    const checker = this.#checker = new Checker({ network, origin, stamp, keys: plan.keys, quorum: plan.quorum, calmAfter: plan.rpcTimeout + 6_000, hasFailures, ttl: plan.options.ttl, knowsTime: () => machines.every(({ knowsTime }) => knowsTime), loadersGo: makers === 'others', goOn: makers === 'callers' || options.staleWhileRevalidate !== undefined, answersOld: (options.staleWhileRevalidate ?? options.staleIfError) !== undefined, hasSpikes: plan.weather.spikes > 0, queues: options.maxConcurrentLoads !== undefined || (makers === 'callers' && plan.weather.spikes > 0), trace })
     this.#workload = new Workload({ plan, network, origin, checker, random: forWorkload, stamp, makers, extra: forMakers })
     this.#faults = new Faults({ plan, network, checker, random: forFaults, forFirewalls, start: again => this.#start(again), machines, onCrash: node => { origin.lost(node) }, onRing: () => { this.#workload.flurry() }, trace })
     if (seed % 5 !== 2 || kind === 'restarts' || makers === 'others') return
@@ -137,7 +144,7 @@ class Run {
       random: forPlaces,
       trace,
       callers: () => this.#nodes.filter(({ isUp }) => isUp),
-      watch: remover => reachesAll(remover, network),
+      watch: remover => quorum ? () => true : reachesAll(remover, network),
       fail: what => { checker.fail(what) }
     })
   }
@@ -184,6 +191,13 @@ class Run {
   }
 
   #start (again?: SimNode): SimNode | undefined {
+    const { quorum } = this.#plan
+    // the manual's rule: fewer than twice the quorum, counting the processes whose votes may outlive them
+    const counted = this.#nodes.filter(({ endedAt }) => this.#scheduler.now < endedAt + LEASE)
+    if (counted.length + 1 >= 2 * (quorum ?? Infinity)) {
+      if (counted.some(({ isUp }) => !isUp)) this.#scheduler.after(TICK, () => { this.#start(again) })
+      return undefined
+    }
     // the id of one that is gone, or one that never was
     const index = again === undefined ? this.#started++ : IDS.indexOf(again.id as typeof IDS[number])
     const id = IDS[index]
@@ -193,7 +207,7 @@ class Run {
     this.#trace.name(id, name)
     this.#trace.add(name, 'starts')
     const { options, rpcTimeout, lateness } = this.#plan
-    const node = new SimNode({ network: this.#network, id, name, origin: this.#origin, options, makers: this.#makers, isUnnamed: (this.#seed >> 2) % 2 === 1, rpcTimeout, timing: TIMINGS[this.#timing], place: this.#places[index] ?? {}, machine: this.#machineOf(index), random: this.#random, skew: lateness === 0 ? () => 0 : () => this.#random() * lateness, trace: this.#trace })
+    const node = new SimNode({ network: this.#network, id, name, origin: this.#origin, quorum, options, makers: this.#makers, isUnnamed: (this.#seed >> 2) % 2 === 1, rpcTimeout, timing: TIMINGS[this.#timing], place: this.#places[index] ?? {}, machine: this.#machineOf(index), random: this.#random, skew: lateness === 0 ? () => 0 : () => this.#random() * lateness, trace: this.#trace })
     this.#pages?.add(node)
     this.#nodes.push(node)
     this.#checker.starts(node)
@@ -243,7 +257,7 @@ class Run {
     this.#network.calm()
     await this.#runFor(COPIED)
     const [victim] = this.#network.processes.values()
-    if (victim === undefined || this.#network.processes.size < 3) return
+    if (victim === undefined || this.#network.processes.size <= Math.max(2, this.#plan.quorum ?? 0)) return
     const had = this.#plan.keys.filter(key => {
       // there is none where all others still wait for a place
       const [owner, second] = placement(victim.core.view.ringOf(victim.cacheGroup.name).current, hash32(key), 2)

@@ -34,6 +34,8 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     lacksLease: () => false,
     candidates: () => network.named,
     meet: () => undefined,
+    saidGoodbye: () => false,
+    onQuorum: () => {},
     onStandstill: () => {}
   }
   const coherence = new Coherence(ports)

@@ -63,7 +63,7 @@ describe('a store', () => {
 
   it('gives nothing to any reader while the read fence is closed, and loses nothing by that', () => {
     let isOpen = true
-    const { get, use, peek } = withAllRoles({ fence: { isOpen: () => isOpen, leasedFrom: -Infinity } })
+    const { get, use, peek } = withAllRoles({ fence: { mayServe: () => isOpen, leasedFrom: -Infinity } })
     const found = (): string[] => ROLES.filter(key => get(key) !== MISS || use(key) || WANTS.some(want => peek(key, want) !== undefined))
     expect(found()).to.deep.equal(ROLES)
     isOpen = false
@@ -73,7 +73,7 @@ describe('a store', () => {
   })
 
   it('serves no value of another owner before removals wait for this member', () => {
-    const { use, peek } = withAllRoles({ fence: { isOpen: () => true, leasedFrom: Infinity } })
+    const { use, peek } = withAllRoles({ fence: { mayServe: () => true, leasedFrom: Infinity } })
     expect(ROLES.filter(key => use(key) || peek(key, 'replica') !== undefined)).to.deep.equal(['owned'])
   })
 

@@ -47,7 +47,7 @@ export function start ({ hot, ...options }: Options = {}): Fixture {
   const clock = new FakeClock()
   const settings = {
     clock,
-    fence: { isOpen: () => true, leasedFrom: -Infinity },
+    fence: { mayServe: () => true, leasedFrom: -Infinity },
     maxBytes: 1e6,
     codec: messagePack(),
     staleWhileRevalidate: 0,

@@ -31,6 +31,8 @@ export interface MemberMeasurements {
   isComputing: boolean
   /** How many members it sees, or saw a moment ago. */
   sees: number
+  /** Its option `quorum`, if it is in contact with fewer members. */
+  lackedQuorum?: number | undefined
   gets: number
   errors: number
 }
@@ -74,6 +76,7 @@ export const HELP = {
     'If it stays silent, its process hangs or its machine is cut off: restart it.'),
   name: help('two-members-have-one-name', 'Give each process a unique name.'),
   sees: help('a-process-finds-no-others', 'Open the port of each member to all others.'),
+  quorum: help('a-member-lacks-its-quorum', 'Start the missing members, or repair the network between them.'),
   slow: help('a-member-is-slow', 'Check the CPU and the network of its machine.'),
   blocked: help('a-blocked-event-loop', 'Move long computations out of its event loop.'),
   starved: help('a-member-is-slow', 'Check what else runs on its machine, and raise its CPU limit if it has one.'),
@@ -131,7 +134,10 @@ export function memberFindings (members: readonly MemberFacts[]): (member: Membe
 
   function * ofMeasurements ({ measured, silentFor }: MemberFacts): Generator<Finding> {
     if (measured === undefined || silentFor > SILENT_AFTER) return
-    const { took = 0, delay, delayedSeconds, isComputing, gets, errors, version, uptime } = measured
+    const { took = 0, delay, delayedSeconds, isComputing, gets, errors, version, uptime, lackedQuorum } = measured
+    if (lackedQuorum !== undefined) {
+      yield warning(`lacks its quorum of ${lackedQuorum}: it caches nothing, and its writes fail`, HELP.quorum, 'bad')
+    }
     if (version !== typical.version) yield note(`runs version ${version}, most run ${typical.version}`)
     if (uptime < WARM_UP) return
     if (took > SLOW.ms && took > SLOW.factor * typical.took) {

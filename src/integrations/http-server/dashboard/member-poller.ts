@@ -102,6 +102,7 @@ export class MemberPoller {
       delayedSeconds: delayed.length,
       isComputing: delayed.filter(({ delay, cpu }) => cpu > delay / 2).length > delayed.length / 2,
       sees: Math.max(...this.#answers.slice(-SEES_ANSWERS).map(({ members }) => members)),
+      lackedQuorum: process.lackedQuorum,
       gets: sumBy(groups, group => group.recentGets),
       errors: sumBy(groups, group => group.recentFailed)
     }

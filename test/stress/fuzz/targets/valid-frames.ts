@@ -136,6 +136,14 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     }),
     answer: () => {}
   },
+  VOTE: { question: random => random.u32() % 5_000, answer: aTicket },
+  CONFIRM: {
+    question: random => ({
+      acknowledged: random.list(5, () => random.u32()),
+      removals: random.list(5, () => announced(random))
+    }),
+    answer: random => random.chance(0.5)
+  },
   LIFT: { question: aTicket, answer: () => {} },
   REPLACE: { question: aSet, answer: random => random.chance(0.5) },
   IS_AWAITED: { question: aTicket, answer: random => random.chance(0.5) },

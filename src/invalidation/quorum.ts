@@ -1,0 +1,251 @@
+// Keeps this member's quorum: it answers from memory only while it holds the votes of enough members (voter.ts). A
+// removal resolves only when as many have confirmed it (confirmer.ts), so one of them has voted for this member.
+// docs/internals/removals.md has the argument.
+
+import { UnsupportedProtocolError } from '@libp2p/interface'
+import { PING } from '../rpc/messages/cluster.js'
+import { VOTE } from '../rpc/messages/invalidation.js'
+import { within } from '../util/clock.js'
+import { CATCH_UP_TIMEOUT, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/constants.js'
+import { Timers } from '../util/timers.js'
+import { NO_VOTE, type Voter } from './voter.js'
+import type { CatchUp } from './catch-up.js'
+import type { Ports } from './ports.js'
+import type { ReadFence } from './read-fence.js'
+
+/** Milliseconds between two checks of the votes. */
+const TICK = 250
+/** Milliseconds after which a vote is renewed. They grow with the quorum, which bounds the requests per second. */
+const RENEWAL = { least: 750, perVote: 50, most: LEASE / 2 }
+/** A vote is renewed so long before it expires that a stall either leaves it valid, or causes a resync anyway. */
+const RESERVE = MAX_STANDSTILL + TICK
+/** Milliseconds after which further members are asked in place of one that has not answered. */
+const OVERDUE = 500
+/** Milliseconds for which gets wait for the votes of members that have just joined, and values for witnesses. */
+const PATIENCE = 1_000
+/** A member of version 0.3 knows no votes. Its answer to a ping stands for one, so that a rolling upgrade works. */
+const LEGACY_TERM = 1
+
+interface Vote {
+  readonly term: number
+  readonly until: number
+  /** The voter knows the removals that it has confirmed since then. */
+  readonly witnessSince: number
+}
+
+interface QuorumParts {
+  readonly fence: ReadFence
+  readonly catchUp: CatchUp
+  readonly voter: Voter
+}
+
+export class Quorum {
+  /** The option `quorum`. */
+  readonly size: number
+  readonly #ports: Ports
+  readonly #parts: QuorumParts
+  readonly #timers: Timers
+  /** How many votes of other members this one needs, and the milliseconds for which each is valid. */
+  readonly #needed: number
+  readonly #duration: number
+  /** The last vote of each member. That of a lost member stays until it expires. */
+  readonly #votes = new Map<string, Vote>()
+  /** The members that are being asked. */
+  readonly #asking = new Set<string>()
+  /** By member, since when it has been asked without success. */
+  readonly #unansweredSince = new Map<string, number>()
+  /** The members that have said that they are client-only. */
+  readonly #abstainers = new Set<string>()
+  #startedAt = 0
+  /** Whether this member had the quorum when it last reported that; undefined = it has reported nothing. */
+  #reported: boolean | undefined
+  /** Since when this member has had enough votes to regain the quorum, but too few of witnesses. */
+  #unwitnessedSince: number | undefined
+  /** Ends the resync that waits for votes, if there is one. */
+  #endResync: (() => void) | undefined
+
+  constructor (size: number, ports: Ports, parts: QuorumParts) {
+    this.size = size
+    this.#ports = ports
+    this.#parts = parts
+    this.#timers = new Timers(ports.clock)
+    this.#needed = size - Number(parts.voter.counts)
+    this.#duration = RESERVE + Math.min(RENEWAL.most, Math.max(RENEWAL.least, RENEWAL.perVote * size))
+  }
+
+  start (): void {
+    this.#startedAt = this.#ports.clock.now()
+    this.#reported = undefined
+    this.#parts.fence.quorumUntil = this.#needed === 0 ? Infinity : -Infinity
+    if (this.#needed > 0) this.#tick()
+  }
+
+  stop (): void {
+    for (const each of [this.#timers, this.#votes, this.#unansweredSince, this.#abstainers]) each.clear()
+    this.#endResync?.()
+  }
+
+  get isHeld (): boolean {
+    return !this.#parts.fence.lacksQuorum
+  }
+
+  /** The other members that count, or may count: one of weight 0 may be waiting to replace another. */
+  voters (): string[] {
+    const { view, isClientOnly, lacksLease } = this.#ports
+    return view.others().filter(id =>
+      !isClientOnly(id) || !(this.#abstainers.has(id) || lacksLease(id) || view.get(id)?.multiaddrs?.length === 0))
+  }
+
+  onJoin (): void {
+    if (!this.isHeld) this.#resync(PATIENCE)
+  }
+
+  onLost (id: string): void {
+    this.#unansweredSince.delete(id)
+    this.#abstainers.delete(id)
+    this.#count()
+  }
+
+  /** This process was frozen, so its votes may have expired although the others are in reach. */
+  onWoken (): void {
+    if (this.#reported === true) this.#resync(CATCH_UP_TIMEOUT)
+  }
+
+  /** Makes gets and writes wait for a quorum that is likely to come, for at most `patience` milliseconds. */
+  #resync (patience: number): void {
+    if (!this.#isRunning || this.voters().length < this.#needed) return
+    if (this.#endResync === undefined) {
+      const { promise, resolve } = Promise.withResolvers<void>()
+      const end = this.#endResync = () => {
+        this.#endResync = undefined
+        resolve()
+      }
+      this.#parts.fence.suspendFor(() => within(this.#ports.clock, patience, promise, end))
+    }
+    this.#renew()
+  }
+
+  get #isRunning (): boolean {
+    return this.#timers.has(this)
+  }
+
+  readonly #tick = (): void => {
+    const { view, clock } = this.#ports
+    this.#timers.after(TICK, this.#tick, this)
+    for (const [id, { until }] of this.#votes) if (until <= clock.now() && !view.has(id)) this.#votes.delete(id)
+    this.#renew()
+    this.#count()
+  }
+
+  /**
+   * Renews as few votes as are needed, of the same members while they answer. Without the quorum, or if it is about to
+   * expire, all members are asked.
+   */
+  #renew (): void {
+    const { clock, random, isClientOnly } = this.#ports
+    const now = clock.now()
+    const ranked = this.voters()
+      .map(id => ({ id, left: Math.max(0, (this.#votes.get(id)?.until ?? now) - now), lot: random() }))
+      .sort((a, b) => b.left - a.left || Number(this.#asking.has(b.id)) - Number(this.#asking.has(a.id)) ||
+        Number(isClientOnly(a.id)) - Number(isClientOnly(b.id)) || a.lot - b.lot)
+    let wanted = this.#parts.fence.hasQuorum(now + 2 * OVERDUE) ? this.#needed : Infinity
+    for (const { id, left } of ranked) {
+      if (wanted === 0) break
+      if (now - (this.#unansweredSince.get(id) ?? now) < OVERDUE) wanted--
+      if (left <= RESERVE && !this.#asking.has(id)) void this.#ask(id)
+    }
+  }
+
+  /** Asks a member for its vote. A vote of a new term counts only after a catch-up with that member. Never rejects. */
+  async #ask (id: string): Promise<void> {
+    const { view, clock, log } = this.#ports
+    const askedAt = clock.now()
+    this.#asking.add(id)
+    if (!this.#unansweredSince.has(id)) this.#unansweredSince.set(id, askedAt)
+    try {
+      const term = await this.#requestVote(id)
+      if (term !== NO_VOTE) {
+        const last = this.#votes.get(id)
+        const witnessSince = last?.term === term ? last.witnessSince : await this.#catchUpWith(id)
+        this.#votes.set(id, { term, until: askedAt + this.#duration, witnessSince })
+      } else if (view.has(id)) this.#abstainers.add(id)
+      this.#unansweredSince.delete(id)
+    } catch (err) {
+      log('%s gave no vote - %e', id, err)
+    }
+    this.#asking.delete(id)
+    this.#count()
+  }
+
+  async #requestVote (id: string): Promise<number> {
+    const { network, isClientOnly } = this.#ports
+    const options = { timeout: this.#duration }
+    try {
+      return await network.peer(id).call(VOTE, this.#duration, options)
+    } catch (err) {
+      if (!(err instanceof UnsupportedProtocolError)) throw err
+      await network.peer(id).call(PING, undefined, options)
+      return isClientOnly(id) ? NO_VOTE : LEGACY_TERM
+    }
+  }
+
+  /**
+   * Fetches the removals that had not resolved when this member last had the quorum; it knows the earlier ones.
+   * @returns see {@link Vote.witnessSince}
+   */
+  async #catchUpWith (id: string): Promise<number> {
+    const { fence, catchUp } = this.#parts
+    const now = this.#ports.clock.now()
+    const since = Math.max(this.#startedAt, catchUp.emptiedAt, Math.min(now, fence.quorumUntil) - INVALIDATION_TIMEOUT)
+    return (await catchUp.after(id, now - since)).witnessSince
+  }
+
+  /** Tells the fence until when the votes make a quorum. */
+  #count (): void {
+    if (!this.#isRunning) return
+    const { fence } = this.#parts
+    const now = this.#ports.clock.now()
+    const valid = [...this.#votes.values()].filter(({ until }) => until > now).sort((a, b) => b.until - a.until)
+    const isPossible = this.voters().length >= this.#needed
+    const until = isPossible ? valid[this.#needed - 1]?.until : undefined
+    if (until === undefined) {
+      fence.quorumUntil = Math.min(fence.quorumUntil, now)
+      this.#unwitnessedSince = undefined
+    } else if (fence.hasQuorum(now) || this.#regain(valid, now)) fence.quorumUntil = until
+    if (!isPossible || fence.hasQuorum(now + OVERDUE)) this.#endResync?.()
+    this.#report(now)
+  }
+
+  /**
+   * Decides what happens to the values from before the quorum was lost. They stay only if enough of the voters have
+   * been running since then. Stale otherwise:
+   * 1. A and B are cut off from C, D and E, which remove a key.
+   * 2. C restarts on the side of A and B.
+   * 3. These three are a quorum, and none of them knows of the removal.
+   *
+   * @returns false = further votes may still save the values
+   */
+  #regain (valid: readonly Vote[], now: number): boolean {
+    const { fence: { quorumUntil: lostAt }, catchUp } = this.#parts
+    const witnesses = valid.filter(({ witnessSince }) => witnessSince <= lostAt)
+    if (lostAt > -Infinity && witnesses.length < this.#needed) {
+      this.#unwitnessedSince ??= now
+      if (this.#unansweredSince.size > 0 && now < this.#unwitnessedSince + PATIENCE) return false
+      catchUp.dropAll()
+    }
+    this.#unwitnessedSince = undefined
+    for (const group of this.#ports.groups.values()) group.detachAll()
+    return true
+  }
+
+  /** Reports a change. A resync is no loss yet, and a process that has just started gets a lease to find the others. */
+  #report (now: number): void {
+    const { fence } = this.#parts
+    const isHeld = fence.hasQuorum(now)
+    if (isHeld === this.#reported) return
+    if (!isHeld && (!fence.isOpen(now) || (this.#reported === undefined && now < this.#startedAt + LEASE))) return
+    const isNews = !isHeld || this.#reported === false
+    this.#reported = isHeld
+    if (isNews) this.#ports.onQuorum(isHeld)
+  }
+}

@@ -1,0 +1,88 @@
+// This member's part in the quorums of others: it gives them votes, and confirms removals.
+//
+// A vote is a promise: until it expires, this member confirms no removal that the vote's holder has not applied. The
+// votes for one holder have the same term for as long as that holder has missed no confirmed removal.
+
+import { hash32 } from '../ring/hash-ring.js'
+import { notificationOf, type Confirmation } from '../rpc/messages/invalidation.js'
+import { newTicket, type Announced } from '../rpc/wire/removal.js'
+import { within } from '../util/clock.js'
+import { MAX_MEMBERS } from '../util/constants.js'
+import { putLast } from '../util/limits.js'
+import type { Ports } from './ports.js'
+
+/** The answer of a client-only member, in place of a term. */
+export const NO_VOTE = 0
+
+interface GivenVote {
+  /** Undefined = the next vote begins a new term. */
+  term: number | undefined
+  readonly until: number
+}
+
+/** Applies a removal, as for a notification from a peer. */
+type Apply = (from: string, announced: Announced) => void | Promise<void>
+
+export class Voter {
+  readonly #ports: Ports
+  readonly #apply: Apply
+  /** By holder, its last vote. At most MAX_MEMBERS. */
+  readonly #given = new Map<string, GivenVote>()
+
+  constructor (ports: Ports, apply: Apply) {
+    this.#ports = ports
+    this.#apply = apply
+  }
+
+  /** Whether this member counts towards quorums. One that waits to replace another does, although it owns no keys. */
+  get counts (): boolean {
+    return !this.#ports.isClientOnly(this.#ports.view.self)
+  }
+
+  /** Gives a peer a vote for `duration` milliseconds. @returns its term, or NO_VOTE */
+  vote (holder: string, duration: number): number {
+    if (!this.counts) return NO_VOTE
+    const { clock, random } = this.#ports
+    const term = this.#given.get(holder)?.term ?? Math.max(1, newTicket(random))
+    putLast(this.#given, holder, { term, until: clock.now() + duration }, MAX_MEMBERS)
+    return term
+  }
+
+  /**
+   * Resolves when this member has applied the removals, and each holder of a vote has done so too, or has lost that
+   * vote. In a healthy cluster all have acknowledged already, and nothing is sent.
+   *
+   * @returns whether this member counts
+   */
+  async confirm (from: string, { removals, acknowledged }: Confirmation): Promise<boolean> {
+    const { view, clock, lacksLease } = this.#ports
+    const covered = new Set(acknowledged)
+    if (!covered.has(hash32(view.self))) await Promise.all(removals.map(async removal => this.#apply(from, removal)))
+    const waits: Array<Promise<void>> = []
+    for (const [holder, vote] of this.#given) {
+      if (covered.has(hash32(holder))) continue
+      vote.term = undefined
+      const left = vote.until - clock.now()
+      if (left <= 0) this.#given.delete(holder)
+      else if (!lacksLease(holder)) waits.push(within(clock, left, this.#notify(holder, removals), () => {}))
+    }
+    await Promise.all(waits)
+    return this.counts
+  }
+
+  /**
+   * Resolves if the holder acknowledges, or has stopped gracefully, and otherwise never. A refused connection proves
+   * nothing here: it may come from a firewall, behind which the holder still serves its values.
+   */
+  #notify (holder: string, removals: readonly Announced[]): Promise<void> {
+    const { network, log, saidGoodbye } = this.#ports
+    const peer = network.peer(holder)
+    return new Promise(resolve => {
+      const notified = removals.map(announced => peer.call(notificationOf(announced.removal), announced))
+      Promise.all(notified).then(() => { resolve() }, (err: unknown) => {
+        if (saidGoodbye(holder) && peer.isGone) resolve()
+        else log('%s was not notified of a removal; waiting for its vote to expire - %e', holder, err)
+      })
+    })
+  }
+}
