@@ -9,9 +9,14 @@ import type { MemberTable } from './member-table.js'
 const REDIAL_DELAY = 250
 /** Mean milliseconds between dials to a member that could not be reached, but that nobody has declared dead. */
 const RETRY_DELAY = 5_000
+/**
+ * A newcomer dials all members, which takes `perMember` milliseconds for each beyond a `few`. They wait that long, at
+ * most `max`, before they dial it too: if both sides dial, they set up two connections. A request does not wait.
+ */
+const HEAD_START = { perMember: 200, few: 8, max: 10_000 }
 
 interface ConnectorContext extends MembershipContext {
-  table: Pick<MemberTable, 'isMember'>
+  table: Pick<MemberTable, 'isMember' | 'presentCount'>
   states: Pick<MemberStates, 'declareDead'>
   detector: Pick<Detector, 'probe'>
   /** Called after a failed dial: that member may have to hear of this node by gossip. */
@@ -33,7 +38,15 @@ export class Connector {
 
   /** Connects to a member that this node has heard of. */
   connect (id: string): void {
-    void this.#keepDialling(id, this.#connecting)
+    if (!this.#context.timers.has(`newcomer ${id}`)) void this.#keepDialling(id, this.#connecting)
+  }
+
+  /** As {@link connect}, for a member that has started after this node, and is about to dial it. */
+  expect (id: string): void {
+    const { timers, table } = this.#context
+    const ms = Math.min(HEAD_START.max, HEAD_START.perMember * (table.presentCount - HEAD_START.few))
+    if (ms > 0) timers.after(ms, () => { this.connect(id) }, `newcomer ${id}`)
+    else this.connect(id)
   }
 
   /** The connection to a member was lost: connects again, or finds that it is dead. */

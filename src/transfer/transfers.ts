@@ -102,10 +102,12 @@ export class Transfers {
     this.handOver.stop()
   }
 
-  onJoin (id: string): void {
+  /** @param isNewer - the member has started after this node, and makes contact by itself */
+  onJoin (id: string, isNewer: boolean): void {
     const { network, groups } = this.#context
     this.#receiver.onJoin(id)
     this.#replication.onJoin(id)
+    if (isNewer && groups().every(({ memory }) => memory.size === 0)) return
     // this node may serve values whose keys go to the new member only while it is in contact with that member
     void network.peer(id).touch().then(() => { for (const { memory } of groups()) memory.inTouch() })
   }

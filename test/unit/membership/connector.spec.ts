@@ -27,7 +27,7 @@ function start (): Started {
   const started: Omit<Started, 'connector'> = { clock, members: new Map(), connected: new Set(), dialled: [], said: [], outcome: { next: 'connected' }, report: { now: 'silent' } }
   const { members, connected, dialled, said, outcome, report } = started
   const connector = new Connector({
-    table: { isMember: id => isPresent(members.get(id)) },
+    table: { isMember: id => isPresent(members.get(id)), presentCount: 18 },
     states: { declareDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) } },
     detector: { probe: async id => { said.push(`unreachable ${id}`) } },
     onUnreached: () => {},
@@ -54,6 +54,15 @@ describe('connections to new members', () => {
     for (const id of ['x1', 'x2', 'x3']) connector.connect(id)
     await clock.advance(60_000)
     expect(dialled).to.deep.equal([['x3', 0]])
+  })
+
+  it('are left to a newcomer for a while in a large cluster', async () => {
+    const { clock, connector, dialled, connected } = start()
+    for (const id of ['x1', 'x2']) connector.expect(id)
+    connector.connect('x1')
+    connected.add('x1')
+    await clock.advance(60_000)
+    expect(dialled).to.deep.equal([['x2', 2_000]])
   })
 
   it('mean death if refused, and are otherwise retried until the member is declared dead', async () => {
