@@ -5,6 +5,7 @@ import { randomUUID } from 'node:crypto'
 import { bootstrap, bytes } from '../../src/index.js'
 import { keyOwnedBy, startNode, stopNodes } from '../support/nodes.js'
 import { hasReleased, importReleased } from '../support/released.js'
+import { until } from '../support/until.js'
 import type { Group, StandaloneGroupcache } from '../../src/index.js'
 
 describe('in a cluster with a member of the last release,', function () {
@@ -58,6 +59,34 @@ describe('in a cluster with a member of the last release,', function () {
       await fn.remove(query)
       expect(await old(query)).to.match(new RegExp(` ${3 * id + 3}$`))
     }
+  })
+
+  it('concurrent callers of both releases load each key once, and renew it after an expiry', async () => {
+    const cluster = randomUUID()
+    const node = await startNode({ cluster, name: 'new' })
+    const discovery = [bootstrap(node.multiaddrs.map(String))]
+    const { createGroupcache } = await importReleased()
+    released = await createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
+    const keys = Array.from({ length: 20 }, (_, i) => `k${i}`)
+    const options = { staleWhileRevalidate: '1h', hedge: false } as const
+    let [version, loads] = [1, 0]
+    const query = (_key: string): number => { loads++; return version }
+    const reads = [node, released].flatMap(cache => {
+      const loadAt = cache === node && { loadAt: 'caller' } as const
+      const rows = cache.group('rows', { ...options, ...loadAt, loadMany: ids => ids.map(query) })
+      const made = cache.group('made', options)
+      const fn = cache.memoize('fn', query, { ...options, key: key => key })
+      return [(key: string) => rows.get(key), (key: string) => made.getOrSet(key, () => query(key)), fn]
+    })
+    const readAll = (): Promise<unknown[]> => Promise.all(reads.flatMap(read => keys.map(key => read(key))))
+    await Promise.all([node, released].map(each => each.ready({ members: 2 })))
+    expect([new Set(await readAll()), loads]).to.deep.equal([new Set([1]), 60])
+    // only the new member renews
+    reads.splice(3)
+    version++
+    for (const name of ['rows', 'made', 'fn']) await Promise.all(keys.map(key => node.group(name).expire(key)))
+    await until(async () => (await readAll()).every(value => value === 2))
+    expect(loads).to.equal(120)
   })
 
   it('a store shares values between both releases, so that each key is loaded once', async () => {
