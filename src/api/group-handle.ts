@@ -248,7 +248,7 @@ export class GroupHandle<V> implements Group<V> {
     const cached = group.reader.lookUp(key, group.clock.now(), currentDependencies())
     if (cached === MISS) return this.#make(key, makerOf(), wait, report)
     if (report !== undefined) reportHit(report, group)
-    if (group.memory.hit === 'stale') group.reader.renew(key, makerOf())
+    if (group.memory.hit === 'stale' && !group.isReadThrough) group.reader.renew(key, makerOf())
     return cached
   }
 

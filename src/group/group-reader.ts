@@ -82,10 +82,10 @@ export class GroupReader<V> implements ReadHandler<V> {
     return value
   }
 
-  /** Makes a new value after a stale one was answered, unless the loader or another caller of this node does. */
+  /** Makes a new value after a stale one was answered, unless another caller of this node does. */
   renew (key: string, maker: Taker<unknown>, enter?: MakeOffer['enter']): void {
-    const { gets, isReadThrough, host } = this.group
-    if (isReadThrough || gets.joinable(key, 'renew') !== undefined) return
+    const { gets, host } = this.group
+    if (gets.joinable(key, 'renew') !== undefined) return
     const flight = gets.start(key, 'renew')
     flight.offer = new MakeOffer(maker, 'renew', enter)
     flight.isCounted = false
@@ -219,7 +219,10 @@ export class GroupReader<V> implements ReadHandler<V> {
     }
     if (flight.isCounted) group.counts.peerHits++
     flight.settle({ bytes, ttl, tags, id, decoded })
-    if (isStale && offer !== undefined) this.renew(key, offer.maker, offer.enter)
+    // an owner's loader renews the value itself, but a legacy owner was told not to
+    if (isStale && offer !== undefined && (!group.isReadThrough || group.peers.network.peer(member).isLegacy)) {
+      this.renew(key, offer.maker, offer.enter)
+    }
     return undefined
   }
 
