@@ -19,7 +19,7 @@ import type { GetTrace } from '../base/tracing.js'
 import type { GroupState } from './group-state.js'
 import type { GroupReader } from './group-reader.js'
 
-/** A caller whose wait has been shorter than this many milliseconds runs its closure, however many others have failed. */
+/** A caller that has waited less than this many milliseconds runs its closure, however many others have failed. */
 const SHORT_WAIT = 50
 
 export interface WaitOptions extends SignalOptions {

@@ -217,7 +217,8 @@ function * targetsOf ({ waits }: WatchedLoad): Generator<ClusterKey> {
 }
 
 function isKeyOf ({ keys }: WatchedLoad): Goal {
-  return ({ cluster, group, key }) => keys.some(own => own.key === key && own.group === group && own.cluster === cluster)
+  return ({ cluster, group, key }) =>
+    keys.some(own => own.key === key && own.group === group && own.cluster === cluster)
 }
 
 /**

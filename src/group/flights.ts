@@ -227,7 +227,7 @@ export class Flights {
     this.rules = rules
   }
 
-  /** The flight that a new caller may join. Unless it is untouched, the caller must check {@link Flight.isTooOldFor}. */
+  /** The flight that a new caller may join. If it is touched, the caller must check {@link Flight.isTooOldFor}. */
   joinable (key: string, kind: FlightKind = 'plain'): Flight | undefined {
     const flight = this.newest(key, kind)
     if (flight === undefined || flight.isDetached || flight.isExpired || this.rules.lacksQuorum) return undefined

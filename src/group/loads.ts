@@ -201,9 +201,13 @@ export class Loads<V> {
     const { ring, counts } = this.group
     if (holder === undefined || holder === asker || source === 'lock' || flight.isHedge) return
     flight.stopWatching ??= this.group.whenStalled(holder, () => {
-      if (flight.isOver || (source === 'loader' && ring.loaders(asker).every(id => id === holder))) return
-      counts.hedgedGets++
-      flight.settle(undefined, STALLED)
+      flight.stopWatching = undefined
+      if (flight.isOver) return
+      if (flight.holder !== holder) this.watchHolder(flight, asker)
+      else if (source !== 'loader' || ring.loaders(asker).some(id => id !== holder)) {
+        counts.hedgedGets++
+        flight.settle(undefined, STALLED)
+      }
     })
   }
 

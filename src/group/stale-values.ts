@@ -13,7 +13,10 @@ export async function fetchPrevious<V> (
   const found = await fetchOutdated(group, owner, flight)
   if (found === undefined) return undefined
   const since = clock.now() - found.ttl
-  const previous = { get value () { return group.decode(flight.key, found) }, get age () { return clock.now() - since } }
+  const previous = {
+    get value () { return group.decode(flight.key, found) },
+    get age () { return clock.now() - since }
+  }
   return () => flight.fateOf(found.tags) === 'removed' ? undefined : previous
 }
 
