@@ -3,8 +3,8 @@
 // 1. BAR: each member drops the values, and raises a bar, under which it stores no such value (bars.ts).
 // 2. LIFT, when all have acknowledged: no old value is left to build on, so each member lifts its bar.
 //
-// A member raises the bar when it first hears of the removal, in whichever way, and only a complete broadcast lifts
-// it. If nobody else leads one, the member does. docs/internals/removals.md has the argument.
+// A member raises the bar when it first hears of the removal, in whichever way, and only a leader lifts it. If nobody
+// else leads a broadcast, the member does. docs/internals/removals.md has the argument.
 
 import { hash32 } from '../ring/hash-ring.js'
 import { BAR, LIFT, type BarRequest } from '../rpc/messages/invalidation.js'
@@ -27,6 +27,30 @@ const ABANDONED_AFTER = LEASE + MAX_STANDSTILL
 const CHECK_INTERVAL = { least: 100, perMember: 50 }
 /** Milliseconds that the second round is awaited. No guarantee depends on it, only that the next load is cached. */
 const LIFT_PATIENCE = 1_000
+/** Milliseconds after which a peer that has not acknowledged is watched, and for which it may then be silent. */
+const STALL_AFTER = 250
+
+export interface BroadcastResult {
+  readonly acknowledged: ReadonlySet<string>
+  /** The bars were lifted before all had acknowledged, so old values may have been cached again. */
+  readonly wasCancelled: boolean
+}
+
+interface LeadOptions {
+  /** The peer that has reported the removal, which need not be a member yet. */
+  readonly from?: string
+  readonly part?: Part
+  /** Lifts the bars early if a peer stalls. The caller then has to repeat the removal under a new ticket. */
+  readonly mayCancel?: boolean
+}
+
+/** The removals that leave together at the end of a tick. */
+interface BroadcastBatch {
+  readonly removals: Announced[]
+  readonly informants: Set<string>
+  mayCancel: boolean
+  readonly done: Promise<BroadcastResult>
+}
 
 /** This member's part in one broadcast. */
 interface Broadcast {
@@ -36,6 +60,7 @@ interface Broadcast {
   readonly notified: Map<string, string | undefined>
   /** Those that have acknowledged. */
   readonly acknowledged: Set<string>
+  isLifted: boolean
   /** When the latest BAR arrived, and on which stream. Undefined at the leader. */
   request: { readonly at: number, readonly stream: { readonly isClosed: boolean } } | undefined
 }
@@ -51,8 +76,7 @@ export class Broadcaster {
   readonly #parts: BroadcasterParts
   /** The broadcasts in progress, by id. */
   readonly #open = new Map<number, Broadcast>()
-  /** The broadcast that leaves at the end of this tick. */
-  #next: { removals: Announced[], informants: Set<string>, done: Promise<ReadonlySet<string>> } | undefined
+  #next: BroadcastBatch | undefined
   #timer: Timer | undefined
 
   constructor (ports: Ports, parts: BroadcasterParts) {
@@ -71,13 +95,10 @@ export class Broadcaster {
   /**
    * Applies a removal that is new to this member, and leads its broadcast. Those of one tick travel together. Never
    * rejects.
-   *
-   * @param from - the peer that has reported the removal, which need not be a member yet
-   * @returns the peers that have acknowledged
    */
-  lead (announced: Announced, from?: string, part?: Part): Promise<ReadonlySet<string>> {
-    this.#raise(announced, part)
-    return this.#enqueue(announced, from)
+  lead (announced: Announced, options: LeadOptions = {}): Promise<BroadcastResult> {
+    this.#raise(announced, options.part)
+    return this.#enqueue(announced, options)
   }
 
   /** Answers the first round. @returns a promise if this member may acknowledge only when that resolves */
@@ -117,7 +138,7 @@ export class Broadcaster {
   /** Answers a notification that belongs to no broadcast. A repeated one waits for nobody, as in {@link onBar}. */
   async onNotified (from: string, announced: Announced): Promise<void> {
     const { applier } = this.#parts
-    if (applier.isNew(announced)) await this.lead(announced, from)
+    if (applier.isNew(announced)) await this.lead(announced, { from })
     else applier.invalidateCopies(announced.removal)
   }
 
@@ -134,32 +155,59 @@ export class Broadcaster {
   }
 
   #begin (id: number, removals: readonly Announced[]): Broadcast {
-    const broadcast: Broadcast = { id, removals, notified: new Map(), acknowledged: new Set(), request: undefined }
+    const broadcast: Broadcast =
+      { id, removals, notified: new Map(), acknowledged: new Set(), isLifted: false, request: undefined }
     this.#open.set(id, broadcast)
     return broadcast
   }
 
-  #enqueue (announced: Announced, informant?: string): Promise<ReadonlySet<string>> {
+  #enqueue (announced: Announced, { from, mayCancel = false }: LeadOptions = {}): Promise<BroadcastResult> {
     if (this.#next === undefined || this.#next.removals.length === MAX_BATCH_KEYS) {
-      const { promise: done, resolve } = Promise.withResolvers<ReadonlySet<string>>()
-      const { removals, informants } = this.#next = { removals: [], informants: new Set<string>(), done }
+      const { promise: done, resolve } = Promise.withResolvers<BroadcastResult>()
+      const batch: BroadcastBatch = this.#next = { removals: [], informants: new Set(), mayCancel, done }
       rightAfter(() => {
         this.#next = undefined
-        resolve(this.#run(removals, informants))
+        resolve(this.#run(batch))
       })
     }
     this.#next.removals.push(announced)
-    if (informant !== undefined) this.#next.informants.add(informant)
+    this.#next.mayCancel &&= mayCancel
+    if (from !== undefined) this.#next.informants.add(from)
     return this.#next.done
   }
 
-  async #run (removals: readonly Announced[], informants: Iterable<string>): Promise<ReadonlySet<string>> {
+  async #run ({ removals, informants, mayCancel }: BroadcastBatch): Promise<BroadcastResult> {
     const { view, random } = this.#ports
     const broadcast = this.#begin(newTicket(random), removals)
     const peers = this.#peers(informants)
-    if (peers.length > 0) await this.#barAt(peers, broadcast, view.self, [hash32(view.self)])
+    if (peers.length > 0) {
+      const stopWatching = mayCancel ? this.#cancelOnStall(broadcast, peers) : undefined
+      await this.#barAt(peers, broadcast, view.self, [hash32(view.self)])
+      stopWatching?.()
+    }
+    const wasCancelled = broadcast.isLifted
     await this.#lift(broadcast)
-    return broadcast.acknowledged
+    return { acknowledged: broadcast.acknowledged, wasCancelled }
+  }
+
+  /**
+   * Lifts the bars if a peer stalls. Waiting for it takes seconds, in which every read of the barred values would go to
+   * the database.
+   *
+   * @returns a function that ends the watch
+   */
+  #cancelOnStall (broadcast: Broadcast, peers: readonly string[]): () => void {
+    const { network, clock, lacksLease } = this.#ports
+    const cancel = (): void => { if (!broadcast.isLifted) void this.#lift(broadcast) }
+    let watches: Array<() => void> = []
+    const timer = clock.setTimeout(() => {
+      const awaited = peers.filter(peer => !broadcast.acknowledged.has(peer) && !lacksLease(peer))
+      watches = awaited.map(peer => network.peer(peer).stalls.watch(STALL_AFTER, cancel))
+    }, STALL_AFTER)
+    return () => {
+      clock.clearTimeout(timer)
+      for (const stop of watches) stop()
+    }
   }
 
   /** The other members, and any other peer that may have values from this member. */
@@ -193,17 +241,19 @@ export class Broadcaster {
         silent.delete(peer)
         acknowledged.add(peer)
       })
-      if (silent.size === 0) break
+      if (silent.size === 0 || broadcast.isLifted) break
       for (const peer of silent) acknowledged.delete(peer)
       asked = [...new Set([...acknowledged, ...asked])].filter(peer => !silent.has(peer))
     }
-    for (const peer of peers) notified.set(peer, undefined)
+    for (const peer of peers) if (notified.has(peer)) notified.set(peer, undefined)
   }
 
   /** Lifts the bars of a broadcast here, and at the peers that this member has notified. Never rejects. */
-  #lift ({ id, removals, notified, acknowledged }: Broadcast): Promise<void> | undefined {
+  #lift (broadcast: Broadcast): Promise<void> | undefined {
     const { network, clock, log, lacksLease } = this.#ports
     const { applier, bars } = this.#parts
+    const { id, removals, notified, acknowledged } = broadcast
+    broadcast.isLifted = true
     this.#open.delete(id)
     for (const { ticket, removal } of removals) {
       if (bars.has(ticket)) bars.lift(ticket)
@@ -214,6 +264,8 @@ export class Broadcaster {
     for (const peer of notified.keys()) {
       const isAwaited = !lacksLease(peer)
       if ((isAwaited && !acknowledged.has(peer)) || isLegacy(this.#ports, peer)) continue
+      // after a cancellation, only those that have acknowledged since then are told at the end
+      notified.delete(peer)
       const answer = network.peer(peer).call(LIFT, id)
         .catch((err: unknown) => { log('%s was not told that a removal is complete - %e', peer, err) })
       if (isAwaited) answers.push(answer)

@@ -17,7 +17,7 @@ export interface Caller {
 }
 
 /** Asks one member, for all or a part of the keys. */
-type Ask = (id: string, hop: Hop, keys: readonly string[]) => Promise<unknown>
+type Attempt = (id: string, hop: Hop, keys: readonly string[]) => Promise<unknown>
 
 /** The keys of one request to a member. */
 interface KeyBatch { readonly id: string, readonly keys: readonly string[] }
@@ -41,11 +41,11 @@ export class Retries {
     return batchesOf(keys, key => ownerOf(this.#ports.view, this.#group, key))
   }
 
-  atOwners (keys: readonly string[], ask: Ask): Promise<unknown> {
+  atOwners (keys: readonly string[], ask: Attempt): Promise<unknown> {
     return Promise.all(this.byOwner(keys).map(batch => this.atOwner(batch, ask)))
   }
 
-  atOwner (batch: KeyBatch, ask: Ask): Promise<unknown> {
+  atOwner (batch: KeyBatch, ask: Attempt): Promise<unknown> {
     return ask(batch.id, 'owner', batch.keys).catch((err: unknown) => this.#failOver(batch, ask, err))
   }
 
@@ -63,7 +63,7 @@ export class Retries {
   }
 
   /** An owner that is gone, or lacks the group, holds nothing, so the next in line is asked at once. */
-  async #failOver (failed: KeyBatch, ask: Ask, err: unknown): Promise<void> {
+  async #failOver (failed: KeyBatch, ask: Attempt, err: unknown): Promise<void> {
     const { view } = this.#ports
     const retry = async ({ id, keys }: KeyBatch, err: unknown): Promise<void> => {
       if (await this.#mayRetry(id, err)) await this.atOwners(keys, ask)

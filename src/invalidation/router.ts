@@ -6,7 +6,8 @@ import { LargePacketsLostError } from '../rpc/peer.js'
 import {
   newTicket, removalOf, type Announced, type Hop, type KeyRemoval, type NewValue, type Removal
 } from '../rpc/wire/removal.js'
-import { INVALIDATION_TIMEOUT } from '../util/constants.js'
+import { pause } from '../util/clock.js'
+import { INVALIDATION_TIMEOUT, VERDICTS_WITHIN } from '../util/constants.js'
 import { PATIENTLY, type Coordinator } from './coordinator.js'
 import { NO_DIGEST, digestOf, type Notifier } from './notifier.js'
 import { Retries, type Caller } from './retries.js'
@@ -99,16 +100,22 @@ export class Router {
   /**
    * Removes a tag or a whole group. A member serves its own values without a lease, so one that has not acknowledged
    * the broadcast is asked until it answers or is declared dead. A legacy member acknowledges before its own peers do.
+   *
+   * A broadcast that was cancelled for a stalled member is repeated once that member is back or dead.
    */
-  async #removeEverywhere (removal: Removal, retries: Retries): Promise<void> {
-    const { view, network, random } = this.#ports
+  async #removeEverywhere (removal: Removal, retries: Retries, mayCancel = true): Promise<void> {
+    const { view, network, clock, random } = this.#ports
     const announced = { ticket: newTicket(random), removal }
     this.#checkQuorum(announced)
     const members = view.others()
-    const acknowledged = await this.#parts.broadcaster.lead(announced)
+    const { acknowledged, wasCancelled } = await this.#parts.broadcaster.lead(announced, { mayCancel })
     const rest = members.filter(id => !acknowledged.has(id) || network.peer(id).isLegacy)
     await Promise.all(rest.map(id => retries.atMember(id, () => this.#askToRemove(id, 'forwarded', announced))))
-    if (retries.unreached.size === 0) await this.#confirm(announced, acknowledged)
+    if (retries.unreached.size > 0) return
+    if (!wasCancelled) return this.#confirm(announced, acknowledged)
+    // a member that still has the dead one on its ring would wait for it, with the bars raised
+    if (rest.some(id => !view.has(id))) await pause(clock, VERDICTS_WITHIN)
+    await this.#afterResync(() => this.#removeEverywhere(removal, retries, false))
   }
 
   async #set (newValue: NewValue, wait: 'all' | 'owner', callers: readonly Caller[]): Promise<void> {

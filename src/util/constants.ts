@@ -44,6 +44,8 @@ export const FALLBACK_TTL = 5_000
 export const DEFAULT_LOAD_TIMEOUT = 30_000
 /** The least default of the option `hedge`: longer than the usual pauses of a busy process. */
 export const DEFAULT_HEDGE = 500
+/** When one member has declared another dead, the rest do so within this time: each judges for itself. */
+export const VERDICTS_WITHIN = 600
 /** How long the announcement that a member leaves may delay its stop. */
 export const LEAVE_TIMEOUT = 1_000
 /**

@@ -28,6 +28,28 @@ describe('the removal of a tag leaves nothing stale, and caching resumes,', () =
     })
   }
 
+  guarantee('even while it waits for a frozen member', async world => {
+    const [remover, reader, frozen] = await world.cluster(3)
+    await frozen.get(world.keys)
+    frozen.freeze()
+    const removal = remover.removeByTagEverywhere()
+    await world.wait(10 * MOMENT)
+    await reader.get(remover.ownKeys)
+    await reader.expectCached(remover.ownKeys)
+    await removal
+    await expectCurrentAndCached(world, [reader, remover])
+  }, { derivedGroups: 0 })
+
+  guarantee('if pages are built from the old rows of a member that seems frozen to the remover', async world => {
+    const [remover, reader, late] = await world.cluster(3)
+    await reader.get(world.keys)
+    const release = world.hold(remover, late)
+    const removal = remover.removeByTagEverywhere()
+    await world.wait(7 * MOMENT)
+    await Promise.all([reader.get(world.keys), world.wait(MOMENT).then(release), removal])
+    await expectCurrentAndCached(world, [reader, remover, late])
+  })
+
   guarantee('if the second round is lost on its way to a member', async world => {
     const [remover, other] = await world.cluster(2)
     await other.get(world.keys)

@@ -22,7 +22,7 @@ export interface MemoryHost {
 /** Bytes that may be in flight to one socket. Beyond them its peer has to wait. */
 const MAX_IN_FLIGHT = 1024 * 1024
 
-type Delivery = Uint8Array | 'close'
+type Arrival = Uint8Array | 'close'
 
 export class MemorySocket extends AbstractMultiaddrConnection {
   readonly host: MemoryHost
@@ -31,7 +31,7 @@ export class MemorySocket extends AbstractMultiaddrConnection {
   /** Set right after both sockets were made. */
   peer!: MemorySocket
   readonly #isOpen: () => boolean
-  #inFlight: Delivery[] = []
+  #inFlight: Arrival[] = []
   #bytes = 0
   #isReset = false
   #isScheduled = false
@@ -76,7 +76,7 @@ export class MemorySocket extends AbstractMultiaddrConnection {
 
   // ---- called by the peer and the network ----
 
-  arrive (delivery: Delivery): void {
+  arrive (delivery: Arrival): void {
     this.#inFlight.push(delivery)
     if (delivery !== 'close') this.#bytes += delivery.byteLength
     this.schedule()

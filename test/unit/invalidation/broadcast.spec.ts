@@ -21,7 +21,7 @@ describe('a broadcast', () => {
     await clock.advance(MAX_STANDSTILL)
     expect([network.covered.get('b'), bars.current]).to.deep.equal([hashes('me', 'b'), [TAG]])
     repeated.resolve()
-    expect([[...await leading], bars.current]).to.deep.equal([['b'], []])
+    expect([[...(await leading).acknowledged], bars.current]).to.deep.equal([['b'], []])
   })
 
   it('waits for an uncovered peer on behalf of its first sender only, also if that sender asks again', () => {

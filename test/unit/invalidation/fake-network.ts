@@ -12,7 +12,7 @@ import type { Announced, Hop, Removal, NewValue, Ticket } from '../../../src/rpc
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
-type RemovalPeer = Pick<Peer, 'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams'>
+type RemovalPeer = Pick<Peer, 'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams'> & { stalls: Pick<Peer['stalls'], 'watch'> }
 
 export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
   readonly self = 'me'
@@ -66,6 +66,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       notifiedUntil: this.held.get(id) ?? -Infinity,
       isGone: this.gone.has(id),
       call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,
+      stalls: { watch: () => () => {} },
       reached: () => { this.done.push(`retry ${id}`) },
       avoid: (_reason, since) => {
         this.done.push(`cut ${id}`)
