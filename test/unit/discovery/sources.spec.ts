@@ -61,7 +61,8 @@ describe('the discovery sources of a node', () => {
   const quiet = { start () {}, stop () {} }
   const failing: Array<[string, unknown]> = [
     ['throws when it is made', () => { throw new Error('no') }],
-    ['throws undefined when it is made', () => { throw undefined }], // eslint-disable-line @typescript-eslint/only-throw-error
+    // eslint-disable-next-line @typescript-eslint/only-throw-error
+    ['throws undefined when it is made', () => { throw undefined }],
     ['is nothing', () => undefined],
     ['is null', () => null],
     ['is a number', () => 5],
