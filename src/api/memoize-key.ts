@@ -67,7 +67,8 @@ export class KeyEncoder {
         )
       }
     }
-    return shortened(key)
+    // the encoding escapes lone surrogates, so a short key needs no further check
+    return key.length * 3 <= MAX_KEY_BYTES ? key : shortened(key)
   }
 
   #isSignal (value: unknown): boolean {

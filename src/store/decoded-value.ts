@@ -55,8 +55,8 @@ export class DecodedValue<V> {
 
   /** Whether a caller has transferred the value's buffer to a byte stream or another thread, which empties it. */
   get isDetached (): boolean {
-    // every hit asks this, and isView() is much faster than instanceof
-    return ArrayBuffer.isView(this.value) && this.value instanceof Uint8Array && this.value.length === 0
+    // every hit asks this, and the first test spares rows and lists the slower second one
+    return this.copy === 'none' && this.value instanceof Uint8Array && this.value.length === 0
   }
 
   /** The value for one caller. Dates at the top level of its copy are its own as well. */
