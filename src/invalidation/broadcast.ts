@@ -60,7 +60,7 @@ interface Broadcast {
   readonly notified: Map<string, string | undefined>
   /** Those that have acknowledged. */
   readonly acknowledged: Set<string>
-  isLifted: boolean
+  state: 'open' | 'complete' | 'cancelled'
   /** When the latest BAR arrived, and on which stream. Undefined at the leader. */
   request: { readonly at: number, readonly stream: { readonly isClosed: boolean } } | undefined
 }
@@ -132,7 +132,7 @@ export class Broadcaster {
   /** Answers the second round. */
   onLift (id: number): Promise<void> | undefined {
     const broadcast = this.#open.get(id)
-    return broadcast && this.#lift(broadcast)
+    return broadcast && this.#lift(broadcast, 'complete')
   }
 
   /** Answers a notification that belongs to no broadcast. A repeated one waits for nobody, as in {@link onBar}. */
@@ -156,7 +156,7 @@ export class Broadcaster {
 
   #begin (id: number, removals: readonly Announced[]): Broadcast {
     const broadcast: Broadcast =
-      { id, removals, notified: new Map(), acknowledged: new Set(), isLifted: false, request: undefined }
+      { id, removals, notified: new Map(), acknowledged: new Set(), state: 'open', request: undefined }
     this.#open.set(id, broadcast)
     return broadcast
   }
@@ -185,8 +185,8 @@ export class Broadcaster {
       await this.#barAt(peers, broadcast, view.self, [hash32(view.self)])
       stopWatching?.()
     }
-    const wasCancelled = broadcast.isLifted
-    await this.#lift(broadcast)
+    const wasCancelled = broadcast.state === 'cancelled'
+    if (!wasCancelled) await this.#lift(broadcast, 'complete')
     return { acknowledged: broadcast.acknowledged, wasCancelled }
   }
 
@@ -198,7 +198,7 @@ export class Broadcaster {
    */
   #cancelOnStall (broadcast: Broadcast, peers: readonly string[]): () => void {
     const { network, clock, lacksLease } = this.#ports
-    const cancel = (): void => { if (!broadcast.isLifted) void this.#lift(broadcast) }
+    const cancel = (): void => { if (broadcast.state === 'open') void this.#lift(broadcast, 'cancelled') }
     let watches: Array<() => void> = []
     const timer = clock.setTimeout(() => {
       const awaited = peers.filter(peer => !broadcast.acknowledged.has(peer) && !lacksLease(peer))
@@ -240,20 +240,21 @@ export class Broadcaster {
         else await network.peer(peer).call(BAR, { id, covered, removals })
         silent.delete(peer)
         acknowledged.add(peer)
+        if (broadcast.state !== 'open' && !lacksLease(peer)) void this.#liftLate(peer, broadcast, coveredElsewhere)
       })
-      if (silent.size === 0 || broadcast.isLifted) break
+      if (silent.size === 0 || broadcast.state !== 'open') break
       for (const peer of silent) acknowledged.delete(peer)
       asked = [...new Set([...acknowledged, ...asked])].filter(peer => !silent.has(peer))
     }
-    for (const peer of peers) if (notified.has(peer)) notified.set(peer, undefined)
+    for (const peer of peers) notified.set(peer, undefined)
   }
 
   /** Lifts the bars of a broadcast here, and at the peers that this member has notified. Never rejects. */
-  #lift (broadcast: Broadcast): Promise<void> | undefined {
-    const { network, clock, log, lacksLease } = this.#ports
+  #lift (broadcast: Broadcast, state: 'complete' | 'cancelled'): Promise<void> | undefined {
+    const { clock, lacksLease } = this.#ports
     const { applier, bars } = this.#parts
     const { id, removals, notified, acknowledged } = broadcast
-    broadcast.isLifted = true
+    broadcast.state = state
     this.#open.delete(id)
     for (const { ticket, removal } of removals) {
       if (bars.has(ticket)) bars.lift(ticket)
@@ -262,16 +263,30 @@ export class Broadcaster {
     }
     const answers: Array<Promise<void>> = []
     for (const peer of notified.keys()) {
-      const isAwaited = !lacksLease(peer)
-      if ((isAwaited && !acknowledged.has(peer)) || isLegacy(this.#ports, peer)) continue
-      // after a cancellation, only those that have acknowledged since then are told at the end
-      notified.delete(peer)
-      const answer = network.peer(peer).call(LIFT, id)
-        .catch((err: unknown) => { log('%s was not told that a removal is complete - %e', peer, err) })
-      if (isAwaited) answers.push(answer)
+      if (lacksLease(peer)) void this.#liftAt(peer, id)
+      else if (acknowledged.has(peer)) answers.push(this.#liftAt(peer, id))
     }
     if (answers.length === 0) return undefined
     return within(clock, LIFT_PATIENCE, Promise.all(answers), () => {}).then(() => {})
+  }
+
+  /** Ends a broadcast at a peer that has acknowledged too late. It has not been told who else was silent. */
+  #liftLate (peer: string, broadcast: Broadcast, coveredElsewhere: readonly number[]): Promise<void> {
+    const { id, removals, acknowledged, state } = broadcast
+    const covered = [...coveredElsewhere, ...Array.from(acknowledged, other => hash32(other))]
+    return this.#liftAt(peer, id, state === 'complete' ? { id, covered, removals } : undefined)
+  }
+
+  /** Never rejects: a peer that misses the second round leads a broadcast itself. */
+  async #liftAt (peer: string, id: number, before?: BarRequest): Promise<void> {
+    const { network, log } = this.#ports
+    if (isLegacy(this.#ports, peer)) return
+    try {
+      if (before !== undefined) await network.peer(peer).call(BAR, before)
+      await network.peer(peer).call(LIFT, id)
+    } catch (err) {
+      log('%s was not told that a removal is complete - %e', peer, err)
+    }
   }
 
   #checkLater (): void {

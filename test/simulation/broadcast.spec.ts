@@ -50,6 +50,20 @@ describe('the removal of a tag leaves nothing stale, and caching resumes,', () =
     await expectCurrentAndCached(world, [reader, remover, late])
   })
 
+  guarantee('as soon as a member wakes for which the first round was still waiting to be sent', async world => {
+    const [remover, frozen] = await world.cluster(3)
+    const wake = frozen.freeze()
+    const removals: Array<Promise<void>> = []
+    for (let second = 0; second < 9; second++) {
+      removals.push(remover.removeByTagEverywhere())
+      await world.wait(1_000)
+    }
+    wake()
+    await world.wait(20 * MOMENT)
+    await expectCurrentAndCached(world, [frozen, remover])
+    await Promise.all(removals)
+  }, { timing: 'wan', derivedGroups: 0 })
+
   guarantee('if the second round is lost on its way to a member', async world => {
     const [remover, other] = await world.cluster(2)
     await other.get(world.keys)
