@@ -289,7 +289,7 @@ export class Flights {
   }
 
   abort (reason: Error): void {
-    // the oldest first: a get that leaves its run would abort it for another reason, which nobody hears any more
-    for (const flight of this.all().reverse()) flight.abort(reason)
+    // the newest come first, so a run ends for this reason, and not because its get has left
+    for (const flight of this.all()) flight.abort(reason)
   }
 }

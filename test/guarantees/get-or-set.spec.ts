@@ -34,6 +34,15 @@ describe('getOrSet', () => {
     })
   }
 
+  it('says that the group was closed, also if its closure was waiting for a slot', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a } = await cluster.group({ load: undefined, maxConcurrentLoads: 1 })
+    const failures = ['running', 'queued'].map(key => rejection(a.getOrSet(key, () => sleep(100).then(() => key))))
+    await sleep(10)
+    await a.close()
+    for (const { name } of await Promise.all(failures)) expect(name).to.equal('NotStartedError')
+  })
+
   it('passes a claim on to the next caller when it is released, or its time is up', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const { a, b, c } = await cluster.group({ load: undefined, loadTimeout: 1_000 })
