@@ -182,12 +182,15 @@ export class Batch<V> {
         this.settle(index, undefined, err)
         continue
       }
-      let flight = kind === 'lock' ? undefined : gets.joinable(key, kind)
+      const running = kind === 'lock' ? undefined : gets.joinable(key, kind)
+      if (running?.isHeldBack === true) running.restart()
       // after the removal of a tag, only the owner knows whether its load is new enough
-      if (flight?.isUntouched !== true) {
-        started.push(flight = gets.start(key, kind))
+      const flight = running?.isHeldBack === true || running?.isUntouched === true ? running : gets.start(key, kind)
+      if (flight !== running) {
+        started.push(flight)
         flight.isCounted = this.isCounted
         flight.offer = maker && purpose && new MakeOffer(maker, purpose, this.enter)
+        if (running !== undefined) this.reader.fetchAfter(running, flight)
       } else if (this.isCounted) group.counts.joined++
       this.flights[index] = flight
       flight.join(waiter, undefined, index)

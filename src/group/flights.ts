@@ -66,6 +66,8 @@ export class Flight extends Cancellation {
   isOver = false
   /** Of a get: its outcome counts in the group's statistics. */
   isCounted = true
+  /** Of a get: its request has not left yet; see {@link GroupReader.fetchAfter}. */
+  isHeldBack = false
   /** Of a get whose callers can make the value. */
   offer: MakeOffer | undefined = undefined
   /** {@link Clock.now} at which the flight turned to a source other than the key's owner. */
@@ -94,7 +96,7 @@ export class Flight extends Cancellation {
   private others: Array<[Waiter, index: number]> | undefined = undefined
   private waiters = 0
   /** The table's serial, the end of its log, and the raised bars when the work began. */
-  private serial = 0
+  serial = 0
   private log = NO_LOG
   private bars!: readonly Removal[]
 
@@ -236,9 +238,9 @@ export class Flights {
     return undefined
   }
 
-  /** The newest flight of a key and kind, even if it is detached. @param after - only newer flights count */
-  newest (key: string, kind: FlightKind = 'plain', after?: Flight): Flight | undefined {
-    for (let flight = this.byKey.get(key); flight !== undefined && flight !== after; flight = flight.older) {
+  /** The newest flight of a key and kind, even if it is detached. */
+  newest (key: string, kind: FlightKind = 'plain'): Flight | undefined {
+    for (let flight = this.byKey.get(key); flight !== undefined; flight = flight.older) {
       if (flight.kind === kind) return flight
     }
     return undefined

@@ -35,6 +35,8 @@ import type { Loads } from './loads.js'
 const VERDICTS_WITHIN = 600
 /** Fewer keys than this are not worth a write of their own; see {@link GroupReader.fetch}. */
 const MIN_HALF = 8
+/** Milliseconds for which {@link GroupReader.fetchAfter} holds a request back at most. */
+const HOLD_BACK = 10
 
 export class GroupReader<V> implements ReadHandler<V> {
   readonly group: GroupState<V>
@@ -125,6 +127,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     if (this.unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
     const loadsHere = group.settings.loadAt === 'caller' && group.isReadThrough
     for (const flight of flights) {
+      if (flight.isHeldBack) continue
       if (loadsHere) flight.offer ??= this.offerLoader()
       const owner = group.remoteOwner(flight.key)
       if (owner === undefined) {
@@ -140,6 +143,24 @@ export class GroupReader<V> implements ReadHandler<V> {
     }
     // a request belongs to one trace, so traced gets cannot share it
     if (RPC.start.hasSubscribers || LOAD.start.hasSubscribers) this.sendAll()
+  }
+
+  /**
+   * Holds a flight back for a moment, because an earlier one of its key is under way that its callers may not join.
+   * Later callers join this one meanwhile. While tags are being removed, each of a crowd would else fetch the value.
+   */
+  fetchAfter (earlier: Flight, flight: Flight): void {
+    const { group } = this
+    if (group.remoteOwner(flight.key) === undefined) return
+    const send = (): void => {
+      if (!flight.isHeldBack) return
+      flight.isHeldBack = false
+      group.clock.clearTimeout(timer)
+      if (group.isMissing(flight, group.clock.now())) this.fetch([flight])
+    }
+    const timer = group.clock.setTimeout(send, HOLD_BACK)
+    flight.isHeldBack = true
+    earlier.join(() => { rightAfter(send) }, flight)
   }
 
   /** Sends the requests of this tick now. Call it before a write, which must not overtake an earlier get. */

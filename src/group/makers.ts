@@ -54,7 +54,8 @@ export class Makers<V> {
     // no request is open while the value is made, so this member may lose contact with the owner unnoticed
     get.strayedAt ??= clock.now()
     // A run that has begun after this get is new enough for it. After a failure, all gets of a key have a turn at once
-    const running = gets.newest(get.key, 'run', get)
+    const newest = gets.newest(get.key, 'run')
+    const running = newest !== undefined && newest.serial > get.serial ? newest : undefined
     const run = running ?? gets.start(get.key, 'run')
     run.join((result, err) => {
       if (result !== undefined && get.isCounted && !get.isOver) counts[hasLoader ? 'loaded' : 'misses']++

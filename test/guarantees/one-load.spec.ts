@@ -23,6 +23,17 @@ describe('one load for the cluster:', () => {
     expect(b.stats()).to.include({ serverGets: 2, loads: 1 })
   })
 
+  it('a crowd shares its requests also while the removal of a tag is in progress', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a } = await cluster.group({ load: () => sleep(50).then(() => 'v') })
+    const deliver = cluster.hold('c', 'a')
+    const removal = cluster.member('a').removeByTag('other')
+    await sleep()
+    await Promise.all(Array.from({ length: 100 }, () => a.get(cluster.key('b')))).finally(deliver)
+    expect(a.stats().peerGets).to.equal(2)
+    await removal
+  })
+
   it('later gets are answered from the memory of the owner, or from a local copy', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const { a, b } = await cluster.group()

@@ -68,7 +68,7 @@ describe('removeByTag', () => {
     const gets: Array<Promise<string>> = []
     for (const tag of ['x', 't', 'y', 't']) {
       gets.push(a.get(key))
-      await sleep()
+      await sleep(20)
       await a.removeByTag(tag)
     }
     for (const load of [1, 2]) await origin.finish(load)
