@@ -208,4 +208,37 @@ describe('the NestJS module', () => {
     }
     expect(found).to.deep.equal(['rows 1', 'rows 2', 'rows 3', 'rows 1'])
   })
+
+  describe('with NODE_ENV=test', () => {
+    const { describe } = globalThis
+    afterEach(() => { globalThis.describe = describe })
+    const hideMocha = (): boolean => Reflect.deleteProperty(globalThis, 'describe')
+
+    async function clusterWith (variables: object, options?: GroupcacheModuleOptions): Promise<string> {
+      process.env = { NODE_ENV: 'test', ...variables }
+      return (await startWith({}, { discovery: [], ...options })).get<Groupcache>(GROUPCACHE).cluster
+    }
+
+    it('is isolated under each known test runner, and on request', async () => {
+      expect(await clusterWith({})).not.to.equal(cluster)
+      hideMocha()
+      for (const name of ['JEST_WORKER_ID', 'VITEST', 'NODE_TEST_CONTEXT', 'MOCHA_WORKER_ID']) {
+        expect(await clusterWith({ [name]: '1' }), name).not.to.equal(cluster)
+      }
+      expect(await clusterWith({}, { isolateTests: true })).not.to.equal(cluster)
+    })
+
+    it('joins its usual cluster without a test runner, and warns once unless the option says so', async () => {
+      await (await start(Rows)).get(Rows).find(1)
+      hideMocha()
+      process.env = { NODE_ENV: 'test' }
+      for (const [isolateTests, count] of [[false, 0], [undefined, 1], [undefined, 0]] as const) {
+        const warnings = await warningsOf('GROUPCACHE_TEST_CLUSTER', async () => {
+          const server = await startWith({ providers: [Rows] }, { isolateTests })
+          expect(await server.get(Rows).find(1)).to.equal('rows 1')
+        })
+        expect(warnings).to.have.length(count)
+      }
+    })
+  })
 })

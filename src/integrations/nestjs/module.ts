@@ -7,7 +7,7 @@ import { createGroupcache } from '../../index.js'
 import { ModuleHooks } from './hooks.js'
 import { GROUPCACHE, METHOD_CACHE } from './metadata.js'
 import { MethodCache } from './method-cache.js'
-import { isolated } from './test-mode.js'
+import { inTestMode } from './test-mode.js'
 import type { StandaloneGroupcache } from '../../index.js'
 import type { DynamicModule, GroupcacheModuleAsyncOptions, GroupcacheModuleOptions } from './types.js'
 
@@ -51,9 +51,8 @@ export class GroupcacheModule {
 /** @throws InvalidParametersError */
 function settingsOf (options: GroupcacheModuleOptions): GroupcacheModuleOptions {
   for (const name of ['defaults', 'http'] as const) if (options[name] !== undefined) objectOption(name, options[name])
-  const isolateTests = booleanOption('isolateTests', options.isolateTests, true)
-  if (process.env.NODE_ENV !== 'test') return options
-  return { discovery: [], listen: ['127.0.0.1:0'], ...isolateTests ? isolated(options) : options }
+  booleanOption('isolateTests', options.isolateTests, false)
+  return process.env.NODE_ENV === 'test' ? inTestMode(options) : options
 }
 
 async function startMember (

@@ -14,7 +14,10 @@ export interface GroupcacheModuleOptions extends GroupcacheOptions {
   defaults?: MemoizeOptions<any[], any> | undefined
   /** Starts the HTTP server, for the command line and the live page. @default none */
   http?: Omit<HttpServerOptions, 'cache'> | undefined
-  /** With `NODE_ENV=test`, join only other applications under test, and ignore `folder` and `weight`. @default true */
+  /**
+   * With `NODE_ENV=test`, join only other applications under test, and ignore `folder` and `weight`.
+   * @default true under Jest, Vitest, Mocha and `node --test`
+   */
   isolateTests?: boolean | undefined
   /** The module is always global. */
   isGlobal?: true | undefined
