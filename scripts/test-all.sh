@@ -29,6 +29,12 @@ if [ "${#missing[@]}" -gt 0 ] && command -v apt-get >/dev/null && [ "$(id -u)" =
   step apt-get update -qq
   step apt-get install -y -qq --no-install-recommends "${missing[@]}"
 fi
+# Debian has no MongoDB. The folder goes last in PATH, so that its other programs hide none of the system's.
+mongodb=${XDG_CACHE_HOME:-$HOME/.cache}/groupcache/mongodb
+export PATH=$PATH:$mongodb/bin
+if ! command -v mongod >/dev/null && command -v micromamba >/dev/null; then
+  step micromamba create --yes --quiet --prefix "$mongodb" --override-channels --channel conda-forge mongodb
+fi
 # Several specs run these, and must not install them at the same time.
 npx --yes pnpm@12 --version && on 22 node --version && on 24 node --version && on 26 node --version || exit 1
 
