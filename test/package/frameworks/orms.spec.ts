@@ -179,6 +179,31 @@ describe('the objects of other packages:', () => {
         await restored(wrap(entity).toObject())
       }
     })
+
+    it("MikroORM with disableIdentityMap caches no entity of the request, and reads a writer's own rows", async () => {
+      const { EntitySchema, MikroORM, RequestContext, wrap } = require('@mikro-orm/postgresql')
+      const properties = { id: { type: 'number', primary: true }, cents: { type: 'number' } }
+      const Price = new EntitySchema({ name: 'Price', properties })
+      const orm = await MikroORM.init({ user: 'shop', dbName: 'postgres', entities: [Price], host })
+      closers.push(() => orm.close())
+      const { em } = orm
+      await em.fork().execute('CREATE TABLE price AS SELECT 1 id, 100 cents')
+      const tags = ['price:1']
+      const price = a.memoize(randomUUID(), async (id: number) => {
+        return wrap(await em.findOneOrFail(Price, id, { disableIdentityMap: true })).toObject().cents
+      }, { context: 'caller', tags })
+
+      await RequestContext.create(em, async () => {
+        await em.findOne(Price, 1)
+        await b.write(() => em.fork().nativeUpdate(Price, 1, { cents: 200 }), { tags })
+        expect([(await em.findOne(Price, 1)).cents, await price(1)]).to.deep.equal([100, 200])
+        const written = await a.write(() => em.transactional(async () => {
+          await em.nativeUpdate(Price, 1, { cents: 300 })
+          return price(1)
+        }), { tags })
+        expect(written).to.equal(300)
+      })
+    })
   })
 
   describe('from MongoDB,', () => {
