@@ -8,11 +8,28 @@ import ts from 'typescript'
 import { buildReleased, hasReleased } from '../support/released.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const INTEGRATIONS = ['keyv', 'next', 'opentelemetry', 'http-server', 'testing']
+const INTEGRATIONS = ['keyv', 'nestjs', 'next', 'opentelemetry', 'http-server', 'testing']
 const ENTRIES = ['index', ...INTEGRATIONS.map(name => `integrations/${name}/index`)]
 
 const { options } = ts.parseJsonConfigFileContent(ts.readConfigFile(join(ROOT, 'tsconfig.json'), file => ts.sys.readFile(file)).config, ts.sys, ROOT)
 const settings: ts.CompilerOptions = { ...options, noEmit: true, incremental: false, noUnusedLocals: false, skipLibCheck: true }
+
+/**
+ * A program passes the integrations a cache of the same version, which has all new methods. So the released
+ * integrations are compiled against today's core types. Those are compared through the main entry.
+ */
+const host: ts.CompilerHost = {
+  ...ts.createCompilerHost(settings),
+  resolveModuleNameLiterals: (names, importer) => names.map(({ text }) => {
+    const core = importer.includes('/src/integrations/') ? /\.\.\/(base\/types\/.*)/.exec(text)?.[1] : undefined
+    const name = core === undefined ? text : join(ROOT, 'src', core)
+    return ts.resolveModuleName(name, importer, settings, ts.sys, undefined, undefined, modeOf(importer))
+  })
+}
+
+function modeOf (file: string): ts.ResolutionMode {
+  return ts.getImpliedNodeFormatForFile(file, undefined, ts.sys, settings)
+}
 
 describe('the types of the released version', function () {
   this.timeout(180_000)
@@ -29,12 +46,10 @@ describe('the types of the released version', function () {
       writeFileSync(path, text)
       return path
     })
-    const program = ts.createProgram(paths, settings)
+    const program = ts.createProgram(paths, settings, host)
     return paths.flatMap(path => program.getSemanticDiagnostics(program.getSourceFile(path)).map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n')))
       // a class with private members is another one in each version, however alike they are; no program has both
       .filter(text => !text.includes('refers to a different member that cannot be accessed'))
-      // the cache that a program hands to the HTTP server was made by the same version, so it has the new counter
-      .filter(text => !/'cache\.group\(\.{3}\)\.stats\(\)'.*Property 'hedgedGets' is missing/s.test(text))
   }
 
   it('are all still exported, and accept the same uses', async function () {
@@ -54,10 +69,11 @@ describe('the types of the released version', function () {
         const { typeParameters = [] } = checker.getDeclaredTypeOfSymbol(symbol) as ts.InterfaceType
         return (symbol.flags & ts.SymbolFlags.Class) === 0 ? [] : [{ name: each.name, type: `${each.name}${typeParameters.length === 0 ? '' : `<${typeParameters.map(() => 'string').join()}>`}` }]
       })
+      const todaysEntry = from(join(ROOT, 'src'), entry.replace('http-server', 'side-door'))
       files[`${entry.replaceAll('/', '-')}.ts`] = [
         `import * as released from '${from(released, entry)}'`,
-        `import * as today from '${from(join(ROOT, 'src'), entry)}'`,
-        `import type { ${exported.map(({ name }) => name).join(', ')} } from '${from(join(ROOT, 'src'), entry)}'`,
+        `import * as today from '${todaysEntry}'`,
+        `import type { ${exported.map(({ name }) => name).join(', ')} } from '${todaysEntry}'`,
         'type Public<T> = { [Name in keyof T]: T[Name] }',
         // a function takes what it took, and returns what can be used as what it returned
         ...values.map(name => `export const ${name}Then: typeof released.${name} = today.${name}`),

@@ -32,11 +32,12 @@ export function hasReleased (): boolean {
 /** Builds a commit where it finds the dependencies of this project, unless that was done before. @returns the folder, as a file URL, with `dist/` in it */
 export async function buildReleased (commit: string = RELEASED): Promise<URL> {
   const cache = join(ROOT, 'node_modules/.cache')
-  const folder = join(cache, `groupcache-${commit}`)
+  const folder = join(cache, `groupcache-release-${commit}`)
   if (!existsSync(folder)) {
     mkdirSync(cache, { recursive: true })
     const made = mkdtempSync(`${folder}-`)
-    execFileSync('tar', ['-x', '-C', made], { input: git('archive', commit, 'src', 'package.json') })
+    // the live page includes a page of the manual
+    execFileSync('tar', ['-x', '-C', made], { input: git('archive', commit, 'src', 'docs', 'package.json') })
     await build({ entryPoints: [join(made, 'src/**/*.ts')], outdir: join(made, 'dist'), format: 'esm', target: 'node20', logLevel: 'error' })
     cpSync(join(made, 'src'), join(made, 'dist'), { recursive: true, filter: path => !path.endsWith('.ts') })
     try {
