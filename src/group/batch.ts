@@ -200,12 +200,9 @@ export class Batch<V> {
     this.started += started.length
     // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
     if (now < group.peers.fence.leasedFrom) rightAfter(() => { for (const flight of started) flight.isDetached = true })
-    if (resyncing === undefined) this.reader.fetch(started)
-    else {
-      void resyncing.then(() => {
-        this.reader.fetch(started.filter(flight => group.isMissing(flight, group.clock.now())))
-      })
-    }
+    const due = started.filter(flight => !flight.isHeldBack)
+    if (resyncing === undefined) this.reader.fetch(due)
+    else void resyncing.then(() => { this.reader.fetchMissing(due) })
   }
 
   private settle (index: number, result: FlightResult | undefined, err?: unknown): void {

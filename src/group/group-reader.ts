@@ -127,7 +127,6 @@ export class GroupReader<V> implements ReadHandler<V> {
     if (this.unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
     const loadsHere = group.settings.loadAt === 'caller' && group.isReadThrough
     for (const flight of flights) {
-      if (flight.isHeldBack) continue
       if (loadsHere) flight.offer ??= this.offerLoader()
       const owner = group.remoteOwner(flight.key)
       if (owner === undefined) {
@@ -145,6 +144,12 @@ export class GroupReader<V> implements ReadHandler<V> {
     if (RPC.start.hasSubscribers || LOAD.start.hasSubscribers) this.sendAll()
   }
 
+  /** As {@link fetch}, for flights that have waited, so that their values may be in memory by now. */
+  fetchMissing (flights: readonly Flight[]): void {
+    const now = this.group.clock.now()
+    this.fetch(flights.filter(flight => this.group.isMissing(flight, now)))
+  }
+
   /**
    * Holds a flight back for a moment, because an earlier one of its key is under way that its callers may not join.
    * Later callers join this one meanwhile. While tags are being removed, each of a crowd would else fetch the value.
@@ -152,15 +157,16 @@ export class GroupReader<V> implements ReadHandler<V> {
   fetchAfter (earlier: Flight, flight: Flight): void {
     const { group } = this
     if (group.remoteOwner(flight.key) === undefined) return
-    const send = (): void => {
+    const send = async (): Promise<void> => {
+      await group.resync(group.clock.now())
       if (!flight.isHeldBack) return
       flight.isHeldBack = false
       group.clock.clearTimeout(timer)
-      if (group.isMissing(flight, group.clock.now())) this.fetch([flight])
+      this.fetchMissing([flight])
     }
-    const timer = group.clock.setTimeout(send, HOLD_BACK)
+    const timer = group.clock.setTimeout(() => { void send() }, HOLD_BACK)
     flight.isHeldBack = true
-    earlier.join(() => { rightAfter(send) }, flight)
+    earlier.join(() => { void send() }, flight)
   }
 
   /** Sends the requests of this tick now. Call it before a write, which must not overtake an earlier get. */

@@ -34,6 +34,17 @@ describe('one load for the cluster:', () => {
     await removal
   })
 
+  it('a request that waits both for an earlier one and for a resync is sent once', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a } = await cluster.group({ load: () => sleep(200).then(() => 'v') })
+    const deliver = cluster.hold('c', 'a')
+    const removal = cluster.member('a').removeByTag('other')
+    await sleep()
+    cluster.stall(2_500)
+    await Promise.all([a.get(cluster.key('b')), a.get(cluster.key('b')), sleep(50).then(deliver), removal])
+    expect(a.stats()).to.include({ peerGets: 2, peerHits: 2 })
+  })
+
   it('later gets are answered from the memory of the owner, or from a local copy', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const { a, b } = await cluster.group()
