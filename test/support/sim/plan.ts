@@ -99,6 +99,7 @@ export function withMakers (plan: Plan, makers: Makers, random: () => number): P
   const options = { ...plan.options }
   if (random() < 0.6) Object.assign(options, { ttl: random() < 0.5 ? 2_000 : 20_000, staleWhileRevalidate: 30_000 })
   if (makers === 'loadMany' && random() < 0.5) options.maxBatch = 2
+  if (makers !== 'callers' && random() < 0.4) Object.assign(options, { loadAt: 'caller' })
   return { ...plan, options }
 }
 
