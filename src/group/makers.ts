@@ -59,7 +59,8 @@ export class Makers<V> {
     const run = running ?? gets.start(get.key, 'run')
     run.join((result, err) => {
       if (result !== undefined && get.isCounted && !get.isOver) counts[hasLoader ? 'loaded' : 'misses']++
-      get.settle(result, err)
+      // a get that is aborted leaves its run, which then fails only because nobody waits
+      get.settle(result, get.reason ?? err)
     }, get)
     if (running === undefined) {
       this.run(run, offer, turn).catch((err: unknown) => {

@@ -8,6 +8,15 @@ import type { Claim } from '../../src/index.js'
 describe('getOrSet', () => {
   useVirtualTime()
 
+  it('rejects with NotStartedError if its group closes while it waits for a slot', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a } = await cluster.group({ load: undefined, maxConcurrentLoads: 1 })
+    const calls = cluster.keys(2, 'a').map(key => rejection(a.getOrSet(key, () => new Promise<string>(() => {}))))
+    await sleep(10)
+    await a.close()
+    expect((await Promise.all(calls)).map(({ name }) => name)).to.deep.equal(['NotStartedError', 'NotStartedError'])
+  })
+
   it('fails all waiting callers together while a failure is remembered, not one per round of the event loop', async () => {
     const cluster = await sharedCluster('a', 'b')
     const { a } = await cluster.group({ load: undefined, errorTtl: 60_000 })
