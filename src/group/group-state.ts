@@ -220,10 +220,10 @@ export class GroupState<V> {
    * Call this after a miss. If this process was frozen until a moment ago, it first has to ask the others which
    * removals it missed. That detaches all flights at once, because no caller may join them now.
    *
-   * @returns undefined if the read fence is open
+   * @returns undefined if there is nothing to wait for
    */
   resync (now: number): Promise<void> | undefined {
-    return this.peers.fence.isOpen(now) ? undefined : this.peers.fence.resync()
+    return this.peers.fence.holdsUp(now) ? this.peers.fence.resync() : undefined
   }
 
   /** Completes a flight if its value has come into memory meanwhile. @returns whether the flight still needs a value */

@@ -311,7 +311,7 @@ export class Loads<V> {
     // The closed read fence hides a value that this member owns. Unless the load waits:
     // 1. The owner dies. This member inherits the replica, and closes the fence to ask the others about removals.
     // 2. A get that has asked the owner in vain continues here, and misses the value.
-    const isResyncing = group.peers.members.isOpen && !group.peers.fence.isOpen(now)
+    const isResyncing = group.peers.members.isOpen && group.peers.fence.holdsUp(now)
     if (isResyncing && loads.some(({ flight }) => group.memory.roleOf(flight.key) === 'owned')) {
       void group.peers.fence.resync().then(() => { this.begin(loads) })
       return

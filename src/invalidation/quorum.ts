@@ -120,6 +120,7 @@ export class Quorum {
         this.#endResync = undefined
         resolve()
       }
+      this.#parts.fence.isCutOff = false
       this.#parts.fence.suspendFor(() => within(this.#ports.clock, patience, promise, end))
     }
     this.#renew()
@@ -214,6 +215,7 @@ export class Quorum {
     } else if (fence.hasQuorum(now) || this.#regain(valid, now)) fence.quorumUntil = until
     if (!isPossible || fence.hasQuorum(now + OVERDUE)) this.#endResync?.()
     this.#report(now)
+    fence.isCutOff = this.#reported === false && this.#endResync === undefined
   }
 
   /**

@@ -24,6 +24,8 @@ export class ReadFence {
   leasedFrom = -Infinity
   /** This process has its quorum until this {@link Clock.now}; see quorum.ts. Infinity = it needs none. */
   quorumUntil = Infinity
+  /** This process lacks its quorum, and is not about to regain it. */
+  isCutOff = false
   /** How often this process had to ask what it missed. */
   lapses = 0
   private readonly init: ReadFenceInit
@@ -67,6 +69,11 @@ export class ReadFence {
   /** Whether this process has no freeze to catch up on at `now`. If it has, call {@link resync}. */
   isOpen (now: number): boolean {
     return now < this.until
+  }
+
+  /** Whether a call should wait for {@link resync}. A process that is cut off would serve nothing afterwards either. */
+  holdsUp (now: number): boolean {
+    return !this.isOpen(now) && !this.isCutOff
   }
 
   /** As {@link isOpen}, for callers that have not read the clock. */

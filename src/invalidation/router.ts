@@ -76,7 +76,7 @@ export class Router {
   #afterResync (start: () => Promise<void>): Promise<void> {
     const { fence } = this.#parts
     if (!this.#ports.view.isOpen) return Promise.reject(notStarted())
-    return fence.isOpenNow ? start() : fence.resync().then(start)
+    return fence.holdsUp(this.#ports.clock.now()) ? fence.resync().then(start) : start()
   }
 
   /**

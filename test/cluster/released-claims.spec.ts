@@ -41,6 +41,19 @@ describe('in a cluster with a member of the last release,', function () {
     expect(keys).to.have.members(both)
   })
 
+  it('that member counts towards a quorum', async () => {
+    const cluster = randomUUID()
+    const node = await startNode({ cluster, name: 'new', quorum: 2 })
+    const discovery = [bootstrap(node.multiaddrs.map(String))]
+    const { createGroupcache } = await importReleased()
+    released = await createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
+    let loads = 0
+    const group = node.group('g', { load: () => ++loads })
+    await until(async () => await group.get('k') === await group.get('k'))
+    await group.set('k', 0)
+    expect(await group.get('k')).to.equal(0)
+  })
+
   it('both releases share and remove memoized values, and a new caller runs its own function', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })

@@ -61,13 +61,17 @@ describe('with a quorum', () => {
     const { a } = await start()
     const many = await cluster.group<number>({ loadMany: keys => keys.map(() => version), loadAt: 'caller' })
     const plain = await cluster.group<number>({ load: undefined })
-    const [memoized] = cluster.names.map(name => cluster.member(name).memoize('m', async (_key: string) => version))
+    const query = async (_key: string): Promise<number> => version
+    const memoized = cluster.member('a').memoize('m', query)
+    cluster.member('b').memoize('m', query)
     const readAll = (): Promise<unknown[]> => Promise.all([cluster.key('a'), cluster.key('b')].flatMap(key =>
-      [a.get(key), many.a.get(key), plain.a.getOrSet(key, () => version), memoized?.(key)]))
+      [a.get(key), many.a.get(key), plain.a.getOrSet(key, () => version), memoized(key)]))
     await readAll()
     cluster.isolate('a')
     await untilLogged('lacks')
     for (version = 2; version < 4; version++) {
+      // a resync, which would wait for the silent members, holds up no get either
+      if (version === 3) cluster.stall(2_500)
       const reading = readAll()
       expect(await duration(reading)).to.be.below(10)
       expect(await reading).to.deep.equal(Array(8).fill(version))
