@@ -14,7 +14,7 @@ import { Updates } from '../../support/updates.js'
 import { WorkerProcess, endWorkers } from '../../support/worker-process.js'
 
 /** Each process reads twice a second, and the whole cluster writes as often: all share the cores of one machine. */
-const READS = { perSecond: 2, tick: 500 }
+const READS = { perSecond: 2, tick: 500, isZipf: true }
 const WRITE_INTERVAL = 500
 /** Frequent questions would take CPU time from the handshakes. */
 const POLL_INTERVAL = 100
