@@ -9,7 +9,7 @@ import { duration, sleep } from './virtual-time.js'
 import { warningsOf } from './warnings.js'
 import type { Keyv } from 'keyv'
 
-export let cluster: VirtualCluster<string>
+let cluster: VirtualCluster<string>
 let tests = 0
 /** How often `make` and `fail` have run in the current test. */
 export let runs: number
@@ -23,7 +23,7 @@ export function useTwoMembers (): void {
   })
 }
 
-export const store = (member: string): KeyvGroupcache => new KeyvGroupcache(cluster.member(member), { group: `g${tests}` })
+const store = (member: string): KeyvGroupcache => new KeyvGroupcache(cluster.member(member), { group: `g${tests}` })
 export const atBoth = <T>(create: (store: KeyvGroupcache) => T): [T, T] => [create(store('a')), create(store('b'))]
 export const make = (): Promise<number> => sleep(1_500).then(() => ++runs)
 export const fail = (): Promise<never> => sleep(50).then(() => { throw new Error(`failure ${++runs}`) })
