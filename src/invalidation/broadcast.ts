@@ -7,16 +7,16 @@
 // else leads a broadcast, the member does. docs/internals/removals.md has the argument.
 
 import { hash32 } from '../ring/hash-ring.js'
-import { BAR, LIFT, type BarRequest } from '../rpc/messages/invalidation.js'
+import { BAR, LIFT, type BarRequest, type LiftRequest } from '../rpc/messages/invalidation.js'
 import { newTicket, type Announced } from '../rpc/wire/removal.js'
 import { rightAfter, within, type Timer } from '../util/clock.js'
-import { LEASE, MAX_BATCH_KEYS, MAX_STANDSTILL } from '../util/constants.js'
+import { INVALIDATION_TIMEOUT, LEASE, MAX_BATCH_KEYS, MAX_STANDSTILL } from '../util/constants.js'
 import { isLegacy, notifyLegacy } from './legacy.js'
 import type { Applier } from './applier.js'
 import type { Bars } from './bars.js'
 import type { Notifier } from './notifier.js'
 import type { Ports } from './ports.js'
-import type { Part } from './removal-log.js'
+import type { Part, RemovalLog } from './removal-log.js'
 
 /** A leader that waits for a silent member sends its next request within this many milliseconds. */
 const ABANDONED_AFTER = LEASE + MAX_STANDSTILL
@@ -40,7 +40,7 @@ interface LeadOptions {
   /** The peer that has reported the removal, which need not be a member yet. */
   readonly from?: string
   readonly part?: Part
-  /** Lifts the bars early if a peer stalls. The caller then has to repeat the removal under a new ticket. */
+  /** Lifts the bars early if a peer stalls. The caller then has to lead {@link repetitionOf} the removal. */
   readonly mayCancel?: boolean
 }
 
@@ -60,12 +60,13 @@ interface Broadcast {
   readonly notified: Map<string, string | undefined>
   /** Those that have acknowledged. */
   readonly acknowledged: Set<string>
-  state: 'open' | 'complete' | 'cancelled'
+  state: 'open' | LiftRequest['outcome']
   /** When the latest BAR arrived, and on which stream. Undefined at the leader. */
   request: { readonly at: number, readonly stream: { readonly isClosed: boolean } } | undefined
 }
 
 interface BroadcasterParts {
+  readonly log: RemovalLog
   readonly applier: Applier
   readonly bars: Bars
   readonly notifier: Notifier
@@ -74,7 +75,7 @@ interface BroadcasterParts {
 export class Broadcaster {
   readonly #ports: Ports
   readonly #parts: BroadcasterParts
-  /** The broadcasts in progress, by id. */
+  /** By id, the broadcasts in progress, and those that another leader has cancelled and not repeated yet. */
   readonly #open = new Map<number, Broadcast>()
   #next: BroadcastBatch | undefined
   #timer: Timer | undefined
@@ -93,11 +94,11 @@ export class Broadcaster {
   }
 
   /**
-   * Applies a removal that is new to this member, and leads its broadcast. Those of one tick travel together. Never
-   * rejects.
+   * Applies a removal unless this member has done so, and leads its broadcast. Those of one tick travel together.
+   * Never rejects.
    */
   lead (announced: Announced, options: LeadOptions = {}): Promise<BroadcastResult> {
-    this.#raise(announced, options.part)
+    if (!this.#parts.log.isApplied(announced.ticket)) this.#raise(announced, options.part)
     return this.#enqueue(announced, options)
   }
 
@@ -130,9 +131,9 @@ export class Broadcaster {
   }
 
   /** Answers the second round. */
-  onLift (id: number): Promise<void> | undefined {
+  onLift ({ id, outcome }: LiftRequest): Promise<void> | undefined {
     const broadcast = this.#open.get(id)
-    return broadcast && this.#lift(broadcast, 'complete')
+    return broadcast?.state === 'open' ? this.#lift(broadcast, outcome) : undefined
   }
 
   /** Answers a notification that belongs to no broadcast. A repeated one waits for nobody, as in {@link onBar}. */
@@ -250,12 +251,12 @@ export class Broadcaster {
   }
 
   /** Lifts the bars of a broadcast here, and at the peers that this member has notified. Never rejects. */
-  #lift (broadcast: Broadcast, state: 'complete' | 'cancelled'): Promise<void> | undefined {
+  #lift (broadcast: Broadcast, outcome: LiftRequest['outcome']): Promise<void> | undefined {
     const { clock, lacksLease } = this.#ports
     const { applier, bars } = this.#parts
     const { id, removals, notified, acknowledged } = broadcast
-    broadcast.state = state
-    this.#open.delete(id)
+    broadcast.state = outcome
+    if (outcome === 'complete' || broadcast.request === undefined) this.#open.delete(id)
     for (const { ticket, removal } of removals) {
       if (bars.has(ticket)) bars.lift(ticket)
       // without a bar, this member may have taken a copy from one that heard of the removal only in this broadcast
@@ -263,8 +264,8 @@ export class Broadcaster {
     }
     const answers: Array<Promise<void>> = []
     for (const peer of notified.keys()) {
-      if (lacksLease(peer)) void this.#liftAt(peer, id)
-      else if (acknowledged.has(peer)) answers.push(this.#liftAt(peer, id))
+      if (lacksLease(peer)) void this.#liftAt(peer, { id, outcome })
+      else if (acknowledged.has(peer)) answers.push(this.#liftAt(peer, { id, outcome }))
     }
     if (answers.length === 0) return undefined
     return within(clock, LIFT_PATIENCE, Promise.all(answers), () => {}).then(() => {})
@@ -273,17 +274,18 @@ export class Broadcaster {
   /** Ends a broadcast at a peer that has acknowledged too late. It has not been told who else was silent. */
   #liftLate (peer: string, broadcast: Broadcast, coveredElsewhere: readonly number[]): Promise<void> {
     const { id, removals, acknowledged, state } = broadcast
+    if (state === 'cancelled') return this.#liftAt(peer, { id, outcome: state })
     const covered = [...coveredElsewhere, ...Array.from(acknowledged, other => hash32(other))]
-    return this.#liftAt(peer, id, state === 'complete' ? { id, covered, removals } : undefined)
+    return this.#liftAt(peer, { id, outcome: 'complete' }, { id, covered, removals })
   }
 
   /** Never rejects: a peer that misses the second round leads a broadcast itself. */
-  async #liftAt (peer: string, id: number, before?: BarRequest): Promise<void> {
+  async #liftAt (peer: string, request: LiftRequest, before?: BarRequest): Promise<void> {
     const { network, log } = this.#ports
     if (isLegacy(this.#ports, peer)) return
     try {
       if (before !== undefined) await network.peer(peer).call(BAR, before)
-      await network.peer(peer).call(LIFT, id)
+      await network.peer(peer).call(LIFT, request)
     } catch (err) {
       log('%s was not told that a removal is complete - %e', peer, err)
     }
@@ -300,14 +302,23 @@ export class Broadcaster {
     }, delay)
   }
 
-  /** Leads a broadcast for the bars that nobody is about to lift, because their leader has died or lost contact. */
+  /** Leads the broadcasts that their leaders will not finish, because they have died or lost contact. */
   #takeOver (): void {
+    const { applier, bars } = this.#parts
     const now = this.#ports.clock.now()
-    for (const { id, request } of this.#open.values()) {
+    for (const { id, removals, state, request } of this.#open.values()) {
       if (request === undefined) continue
-      if (request.stream.isClosed || now > request.at + ABANDONED_AFTER) this.#open.delete(id)
+      const { at, stream: { isClosed } } = request
+      const due = state === 'cancelled' ? removals.map(repetitionOf).filter(each => applier.isNew(each)) : []
+      if (isClosed) for (const announced of due) this.#raise(announced)
+      if (isClosed || now > at + (due.length > 0 ? INVALIDATION_TIMEOUT : ABANDONED_AFTER)) this.#open.delete(id)
     }
     const led = new Set([...this.#open.values()].flatMap(({ removals }) => removals.map(({ ticket }) => ticket)))
-    for (const announced of this.#parts.bars.all()) if (!led.has(announced.ticket)) void this.#enqueue(announced)
+    for (const announced of bars.all()) if (!led.has(announced.ticket)) void this.#enqueue(announced)
   }
+}
+
+/** The removal that follows a cancelled one. Every member derives the same ticket, so any of them can lead it. */
+export function repetitionOf ({ ticket, removal }: Announced): Announced {
+  return { ticket: (ticket + 1) % 2 ** 53, removal }
 }

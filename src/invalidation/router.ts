@@ -8,11 +8,11 @@ import {
 } from '../rpc/wire/removal.js'
 import { pause } from '../util/clock.js'
 import { INVALIDATION_TIMEOUT, VERDICTS_WITHIN } from '../util/constants.js'
+import { repetitionOf, type Broadcaster } from './broadcast.js'
 import { PATIENTLY, type Coordinator } from './coordinator.js'
 import { NO_DIGEST, digestOf, type Notifier } from './notifier.js'
 import { Retries, type Caller } from './retries.js'
 import type { Message } from '../rpc/messages/message.js'
-import type { Broadcaster } from './broadcast.js'
 import type { Confirmer } from './confirmer.js'
 import type { Ports } from './ports.js'
 import type { ReadFence } from './read-fence.js'
@@ -46,7 +46,8 @@ export class Router {
     return this.#afterResync(async () => {
       const { group } = removal
       const retries = new Retries(this.#ports, group, callers)
-      await (removal.kind === 'keys' ? this.#removeKeys(removal, retries) : this.#removeEverywhere(removal, retries))
+      if (removal.kind === 'keys') await this.#removeKeys(removal, retries)
+      else await this.#removeEverywhere({ ticket: newTicket(this.#ports.random), removal }, retries, true)
       const { unreached } = retries
       if (unreached.size === 0) return
       const members = Array.from(unreached.keys(), id => this.#ports.network.peer(id).peerId)
@@ -103,9 +104,8 @@ export class Router {
    *
    * A broadcast that was cancelled for a stalled member is repeated once that member is back or dead.
    */
-  async #removeEverywhere (removal: Removal, retries: Retries, mayCancel = true): Promise<void> {
-    const { view, network, clock, random } = this.#ports
-    const announced = { ticket: newTicket(random), removal }
+  async #removeEverywhere (announced: Announced, retries: Retries, mayCancel: boolean): Promise<void> {
+    const { view, network, clock } = this.#ports
     this.#checkQuorum(announced)
     const members = view.others()
     const { acknowledged, wasCancelled } = await this.#parts.broadcaster.lead(announced, { mayCancel })
@@ -115,7 +115,7 @@ export class Router {
     if (!wasCancelled) return this.#confirm(announced, acknowledged)
     // a member that still has the dead one on its ring would wait for it, with the bars raised
     if (rest.some(id => !view.has(id))) await pause(clock, VERDICTS_WITHIN)
-    await this.#afterResync(() => this.#removeEverywhere(removal, retries, false))
+    await this.#afterResync(() => this.#removeEverywhere(repetitionOf(announced), retries, false))
   }
 
   async #set (newValue: NewValue, wait: 'all' | 'owner', callers: readonly Caller[]): Promise<void> {

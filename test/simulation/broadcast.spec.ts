@@ -64,6 +64,20 @@ describe('the removal of a tag leaves nothing stale, and caching resumes,', () =
     await Promise.all(removals)
   }, { timing: 'wan', derivedGroups: 0 })
 
+  guarantee('after a crash of the remover that has cancelled its broadcast for a stalled member', async world => {
+    const [remover, reached, stalled] = await world.cluster(3)
+    await reached.get(world.keys)
+    remover.loseNext(BAR, stalled)
+    const wake = stalled.freeze()
+    void remover.removeByTagEverywhere()
+    await world.wait(8 * MOMENT)
+    remover.crash()
+    wake()
+    await reached.get(world.keys)
+    await world.wait(SETTLED)
+    await expectCurrentAndCached(world, [reached, stalled])
+  })
+
   guarantee('if the second round is lost on its way to a member', async world => {
     const [remover, other] = await world.cluster(2)
     await other.get(world.keys)

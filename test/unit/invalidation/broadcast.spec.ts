@@ -38,7 +38,7 @@ describe('a broadcast', () => {
     await broadcaster.lead(removal)
     await broadcaster.onBar('b', { id: 1, covered: [], removals: [removal] }, STREAM)
     expect(bars.current).to.deep.equal([])
-    await broadcaster.onLift(1)
+    await broadcaster.onLift({ id: 1, outcome: 'complete' })
     expect(group.done).to.deep.equal(['invalidate tag t', 'invalidate copies tag t', 'invalidate copies tag t'])
   })
 

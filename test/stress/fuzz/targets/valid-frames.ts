@@ -144,7 +144,10 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     }),
     answer: random => random.chance(0.5)
   },
-  LIFT: { question: aTicket, answer: () => {} },
+  LIFT: {
+    question: random => ({ id: aTicket(random), outcome: random.pick(['complete', 'cancelled']) }),
+    answer: () => {}
+  },
   REPLACE: { question: aSet, answer: random => random.chance(0.5) },
   IS_AWAITED: { question: aTicket, answer: random => random.chance(0.5) },
   HEARD: { question: random => ({ ago: random.u32(), tickets: [aTicket(random)] }), answer: random => [aTicket(random)] },
