@@ -2,9 +2,8 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { homedir } from 'node:os'
-import {
-  DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_MEMBERS, MAX_STANDSTILL
-} from '../util/constants.js'
+import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_MEMBERS } from '../util/constants.js'
+import { MAX_STANDSTILL } from '../util/time-windows.js'
 import { bootstrap } from '../discovery/bootstrap.js'
 import { dns } from '../discovery/dns.js'
 import { host, mdns } from '../discovery/mdns.js'

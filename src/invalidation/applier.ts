@@ -53,7 +53,7 @@ export class Applier {
 }
 
 /**
- * Ends the streams to peers that are not notified of a removal. Otherwise:
+ * Ends the streams to peers that are not notified of a removal. Stale otherwise:
  * 1. B has this node on its ring, but is not on this node's ring.
  * 2. A key is removed, and B is not notified.
  * 3. B joins this node's ring, assumes that it was notified of every removal, and keeps the value.

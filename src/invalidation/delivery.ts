@@ -5,7 +5,7 @@
 // the peer off, and waits for its lease to end, unless the peer is back and acknowledges before that.
 
 import { ConnectionLostError } from '../base/errors.js'
-import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../util/constants.js'
+import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../util/time-windows.js'
 import type { Timer } from '../util/clock.js'
 import type { Ports } from './ports.js'
 

@@ -6,7 +6,7 @@ import { UnsupportedProtocolError } from '@libp2p/interface'
 import { PING } from '../rpc/messages/cluster.js'
 import { VOTE } from '../rpc/messages/invalidation.js'
 import { within } from '../util/clock.js'
-import { CATCH_UP_TIMEOUT, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/constants.js'
+import { CATCH_UP_TIMEOUT, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/time-windows.js'
 import { Timers } from '../util/timers.js'
 import { NO_VOTE, type Voter } from './voter.js'
 import type { CatchUp } from './catch-up.js'
@@ -198,7 +198,7 @@ export class Quorum {
     const { fence, catchUp } = this.#parts
     const now = this.#ports.clock.now()
     const since = Math.max(this.#startedAt, catchUp.emptiedAt, Math.min(now, fence.quorumUntil) - INVALIDATION_TIMEOUT)
-    return (await catchUp.after(id, now - since)).witnessSince
+    return (await catchUp.syncLastOrDrop(id, now - since)).witnessSince
   }
 
   /** Tells the fence until when the votes make a quorum. */

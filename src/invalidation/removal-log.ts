@@ -10,9 +10,8 @@ import { hash32 } from '../ring/hash-ring.js'
 import {
   EVERY_GROUP, bytesOf, namesOf, type Announced, type NewValue, type Removal, type Ticket
 } from '../rpc/wire/removal.js'
-import {
-  MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR
-} from '../util/constants.js'
+import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS } from '../util/constants.js'
+import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../util/time-windows.js'
 import { NO_DIGEST } from './notifier.js'
 import { KEY, RowIndex, TIME, VALUE } from './row-index.js'
 import type { Report } from '../rpc/messages/invalidation.js'

@@ -7,7 +7,8 @@ import {
   newTicket, removalOf, type Announced, type Hop, type KeyRemoval, type NewValue, type Removal
 } from '../rpc/wire/removal.js'
 import { pause } from '../util/clock.js'
-import { INVALIDATION_TIMEOUT, VERDICTS_WITHIN } from '../util/constants.js'
+import { VERDICTS_WITHIN } from '../util/constants.js'
+import { INVALIDATION_TIMEOUT } from '../util/time-windows.js'
 import { repetitionOf, type Broadcaster } from './broadcast.js'
 import { PATIENTLY, type Coordinator } from './coordinator.js'
 import { NO_DIGEST, digestOf, type Notifier } from './notifier.js'

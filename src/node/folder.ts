@@ -33,7 +33,7 @@ export function valuesOfMember (core: RingCore, { hasSearched, ...folder }: Memb
     isDead: async id => await network.peer(id).touch() === 'dead',
     hasLooked: () => hasSearched() || view.others().length > 0,
     // a member that has ended meanwhile has reported nothing: the next check reads what it left in the folder
-    hear: (id, elapsed) => coherence.catchUp.pullForSaved(id, elapsed),
+    hear: (id, elapsed) => coherence.catchUp.trySyncForSaved(id, elapsed),
     holdSince: elapsed => { coherence.catchUp.holdSince(elapsed) },
     removals: () => coherence.heardOf(),
     isOwn: (key, group) => view.ringOf(group).owner(key) === view.self,

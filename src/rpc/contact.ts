@@ -18,7 +18,7 @@
 // 4. The end of the stream is the end of the lease.
 
 import { Lease } from '../store/lease.js'
-import { LEASE } from '../util/constants.js'
+import { LEASE } from '../util/time-windows.js'
 
 export class Contact {
   /** The lease under which answers that arrive now may be kept. */

@@ -1,7 +1,8 @@
 // The streams on which one peer sends requests to this node, and the leases that it holds through them.
 
 import { ConnectionLostError } from '../base/errors.js'
-import { LEASE, MAX_PEER_STREAMS } from '../util/constants.js'
+import { MAX_PEER_STREAMS } from '../util/constants.js'
+import { LEASE } from '../util/time-windows.js'
 import { RequestQuota, type RequestQuotas } from './request-quota.js'
 import { Responder, type ResponderSettings } from './responder.js'
 import type { Stream } from '@libp2p/interface'

@@ -3,7 +3,8 @@
 
 import { TimeoutError, type Logger, type PeerId } from '@libp2p/interface'
 import { within } from '../util/clock.js'
-import { CONNECT_PAUSE, CONNECT_TIMEOUT, LEASE, MAX_PENDING_REQUESTS } from '../util/constants.js'
+import { CONNECT_PAUSE, CONNECT_TIMEOUT, MAX_PENDING_REQUESTS } from '../util/constants.js'
+import { LEASE } from '../util/time-windows.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf, notStarted } from '../base/errors.js'
 import { LeakyCount } from '../util/leaky-count.js'
 import { isRefusal } from '../transport/error-texts.js'

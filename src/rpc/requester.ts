@@ -1,6 +1,7 @@
 // The asking end of a stream: many requests in flight, told apart by id.
 
-import { LEASE, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../util/constants.js'
+import { MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../util/constants.js'
+import { LEASE } from '../util/time-windows.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError } from '../base/errors.js'
 import { Call } from './call.js'
 import { Contact } from './contact.js'

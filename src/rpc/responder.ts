@@ -2,7 +2,8 @@
 // in memory is answered in that turn. The rest waits, and meanwhile the stream is not read; see fair-turns.ts.
 
 import { AbortError, type Stream } from '@libp2p/interface'
-import { DEFAULT_MAX_BATCH, MAX_OUTBOX_BYTES, REJOIN_TIME } from '../util/constants.js'
+import { DEFAULT_MAX_BATCH, MAX_OUTBOX_BYTES } from '../util/constants.js'
+import { REJOIN_TIME } from '../util/time-windows.js'
 import { ProtocolViolationError, messageOf } from '../base/errors.js'
 import { rightAfter, type Clock } from '../util/clock.js'
 import { BackPressure } from './back-pressure.js'

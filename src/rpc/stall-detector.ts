@@ -5,7 +5,7 @@
 import { DEFAULT_HEDGE } from '../util/constants.js'
 import { rightAfter, whenSettled, type Clock, type Timer } from '../util/clock.js'
 
-/** Checks within the delay of a wait. The first that finds the peer quiet pings it, the second the witnesses. */
+/** Checks within the delay of a wait. The first that finds the peer quiet pings it, the second the sample. */
 const CHECKS = 5
 /** Milliseconds by which a timer may be late in a healthy process. */
 const TIMER_SLACK = 10
@@ -15,7 +15,7 @@ interface WatchedPeer {
   answeredAt: () => number
   ping: () => Promise<unknown>
   /** The detectors of some other members that own keys. They show whether only this peer is slow. */
-  witnesses: () => StallDetector[]
+  sample: () => StallDetector[]
 }
 
 interface Wait {
@@ -88,17 +88,17 @@ export class StallDetector {
       return
     }
     const now = this.clock.now()
-    const witnesses = now - this.peer.answeredAt() < interval ? [] : this.peer.witnesses()
-    const silent = witnesses.filter(witness => now - (witness.pingedAt ?? now) >= 2 * interval)
+    const sample = now - this.peer.answeredAt() < interval ? [] : this.peer.sample()
+    const silent = sample.filter(other => now - (other.pingedAt ?? now) >= 2 * interval)
     // If most members are slow, their machines are saturated, and hedging would pass the load on to the source. In this
     // majority, the silent peer and this process cancel each other out.
-    if (silent.length > witnesses.length / 2) this.countsFrom = now
+    if (silent.length > sample.length / 2) this.countsFrom = now
     this.silence += interval
     const quietChecks = Math.floor(this.silentFor(now) / interval)
     this.schedule(now, interval)
     if (quietChecks === 0) return
     this.ping(now)
-    if (quietChecks === 2) for (const witness of witnesses) witness.ping(now)
+    if (quietChecks === 2) for (const other of sample) other.ping(now)
     for (const wait of this.waits.splice(0)) {
       // a load that has been running for a while is not repeated because of a shorter pause, as for garbage collection
       const loadedFor = Math.min(this.peer.answeredAt() - wait.since, DEFAULT_HEDGE)

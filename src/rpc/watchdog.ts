@@ -2,7 +2,7 @@
 // peer's values. Two timers serve all requests of a stream, and stop by themselves when there is nothing to watch.
 
 import { TimeoutError } from '@libp2p/interface'
-import { LEASE } from '../util/constants.js'
+import { LEASE } from '../util/time-windows.js'
 import type { Clock, Timer } from '../util/clock.js'
 import type { Contact } from './contact.js'
 import type { SilenceLimit } from './pending-request.js'

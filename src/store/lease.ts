@@ -7,7 +7,7 @@
 //   MovingLease       this member's own until the ring changed: wait for their new owner
 //   ReplicaLease      replicas, for when their owner dies
 
-import { LEASE, FALLBACK_TTL } from '../util/constants.js'
+import { LEASE, FALLBACK_TTL } from '../util/time-windows.js'
 import type { HashRing } from '../ring/hash-ring.js'
 
 /**

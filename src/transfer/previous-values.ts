@@ -4,7 +4,8 @@
 
 import { covers } from '../invalidation/bars.js'
 import { within } from '../util/clock.js'
-import { BUSY_FOR, LEASE, MAX_BATCH_KEYS, MISSED_MARGIN, TAKE_OVER_TIMEOUT } from '../util/constants.js'
+import { BUSY_FOR, MAX_BATCH_KEYS, TAKE_OVER_TIMEOUT } from '../util/constants.js'
+import { LEASE, MISSED_MARGIN } from '../util/time-windows.js'
 import { addTo } from '../util/limits.js'
 import { singleFlight } from '../util/single-flight.js'
 import { hash32 } from '../ring/hash-ring.js'

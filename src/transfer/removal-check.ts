@@ -17,7 +17,7 @@
 // look.
 
 import { getOrInsert } from '../util/limits.js'
-import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../util/time-windows.js'
 import type { RemovalLog } from '../invalidation/removal-log.js'
 import type { Ticket } from '../rpc/wire/removal.js'
 import type { Clock } from '../util/clock.js'

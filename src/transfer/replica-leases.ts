@@ -24,7 +24,7 @@
 //     2. That one is off the ring too.
 //     It might have been alive in between, and have removed the value: the holder asks all others, as in (c).
 // (g) The owner is silent, and not declared dead yet. A get wants the replica, whose lease may have ended: the holder
-//     asks all others, as in (c), and needs at least one answer. Otherwise:
+//     asks all others, as in (c), and needs at least one answer. Stale otherwise:
 //     1. There are only these two members.
 //     2. The owner waits out the lease, and completes a removal.
 //     3. Nobody is there to report it, and the holder serves the removed value.
@@ -32,16 +32,11 @@
 import { getOrInsert } from '../util/limits.js'
 import { ReplicaLease, type Lease } from '../store/lease.js'
 import { within } from '../util/clock.js'
-import {
-  BUSY_FOR,
-  CATCH_UP_TIMEOUT,
-  LEASE,
-  MAX_STANDSTILL,
-  MISSED_MARGIN,
-  REPLICA_HEARTBEAT
-} from '../util/constants.js'
+import { BUSY_FOR, REPLICA_HEARTBEAT } from '../util/constants.js'
+import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, MISSED_MARGIN } from '../util/time-windows.js'
 import { ConnectionLostError } from '../base/errors.js'
 import { randomId, type TransferContext } from './context.js'
+import type { SyncOutcome } from '../invalidation/catch-up.js'
 
 /**
  * How long the answers to {@link ReplicaLeases.confirm} are reused. A member that removes something later notifies this
@@ -90,7 +85,7 @@ export class ReplicaLeases {
     const isContinued =
       before !== undefined &&
       (before.lease.under === contact ||
-        (await catchUp.pull(owner, clock.now() - before.lease.under.knownUntil)) === true)
+        (await catchUp.trySyncLast(owner, clock.now() - before.lease.under.knownUntil)) === 'complete')
     // another offer may have begun a new lease meanwhile
     if (!contact.isRunning(clock.now()) || !view.has(owner) || this.#held.get(owner) !== before) return undefined
     if (isContinued && before.emptiedAt === catchUp.emptiedAt) {
@@ -115,7 +110,7 @@ export class ReplicaLeases {
   }
 
   /**
-   * Ends the lease for a member's replicas, such as one that had handed over its keys before it left. Otherwise:
+   * Ends the lease for a member's replicas, such as one that had handed over its keys before it left. Lost otherwise:
    * 1. Its lease stays.
    * 2. An hour later an owner falls silent.
    * 3. The others are asked what was removed since the older of the two leases ended, which nobody remembers.
@@ -181,31 +176,31 @@ export class ReplicaLeases {
     const answers = await Promise.all(view.others().map(async id => {
       const peer = network.peer(id)
       const isLost = (peer.lastContact ?? askedAt) < (this.#silentSince.get(id) ?? -Infinity)
-      const isComplete = isLost ? undefined : await this.#askWhileInTouch(id, elapsed)
-      if (isComplete === undefined) {
+      const outcome = isLost ? 'unanswered' : await this.#askWhileInTouch(id, elapsed)
+      if (outcome === 'unanswered') {
         // the member may be dead as well. If not, it must say what was removed before this node answers it again
         this.#silentSince.set(id, askedAt)
         peer.avoid(new ConnectionLostError('it did not say what was removed'), askedAt)
       } else if (!peer.isGone) hasWitness = true
-      return isComplete
+      return outcome
     }))
-    return { isComplete: !answers.includes(false), hasWitness }
+    return { isComplete: !answers.includes('incomplete'), hasWitness }
   }
 
   /** After the loss of a machine the remaining members are busy, so this waits for one as long as it is heard. */
-  async #askWhileInTouch (id: string, elapsed: number): Promise<boolean | undefined> {
+  async #askWhileInTouch (id: string, elapsed: number): Promise<SyncOutcome> {
     const { network, coherence: { catchUp }, clock } = this.#context
     const peer = network.peer(id)
     // a member that is not silent may have had nothing to say
     const atLeastUntil = peer.isSilent ? -Infinity : clock.now() + MAX_STANDSTILL
-    let asking: Promise<boolean | undefined> | undefined
+    let asking: Promise<SyncOutcome> | undefined
     for (;;) {
       const left = Math.max(atLeastUntil, (peer.lastContact ?? -Infinity) + BUSY_FOR) - clock.now()
-      if (left <= 0) return undefined
+      if (left <= 0) return 'unanswered'
       const answer = await within(
         clock,
         left,
-        (asking ??= catchUp.pull(id, elapsed, CATCH_UP_TIMEOUT)),
+        (asking ??= catchUp.trySyncLast(id, elapsed, CATCH_UP_TIMEOUT)),
         () => 'late' as const
       )
       if (answer !== 'late') return answer

@@ -3,7 +3,8 @@
 // that has lost its replicas.
 
 import { every, pause, untilNextRound, within, type Timer } from '../util/clock.js'
-import { HAND_OVER_DELAY, LEASE, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
+import { HAND_OVER_DELAY, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
+import { LEASE } from '../util/time-windows.js'
 import { addTo, getOrInsert } from '../util/limits.js'
 import { placement } from '../ring/placement.js'
 import { hash32, type HashRing } from '../ring/hash-ring.js'

@@ -1,6 +1,7 @@
 // Remembers the recent rings of a group: after a change, values are still at their previous owners for a while.
 
-import { LEASE, MAX_PAST_RINGS, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { MAX_PAST_RINGS } from '../util/constants.js'
+import { LEASE, TAKE_OVER_WINDOW } from '../util/time-windows.js'
 import { HashRing, hash32 } from '../ring/hash-ring.js'
 import { placement } from '../ring/placement.js'
 

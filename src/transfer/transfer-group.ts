@@ -1,7 +1,7 @@
 // A group as the transfer sees it: its recent rings, and which values wait where. It gives the values their new roles
 // when the ring changes.
 
-import { TAKE_OVER_WINDOW } from '../util/constants.js'
+import { TAKE_OVER_WINDOW } from '../util/time-windows.js'
 import { hash32, type HashRing } from '../ring/hash-ring.js'
 import { placement } from '../ring/placement.js'
 import { RingHistory } from './ring-history.js'

@@ -7,7 +7,8 @@
 // docs/internals/transfer.md explains why no removed value comes back. This file connects the parts to their node.
 
 import { pause } from '../util/clock.js'
-import { LEASE, SETTLE_PATIENCE, TAKE_OVER_WINDOW } from '../util/constants.js'
+import { SETTLE_PATIENCE } from '../util/constants.js'
+import { LEASE, TAKE_OVER_WINDOW } from '../util/time-windows.js'
 import { OFFER, PULL, WARM_UP } from '../rpc/messages/transfer.js'
 import { HandOver } from './hand-over.js'
 import { PreviousValues } from './previous-values.js'

@@ -1,7 +1,7 @@
 // Tracks the members that may still hold values whose keys this member has gained. While there are none, which is
 // nearly always, a load asks nobody.
 
-import { TAKE_OVER_WINDOW } from '../util/constants.js'
+import { TAKE_OVER_WINDOW } from '../util/time-windows.js'
 
 /** The sources after one change of the ring: by id, whether the member has said that it holds some values. */
 export class ValueSources extends Map<string, boolean> {

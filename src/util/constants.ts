@@ -35,11 +35,6 @@ export const MAX_FALLBACKS = 10_000
  * and, if the successor's host says that the process is gone, the next one. As many as are likely to die at once.
  */
 export const MAX_ASKED = 4
-/**
- * How long a member keeps a value that it loaded because the owner could not be asked. A dead owner is off the ring
- * by then.
- */
-export const FALLBACK_TTL = 5_000
 /** A loader that has not settled by then has failed: without a bound it would block its key forever. */
 export const DEFAULT_LOAD_TIMEOUT = 30_000
 /** The least default of the option `hedge`: longer than the usual pauses of a busy process. */
@@ -83,32 +78,10 @@ export const MAX_TAGS = 1_024
 /** A tag travels with an 8-bit length. */
 export const MAX_TAG_BYTES = 255
 
-/**
- * How long a copy may be served after the last contact with its owner, and so how long a removal waits
- * for a member that is silent. A shorter lease speeds up removals while a member is frozen, but copies then
- * expire after shorter silences. The same for all members: part of the protocol.
- */
-export const LEASE = 5_000
-/**
- * A member whose event loop stalled for longer asks the others what it missed before it answers
- * from memory. Less than it takes the others to declare a frozen member dead and reassign its keys.
- */
-export const MAX_STANDSTILL = 2_000
-/** A removal or a catch-up fails after this time. */
-export const INVALIDATION_TIMEOUT = 30_000
-/**
- * A member that reports missed removals looks this much further back than it was asked to; see
- * invalidation/removal-log.ts.
- */
-export const MISSED_MARGIN = 2 * LEASE
 /** How long two members avoid large messages after they have replaced a silent connection; see rpc/path-probe.ts. */
 export const BRIEF_FALLBACK = 2_250
 /** The largest value that is still sent when large packets are lost. Every IPv6 network carries 1,280 bytes. */
 export const MAX_SMALL_BYTES = 1_000
-/** A member that is asked what was missed has to answer within this time. */
-export const CATCH_UP_TIMEOUT = 3_000
-/** Within this time, a member that was frozen has rejoined the members that had declared it dead. */
-export const REJOIN_TIME = 30_000
 /** Keys and tags in the log of removals. A member that missed more drops what it holds. */
 export const MAX_LOGGED_REMOVALS = 16_384
 /**
@@ -116,11 +89,6 @@ export const MAX_LOGGED_REMOVALS = 16_384
  * gigabyte.
  */
 export const MAX_LOGGED_BYTES = 16 * 1024 * 1024
-/**
- * The log drops older removals, so that it does not fill up in the course of hours. A member that was away for longer
- * drops what it holds.
- */
-export const REMOVALS_KEPT_FOR = 10 * 60_000
 /**
  * Rows in the log's index of keys, tags and groups, at 40 bytes each. A removal takes one for each name, or two at a
  * member that waits for others. In a hand-over, a value older than that index counts as removed.
@@ -260,11 +228,6 @@ export const REPLICA_PATIENCE = 1_000
  */
 export const BUSY_FOR = 3_000
 
-/**
- * For this long after a change of the ring, previous owners keep values for the new owners, which ask for them before
- * they load.
- */
-export const TAKE_OVER_WINDOW = 60_000
 /** Previous owners have to answer within this time, or the origin is asked. */
 export const TAKE_OVER_TIMEOUT = 1_000
 /**

@@ -104,7 +104,7 @@ describe('a value in a folder does not come back', () => {
     restore = all(
       // as if the removal were so long ago that members that meet do not tell each other of it
       patch(RemovalLog, 'missedIn', () => () => ({ missed: [], forgotten: [] })),
-      patch(CatchUp, 'pullForSaved', pull => async function (this: CatchUp, ...args) {
+      patch(CatchUp, 'trySyncForSaved', pull => async function (this: CatchUp, ...args) {
         await asker.stop()
         return pull.apply(this, args)
       })

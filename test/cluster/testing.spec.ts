@@ -1,7 +1,7 @@
 // The cluster and the origin that users test with: see docs/testing.md.
 
 import { expect } from 'chai'
-import { MAX_STANDSTILL } from '../../src/util/constants.js'
+import { MAX_STANDSTILL } from '../../src/util/time-windows.js'
 import { createFakeOrigin, createTestCluster } from '../../src/integrations/testing/index.js'
 import { steadyClock } from '../../src/integrations/testing/steady-clock.js'
 import { FakeClock } from '../support/fake-clock.js'

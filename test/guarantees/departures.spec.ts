@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { GroupcacheService } from '../../src/api/groupcache-service.js'
-import { MAX_STANDSTILL } from '../../src/util/constants.js'
+import { MAX_STANDSTILL } from '../../src/util/time-windows.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { duration, sleep } from '../support/virtual-time.js'
 

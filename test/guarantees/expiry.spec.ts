@@ -1,7 +1,7 @@
 // How long values, local copies, stale values and failures are served.
 
 import { expect } from 'chai'
-import { LEASE } from '../../src/util/constants.js'
+import { LEASE } from '../../src/util/time-windows.js'
 import { show } from '../../src/base/errors.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'

@@ -1,7 +1,8 @@
 // A get is answered although members are dead, silent, without the group, or disagree about the ring.
 
 import { expect } from 'chai'
-import { LEASE, MAX_ASKED, MAX_STANDSTILL, FALLBACK_TTL } from '../../src/util/constants.js'
+import { MAX_ASKED } from '../../src/util/constants.js'
+import { LEASE, MAX_STANDSTILL, FALLBACK_TTL } from '../../src/util/time-windows.js'
 import { GroupNotFoundError, LoadError, PeerUnreachableError } from '../../src/index.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

@@ -1,7 +1,8 @@
 // When the ring changes, values move to their new owners instead of being loaded again, and nothing removed comes back.
 
 import { expect } from 'chai'
-import { HAND_OVER_DELAY, LEASE, MISSED_MARGIN, TAKE_OVER_TIMEOUT, TAKE_OVER_WINDOW } from '../../src/util/constants.js'
+import { HAND_OVER_DELAY, TAKE_OVER_TIMEOUT } from '../../src/util/constants.js'
+import { LEASE, MISSED_MARGIN, TAKE_OVER_WINDOW } from '../../src/util/time-windows.js'
 import { json, messagePack } from '../../src/index.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

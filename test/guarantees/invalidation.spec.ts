@@ -1,7 +1,7 @@
 // When a removal or a set has resolved, no member answers with a value whose load began before it.
 
 import { expect } from 'chai'
-import { INVALIDATION_TIMEOUT, LEASE } from '../../src/util/constants.js'
+import { INVALIDATION_TIMEOUT, LEASE } from '../../src/util/time-windows.js'
 import { InvalidationIncompleteError, LoadError, OwnerUnreachableError, PeerUnreachableError } from '../../src/index.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

@@ -1,7 +1,7 @@
 // What callers see when a loader throws or hangs.
 
 import { expect } from 'chai'
-import { FALLBACK_TTL } from '../../src/util/constants.js'
+import { FALLBACK_TTL } from '../../src/util/time-windows.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { ODD_THROWS, rejection } from '../support/thrown.js'

@@ -1,7 +1,7 @@
 // A process that was paused may have missed removals, so it resyncs with the others before it answers from memory.
 
 import { expect } from 'chai'
-import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../src/util/constants.js'
+import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../src/util/time-windows.js'
 import { LoadError } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'

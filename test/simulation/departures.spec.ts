@@ -1,7 +1,7 @@
 // In virtual time: no removal waits for a member that has stopped, and a member that stops answers with nothing that was removed.
 
 import { expect } from 'chai'
-import { LEASE } from '../../src/util/constants.js'
+import { LEASE } from '../../src/util/time-windows.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 

@@ -2,7 +2,7 @@
 // mostly loaded once. What waits for a killed owner goes on at once.
 
 import { expect } from 'chai'
-import { LEASE, MAX_STANDSTILL, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../../src/util/constants.js'
+import { LEASE, MAX_STANDSTILL, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../../src/util/time-windows.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 

@@ -1,7 +1,8 @@
 // In virtual time: serverless functions, which only ask and are frozen between two calls, beside one store. Whatever they do, the store keeps its values.
 
 import { expect } from 'chai'
-import { MAX_LOGGED_REMOVALS, REMOVALS_KEPT_FOR } from '../../src/util/constants.js'
+import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
+import { REMOVALS_KEPT_FOR } from '../../src/util/time-windows.js'
 import { ConnectionLostError } from '../../src/base/errors.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import { loseRecordsOf } from '../support/sim/lost-messages.js'

@@ -1,7 +1,8 @@
 // In virtual time: with replicas, what a process had that is killed is answered by the next in line, and loaded by nobody.
 
 import { expect } from 'chai'
-import { REMOVALS_KEPT_FOR, REPLICA_DELAY, REPLICA_PATIENCE } from '../../src/util/constants.js'
+import { REPLICA_DELAY, REPLICA_PATIENCE } from '../../src/util/constants.js'
+import { REMOVALS_KEPT_FOR } from '../../src/util/time-windows.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
 import { SimTransport } from '../support/sim/sim-transport.js'

@@ -1,6 +1,6 @@
 // What tests of contact do to an asking end.
 
-import { LEASE } from '../../src/util/constants.js'
+import { LEASE } from '../../src/util/time-windows.js'
 import { FrameType } from '../../src/rpc/wire/frames.js'
 import { plain, startAskingEnd } from './asking-end.js'
 import { settled } from './fake-clock.js'

@@ -13,7 +13,7 @@
 // 3. Both start again. B's removals show which of A's values are stale.
 
 import { getOrInsert } from '../../util/limits.js'
-import { MISSED_MARGIN } from '../../util/constants.js'
+import { MISSED_MARGIN } from '../../util/time-windows.js'
 import { EVERY_GROUP, concerns, namesOf, type Announced, type Ticket } from '../../rpc/wire/removal.js'
 
 /** One run of a process. Starts and ends are numbered in their order, because clocks may be set. */
@@ -228,7 +228,7 @@ export class Removed {
  * 3. Both stop, and each has missed the other's removal.
  */
 function mayHaveMissed (run: EndedRun, { by, ago }: KnownRemoval): boolean {
-  // This holds however old the removal is, though that costs valid values. Otherwise:
+  // This holds however old the removal is, though that costs valid values. Stale otherwise:
   // 1. B removes a key while A is cut off.
   // 2. C starts, and takes the value over from A, which leaves.
   // 3. C stops before B has notified it of the removal.

@@ -1,6 +1,7 @@
 // Whom a removal covers: those of whom the remover may expect that they do not answer with what was removed.
 
-import { DEFAULT_RPC_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../../src/util/constants.js'
+import { DEFAULT_RPC_TIMEOUT } from '../../../src/util/constants.js'
+import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import type { Change } from './operations.js'
 import type { SimNetwork } from './sim-network.js'
 import type { SimNode } from './sim-node.js'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { hash32 } from '../../../src/ring/hash-ring.js'
-import { MAX_STANDSTILL } from '../../../src/util/constants.js'
+import { MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import { settled } from '../../support/fake-clock.js'
 import { announced, watch } from './fake-network.js'
 import { fixture } from './fixture.js'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { CatchUp } from '../../../src/invalidation/catch-up.js'
-import { CATCH_UP_TIMEOUT, LEASE, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/constants.js'
+import { CATCH_UP_TIMEOUT, LEASE, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.js'
 import { settled } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'
 import { announced, FakeGroup, keys, textOf } from './fake-network.js'
@@ -22,7 +22,7 @@ describe('a node that catches up on missed removals', () => {
   it('drops all its values if the peer cannot list the removals', async () => {
     const { network, groups, catchUp } = start()
     network.onCatchUp = async () => 'all'
-    await catchUp.after('b', 5)
+    await catchUp.syncLastOrDrop('b', 5)
     expect([groups.g.done, groups.other.done]).to.deep.equal([['invalidate all'], ['invalidate all']])
   })
 
@@ -31,9 +31,9 @@ describe('a node that catches up on missed removals', () => {
     network.contacts.set('b', 0)
     clock.jump(1_000)
     network.onCatchUp = async () => 'all'
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     clock.jump(10)
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     expect(network.done).to.deep.equal(['catch-up b 1000', 'revoke', 'catch-up b 10'])
   })
 
@@ -42,9 +42,9 @@ describe('a node that catches up on missed removals', () => {
     clock.jump(1_000)
     catchUp.start()
     clock.jump(500)
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     network.contacts.set('b', 1_300)
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     expect(network.done).to.deep.equal(['catch-up b 500', 'catch-up b 200'])
   })
 
@@ -53,7 +53,7 @@ describe('a node that catches up on missed removals', () => {
     clock.jump(60_000)
     catchUp.start()
     catchUp.holdSince(20_000)
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     expect(network.done).to.deep.equal(['catch-up b 20000'])
   })
 
@@ -64,8 +64,8 @@ describe('a node that catches up on missed removals', () => {
     catchUp.onJoin('b')
     clock.jump(2 * LEASE)
     catchUp.onJoin('c')
-    await catchUp.with('b')
-    await catchUp.with('c')
+    await catchUp.syncOrDrop('b')
+    await catchUp.syncOrDrop('c')
     expect(network.done).to.deep.equal([`catch-up b ${2 * LEASE}`, `catch-up c ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`])
   })
 
@@ -77,7 +77,7 @@ describe('a node that catches up on missed removals', () => {
     catchUp.onJoin('b')
     clock.jump(100)
     catchUp.onTakeOver()
-    for (const id of ['late', 'later']) await catchUp.with(id)
+    for (const id of ['late', 'later']) await catchUp.syncOrDrop(id)
     expect(network.done.filter(line => line.startsWith('catch-up'))).to.deep.equal([`catch-up late ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`, 'catch-up late 100', 'catch-up later 100'])
     expect(catchUp.emptiedAt).to.equal(100)
   })
@@ -88,7 +88,7 @@ describe('a node that catches up on missed removals', () => {
     clock.jump(1_000)
     catchUp.dropAll()
     clock.jump(10)
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     expect(network.done).to.deep.equal(['revoke', 'catch-up b 1010'])
   })
 
@@ -99,7 +99,7 @@ describe('a node that catches up on missed removals', () => {
     catchUp.start()
     catchUp.onJoin('b')
     clock.jump(7)
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     expect(network.done).to.deep.equal(['catch-up b 7'])
   })
 
@@ -107,10 +107,10 @@ describe('a node that catches up on missed removals', () => {
     const { clock, network, catchUp } = start()
     clock.jump(1_000)
     network.onCatchUp = async () => 'all'
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     clock.jump(10)
     network.onCatchUp = async () => []
-    await catchUp.with('c')
+    await catchUp.syncOrDrop('c')
     expect(network.done).to.deep.equal(['catch-up b 1000', 'revoke', 'catch-up c 10'])
   })
 
@@ -118,26 +118,26 @@ describe('a node that catches up on missed removals', () => {
     const { network, catchUp } = start()
     const answer = Promise.withResolvers<[]>()
     network.onCatchUp = () => answer.promise
-    const waits = [catchUp.with('b'), catchUp.with('b'), catchUp.with('c')]
+    const waits = [catchUp.syncOrDrop('b'), catchUp.syncOrDrop('b'), catchUp.syncOrDrop('c')]
     expect(network.done).to.deep.equal(['catch-up b 0', 'catch-up c 0'])
     answer.resolve([])
     await Promise.all(waits)
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     expect(network.done).to.have.length(3)
   })
 
   it('gets an error if the request times out or fails, and can retry it', async () => {
     const { clock, network, learnt, catchUp } = start()
     network.onCatchUp = () => new Promise(() => {})
-    const late = rejection(catchUp.with('b'))
+    const late = rejection(catchUp.syncOrDrop('b'))
     await clock.advance(CATCH_UP_TIMEOUT - 1)
     expect(clock.timers).to.equal(1)
     await clock.advance(1)
     expect((await late).name).to.equal('PeerUnreachableError')
     network.onCatchUp = async () => { throw new Error('no stream') }
-    expect((await rejection(catchUp.with('b'))).message).to.equal('no stream')
+    expect((await rejection(catchUp.syncOrDrop('b'))).message).to.equal('no stream')
     network.onCatchUp = async () => [announced(keys('k'))]
-    await catchUp.with('b')
+    await catchUp.syncOrDrop('b')
     expect([learnt, clock.timers]).to.deep.equal([['k'], 0])
   })
 
@@ -145,7 +145,7 @@ describe('a node that catches up on missed removals', () => {
     const { clock, network, learnt, catchUp } = start()
     const answer = Promise.withResolvers<Announced[]>()
     network.onCatchUp = () => answer.promise
-    const late = rejection(catchUp.with('b'))
+    const late = rejection(catchUp.syncOrDrop('b'))
     await clock.advance(CATCH_UP_TIMEOUT)
     await late
     answer.resolve([announced(keys('k'))])

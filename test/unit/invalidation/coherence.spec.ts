@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import type { Coherence } from '../../../src/invalidation/coherence.js'
-import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/constants.js'
+import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/time-windows.js'
 import { heldMemory } from '../../stress/fuzz/memory.js'
 import type { FakeClock } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'

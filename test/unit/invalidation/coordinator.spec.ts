@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { digestOf } from '../../../src/invalidation/notifier.js'
-import { LEASE, MAX_STANDSTILL } from '../../../src/util/constants.js'
+import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import { GroupNotFoundError } from '../../../src/base/errors.js'
 import { settled } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { digestOf } from '../../../src/invalidation/notifier.js'
 import { Lease } from '../../../src/store/lease.js'
-import { LEASE, MAX_STANDSTILL } from '../../../src/util/constants.js'
+import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import { settled } from '../../support/fake-clock.js'
 import { keys, watch } from './fake-network.js'
 import { fixture } from './fixture.js'

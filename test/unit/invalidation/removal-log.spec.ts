@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { RemovalLog } from '../../../src/invalidation/removal-log.js'
-import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS, MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/constants.js'
+import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS } from '../../../src/util/constants.js'
+import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { announced, keys, textOf } from './fake-network.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { digestOf } from '../../../src/invalidation/notifier.js'
-import { INVALIDATION_TIMEOUT, MAX_BATCH_KEYS, MAX_STANDSTILL } from '../../../src/util/constants.js'
+import { MAX_BATCH_KEYS } from '../../../src/util/constants.js'
+import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../../../src/base/errors.js'
 import { LargePacketsLostError } from '../../../src/rpc/peer.js'
 import { rejection } from '../../support/thrown.js'

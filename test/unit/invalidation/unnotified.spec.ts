@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { View } from '../../../src/cluster/view.js'
 import { endUnnotifiedStreams } from '../../../src/invalidation/applier.js'
-import { LEASE } from '../../../src/util/constants.js'
+import { LEASE } from '../../../src/util/time-windows.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { RpcPair } from '../../support/rpc-pair.js'

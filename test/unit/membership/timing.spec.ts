@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { MAX_STANDSTILL } from '../../../src/util/constants.js'
+import { MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
 
 describe('the presets of the failure detector', () => {

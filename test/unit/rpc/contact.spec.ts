@@ -1,7 +1,8 @@
 // The rules of contact, numbered as in src/rpc/contact.ts.
 
 import { expect } from 'chai'
-import { LEASE, MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
+import { MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
+import { LEASE } from '../../../src/util/time-windows.js'
 import { ConnectionLostError, LoadError } from '../../../src/base/errors.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { TIMEOUT, plain, startAskingEnd as start } from '../../support/asking-end.js'

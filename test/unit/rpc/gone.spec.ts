@@ -1,7 +1,8 @@
 // Which peers are gone for certain, and what is remembered of those that no stream is left of.
 
 import { expect } from 'chai'
-import { CONNECT_PAUSE, LEASE, MAX_MEMBERS } from '../../../src/util/constants.js'
+import { CONNECT_PAUSE, MAX_MEMBERS } from '../../../src/util/constants.js'
+import { LEASE } from '../../../src/util/time-windows.js'
 import { PeerUnreachableError } from '../../../src/base/errors.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'

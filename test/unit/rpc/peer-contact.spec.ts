@@ -1,7 +1,7 @@
 // What the RPC layer knows of its peers: who is in touch, who may hold a lease.
 
 import { expect } from 'chai'
-import { LEASE, REJOIN_TIME } from '../../../src/util/constants.js'
+import { LEASE, REJOIN_TIME } from '../../../src/util/time-windows.js'
 import { ConnectionLostError, PeerUnreachableError } from '../../../src/base/errors.js'
 import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'

@@ -1,5 +1,6 @@
 import { expect } from 'chai'
-import { CONNECT_TIMEOUT, LEASE } from '../../../src/util/constants.js'
+import { CONNECT_TIMEOUT } from '../../../src/util/constants.js'
+import { LEASE } from '../../../src/util/time-windows.js'
 import { ConnectionLostError, InvalidationIncompleteError, PeerUnreachableError, ValueTooLargeError } from '../../../src/base/errors.js'
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'

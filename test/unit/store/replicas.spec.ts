@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { Lease, ReplicaLease } from '../../../src/store/lease.js'
-import { LEASE } from '../../../src/util/constants.js'
+import { LEASE } from '../../../src/util/time-windows.js'
 import { content, cost, encoded, endless, hex, ring, start } from './store-fixture.js'
 import type { Fixture } from './store-fixture.js'
 

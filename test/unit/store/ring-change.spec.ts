@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { FallbackLease, Lease } from '../../../src/store/lease.js'
-import { LEASE, FALLBACK_TTL } from '../../../src/util/constants.js'
+import { LEASE, FALLBACK_TTL } from '../../../src/util/time-windows.js'
 import { content, cost, endless, hex, ring, start } from './store-fixture.js'
 import type { FakeClock } from '../../support/fake-clock.js'
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { RemovalLog } from '../../../src/invalidation/removal-log.js'
 import { RemovalCheck } from '../../../src/transfer/removal-check.js'
-import { MISSED_MARGIN } from '../../../src/util/constants.js'
+import { MISSED_MARGIN } from '../../../src/util/time-windows.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import type { IsCurrent } from '../../../src/transfer/removal-check.js'
 

@@ -1,30 +1,30 @@
 import { expect } from 'chai'
 import { Lease } from '../../../src/store/lease.js'
 import { ReplicaLeases } from '../../../src/transfer/replica-leases.js'
-import { LEASE } from '../../../src/util/constants.js'
+import { LEASE } from '../../../src/util/time-windows.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import type { TransferContext } from '../../../src/transfer/context.js'
 
 describe('the lease of replicas, after contact with their owner was lost,', () => {
-  for (const [what, isComplete] of [
-    ['goes on if the owner reports all removals since', true],
-    ['ends if the owner does not remember them all', false],
-    ['ends if the owner does not answer', undefined]
+  for (const [what, outcome] of [
+    ['goes on if the owner reports all removals since', 'complete'],
+    ['ends if the owner does not remember them all', 'incomplete'],
+    ['ends if the owner does not answer', 'unanswered']
   ] as const) {
     it(what, async () => {
       const clock = new FakeClock()
       const asked: number[] = []
-      const pull = async (_id: string, elapsed: number): Promise<boolean | undefined> => {
+      const trySyncLast = async (_id: string, elapsed: number): Promise<string> => {
         asked.push(elapsed)
-        return isComplete
+        return outcome
       }
-      const context = { clock, random: Math.random, view: { has: () => true }, coherence: { catchUp: { pull, drops: 0 } } }
+      const context = { clock, random: Math.random, view: { has: () => true }, coherence: { catchUp: { trySyncLast, drops: 0 } } }
       const leases = new ReplicaLeases(context as unknown as TransferContext)
       const before = await leases.renew('owner', new Lease('owner', clock.now() + LEASE))
       clock.jump(3 * LEASE)
       const after = await leases.renew('owner', new Lease('owner', clock.now() + LEASE))
       expect(asked).to.deep.equal([3 * LEASE])
-      const goesOn = isComplete === true
+      const goesOn = outcome === 'complete'
       expect([clock.now() < (before?.lease.notifiedUntil as number), after?.epoch === before?.epoch]).to.deep.equal([goesOn, goesOn])
     })
   }

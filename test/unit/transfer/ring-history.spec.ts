@@ -1,7 +1,8 @@
 import { expect } from 'chai'
 import { HashRing, hash32 } from '../../../src/ring/hash-ring.js'
 import { RingHistory } from '../../../src/transfer/ring-history.js'
-import { LEASE, MAX_PAST_RINGS, TAKE_OVER_WINDOW } from '../../../src/util/constants.js'
+import { MAX_PAST_RINGS } from '../../../src/util/constants.js'
+import { LEASE, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.js'
 
 /** Members a and b share a machine, and so do c and d. */
 const ringOf = (ids: string): HashRing => new HashRing(Array.from(ids, id => ({ id, name: id, weight: 1, machine: id < 'c' ? 'x' : 'y' })))

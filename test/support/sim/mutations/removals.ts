@@ -30,7 +30,7 @@ function duringCoordinator (name: 'remove' | 'set' | 'onNotified', inside: () =>
   })
 }
 
-const missesNothing: CatchUp['with'] = async () => ({ isComplete: true, witnessSince: -Infinity, isResyncing: false })
+const missesNothing: CatchUp['syncOrDrop'] = async () => ({ isComplete: true, witnessSince: -Infinity, isResyncing: false })
 
 /** The owner invalidates when all others have. */
 function invalidatesLast (): () => void {
@@ -85,12 +85,12 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'no member catches up on missed removals',
     scenario: removals.partitionHeals,
-    apply: () => all(patch(CatchUp, 'with', () => missesNothing), patch(CatchUp, 'after', () => missesNothing))
+    apply: () => all(patch(CatchUp, 'syncOrDrop', () => missesNothing), patch(CatchUp, 'syncLastOrDrop', () => missesNothing))
   },
   {
     name: 'a member answers a peer before it has caught up with it',
     scenario: removals.firstMeeting,
-    apply: () => patch(CatchUp, 'with', () => missesNothing)
+    apply: () => patch(CatchUp, 'syncOrDrop', () => missesNothing)
   },
   {
     name: 'a process that was frozen answers from memory at once',

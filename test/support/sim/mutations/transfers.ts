@@ -33,7 +33,7 @@ function keepsWhatComesBack (): () => void {
 /** A new contact with an owner continues the lease of its replicas at once. */
 function renewsWithoutAsking (): () => void {
   return patch(ReplicaLeases, 'renew', original => function (this: ReplicaLeases, ...args) {
-    const undo = patch(CatchUp, 'pull', () => async () => true)
+    const undo = patch(CatchUp, 'trySyncLast', () => async () => 'complete')
     try {
       return original.apply(this, args)
     } finally {

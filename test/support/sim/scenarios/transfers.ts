@@ -1,7 +1,8 @@
 // Scenarios in which a removal meets a value on its way to a new owner or to a replica.
 
 import { CATCH_UP, INVALIDATE } from '../../../../src/rpc/messages/invalidation.js'
-import { CATCH_UP_TIMEOUT, REPLICA_DELAY } from '../../../../src/util/constants.js'
+import { REPLICA_DELAY } from '../../../../src/util/constants.js'
+import { CATCH_UP_TIMEOUT } from '../../../../src/util/time-windows.js'
 import { MOMENT, SETTLED } from '../scenario.js'
 import type { Process, Scenario, World } from '../scenario.js'
 

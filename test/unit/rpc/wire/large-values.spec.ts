@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { LEASE } from '../../../../src/util/constants.js'
+import { LEASE } from '../../../../src/util/time-windows.js'
 import { FrameType, PIECE_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd } from '../../../support/answering-end.js'
 import { plain, startAskingEnd } from '../../../support/asking-end.js'

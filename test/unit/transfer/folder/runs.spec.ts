@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { MISSED_MARGIN } from '../../../../src/util/constants.js'
+import { MISSED_MARGIN } from '../../../../src/util/time-windows.js'
 import { elapsedSince, isTimeLost, Judge, Removed } from '../../../../src/transfer/folder/runs.js'
 import type { EndedRun, Run } from '../../../../src/transfer/folder/runs.js'
 
