@@ -283,9 +283,10 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     }
     // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up,
     // it counts as ready anyway
+    const { transfers, coherence: { quorum } } = this.#cluster.core
     await untilAborted(
       signal,
-      Promise.all([this.#cluster.core.transfers.settled(), this.#folder?.restored(SETTLE_PATIENCE)])
+      Promise.all([transfers.settled(), quorum?.settled(), this.#folder?.restored(SETTLE_PATIENCE)])
     ).catch(() => {})
   }
 

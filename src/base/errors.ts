@@ -302,7 +302,8 @@ export class InvalidationIncompleteError extends Error {
 
   constructor (init: { group: string; members: readonly PeerId[]; target?: string; cause?: unknown }) {
     const members = init.target ?? (init.members.join(', ') || 'any store')
-    super(`a removal in group ${show(init.group)} did not reach ${members}: ${messageOf(init.cause)}`, causeOf(init))
+    const where = init.group === '' ? 'every group' : `group ${show(init.group)}`
+    super(`a removal in ${where} did not reach ${members}: ${messageOf(init.cause)}`, causeOf(init))
     this.group = init.group
     this.members = init.members
   }

@@ -5,7 +5,7 @@
 import { UnsupportedProtocolError } from '@libp2p/interface'
 import { PING } from '../rpc/messages/cluster.js'
 import { VOTE } from '../rpc/messages/invalidation.js'
-import { within } from '../util/clock.js'
+import { pause, within } from '../util/clock.js'
 import { CATCH_UP_TIMEOUT, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/time-windows.js'
 import { Timers } from '../util/timers.js'
 import { NO_VOTE, type Voter } from './voter.js'
@@ -94,6 +94,15 @@ export class Quorum {
     const { view, isClientOnly, lacksLease } = this.#ports
     return view.others().filter(id =>
       !isClientOnly(id) || !(this.#abstainers.has(id) || lacksLease(id) || view.get(id)?.multiaddrs?.length === 0))
+  }
+
+  /** Resolves when this member has the quorum, or knows too few members for it, and at the latest after LEASE. */
+  async settled (): Promise<void> {
+    const { clock } = this.#ports
+    const end = clock.now() + LEASE
+    while (this.#isRunning && !this.isHeld && this.voters().length >= this.#needed && clock.now() < end) {
+      await pause(clock, TICK / 10)
+    }
   }
 
   onJoin (): void {

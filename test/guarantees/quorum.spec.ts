@@ -151,6 +151,16 @@ describe('with a quorum', () => {
     await Promise.all(cluster.names.map(name => groups[name].remove('k')))
   })
 
+  it('ready() waits for votes that are slow to come', async () => {
+    const { a } = await start(['a', 'b'], { membership: 'manual' })
+    const release = cluster.hold('b', 'a')
+    await untilLogged('lacks')
+    setTimeout(release, 1_000)
+    await cluster.member('a').ready({ members: 2 })
+    await a.remove('k')
+    expect(await metric('quorum_lost')).to.equal(0)
+  })
+
   it('an idle member asks only for the votes that it needs, and warns at twice the quorum', async () => {
     await start()
     expect(lines).to.deep.equal([])
