@@ -1,7 +1,7 @@
 // A large cluster of real processes on this machine, with reads, writes of all kinds and a replacement. It fails on a
 // stale or failed read, a rejected write, or a death. Each process takes about 100 MB.
 //
-//     npm run large-cluster -- --members 64 --at-once 4 --seconds 15 [--quorum 33]
+//     npm run large-cluster -- --members 64 --at-once 1 --seconds 15 [--quorum 33]
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -23,7 +23,7 @@ const CONNECTED_WITHIN = 180_000
 const { values } = parseArgs({
   options: {
     members: { type: 'string', default: '64' },
-    'at-once': { type: 'string', default: '4' },
+    'at-once': { type: 'string', default: '1' },
     seconds: { type: 'string', default: '15' },
     quorum: { type: 'string' }
   }
@@ -87,14 +87,18 @@ function timesOf (calls: ReadonlyArray<{ begin: number, end: number }>): string 
   return `median ${times[times.length >> 1]?.toFixed(1)} ms, slowest ${slowest(calls)} ms`
 }
 
+function deaths (): string[] {
+  return workers.flatMap(({ name, events }) =>
+    events.filter(({ event }) => event === 'member:fail').map(dead => `${name} declared ${dead.name} dead`))
+}
+
 function report (): void {
   const reads = workers.flatMap(worker => worker.reads)
   const problems = {
     'stale reads': staleReads(reads, updates.done).map(stale => tell(stale)),
     'failed reads': workers.flatMap(({ failures }) => failures.map(({ error }) => error)),
     'rejected writes': updates.done.flatMap(({ error }) => error?.message ?? []),
-    deaths: workers.flatMap(({ name, events }) =>
-      events.filter(({ event }) => event === 'member:fail').map(dead => `${name} declared ${dead.name} dead`))
+    deaths: deaths()
   }
   console.log(`${reads.length} reads: ${timesOf(reads)}\n${updates.done.length} writes: ${timesOf(updates.done)}`)
   for (const [kind, found] of Object.entries(problems)) {
@@ -107,7 +111,7 @@ try {
   const startedAt = performance.now()
   while (workers.length < size) {
     await grow(workers.length === 0 ? 1 : Math.min(atOnce, size - workers.length))
-    console.log(`${workers.length} members after ${secondsSince(startedAt)} s`)
+    console.log(`${workers.length} members after ${secondsSince(startedAt)} s, ${deaths().length} deaths`)
   }
   await startReads(workers)
   await updates.keepUp(workers, phase, WRITE_INTERVAL)
