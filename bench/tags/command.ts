@@ -58,8 +58,8 @@ async function run ({ caches, seed, settings, plan }: TagsOptions): Promise<void
   const mismatches: string[] = []
   // one shop at a time, because dozens of idle processes would take CPU time from the other
   for (const cache of caches) {
-    const report = (phase: string): void => { console.error(`${process.uptime().toFixed()} s: ${cache}, ${phase} …`) }
-    report(`starting ${settings.workers} processes`)
+    const report = (phase: string): void => { console.error(`${process.uptime().toFixed()} s: ${cache}, ${phase}`) }
+    report(`starting ${settings.workers} processes …`)
     const opened = await openShops([cache], seed, { source, settings, Visitors })
     try {
       const [shop] = opened.shops as [RunningShop]

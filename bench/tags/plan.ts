@@ -27,7 +27,7 @@ export interface Figures {
 /** The warm-up is this many times as long as a measurement. */
 const WARM_UP = 3
 
-/** @param report - is called with the name of each phase when it begins */
+/** @param report - is called when a phase begins, and with its figures, which a run that is cut short would lose */
 export async function measure (
   shop: RunningShop,
   queries: Queries,
@@ -37,20 +37,20 @@ export async function measure (
   const visitors = shop.visitors as Visitors
   const atFullSpeed = async (seconds: number): Promise<Throughput> =>
     (await throughput([shop], queries, { requests: Infinity, seconds }))[0] as Throughput
-  report('warming up')
-  const warmUp = await atFullSpeed(WARM_UP * seconds)
-  report('at full speed')
-  const warm = await atFullSpeed(seconds)
-  report(`${rate} requests per second`)
-  const steady = latency([await visitors.atRate(rate, after(seconds * 1_000))])
-  report('only writes')
+  const phase = async <T extends object>(name: string, run: () => Promise<T>): Promise<T> => {
+    report(`${name} …`)
+    const figures = await run()
+    report(Object.entries(figures).map(([field, value]) => `${field} ${whole(value as number)}`).join(', '))
+    return figures
+  }
+  const warmUp = await phase('warming up', () => atFullSpeed(WARM_UP * seconds))
+  const warm = await phase('at full speed', () => atFullSpeed(seconds))
+  const steady = await phase('steady', async () => latency([await visitors.atRate(rate, after(seconds * 1_000))]))
   visitors.onlyWrites = true
-  const writes = await atFullSpeed(seconds / 2)
+  const writes = await phase('only writes', () => atFullSpeed(seconds / 2))
   visitors.onlyWrites = false
-  report('replacing processes')
-  const deploy = await during(shop, rate, () => shop.replace(replaced))
-  report('killing a process')
-  const kill = await during(shop, rate, () => shop.killOne())
+  const deploy = await phase('replacing processes', () => during(shop, rate, () => shop.replace(replaced)))
+  const kill = await phase('killing a process', () => during(shop, rate, () => shop.killOne()))
   return { warmUp, warm, writes, steady, deploy, kill }
 }
 
