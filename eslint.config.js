@@ -2,7 +2,12 @@ import neostandard from 'neostandard'
 import tseslint from 'typescript-eslint'
 
 export default tseslint.config(
-  { ignores: ['dist/', 'api/', '.tmp-*/', 'coverage/', 'node_modules/', 'examples/nextjs/.next/', 'examples/nestjs/', 'examples/database/', 'test/package/prelude.d.ts'] },
+  {
+    ignores: [
+      'dist/', 'api/', '.tmp-*/', 'coverage/', 'node_modules/', 'examples/nextjs/.next/', 'examples/nestjs/',
+      'examples/database/', 'test/package/prelude.d.ts'
+    ]
+  },
   ...neostandard({ ts: true }),
   ...tseslint.configs.recommendedTypeChecked.map(config => ({ ...config, files: ['**/*.ts'] })),
   {
@@ -19,7 +24,21 @@ export default tseslint.config(
       'no-void': 'off'
     }
   },
-  { files: ['src/**/*.ts'], rules: { 'no-console': 'error', 'no-restricted-properties': ['error', { object: 'AbortSignal', property: 'any', message: 'It lets go of its sources: firstOf() does not.' }] } },
+  {
+    files: ['src/**/*.ts'],
+    rules: {
+      'no-console': 'error',
+      'no-restricted-properties': [
+        'error',
+        { object: 'AbortSignal', property: 'any', message: 'It lets go of its sources: firstOf() does not.' }
+      ]
+    }
+  },
   { files: ['src/**/*.{ts,js}'], rules: { '@stylistic/max-len': ['error', 120] } },
+  {
+    files: ['*.js', '{test,scripts,bench,examples}/**/*.{ts,js,mjs,cjs}'],
+    // a regular expression on a line of its own cannot be broken
+    rules: { '@stylistic/max-len': ['error', 120, { ignorePattern: '^ +/[^/*].*/[a-z]*,?$' }] }
+  },
   { files: ['test/**/*.ts'], rules: { '@typescript-eslint/no-unused-expressions': 'off' } }
 )

@@ -43,7 +43,10 @@ async function checkWritable (file: string): Promise<void> {
   try {
     await (await open(file, 'a')).close()
   } catch (cause) {
-    throw new Error(`--json: expected a file that can be written, got ${JSON.stringify(file)} (${(cause as Error).message})`, { cause })
+    throw new Error(
+      `--json: expected a file that can be written, got ${JSON.stringify(file)} (${(cause as Error).message})`,
+      { cause }
+    )
   }
 }
 
@@ -60,7 +63,14 @@ async function chosenOptions (): Promise<BenchOptions | 'help' | undefined> {
 }
 
 // so that the exit handlers run
-for (const [signal, code] of [['SIGINT', 130], ['SIGTERM', 143]] as const) process.once(signal, () => { process.exit(code) })
+for (const [signal, code] of [
+  ['SIGINT', 130],
+  ['SIGTERM', 143]
+] as const) {
+  process.once(signal, () => {
+    process.exit(code)
+  })
+}
 
 if (process.argv[2] === 'service') await runService(process.argv.slice(3))
 else if (process.argv[2] === 'fleet') await runFleet(process.argv.slice(3))

@@ -72,7 +72,9 @@ async function get (keys: string[]): Promise<void> {
   try {
     const began = now()
     const values = keys.length === 1 ? [await group.get(keys[0] as string)] : await group.getMany(keys)
-    if (hasWrites) report.reads.push(...values.map((value, i) => ({ key: keys[i] as string, version: versionOf(value), began })))
+    if (hasWrites) {
+      report.reads.push(...values.map((value, i) => ({ key: keys[i] as string, version: versionOf(value), began })))
+    }
   } catch (err) {
     report.failures.push(`${keys.join()}: ${String(err)}`)
   }
@@ -108,12 +110,19 @@ async function follow (order: Order): Promise<unknown> {
   }
   if ('ready' in order) return cache.ready({ members: order.ready, signal: AbortSignal.timeout(20_000) })
   if ('warm' in order) {
-    for (let i = order.warm[0]; i < order.warm[1]; i += 500) await group.getMany(Array.from({ length: Math.min(500, order.warm[1] - i) }, (_, k) => `key ${i + k}`))
+    for (let i = order.warm[0]; i < order.warm[1]; i += 500) {
+      await group.getMany(Array.from({ length: Math.min(500, order.warm[1] - i) }, (_, k) => `key ${i + k}`))
+    }
     return undefined
   }
   if ('traffic' in order) return begin(order.traffic)
   if ('set' in order) {
-    const work = group.set(order.set.key, valueWith(order.set.version)).then(now).finally(() => { pending.delete(work) })
+    const work = group
+      .set(order.set.key, valueWith(order.set.version))
+      .then(now)
+      .finally(() => {
+        pending.delete(work)
+      })
     pending.add(work)
     return work
   }
@@ -128,7 +137,9 @@ async function follow (order: Order): Promise<unknown> {
     const { user, system } = process.cpuUsage()
     return (user + system) / 1_000
   }
-  if ('owned' in order) return Array.from({ length: order.owned }, (_, i) => `key ${i}`).filter(key => group.owner(key).self)
+  if ('owned' in order) {
+    return Array.from({ length: order.owned }, (_, i) => `key ${i}`).filter(key => group.owner(key).self)
+  }
   if ('failed' in order) {
     return order.failed.map(name => {
       const at = failedAt.get(name)
@@ -144,6 +155,9 @@ async function follow (order: Order): Promise<unknown> {
 process.on('message', (message: { id: number, order: Order } | { version: number }) => {
   if ('version' in message) return queries.shift()?.(message.version)
   const { id, order } = message
-  follow(order).then(result => process.send?.({ id, result }), (err: unknown) => process.send?.({ id, failure: String(err) }))
+  follow(order).then(
+    result => process.send?.({ id, result }),
+    (err: unknown) => process.send?.({ id, failure: String(err) })
+  )
 })
 process.on('disconnect', () => { process.exit() })

@@ -14,7 +14,10 @@ export class Writes {
   readonly #versions = new Map<string, number>()
   /** For each key, the times at which its sets resolved. Index i has that of version i + 1. */
   readonly #resolved = new Map<string, number[]>()
-  /** Keys whose set is running, or failed and may still arrive. Of two overlapping sets either may win, so these get no other. */
+  /**
+   * Keys whose set is running, or failed and may still arrive. Of two overlapping sets either may win, so these get no
+   * other.
+   */
   readonly #busy = new Set<string>()
 
   constructor (keys: number, seed: number) {
@@ -53,7 +56,9 @@ export class Writes {
   staleAmong (reads: readonly Read[]): string[] {
     return reads.flatMap(({ key, version, began }) => {
       const replacedAt = this.#resolved.get(key)?.[version] ?? Infinity
-      return replacedAt < began ? `stale: version ${version} of ${key}, read ${began - replacedAt} µs after the next set resolved` : []
+      return replacedAt < began
+        ? `stale: version ${version} of ${key}, read ${began - replacedAt} µs after the next set resolved`
+        : []
     })
   }
 

@@ -1,10 +1,12 @@
-// Measures what deploys, scaling and crashes cost in loads and latency. Real processes read Zipf-distributed keys without
-// a ttl at a steady rate. Each change is compared with a quiet window of the same length right before it.
+// Measures what deploys, scaling and crashes cost in loads and latency. Real processes read Zipf-distributed keys
+// without a ttl at a steady rate. Each change is compared with a quiet window of the same length right before it.
 //
-//   npm run build && node --import tsx bench/deploy.ts [--only 'rolling restart'] [--seconds 20] [--rate 300] [--seed 7] [--copies 2]
+//   npm run build && node --import tsx bench/deploy.ts [--only 'rolling restart'] [--seconds 20] [--rate 300] [--seed
+//   7] [--copies 2]
 //
 // Pages of 48 keys, by getMany: --list 48 --rate 30 --fresh 0 --members 4 --seconds 60
-// With writes: --sets 500 overwrites that many popular keys per second, and checks every read. A stale one fails the run.
+// With writes: --sets 500 overwrites that many popular keys per second, and checks every read. A stale one fails the
+// run.
 
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
@@ -78,7 +80,9 @@ class Process {
       if (message.failure === undefined) open?.resolve(message.result)
       else open?.reject(new Error(`${name}: ${message.failure}`))
     })
-    this.#child.once('exit', () => { for (const { reject } of this.#open.values()) reject(new Error(`${name} has ended`)) })
+    this.#child.once('exit', () => {
+      for (const { reject } of this.#open.values()) reject(new Error(`${name} has ended`))
+    })
   }
 
   ask<T> (order: Order): Promise<T> {
@@ -110,14 +114,18 @@ const over: Report = { gets: 0, failures: [], took: [], reads: [] }
 
 async function join (name: string): Promise<void> {
   const process = new Process(name)
-  process.addresses = await process.ask<string[]>({ start: { name, addresses: cluster.flatMap(({ addresses }) => addresses), copies: COPIES, hasWrites: SETS > 0 } })
+  process.addresses = await process.ask<string[]>({
+    start: { name, addresses: cluster.flatMap(({ addresses }) => addresses), copies: COPIES, hasWrites: SETS > 0 }
+  })
   cluster.push(process)
   await Promise.all(cluster.map(each => each.ask({ ready: cluster.length })))
 }
 
 function traffic (process: Process): Promise<void> {
   process.hasTraffic = true
-  return process.ask({ traffic: { seed: ++seed, rate: Number(values.rate), list: LIST, keys: KEYS, fresh: Number(values.fresh) } })
+  return process.ask({
+    traffic: { seed: ++seed, rate: Number(values.rate), list: LIST, keys: KEYS, fresh: Number(values.fresh) }
+  })
 }
 
 async function endTraffic (process: Process): Promise<void> {
@@ -138,7 +146,18 @@ async function leave (process: Process): Promise<number> {
   return took
 }
 
-interface Window { seconds: number, gets: number, sets: number, stale: string[], failures: string[], loads: number, again: number, p50: number, p99: number, max: number }
+interface Window {
+  seconds: number
+  gets: number
+  sets: number
+  stale: string[]
+  failures: string[]
+  loads: number
+  again: number
+  p50: number
+  p99: number
+  max: number
+}
 
 /** Runs `change` under load, and goes on until `seconds` have passed, if it is over sooner. */
 async function window (seconds: number, change: () => Promise<void> = async () => {}): Promise<Window> {
@@ -152,7 +171,18 @@ async function window (seconds: number, change: () => Promise<void> = async () =
   await Promise.all(cluster.map(endTraffic))
   const took = Float64Array.from(over.took).sort()
   const at = (part: number): number => took[Math.min(took.length - 1, Math.floor(took.length * part))] ?? NaN
-  return { seconds: (performance.now() - began) / 1_000, gets: over.gets, sets, stale: writes.staleAmong(over.reads), failures: over.failures, loads: loadCount - loadsBefore, again: againCount - againBefore, p50: at(0.5), p99: at(0.99), max: at(1) }
+  return {
+    seconds: (performance.now() - began) / 1_000,
+    gets: over.gets,
+    sets,
+    stale: writes.staleAmong(over.reads),
+    failures: over.failures,
+    loads: loadCount - loadsBefore,
+    again: againCount - againBefore,
+    p50: at(0.5),
+    p99: at(0.99),
+    max: at(1)
+  }
 }
 
 const SECONDS = Number(values.seconds)
@@ -175,11 +205,19 @@ async function kill (count: number): Promise<void> {
   const killedAt = process.hrtime.bigint()
   await Promise.all(victims.map(victim => victim.end('SIGKILL')))
   await delay(SECONDS * 1_000 - 2_000)
-  const knownAt = await Promise.all(cluster.map(survivor => survivor.ask<string[]>({ failed: victims.map(({ name }) => name) })))
+  const knownAt = await Promise.all(
+    cluster.map(survivor => survivor.ask<string[]>({ failed: victims.map(({ name }) => name) }))
+  )
   const lastKnew = Math.max(...knownAt.flat().map(at => Number(BigInt(at) - killedAt) / 1e6))
-  const again = [...loads].map(([key, times]) => ({ key, more: before.has(key) ? times - (before.get(key) ?? 0) : 0 })).filter(({ more }) => more > 0)
-  console.log(`SIGKILL of ${count}: the last of ${cluster.length} survivors had the right view after ${lastKnew.toFixed(0)} ms; ${lost.size} keys of ${KEYS} were theirs; loaded again ${again.length}, ` +
-    `of them not theirs ${again.filter(({ key }) => !lost.has(key) && !key.startsWith('fresh')).length}, the most for one key ${Math.max(0, ...again.map(({ more }) => more))}`)
+  const again = [...loads]
+    .map(([key, times]) => ({ key, more: before.has(key) ? times - (before.get(key) ?? 0) : 0 }))
+    .filter(({ more }) => more > 0)
+  console.log(
+    `SIGKILL of ${count}: the last of ${cluster.length} survivors had the right view after ${lastKnew.toFixed(0)} ` +
+      `ms; ${lost.size} keys of ${KEYS} were theirs; loaded again ${again.length}, ` +
+      `of them not theirs ${again.filter(({ key }) => !lost.has(key) && !key.startsWith('fresh')).length}, ` +
+      `the most for one key ${Math.max(0, ...again.map(({ more }) => more))}`
+  )
 }
 
 const stops: number[] = []
@@ -206,16 +244,25 @@ async function run (name: string, change: () => Promise<void>): Promise<void> {
   writes = new Writes(KEYS, ++seed)
   for (let i = 0; i < MEMBERS; i++) await join(`member ${i}`)
   const share = Math.ceil(KEYS / MEMBERS)
-  const cpu = async (): Promise<number> => (await Promise.all(cluster.map(process => process.ask<number>({ cpu: true })))).reduce((sum, ms) => sum + ms, 0)
+  const cpu = async (): Promise<number> =>
+    (await Promise.all(cluster.map(process => process.ask<number>({ cpu: true })))).reduce((sum, ms) => sum + ms, 0)
   const before = await cpu()
   await Promise.all(cluster.map((process, i) => process.ask({ warm: [i * share, Math.min(KEYS, (i + 1) * share)] })))
   await delay(COPIED)
-  console.log(`${((await cpu() - before) * 1_000 / KEYS).toFixed(0)} µs of CPU time for each of the first ${KEYS} loads, copies: ${COPIES}`)
+  console.log(
+    `${(((await cpu() - before) * 1_000) / KEYS).toFixed(0)} µs of CPU time for each of the first ${KEYS} loads, ` +
+      `copies: ${COPIES}`
+  )
   stops.length = 0
   const calm = await window(SECONDS)
   const changed = await window(SECONDS, change)
   const row = (what: string, { seconds, gets, sets, stale, failures, loads, again, p50, p99, max }: Window): void => {
-    console.log(`| ${what} | ${seconds.toFixed(0)} s | ${gets} | ${sets} | ${failures.length} | ${SETS > 0 ? stale.length : '–'} | ${loads} | ${again} | ${loads === again ? '–' : (loads / (loads - again)).toFixed(3)} | ${p50.toFixed(2)} | ${p99.toFixed(2)} | ${max.toFixed(0)} |`)
+    console.log(
+      `| ${what} | ${seconds.toFixed(0)} s | ${gets} | ${sets} | ${failures.length} | ` +
+        `${SETS > 0 ? stale.length : '–'} | ${loads} | ${again} | ` +
+        `${loads === again ? '–' : (loads / (loads - again)).toFixed(3)} | ${p50.toFixed(2)} | ${p99.toFixed(2)} | ` +
+        `${max.toFixed(0)} |`
+    )
     for (const failure of [...failures.slice(0, 3), ...stale.slice(0, 10)]) console.log(failure)
     if (stale.length > 0) process.exitCode = 1
   }
@@ -227,6 +274,14 @@ async function run (name: string, change: () => Promise<void>): Promise<void> {
   loads.clear()
 }
 
-console.log(`seed ${seed}; ${MEMBERS} members, ${KEYS} keys of 1 kB, ${values.rate} gets${LIST === 1 ? '' : ` of ${LIST} keys`} a second at each, ${values.fresh} of them of new keys\n`)
-console.log('| change | time | gets | sets | failed | stale | loads | of keys loaded before | loads per key | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|---|---|---|---|---|---|---|')
-for (const [name, change] of Object.entries(SCENARIOS)) if (values.only === undefined || name === values.only) await run(name, change)
+console.log(
+  `seed ${seed}; ${MEMBERS} members, ${KEYS} keys of 1 kB, ${values.rate} ` +
+    `gets${LIST === 1 ? '' : ` of ${LIST} keys`} a second at each, ${values.fresh} of them of new keys\n`
+)
+console.log(
+  '| change | time | gets | sets | failed | stale | loads | of keys loaded before | loads per key | p50 ms | p99 ms ' +
+    '| max ms |\n|---|---|---|---|---|---|---|---|---|---|---|---|'
+)
+for (const [name, change] of Object.entries(SCENARIOS)) {
+  if (values.only === undefined || name === values.only) await run(name, change)
+}

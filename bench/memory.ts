@@ -1,7 +1,8 @@
 // Does a cache stay within its limit, as the operating system counts? A million gets of 200,000 keys in
 // random order with 1 kB values and maxBytes of 64 MiB, each case in a process of its own.
 //
-//   npm run build && node --import tsx bench/memory.ts [--seed 12345] [--gets 1000000] [--mib 64] [--over node,cache] [--groups 1]
+//   npm run build && node --import tsx bench/memory.ts [--seed 12345] [--gets 1000000] [--mib 64] [--over node,cache]
+//   [--groups 1]
 //
 // With --groups 40, so many groups of one node have that limit together.
 //
@@ -30,7 +31,15 @@ const OPEN_FENCE = { mayServe: () => true, leasedFrom: -Infinity }
 
 type Get = (key: string) => Promise<unknown>
 interface Subject { open (maxBytes: number): { get: Get, items: () => number }, close (): Promise<void> }
-interface Outcome { base: number, growth: number, heap: number, arrayBuffers: number, items: number, loads: number, seconds: number }
+interface Outcome {
+  base: number
+  growth: number
+  heap: number
+  arrayBuffers: number
+  items: number
+  loads: number
+  seconds: number
+}
 
 const { values } = parseArgs({
   options: {
@@ -64,7 +73,16 @@ function text (length: number): string {
 
 const LOADERS: Record<string, (key: string) => unknown> = {
   string: () => text(1_000),
-  object: key => ({ id: key, name: text(20), email: text(30), age: 33, score: random(1e6) / 7, tags: ['a', 'b', text(10)], address: { street: text(30), city: text(20), zip: 12345 }, bio: text(750) })
+  object: key => ({
+    id: key,
+    name: text(20),
+    email: text(30),
+    age: 33,
+    score: random(1e6) / 7,
+    tags: ['a', 'b', text(10)],
+    address: { street: text(30), city: text(20), zip: 12345 },
+    bio: text(750)
+  })
 }
 let loads = 0
 let groups = 0
@@ -74,7 +92,15 @@ function overCache (load: (key: string) => unknown): Subject {
   const codec = messagePack()
   return {
     open: maxBytes => {
-      const cache = new GroupStore({ clock: systemClock, fence: OPEN_FENCE, maxBytes, hot: false, codec, staleWhileRevalidate: 0, staleIfError: 0 })
+      const cache = new GroupStore({
+        clock: systemClock,
+        fence: OPEN_FENCE,
+        maxBytes,
+        hot: false,
+        codec,
+        staleWhileRevalidate: 0,
+        staleIfError: 0
+      })
       const get: Get = async key => {
         const value = cache.get(key, systemClock.now())
         if (value !== MISS) return value
@@ -90,12 +116,27 @@ function overCache (load: (key: string) => unknown): Subject {
 
 /** A whole node without other members. */
 async function overNode (load: (key: string) => unknown): Promise<Subject> {
-  const node = await createGroupcache({ discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'], maxBytes: GROUPS === 1 ? undefined : MAX_BYTES })
+  const node = await createGroupcache({
+    discovery: [],
+    listen: ['/ip4/127.0.0.1/tcp/0'],
+    maxBytes: GROUPS === 1 ? undefined : MAX_BYTES
+  })
   return {
     open: maxBytes => {
-      const all = Array.from({ length: maxBytes === MAX_BYTES ? GROUPS : 1 }, () => node.group(`${++groups}`, { maxBytes, load: key => { loads++; return load(key) } }))
+      const all = Array.from({ length: maxBytes === MAX_BYTES ? GROUPS : 1 }, () =>
+        node.group(`${++groups}`, {
+          maxBytes,
+          load: key => {
+            loads++
+            return load(key)
+          }
+        })
+      )
       const groupOf = (key: string): typeof all[number] => all[Number(key.slice(4)) % all.length] as typeof all[number]
-      return { get: key => groupOf(key).get(key), items: () => all.reduce((sum, group) => sum + group.stats().items, 0) }
+      return {
+        get: key => groupOf(key).get(key),
+        items: () => all.reduce((sum, group) => sum + group.stats().items, 0)
+      }
     },
     close: () => node.stop()
   }
@@ -137,26 +178,53 @@ async function runCase (over: string, kind: string): Promise<Outcome> {
 // ---- what one entry takes ----
 
 const COST_ITEMS = 20_000
-const SHAPES: Record<string, { value: (key: string) => unknown, tags?: (key: string) => string[], isRead?: boolean }> = {
-  '10 bytes': { value: () => text(9) },
-  '1,000 bytes': { value: () => text(997) },
-  '1,000 bytes, decoded': { value: () => text(997), isRead: true },
-  '1,000 bytes, 3 tags that others share': { value: () => text(997), tags: () => ['users', 'page', `region ${random(20)}`] },
-  '1,000 bytes, 3 tags of its own': { value: () => text(997), tags: key => [`a ${key}`, `b ${key}`, `c ${key}`] },
-  'object of 8 properties, decoded': { value: key => LOADERS.object?.(key), isRead: true },
-  'array of 100 small integers, decoded': { value: () => Array.from({ length: 100 }, () => random(100)), isRead: true },
-  'array of 100 fractions, decoded': { value: () => Array.from({ length: 100 }, () => random(1e6) / 7), isRead: true },
-  'object with 10 names of its own, decoded': { value: key => Object.fromEntries(Array.from({ length: 10 }, (_, i) => [`${key} ${i}`, i])), isRead: true },
-  'object of 40 properties, decoded': { value: () => Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`name${i}`, i])), isRead: true },
-  '1,000 two-byte letters, decoded': { value: () => 'ж'.repeat(500) + text(500), isRead: true },
-  '500 bytes in a typed array, decoded': { value: () => ({ a: Uint8Array.from(letters.subarray(0, 500)) }), isRead: true }
-}
+const SHAPES: Record<string, { value: (key: string) => unknown, tags?: (key: string) => string[], isRead?: boolean }> =
+  {
+    '10 bytes': { value: () => text(9) },
+    '1,000 bytes': { value: () => text(997) },
+    '1,000 bytes, decoded': { value: () => text(997), isRead: true },
+    '1,000 bytes, 3 tags that others share': {
+      value: () => text(997),
+      tags: () => ['users', 'page', `region ${random(20)}`]
+    },
+    '1,000 bytes, 3 tags of its own': { value: () => text(997), tags: key => [`a ${key}`, `b ${key}`, `c ${key}`] },
+    'object of 8 properties, decoded': { value: key => LOADERS.object?.(key), isRead: true },
+    'array of 100 small integers, decoded': {
+      value: () => Array.from({ length: 100 }, () => random(100)),
+      isRead: true
+    },
+    'array of 100 fractions, decoded': {
+      value: () => Array.from({ length: 100 }, () => random(1e6) / 7),
+      isRead: true
+    },
+    'object with 10 names of its own, decoded': {
+      value: key => Object.fromEntries(Array.from({ length: 10 }, (_, i) => [`${key} ${i}`, i])),
+      isRead: true
+    },
+    'object of 40 properties, decoded': {
+      value: () => Object.fromEntries(Array.from({ length: 40 }, (_, i) => [`name${i}`, i])),
+      isRead: true
+    },
+    '1,000 two-byte letters, decoded': { value: () => 'ж'.repeat(500) + text(500), isRead: true },
+    '500 bytes in a typed array, decoded': {
+      value: () => ({ a: Uint8Array.from(letters.subarray(0, 500)) }),
+      isRead: true
+    }
+  }
 
 async function costOf (shape: string): Promise<{ real: number, counted: number }> {
   const { value, tags = () => [], isRead = false } = SHAPES[shape] ?? { value: () => null }
   const codec = messagePack()
   const fill = async (): Promise<GroupStore<unknown>> => {
-    const cache = new GroupStore({ clock: systemClock, fence: OPEN_FENCE, maxBytes: 1024 * MIB, hot: false, codec, staleWhileRevalidate: 0, staleIfError: 0 })
+    const cache = new GroupStore({
+      clock: systemClock,
+      fence: OPEN_FENCE,
+      maxBytes: 1024 * MIB,
+      hot: false,
+      codec,
+      staleWhileRevalidate: 0,
+      staleIfError: 0
+    })
     for (let i = 0; i < COST_ITEMS; i++) {
       const key = `key:${i}`
       cache.put(key, { bytes: codec.encode(value(key)), ttl: Infinity, tags: tags(key) }, 0, 'owned')
@@ -183,7 +251,11 @@ async function costOf (shape: string): Promise<{ real: number, counted: number }
 // ---- each in a process of its own ----
 
 async function inChild<T> (run: string, ...flags: string[]): Promise<T> {
-  const child = fork(fileURLToPath(import.meta.url), ['--seed', values.seed, '--gets', values.gets, '--mib', values.mib, '--groups', values.groups, '--run', run], { execArgv: ['--import', 'tsx', ...flags] })
+  const child = fork(
+    fileURLToPath(import.meta.url),
+    ['--seed', values.seed, '--gets', values.gets, '--mib', values.mib, '--groups', values.groups, '--run', run],
+    { execArgv: ['--import', 'tsx', ...flags] }
+  )
   const [outcome] = await once(child, 'message') as [T]
   return outcome
 }
@@ -195,17 +267,26 @@ if (values.run !== undefined) {
   process.send?.(over === 'cost' ? await costOf(kind) : await runCase(over, kind))
   process.disconnect()
 } else {
-  console.log(`seed ${values.seed}, Node ${process.version}, ${gets} gets of ${KEYS} keys, maxBytes ${MAX_BYTES / MIB} MiB for ${GROUPS} group${GROUPS === 1 ? '' : 's'}; figures in MiB\n`)
+  console.log(
+    `seed ${values.seed}, Node ${process.version}, ${gets} gets of ${KEYS} keys, ` +
+      `maxBytes ${MAX_BYTES / MIB} MiB for ${GROUPS} group${GROUPS === 1 ? '' : 's'}; figures in MiB\n`
+  )
   console.log('over   values    at rest  max growth  ÷ maxBytes  max heap  max buffers    items   loads  seconds')
   for (const over of values.over.split(',').filter(name => name !== '')) {
     for (const kind of Object.keys(LOADERS)) {
       const { base, growth, heap, arrayBuffers, items, loads, seconds } = await inChild<Outcome>(`${over}|${kind}`)
-      console.log(`${over.padEnd(6)} ${kind} ${mib(base)}   ${mib(growth)}        ${(growth / MAX_BYTES).toFixed(2)} ${mib(heap)}    ${mib(arrayBuffers)} ${String(items).padStart(8)} ${String(loads).padStart(7)} ${seconds.toFixed(1).padStart(8)}`)
+      console.log(
+        `${over.padEnd(6)} ${kind} ${mib(base)}   ${mib(growth)}        ${(growth / MAX_BYTES).toFixed(2)} ` +
+          `${mib(heap)}    ${mib(arrayBuffers)} ${String(items).padStart(8)} ${String(loads).padStart(7)} ` +
+          `${seconds.toFixed(1).padStart(8)}`
+      )
     }
   }
   console.log('\nbytes of an entry, key of 9 letters                    real   counted')
   for (const shape of Object.keys(SHAPES)) {
     const { real, counted } = await inChild<{ real: number, counted: number }>(`cost|${shape}`, '--expose-gc')
-    console.log(`${shape.padEnd(48)} ${String(Math.round(real)).padStart(10)} ${String(Math.round(counted)).padStart(9)}`)
+    console.log(
+      `${shape.padEnd(48)} ${String(Math.round(real)).padStart(10)} ${String(Math.round(counted)).padStart(9)}`
+    )
   }
 }

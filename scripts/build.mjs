@@ -3,7 +3,9 @@
 //     npm run build
 
 import { execFileSync } from 'node:child_process'
-import { appendFileSync, chmodSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  appendFileSync, chmodSync, existsSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync
+} from 'node:fs'
 import { builtinModules, isBuiltin } from 'node:module'
 import { dirname, join, posix, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
@@ -11,7 +13,10 @@ import { describeBundle } from './bundled-packages.mjs'
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)))
 
-/** TypeScript 7 takes a tenth of the CPU time. Lint and the API reference need TypeScript 6, which can be called from JavaScript. */
+/**
+ * TypeScript 7 takes a tenth of the CPU time. Lint and the API reference need TypeScript 6, which can be called from
+ * JavaScript.
+ */
 const COMPILER = 'node_modules/typescript-native/bin/tsc'
 /** Written last. */
 const STAMP = 'dist/.built'
@@ -30,7 +35,10 @@ module.exports = Object.defineProperty({ ...module.exports }, "__esModule", { va
 // Never called. A file tracer that does not know "module-sync" must also copy the file that Node.js loads.
 function traced() { require("./index.js"); }
 `
-const SOURCES = ['src', 'docs/troubleshooting.md', 'scripts/build.mjs', 'scripts/bundled-packages.mjs', 'package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json']
+const SOURCES = [
+  'src', 'docs/troubleshooting.md', 'scripts/build.mjs', 'scripts/bundled-packages.mjs', 'package.json',
+  'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'
+]
 
 if (existsSync(STAMP) && newest(...SOURCES, 'dist') <= statSync(STAMP).mtimeMs) process.exit()
 if (!existsSync(COMPILER)) {
@@ -55,22 +63,27 @@ keepPublicTypes()
 // in a clone, npx runs the program directly from dist/
 for (const program of Object.values(bin)) chmodSync(program, 0o755)
 for (const { types } of Object.values(exports)) {
-  // Every supported version of Node.js can require an ES module. TypeScript knows that only with "module": "nodenext"; with "node16" it
-  // accepts this file instead.
+  // Every supported version of Node.js can require an ES module. TypeScript knows that only with "module": "nodenext";
+  // with "node16" it accepts this file instead.
   if (types !== undefined) writeFileSync(types.require, "// @ts-ignore\nexport * from './index.js'\n")
 }
 writeFileSync(STAMP, '')
 
 /**
- * Bundles our modules and their dependencies into a few files. Each file adds half a millisecond to a process's startup, or two with a loader
- * such as tsx, and there would be 480. The entries share their common code. The bundle is not minified
- * and names each source file in a comment, so it needs no source maps.
+ * Bundles our modules and their dependencies into a few files. Each file adds half a millisecond to a process's
+ * startup, or two with a loader such as tsx, and there would be 480. The entries share their common code. The bundle is
+ * not minified and names each source file in a comment, so it needs no source maps.
  */
 async function pack () {
-  const entries = [...Object.values(exports).flatMap(entry => [entry.default, entry['edge-light']]), ...Object.values(bin)].filter(entry => entry !== undefined)
+  const entries = [
+    ...Object.values(exports).flatMap(entry => [entry.default, entry['edge-light']]),
+    ...Object.values(bin)
+  ].filter(entry => entry !== undefined)
   const { metafile } = await build({
     entryPoints: [
-      ...entries.map(entry => relative('dist', entry).replace(/\.js$/, '')).map(name => ({ in: `${sourceOf(name)}.ts`, out: name })),
+      ...entries
+        .map(entry => relative('dist', entry).replace(/\.js$/, ''))
+        .map(name => ({ in: `${sourceOf(name)}.ts`, out: name })),
       // tsx rewrites each file that has a dynamic import, which costs time and memory. As an entry, this module
       // stays out of the largest file
       { in: 'src/discovery/multicast-source.ts', out: 'shared/multicast-source' }
@@ -154,7 +167,9 @@ async function evaluated ({ path }) {
   return { contents: JSON.stringify(data), loader: 'json' }
 }
 
-/** Where a path in dist/ has its source. The paths of the entries are public, so they do not follow the folders of src/. */
+/**
+ * Where a path in dist/ has its source. The paths of the entries are public, so they do not follow the folders of src/.
+ */
 function sourceOf (path) {
   return path.includes('/') ? `src/integrations/${path.replace('http/', 'http-server/')}` : `src/${path}`
 }
@@ -180,6 +195,8 @@ function keepPublicTypes () {
 function newest (...paths) {
   return Math.max(...paths.filter(existsSync).map(path => {
     const entry = statSync(path)
-    return entry.isDirectory() ? Math.max(entry.mtimeMs, newest(...readdirSync(path).map(name => join(path, name)))) : entry.mtimeMs
+    return entry.isDirectory()
+      ? Math.max(entry.mtimeMs, newest(...readdirSync(path).map(name => join(path, name))))
+      : entry.mtimeMs
   }))
 }

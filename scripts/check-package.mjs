@@ -13,15 +13,23 @@ const folder = mkdtempSync(join(tmpdir(), 'groupcache-package-'))
 process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
 
 /** The files that the package may contain. */
-const WANTED = /^(?:dist\/.*\.(?:c?js|d\.c?ts|html|css)|dist\/(?:packages\.txt|sbom\.cdx\.json)|docs\/.+|package\.json|[A-Z]+\.md|LICENSE)$/
+const WANTED =
+  /^(?:dist\/.*\.(?:c?js|d\.c?ts|html|css)|dist\/(?:packages\.txt|sbom\.cdx\.json)|docs\/.+|package\.json|[A-Z]+\.md|LICENSE)$/
 
-const json = execFileSync('npm', ['pack', '--json', '--pack-destination', folder], { cwd: root, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] })
+const json = execFileSync('npm', ['pack', '--json', '--pack-destination', folder], {
+  cwd: root,
+  encoding: 'utf8',
+  stdio: ['ignore', 'pipe', 'ignore']
+})
 // the build's output precedes the JSON
 const [packed] = JSON.parse(json.slice(json.search(/^\[$/m)))
 const tarball = join(folder, packed.filename)
 const unwanted = packed.files.map(({ path }) => path).filter(path => !WANTED.test(path))
 if (unwanted.length > 0) fail(`unexpected files in the package: ${unwanted.join(', ')}`)
-console.log(`${packed.filename}: ${packed.entryCount} files, ${Math.round(packed.size / 1_000)} kB, unpacked ${Math.round(packed.unpackedSize / 1_000)} kB`)
+console.log(
+  `${packed.filename}: ${packed.entryCount} files, ${Math.round(packed.size / 1_000)} kB, ` +
+    `unpacked ${Math.round(packed.unpackedSize / 1_000)} kB`
+)
 
 // its warning is expected: there are types for require(), although Node.js always loads the ES module
 check('publint', ['run', tarball])

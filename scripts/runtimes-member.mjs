@@ -1,4 +1,5 @@
-// One of the two members of scripts/runtimes.mjs: reads all keys, small and large values with a Date in each, and reports what that took.
+// One of the two members of scripts/runtimes.mjs: reads all keys, small and large values with a Date in each, and
+// reports what that took.
 
 import { createGroupcache, host } from '../dist/index.js'
 

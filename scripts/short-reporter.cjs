@@ -1,4 +1,5 @@
-// The reporter of `npm test`. It prints the failures, the reasons for skipped tests, the SLOWEST slowest files, and the totals.
+// The reporter of `npm test`. It prints the failures, the reasons for skipped tests, the SLOWEST slowest files, and the
+// totals.
 
 const { reporters: { Base } } = require('mocha')
 
@@ -24,16 +25,25 @@ module.exports = class ShortReporter extends Base {
     })
     runner.on('fail', test => { console.log(`${isTerminal ? '\r\x1b[K' : ''}failed: ${test.fullTitle()}`) })
     runner.on('test end', () => { done++ })
-    for (const event of ['test end', 'hook end']) runner.on(event, ({ file, duration = 0 }) => { if (file !== undefined) msByFile.set(file, (msByFile.get(file) ?? 0) + duration) })
+    for (const event of ['test end', 'hook end']) {
+      runner.on(event, ({ file, duration = 0 }) => {
+        if (file !== undefined) msByFile.set(file, (msByFile.get(file) ?? 0) + duration)
+      })
+    }
     runner.once('end', () => {
       if (isTerminal) process.stdout.write('\r\x1b[K')
       const { passes, failures, pending, duration } = this.stats
       if (failures > 0) Base.list(this.failures)
       for (const [reason, count] of leftOut) console.log(`${count} left out: ${reason}`)
-      for (const [file, ms] of [...msByFile].sort((a, b) => b[1] - a[1]).slice(0, SLOWEST_SHOWN)) console.log(`${String(Math.round(ms / 1_000)).padStart(5)} s  ${file.replace(/.*\/test\//, '')}`)
+      for (const [file, ms] of [...msByFile].sort((a, b) => b[1] - a[1]).slice(0, SLOWEST_SHOWN)) {
+        console.log(`${String(Math.round(ms / 1_000)).padStart(5)} s  ${file.replace(/.*\/test\//, '')}`)
+      }
       console.log(`${passes} passed, ${failures} failed, ${pending} left out, in ${Math.round(duration / 1_000)} s`)
       setTimeout(() => {
-        console.log(`failed: the process runs ${ENDS_WITHIN} s after its last test, held by ${process.getActiveResourcesInfo().join(', ')}`)
+        console.log(
+          `failed: the process runs ${ENDS_WITHIN} s after its last test, ` +
+            `held by ${process.getActiveResourcesInfo().join(', ')}`
+        )
         // mocha would put its own exit code in place of ours
         process.kill(process.pid, 'SIGKILL')
       }, ENDS_WITHIN * 1_000).unref()

@@ -1,5 +1,5 @@
-// Builds and tests with the newest version of each dependency that package.json allows, without the lock file, to see what an update would break.
-// It works in a temporary copy. Further arguments go to scripts/test.mjs.
+// Builds and tests with the newest version of each dependency that package.json allows, without the lock file, to see
+// what an update would break. It works in a temporary copy. Further arguments go to scripts/test.mjs.
 
 import { execFileSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
@@ -10,18 +10,27 @@ import { fileURLToPath } from 'node:url'
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const folder = mkdtempSync(join(tmpdir(), 'groupcache-newest-'))
 const json = path => JSON.parse(readFileSync(path, 'utf8'))
-const run = (command, ...args) => { execFileSync(command, args, { cwd: folder, stdio: 'inherit', env: { ...process.env, GIT_DIR: join(ROOT, '.git') } }) }
+const run = (command, ...args) => {
+  execFileSync(command, args, { cwd: folder, stdio: 'inherit', env: { ...process.env, GIT_DIR: join(ROOT, '.git') } })
+}
 
 try {
-  const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], { cwd: ROOT, encoding: 'utf8' }).split('\0')
-  for (const file of files) if (file !== '' && file !== 'package-lock.json') cpSync(join(ROOT, file), join(folder, file))
+  const files = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], {
+    cwd: ROOT,
+    encoding: 'utf8'
+  }).split('\0')
+  for (const file of files) {
+    if (file !== '' && file !== 'package-lock.json') cpSync(join(ROOT, file), join(folder, file))
+  }
   run('npm', 'install', '--no-package-lock', '--no-audit', '--no-fund', '--ignore-scripts')
   const { packages } = json(join(ROOT, 'package-lock.json'))
   for (const [path, { version }] of Object.entries(packages)) {
     if (!/^node_modules\/(@[^/]+\/)?[^/]+$/.test(path)) continue
     try {
       const newest = json(join(folder, path, 'package.json')).version
-      if (newest !== version) console.log(`${path.slice('node_modules/'.length)} ${newest}, ${version} in the lock file`)
+      if (newest !== version) {
+        console.log(`${path.slice('node_modules/'.length)} ${newest}, ${version} in the lock file`)
+      }
     } catch { /* not needed any more */ }
   }
   run('npm', 'run', 'build')

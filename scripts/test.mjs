@@ -10,7 +10,10 @@ import { FLAGS, compile } from './compile.mjs'
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 /** Tests with this in their title run only in `all`. */
 const WITHOUT_LONG = ['--fgrep', '[long]', '--invert']
-/** Of the tests with real processes, only those with this in their title run in `gate`: one for each guarantee in the README. */
+/**
+ * Of the tests with real processes, only those with this in their title run in `gate`: one for each guarantee in the
+ * README.
+ */
 const ONLY_GATE = ['--fgrep', '[gate]']
 /**
  * The specs in virtual time, the unit tests, and one with real processes. The longest come first, so that all cores
@@ -20,7 +23,10 @@ const QUICK = ['cluster/smoke', 'simulation', 'guarantees', 'unit']
 /** Clusters of processes that measure time: one file at a time. */
 const PROCESSES = 'processes'
 /** .mocharc.json is for single specs, with tsx. Next to other work, what takes seconds may take a minute. */
-const MOCHA = ['--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--require', './scripts/test-setup.mjs', '--reporter', 'scripts/short-reporter.cjs']
+const MOCHA = [
+  '--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--require',
+  './scripts/test-setup.mjs', '--reporter', 'scripts/short-reporter.cjs'
+]
 const INTERRUPTED = 130
 const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encoding: 'utf8' })
   .filter(file => file.endsWith('.spec.ts')).map(file => file.slice(0, file.indexOf('/'))))]
@@ -53,7 +59,14 @@ const USAGE = `node scripts/test.mjs [--jobs N] [--short] [what]
   --jobs N    files at a time; with 1 the tests run in one process, and a leaked handle fails the run
   --short     of folders: without the tests marked [long]`
 
-const { values, positionals } = parseArgs({ allowPositionals: true, options: { jobs: { type: 'string' }, short: { type: 'boolean', default: false }, help: { type: 'boolean', default: false } } })
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    jobs: { type: 'string' },
+    short: { type: 'boolean', default: false },
+    help: { type: 'boolean', default: false }
+  }
+})
 const [what = 'quick'] = positionals
 const isSet = Object.hasOwn(SETS, what) && positionals.length < 2
 if (values.help) {
@@ -82,7 +95,20 @@ function mocha (names, options = [], jobs = Number(values.jobs ?? 3)) {
     .filter(file => file.endsWith('.spec.js')).sort()
   const specs = new Set(names.flatMap(name => all.filter(file => file.startsWith(name))))
   const parallel = jobs === 1 ? [] : ['--parallel', '--jobs', String(jobs)]
-  const { status, signal } = spawnSync(process.execPath, ['--enable-source-maps', ...FLAGS, 'node_modules/mocha/bin/mocha.js', '--no-config', ...MOCHA, ...parallel, ...options, ...[...specs].map(file => `${compiled}/test/${file}`)], { cwd: ROOT, stdio: 'inherit' })
+  const { status, signal } = spawnSync(
+    process.execPath,
+    [
+      '--enable-source-maps',
+      ...FLAGS,
+      'node_modules/mocha/bin/mocha.js',
+      '--no-config',
+      ...MOCHA,
+      ...parallel,
+      ...options,
+      ...[...specs].map(file => `${compiled}/test/${file}`)
+    ],
+    { cwd: ROOT, stdio: 'inherit' }
+  )
   if (signal === 'SIGINT') process.exit(INTERRUPTED)
   if (signal !== null) console.error(`failed: mocha was ended by ${signal}`)
   if (status !== 0) process.exitCode = 1

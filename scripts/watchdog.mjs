@@ -1,4 +1,5 @@
-// Ends a test process whose event loop is blocked, and prints its stack. Mocha cannot, because its timeout waits for the same loop.
+// Ends a test process whose event loop is blocked, and prints its stack. Mocha cannot, because its timeout waits for
+// the same loop.
 
 import { writeSync } from 'node:fs'
 import { Session } from 'node:inspector'
@@ -32,7 +33,11 @@ function watch (beats) {
     else if (++silent >= PATIENCE) {
       clearInterval(timer)
       const { user, system } = process.cpuUsage(cpu)
-      writeSync(2, `failed: the event loop has been blocked for ${PATIENCE} s, which took ${Math.round((user + system) / 1e6)} s of CPU time. The test that began last: ${test}\n`)
+      writeSync(
+        2,
+        `failed: the event loop has been blocked for ${PATIENCE} s, ` +
+          `which took ${Math.round((user + system) / 1e6)} s of CPU time. The test that began last: ${test}\n`
+      )
       printStacksAndEnd()
     }
   }, 1_000)
@@ -47,7 +52,10 @@ function printStacksAndEnd () {
   session.connectToMainThread()
   session.on('Debugger.scriptParsed', ({ params }) => urls.set(params.scriptId, params.url))
   session.on('Debugger.paused', ({ params }) => {
-    const frames = params.callFrames.map(({ functionName, location }) => `    at ${functionName} (${urls.get(location.scriptId)}:${location.lineNumber + 1})\n`)
+    const frames = params.callFrames.map(
+      ({ functionName, location }) =>
+        `    at ${functionName} (${urls.get(location.scriptId)}:${location.lineNumber + 1})\n`
+    )
     writeSync(2, `${frames.join('')}\n`)
     if (++printed === STACKS) end()
     session.post('Debugger.resume', () => setTimeout(() => session.post('Debugger.pause'), 50))

@@ -1,5 +1,5 @@
-// Measures gets of new keys, each of which is a load: in a cluster that has just started, in one that is a minute old, and
-// without any cache.
+// Measures gets of new keys, each of which is a load: in a cluster that has just started, in one that is a minute old,
+// and without any cache.
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { bootstrap, bytes, createGroupcache } from 'groupcache'
@@ -32,8 +32,15 @@ function newKeys (size: number, get: (key: string) => Promise<Uint8Array>): Cont
 /** Starts three connected members. Their processes are reused, so that V8's warm-up is not measured. */
 async function startCluster (size: number, servers: readonly ServerProcess[]): Promise<Contestant> {
   const addresses: string[] = []
-  for (const [i, server] of servers.entries()) addresses.push(await server.ask({ name: `member ${i + 1}`, size, addresses }))
-  const cache = await createGroupcache({ name: 'client', discovery: [bootstrap(addresses)], listen: ['/ip4/127.0.0.1/tcp/0'], handOver: { timeout: 0 } })
+  for (const [i, server] of servers.entries()) {
+    addresses.push(await server.ask({ name: `member ${i + 1}`, size, addresses }))
+  }
+  const cache = await createGroupcache({
+    name: 'client',
+    discovery: [bootstrap(addresses)],
+    listen: ['/ip4/127.0.0.1/tcp/0'],
+    handOver: { timeout: 0 }
+  })
   const group = cache.group<Uint8Array>('cold', { load: () => loadSlowly(size), codec: bytes() })
   await cache.ready({ members: 1 + SERVERS })
   return { rate: newKeys(size, key => group.get(key)), close: () => cache.stop() }
@@ -66,7 +73,12 @@ export async function openMinuteOld ({ size }: Work): Promise<Contestant> {
   try {
     const cluster = await startCluster(size, servers)
     await delay(OLD_AFTER)
-    return { rate: (inFlight, ms) => cluster.rate(inFlight, ms), close: async () => { await Promise.all([cluster.close(), endAll(servers)]) } }
+    return {
+      rate: (inFlight, ms) => cluster.rate(inFlight, ms),
+      close: async () => {
+        await Promise.all([cluster.close(), endAll(servers)])
+      }
+    }
   } catch (err) {
     await endAll(servers)
     throw err

@@ -55,7 +55,9 @@ export function valueOf (bytes: number): Uint8Array {
 }
 
 export function checkSize (value: Uint8Array | null | undefined, size: number): void {
-  if (value?.byteLength !== size) throw new Error(`expected a value of ${size} bytes, got ${value?.byteLength ?? 'none'}`)
+  if (value?.byteLength !== size) {
+    throw new Error(`expected a value of ${size} bytes, got ${value?.byteLength ?? 'none'}`)
+  }
 }
 
 export function checkBatch (values: ReadonlyArray<Uint8Array | null>, size: number): void {

@@ -18,20 +18,41 @@ export function openGroupcache (size: number): Promise<Ours> {
 
 /** Gets batches whose keys are spread over `owners` members. */
 export function openGetMany (size: number, owners: number): Promise<Ours> {
-  return open(size, owners, (group, { keys }) => inLoops(batchesOf(keys), async batch => { checkBatch(await group.getMany(batch), size) }))
+  return open(size, owners, (group, { keys }) =>
+    inLoops(batchesOf(keys), async batch => {
+      checkBatch(await group.getMany(batch), size)
+    })
+  )
 }
 
-async function open (size: number, owners: number, rate: (group: Group<Uint8Array>, work: Work) => Contestant['rate']): Promise<Ours> {
+async function open (
+  size: number,
+  owners: number,
+  rate: (group: Group<Uint8Array>, work: Work) => Contestant['rate']
+): Promise<Ours> {
   const servers = Array.from({ length: owners }, () => new ServerProcess('groupcache'))
-  const cache = await createGroupcache({ name: 'client', discovery: [], membership: 'manual', listen: ['/ip4/127.0.0.1/tcp/0'] })
+  const cache = await createGroupcache({
+    name: 'client',
+    discovery: [],
+    membership: 'manual',
+    listen: ['/ip4/127.0.0.1/tcp/0']
+  })
   const close = async (): Promise<void> => { await Promise.all([cache.stop(), ...servers.map(server => server.end())]) }
   try {
     const addresses = await Promise.all(servers.map((server, i) => server.ask({ name: `owner ${i + 1}`, size })))
     await cache.setPeers(addresses)
     // all members get the same ring, as they would through discovery
     const all = [String(cache.multiaddrs[0]), ...addresses]
-    for (const [i, server] of servers.entries()) await server.ask({ peers: all.filter(address => address !== addresses[i]) })
-    const group = cache.group<Uint8Array>('bench', { load: () => { throw new Error('the owner answers every get') }, hot: false, codec: bytes() })
+    for (const [i, server] of servers.entries()) {
+      await server.ask({ peers: all.filter(address => address !== addresses[i]) })
+    }
+    const group = cache.group<Uint8Array>('bench', {
+      load: () => {
+        throw new Error('the owner answers every get')
+      },
+      hot: false,
+      codec: bytes()
+    })
     const work = { keys: pickKeys(keyCount(size), key => !group.owner(key).self), size }
     await askOnce(work, async key => { checkSize(await group.get(key), size) })
     return { work, rate: rate(group, work), close }

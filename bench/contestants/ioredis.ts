@@ -29,7 +29,15 @@ export function openMgets (servers: number): Open {
       throw err
     }
     const batches = batchesOf(keys).map(batch => parts.map((_, part) => batch.filter((_, i) => i % servers === part)))
-    return { close, rate: inLoops(batches, async batch => { checkBatch((await Promise.all(clients.map((redis, part) => redis.mgetBuffer(batch[part] as string[])))).flat(), size) }) }
+    return {
+      close,
+      rate: inLoops(batches, async batch => {
+        checkBatch(
+          (await Promise.all(clients.map((redis, part) => redis.mgetBuffer(batch[part] as string[])))).flat(),
+          size
+        )
+      })
+    }
   }
 }
 
@@ -37,7 +45,10 @@ function getLoops (redis: Redis, { keys, size }: Work): Contestant['rate'] {
   return inLoops(keys, async key => { checkSize(await redis.getBuffer(key), size) })
 }
 
-function openWith (options: { enableAutoPipelining?: boolean }, rate: (redis: Redis, work: Work) => Contestant['rate']): Open {
+function openWith (
+  options: { enableAutoPipelining?: boolean },
+  rate: (redis: Redis, work: Work) => Contestant['rate']
+): Open {
   return work => withServer('redis', {}, async (port, server) => {
     // losing the server fails the benchmark at once
     const redis = new Redis({ host: '127.0.0.1', port: Number(port), retryStrategy: () => null, ...options })

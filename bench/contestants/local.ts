@@ -8,7 +8,10 @@ import type { Contestant, Work } from './contestant.js'
 import type { Ours } from './groupcache.js'
 import type { Group } from 'groupcache'
 
-async function openOwner (size: number, rate: (group: Group<Uint8Array>, keys: readonly string[]) => Contestant['rate']): Promise<Ours> {
+async function openOwner (
+  size: number,
+  rate: (group: Group<Uint8Array>, keys: readonly string[]) => Contestant['rate']
+): Promise<Ours> {
   const cache = await createGroupcache({ discovery: [], membership: 'manual', listen: ['/ip4/127.0.0.1/tcp/0'] })
   const group = cache.group<Uint8Array>('bench', { load: () => valueOf(size), codec: bytes() })
   const keys = pickKeys(keyCount(size), key => group.owner(key).self)

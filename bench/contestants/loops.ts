@@ -27,9 +27,9 @@ export function inLoops<T> (items: readonly T[], ask: (item: T) => Promise<void>
 }
 
 /**
- * Measures calls that take less than a microsecond. Each contestant writes its own inner loop, because an extra function
- * call would cost as much as what is measured. The event loop turns regularly, as in any service. Otherwise a member
- * would count as frozen after two seconds, and resync before it served from memory again.
+ * Measures calls that take less than a microsecond. Each contestant writes its own inner loop, because an extra
+ * function call would cost as much as what is measured. The event loop turns regularly, as in any service. Otherwise a
+ * member would count as frozen after two seconds, and resync before it served from memory again.
  *
  * @param run - makes `count` calls, for items from the `first`-th on
  */

@@ -15,6 +15,7 @@ async function start (): Promise<Answer> {
 }
 
 process.on('message', () => { void start().then(answer => { process.send?.(answer) }) })
-// Ctrl-C reaches all processes of a terminal. This one exits after the benchmark, and then removes the server and its directory.
+// Ctrl-C reaches all processes of a terminal. This one exits after the benchmark, and then removes the server and its
+// directory.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {})
 process.on('disconnect', () => { process.exit() })

@@ -16,7 +16,22 @@ let redis: ChildProcess | undefined
 /** @returns what went wrong, unless it is ready */
 async function tryPort (port: number): Promise<string | undefined> {
   // a file that does not exist, so that no old data is read
-  const args = ['--port', String(port), '--bind', '127.0.0.1', '--save', '', '--appendonly', 'no', '--daemonize', 'no', '--dir', tmpdir(), '--dbfilename', `groupcache-bench-${process.pid}.rdb`]
+  const args = [
+    '--port',
+    String(port),
+    '--bind',
+    '127.0.0.1',
+    '--save',
+    '',
+    '--appendonly',
+    'no',
+    '--daemonize',
+    'no',
+    '--dir',
+    tmpdir(),
+    '--dbfilename',
+    `groupcache-bench-${process.pid}.rdb`
+  ]
   const child = spawn('redis-server', args, { stdio: ['ignore', 'pipe', 'inherit'] })
   redis = child
   return new Promise(resolve => {
@@ -33,8 +48,12 @@ async function tryPort (port: number): Promise<string | undefined> {
       output = (output + String(chunk)).slice(-2_000)
       if (output.includes('Ready to accept connections')) settle()
     })
-    child.once('error', (err: NodeJS.ErrnoException) => { settle(err.code === 'ENOENT' ? 'no redis-server; on Debian: apt-get install redis-server' : err.message) })
-    child.once('exit', (code, signal) => { settle(`redis-server ended with ${String(code ?? signal)}: ${output.trim().split('\n').at(-1) ?? ''}`) })
+    child.once('error', (err: NodeJS.ErrnoException) => {
+      settle(err.code === 'ENOENT' ? 'no redis-server; on Debian: apt-get install redis-server' : err.message)
+    })
+    child.once('exit', (code, signal) => {
+      settle(`redis-server ended with ${String(code ?? signal)}: ${output.trim().split('\n').at(-1) ?? ''}`)
+    })
   })
 }
 

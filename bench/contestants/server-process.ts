@@ -17,7 +17,9 @@ export class ServerProcess {
 
   constructor (name: 'groupcache' | 'cold' | 'redis' | 'postgres') {
     this.#name = name
-    this.#child = fork(fileURLToPath(new URL(`./${name}-server.ts`, import.meta.url)), { execArgv: ['--import', 'tsx'] })
+    this.#child = fork(fileURLToPath(new URL(`./${name}-server.ts`, import.meta.url)), {
+      execArgv: ['--import', 'tsx']
+    })
   }
 
   /**
@@ -30,7 +32,9 @@ export class ServerProcess {
       this.#child.send(request)
       const answer = await Promise.race([
         once(this.#child, 'message', { signal: answered.signal }).then(([message]) => message as Answer),
-        once(this.#child, 'exit', { signal: answered.signal }).then(([code, signal]) => { throw new Error(`the server process of ${this.#name} ended with ${String(code ?? signal)}`) })
+        once(this.#child, 'exit', { signal: answered.signal }).then(([code, signal]) => {
+          throw new Error(`the server process of ${this.#name} ended with ${String(code ?? signal)}`)
+        })
       ])
       if ('missing' in answer) throw new MissingError(answer.missing)
       return answer.address
@@ -54,7 +58,11 @@ export class ServerProcess {
 }
 
 /** Starts a server process, asks it to be ready, and ends it again when `connect` fails. */
-export async function withServer<T> (name: 'redis', request: object, connect: (address: string, server: ServerProcess) => Promise<T>): Promise<T> {
+export async function withServer<T> (
+  name: 'redis',
+  request: object,
+  connect: (address: string, server: ServerProcess) => Promise<T>
+): Promise<T> {
   const server = new ServerProcess(name)
   try {
     return await connect(await server.ask(request), server)

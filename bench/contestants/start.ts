@@ -12,7 +12,8 @@ const MIN_STARTS = 3
 
 /** Milliseconds of CPU time for one import. Unlike wall time, it hardly depends on other programs. */
 async function importTime (name: string): Promise<number> {
-  const code = `const before = process.cpuUsage(); await import('${name}'); const { user, system } = process.cpuUsage(before); console.log((user + system) / 1000)`
+  const code = `const before = process.cpuUsage(); await import('${name}'); const { user, ` +
+    'system } = process.cpuUsage(before); console.log((user + system) / 1000)'
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '--eval', code], { cwd: ROOT })
   return Number(stdout)
 }
@@ -22,7 +23,9 @@ function imports (name: string): Contestant['rate'] {
   return async (_inFlight, ms) => {
     let shortest = Infinity
     const begin = performance.now()
-    for (let starts = 0; starts < MIN_STARTS || performance.now() - begin < ms; starts++) shortest = Math.min(shortest, await importTime(name))
+    for (let starts = 0; starts < MIN_STARTS || performance.now() - begin < ms; starts++) {
+      shortest = Math.min(shortest, await importTime(name))
+    }
     return 1_000 / shortest
   }
 }

@@ -73,7 +73,13 @@ export async function startBentocache (settings: CacheSettings): Promise<Bentoca
 
 export async function startGroupcache ({ cluster }: CacheSettings): Promise<StandaloneGroupcache> {
   const { createGroupcache, host } = await import('groupcache')
-  const cache = await createGroupcache({ cluster, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [host()], maxBytes: 200_000_000, log: false })
+  const cache = await createGroupcache({
+    cluster,
+    listen: ['/ip4/127.0.0.1/tcp/0'],
+    discovery: [host()],
+    maxBytes: 200_000_000,
+    log: false
+  })
   await cache.ready({ members: 2, allowAlone: true })
   return cache
 }
@@ -96,7 +102,9 @@ function withRedis (redis: Redis): Cache {
       const texts = await redis.mget(keys.map(key => `${name}:${key}`))
       const missing = keys.filter((_, i) => texts[i] === null)
       const loaded = missing.length === 0 ? new Map<string, T>() : await loadMany(missing)
-      await Promise.all([...loaded].map(([key, value]) => redis.set(`${name}:${key}`, JSON.stringify(value), 'PX', ttl)))
+      await Promise.all(
+        [...loaded].map(([key, value]) => redis.set(`${name}:${key}`, JSON.stringify(value), 'PX', ttl))
+      )
       return texts.map((text, i) => text === null ? loaded.get(keys[i] as string) : JSON.parse(text) as T)
     }
   }), async () => { await redis.quit() })
@@ -104,10 +112,15 @@ function withRedis (redis: Redis): Cache {
 
 function withBentocache (bento: Bentocache): Cache {
   const values = <T> (name: string, load: (key: string) => Promise<T | undefined>, ttl: number): Values<T> => {
-    const get = (key: string): Promise<T | undefined> => bento.getOrSet({ key: `${name}:${key}`, ttl, factory: () => load(key) })
+    const get = (key: string): Promise<T | undefined> =>
+      bento.getOrSet({ key: `${name}:${key}`, ttl, factory: () => load(key) })
     return { get, getMany: keys => Promise.all(keys.map(get)), remove: key => bento.delete({ key: `${name}:${key}` }) }
   }
-  return { values, lists: (name, loadMany, ttl) => values(name, collecting(loadMany), ttl), stop: () => bento.disconnectAll() }
+  return {
+    values,
+    lists: (name, loadMany, ttl) => values(name, collecting(loadMany), ttl),
+    stop: () => bento.disconnectAll()
+  }
 }
 
 /** bentocache loads one key at a time. This turns the loads of one event-loop turn into one query. */
@@ -121,14 +134,22 @@ function collecting<T> (loadMany: LoadMany<T>): (key: string) => Promise<T | und
 }
 
 /** Builds a cache from one that only has batch calls. */
-function batched (open: <T> (name: string, loadMany: LoadMany<T>, ttl: number) => Omit<Values<T>, 'get'>, stop: () => Promise<void>): Cache {
+function batched (
+  open: <T>(name: string, loadMany: LoadMany<T>, ttl: number) => Omit<Values<T>, 'get'>,
+  stop: () => Promise<void>
+): Cache {
   const lists = <T> (name: string, loadMany: LoadMany<T>, ttl: number): Values<T> => {
     const { getMany, remove } = open(name, loadMany, ttl)
     return { getMany, remove, get: async key => (await getMany([key]))[0] }
   }
   return {
     lists,
-    values: (name, load, ttl) => lists(name, async keys => new Map(await Promise.all(keys.map(async key => [key, await load(key)] as const))), ttl),
+    values: (name, load, ttl) =>
+      lists(
+        name,
+        async keys => new Map(await Promise.all(keys.map(async key => [key, await load(key)] as const))),
+        ttl
+      ),
     stop
   }
 }

@@ -2,7 +2,14 @@
 
 import pg from 'pg'
 
-export interface Product { id: number, name: string, description: string, brand: string, category: string, changed: Date }
+export interface Product {
+  id: number
+  name: string
+  description: string
+  brand: string
+  category: string
+  changed: Date
+}
 export interface CartLine { product: number, quantity: number }
 
 export const PRODUCTS = 50_000
@@ -13,7 +20,10 @@ const PAGE = 48
 export const WORDS = [
   ['amber', 'azure', 'beige', 'coral', 'ivory', 'khaki', 'lilac', 'olive'],
   ['bamboo', 'canvas', 'ceramic', 'cork', 'denim', 'felt', 'linen', 'marble', 'rattan', 'velvet'],
-  ['apron', 'basket', 'bench', 'bowl', 'candle', 'cushion', 'desk', 'frame', 'hammock', 'jug', 'kettle', 'lantern', 'shelf', 'stool', 'tray']
+  [
+    'apron', 'basket', 'bench', 'bowl', 'candle', 'cushion', 'desk', 'frame', 'hammock', 'jug', 'kettle', 'lantern',
+    'shelf', 'stool', 'tray'
+  ]
 ] as const
 
 const SCHEMA = `
@@ -81,29 +91,47 @@ export class Database {
   }
 
   async prices (ids: readonly string[]): Promise<Map<string, number>> {
-    const { rows } = await this.#pool.query<{ product: number, cents: number }>({ name: 'prices', text: 'select * from prices where product = any($1::int[])', values: [ids] })
+    const { rows } = await this.#pool.query<{ product: number, cents: number }>({
+      name: 'prices',
+      text: 'select * from prices where product = any($1::int[])',
+      values: [ids]
+    })
     return new Map(rows.map(({ product, cents }) => [String(product), cents]))
   }
 
   /** The ids of the products on a page, best sellers first. @param page - category and page, as in `12/0` */
   async page (page: string): Promise<number[]> {
     const [category, number] = page.split('/').map(Number) as [number, number]
-    return this.#ids('page', 'select id from products where category = $1 order by sales desc, id limit $2 offset $3', [category, PAGE, number * PAGE])
+    return this.#ids('page', 'select id from products where category = $1 order by sales desc, id limit $2 offset $3', [
+      category,
+      PAGE,
+      number * PAGE
+    ])
   }
 
   async search (words: string): Promise<number[]> {
-    return this.#ids('search', "select id from products where to_tsvector('simple', name) @@ plainto_tsquery('simple', $1) order by sales desc, id limit 20", [words])
+    return this.#ids(
+      'search',
+      "select id from products where to_tsvector('simple', name) @@ plainto_tsquery('simple', " +
+        '$1) order by sales desc, id limit 20',
+      [words]
+    )
   }
 
   async cart (visitor: string): Promise<CartLine[]> {
-    const { rows } = await this.#pool.query<CartLine>({ name: 'cart', text: 'select product, quantity from carts where visitor = $1 order by product', values: [visitor] })
+    const { rows } = await this.#pool.query<CartLine>({
+      name: 'cart',
+      text: 'select product, quantity from carts where visitor = $1 order by product',
+      values: [visitor]
+    })
     return rows
   }
 
   async putInCart (visitor: string, product: number, quantity: number): Promise<void> {
     await this.#pool.query({
       name: 'put',
-      text: 'insert into carts values ($1, $2, $3) on conflict (visitor, product) do update set quantity = excluded.quantity',
+      text: 'insert into carts values ($1, $2, $3) on conflict (visitor, ' +
+        'product) do update set quantity = excluded.quantity',
       values: [visitor, product, quantity]
     })
   }
@@ -136,7 +164,9 @@ export class QueryCount {
 
   /** Since the last reset. */
   async read (): Promise<number> {
-    const { rows } = await this.#client.query<{ calls: string | null }>("select sum(calls) as calls from pg_stat_statements where query ~ 'products|prices|carts'")
+    const { rows } = await this.#client.query<{ calls: string | null }>(
+      "select sum(calls) as calls from pg_stat_statements where query ~ 'products|prices|carts'"
+    )
     return Number(rows[0]?.calls ?? 0)
   }
 

@@ -1,5 +1,5 @@
-// What is measured. All shops run at the same time and take short turns with the same requests, so a noisy machine slows
-// them equally, and their ratios hold even where the absolute figures do not.
+// What is measured. All shops run at the same time and take short turns with the same requests, so a noisy machine
+// slows them equally, and their ratios hold even where the absolute figures do not.
 
 import { WORKERS } from './shops.js'
 import type { RunningShop } from './running-shop.js'
@@ -42,7 +42,14 @@ export interface Throughput {
 export interface Latency { median: number, p99: number, failed: number, retried: number, stale: number }
 export interface Change extends Latency { duration: number }
 
-export interface Figures { cold: Throughput, warmUp: Throughput, warm: Throughput, steady: Latency, deploy: Change, kill: Change }
+export interface Figures {
+  cold: Throughput
+  warmUp: Throughput
+  warm: Throughput
+  steady: Latency
+  deploy: Change
+  kill: Change
+}
 
 /** Counts the queries that the database gets. */
 export interface Queries { reset (): Promise<void>, read (): Promise<number> }
@@ -52,7 +59,12 @@ export interface Queries { reset (): Promise<void>, read (): Promise<number> }
  * @param report - is called with the name of each phase when it begins
  * @returns the figures of each shop, in their order
  */
-export async function measure (shops: readonly RunningShop[], queries: Queries, scale: number, report: (phase: string) => void): Promise<Figures[]> {
+export async function measure (
+  shops: readonly RunningShop[],
+  queries: Queries,
+  scale: number,
+  report: (phase: string) => void
+): Promise<Figures[]> {
   const atFullSpeed = (name: string, { requests, seconds }: Phase): Promise<Throughput[]> => {
     report(name)
     return throughput(shops, queries, { requests: requests * scale, seconds: seconds * scale })
@@ -84,7 +96,11 @@ export async function measure (shops: readonly RunningShop[], queries: Queries, 
 }
 
 /** Sends the same requests to each shop, in turns, as fast as they are answered. */
-export async function throughput (shops: readonly RunningShop[], queries: Queries, phase: Phase): Promise<Throughput[]> {
+export async function throughput (
+  shops: readonly RunningShop[],
+  queries: Queries,
+  phase: Phase
+): Promise<Throughput[]> {
   const tallies = shops.map(shop => ({ shop, cpuBefore: shop.cpuTime(), queries: 0, turns: [] as Visits[] }))
   const isLate = after(phase.seconds * 1_000 * shops.length)
   let requests = 0
@@ -105,7 +121,11 @@ export async function throughput (shops: readonly RunningShop[], queries: Querie
   }))
 }
 
-/** Measures latency from the start of a change until shortly after its end. @param change - resolves with its duration */
+/**
+ * Measures latency from the start of a change until shortly after its end.
+ *
+ * @param change - resolves with its duration
+ */
 export async function during (shop: RunningShop, rate: number, change: () => Promise<number>): Promise<Change> {
   await shop.visitors.atRate(rate, after(BEFORE_CHANGE))
   let isOver = (): boolean => false
@@ -117,7 +137,13 @@ export async function during (shop: RunningShop, rate: number, change: () => Pro
 export function latency (turns: readonly Visits[]): Latency {
   const sorted = Float64Array.from(turns.flatMap(({ took }) => took)).sort()
   const quantile = (part: number): number => sorted[Math.floor(sorted.length * part)] ?? NaN
-  return { median: quantile(0.5), p99: quantile(0.99), failed: sum(turns, 'failed'), retried: sum(turns, 'retried'), stale: sum(turns, 'stale') }
+  return {
+    median: quantile(0.5),
+    p99: quantile(0.99),
+    failed: sum(turns, 'failed'),
+    retried: sum(turns, 'retried'),
+    stale: sum(turns, 'stale')
+  }
 }
 
 function sum (turns: readonly Visits[], field: 'seconds' | 'failed' | 'retried' | 'stale'): number {

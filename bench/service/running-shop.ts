@@ -24,7 +24,12 @@ export class RunningShop {
    * @param program - shop-server.ts, compiled
    * @param cacheServer - the pid of the process that runs the shop's Redis, if it has one
    */
-  static async start (program: string, settings: ShopSettings, traffic: (target: Target) => Traffic, cacheServer?: number): Promise<RunningShop> {
+  static async start (
+    program: string,
+    settings: ShopSettings,
+    traffic: (target: Target) => Traffic,
+    cacheServer?: number
+  ): Promise<RunningShop> {
     const child = fork(program, { execArgv: [], env: { ...process.env, NODE_ENV: 'production' } })
     const { port } = await ask(child, { start: settings })
     return new RunningShop(child, traffic({ name: settings.cluster, port, workers: settings.workers }), cacheServer)
@@ -72,7 +77,9 @@ async function ask (child: ChildProcess, order: Order): Promise<Done> {
     child.send(order)
     return await Promise.race([
       once(child, 'message', { signal: over.signal }).then(([done]) => done as Done),
-      once(child, 'exit', { signal: over.signal }).then(([code, signal]) => { throw new Error(`a shop ended with ${String(signal ?? code)}`) })
+      once(child, 'exit', { signal: over.signal }).then(([code, signal]) => {
+        throw new Error(`a shop ended with ${String(signal ?? code)}`)
+      })
     ])
   } finally {
     over.abort()

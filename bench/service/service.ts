@@ -43,7 +43,9 @@ async function run ({ only, scale, seed }: ServiceOptions): Promise<void> {
     for (const [i, { cold, warmUp, warm, steady }] of figures.entries()) {
       const failed = cold.failed + warmUp.failed + warm.failed + steady.failed
       if (failed === 0) continue
-      console.error(`${only[i]}: ${failed} requests failed although no worker was restarted, so its figures are not valid`)
+      console.error(
+        `${only[i]}: ${failed} requests failed although no worker was restarted, so its figures are not valid`
+      )
       process.exitCode = 1
     }
   } finally {
@@ -64,13 +66,19 @@ function readOptions (args: string[]): ServiceOptions | 'help' {
   })
   if (values.help) return 'help'
   const scale = Number(values.scale)
-  if (!(scale >= 0.01 && scale <= 100)) throw new RangeError(`--scale: expected a number from 0.01 to 100, got ${JSON.stringify(values.scale)}`)
-  if (!/^[1-9]\d{0,5}$/.test(values.seed)) throw new RangeError(`--seed: expected a whole number from 1 to 999999, got ${JSON.stringify(values.seed)}`)
+  if (!(scale >= 0.01 && scale <= 100)) {
+    throw new RangeError(`--scale: expected a number from 0.01 to 100, got ${JSON.stringify(values.scale)}`)
+  }
+  if (!/^[1-9]\d{0,5}$/.test(values.seed)) {
+    throw new RangeError(`--seed: expected a whole number from 1 to 999999, got ${JSON.stringify(values.seed)}`)
+  }
   return { only: values.only.split(',').map(cacheNamed), scale, seed: Number(values.seed) }
 }
 
 function cacheNamed (text: string): CacheName {
   const found = CACHES.find(name => name.toLowerCase() === text.toLowerCase())
-  if (found === undefined) throw new RangeError(`--only: expected some of ${CACHES.join(',')}, got ${JSON.stringify(text)}`)
+  if (found === undefined) {
+    throw new RangeError(`--only: expected some of ${CACHES.join(',')}, got ${JSON.stringify(text)}`)
+  }
   return found
 }

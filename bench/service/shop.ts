@@ -50,16 +50,25 @@ export function createShop (cache: Cache, database: Database): express.Express {
     response.json(await offers(await searches.get(params.words.trim().toLowerCase()) ?? []))
   })
   app.get('/carts/:visitor', async ({ params }, response) => { response.json(await cart(params.visitor)) })
-  app.put('/carts/:visitor/:product', async ({ params, body }: express.Request<{ visitor: string, product: string }, unknown, { quantity?: unknown } | undefined>, response) => {
-    const quantity = body?.quantity
-    if (!Number.isSafeInteger(quantity)) {
-      response.status(400).json({ error: `quantity: expected a whole number, got ${JSON.stringify(quantity)}` })
-      return
+  app.put(
+    '/carts/:visitor/:product',
+    async (
+      {
+        params,
+        body
+      }: express.Request<{ visitor: string, product: string }, unknown, { quantity?: unknown } | undefined>,
+      response
+    ) => {
+      const quantity = body?.quantity
+      if (!Number.isSafeInteger(quantity)) {
+        response.status(400).json({ error: `quantity: expected a whole number, got ${JSON.stringify(quantity)}` })
+        return
+      }
+      await database.putInCart(params.visitor, Number(params.product), quantity as number)
+      await carts.remove(params.visitor)
+      response.json(await cart(params.visitor))
     }
-    await database.putInCart(params.visitor, Number(params.product), quantity as number)
-    await carts.remove(params.visitor)
-    response.json(await cart(params.visitor))
-  })
+  )
   app.use((err: Error, _request: express.Request, response: express.Response, _next: express.NextFunction) => {
     console.error(String(err))
     response.status(500).json({ error: 'try again later' })

@@ -13,7 +13,11 @@ const ROWS: Array<[string, (figures: Figures) => string]> = [
   ['Rolling restart: duration, p99', ({ deploy }) => `${(deploy.duration / 1_000).toFixed(1)} s, ${ms(deploy.p99)}`],
   ['One worker killed: p99', ({ kill }) => ms(kill.p99)],
   ['Failed requests: rolling restart, kill', ({ deploy, kill }) => `${deploy.failed}, ${kill.failed}`],
-  ['Stale reads', ({ cold, warmUp, warm, steady, deploy, kill }) => whole(cold.stale + warmUp.stale + warm.stale + steady.stale + deploy.stale + kill.stale)]
+  [
+    'Stale reads',
+    ({ cold, warmUp, warm, steady, deploy, kill }) =>
+      whole(cold.stale + warmUp.stale + warm.stale + steady.stale + deploy.stale + kill.stale)
+  ]
 ]
 
 /** @param shops - the figures of each of `names` */

@@ -116,7 +116,12 @@ export abstract class Traffic {
   async #send (method: 'GET' | 'PUT', path: string, body: string | null): Promise<string> {
     const client = this.#connection()
     try {
-      const response = await client.request({ method, path, body, headers: body === null ? {} : { 'content-type': 'application/json' } })
+      const response = await client.request({
+        method,
+        path,
+        body,
+        headers: body === null ? {} : { 'content-type': 'application/json' }
+      })
       const text = await response.body.text()
       if (response.statusCode !== 200) throw new Error(`status ${response.statusCode}`)
       return text
@@ -130,7 +135,9 @@ export abstract class Traffic {
   /** The one that has waited longest, so that requests are spread over all workers. */
   #connection (): Client {
     const isFull = this.#free.length + this.#busy.size >= this.#kept
-    const client = (isFull ? this.#free.shift() : undefined) ?? new Client(this.#origin, { headersTimeout: TIMEOUT, bodyTimeout: TIMEOUT })
+    const client =
+      (isFull ? this.#free.shift() : undefined) ??
+      new Client(this.#origin, { headersTimeout: TIMEOUT, bodyTimeout: TIMEOUT })
     this.#busy.add(client)
     return client
   }

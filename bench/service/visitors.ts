@@ -40,7 +40,9 @@ export class Visitors extends Traffic {
   async #readCart (path: string): Promise<void> {
     const expected = Array.from({ length: FAVOURITES }, (_, i) => this.#quantities.get(`${path}/${i}`) ?? 0)
     const lines = JSON.parse(await this.get(path)) as Array<{ quantity: number, offer: { id: number } }>
-    const isStale = expected.some((quantity, i) => quantity > (lines.find(({ offer }) => offer.id === i)?.quantity ?? 0))
+    const isStale = expected.some(
+      (quantity, i) => quantity > (lines.find(({ offer }) => offer.id === i)?.quantity ?? 0)
+    )
     if (isStale) this.countStale()
   }
 

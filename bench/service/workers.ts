@@ -47,7 +47,12 @@ function primary (): void {
   const start = async (i: number): Promise<void> => {
     const worker = workers[i] = cluster.fork({ SHOP: JSON.stringify(settings) })
     const ended = once(worker, 'exit').then(([code, signal]) => `a worker ended with ${String(signal ?? code)}`)
-    const [address] = await Promise.race([once(worker, 'listening'), ended.then(how => { throw new Error(`${how} before it listened`) })]) as [AddressInfo]
+    const [address] = await Promise.race([
+      once(worker, 'listening'),
+      ended.then(how => {
+        throw new Error(`${how} before it listened`)
+      })
+    ]) as [AddressInfo]
     port = address.port
     // restart a worker that exits without having been replaced
     void ended.then(() => { if (workers[i] === worker) void start(i) })
@@ -71,7 +76,9 @@ function primary (): void {
       await again
     }
   }
-  process.on('message', (order: Order) => { void follow(order).then(() => process.send?.({ port, notes } satisfies Done)) })
+  process.on('message', (order: Order) => {
+    void follow(order).then(() => process.send?.({ port, notes } satisfies Done))
+  })
   // workers end with their primary
   process.on('disconnect', () => { process.exit() })
 }

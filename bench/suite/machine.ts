@@ -34,11 +34,14 @@ export async function describeMachine (): Promise<Machine> {
 
 export function machineLine (machine: Machine): string {
   const { cpu, cores, node, redis, ioredis, load } = machine
-  return `${cpu} × ${cores}, load ${load}, Node ${node}, Redis ${redis ?? 'none'}, ioredis ${ioredis}, lru-cache ${machine['lru-cache']}`
+  return `${cpu} × ${cores}, load ${load}, Node ${node}, Redis ${redis ?? 'none'}, ioredis ${ioredis}, ` +
+    `lru-cache ${machine['lru-cache']}`
 }
 
 async function packageVersion (name: string): Promise<string> {
-  const { version } = JSON.parse(await readFile(new URL(`../../node_modules/${name}/package.json`, import.meta.url), 'utf8')) as { version: string }
+  const { version } = JSON.parse(
+    await readFile(new URL(`../../node_modules/${name}/package.json`, import.meta.url), 'utf8')
+  ) as { version: string }
   return version
 }
 

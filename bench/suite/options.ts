@@ -66,12 +66,16 @@ const MAX_ROUNDS = 1_000
 const MAX_ROUND_MS = 600_000
 
 export function wholeNumber (flag: string, text: string, max: number): number {
-  if (!/^[1-9]\d*$/.test(text) || Number(text) > max) throw new RangeError(`${flag}: expected whole numbers from 1 to ${max}, got ${JSON.stringify(text)}`)
+  if (!/^[1-9]\d*$/.test(text) || Number(text) > max) {
+    throw new RangeError(`${flag}: expected whole numbers from 1 to ${max}, got ${JSON.stringify(text)}`)
+  }
   return Number(text)
 }
 
 function part (text: string): Part {
   const found = PARTS.find(name => name === text)
-  if (found === undefined) throw new RangeError(`--only: expected some of ${PARTS.join(',')}, got ${JSON.stringify(text)}`)
+  if (found === undefined) {
+    throw new RangeError(`--only: expected some of ${PARTS.join(',')}, got ${JSON.stringify(text)}`)
+  }
   return found
 }

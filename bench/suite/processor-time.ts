@@ -21,21 +21,33 @@ export function processorTime (): ProcessorTime | undefined {
 
 /** Includes the process's descendants. */
 function timeOf (pid: number): number {
-  const own = readdirSync(`/proc/${pid}/task`).reduce((sum, thread) => sum + Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]) / 1e6, 0)
+  const own = readdirSync(`/proc/${pid}/task`).reduce(
+    (sum, thread) => sum + Number(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8').split(' ')[0]) / 1e6,
+    0
+  )
   return childrenOf(pid).reduce((sum, child) => sum + timeOf(child), own)
 }
 
 /** The CPU time of a process and its descendants, including ended ones, in steps of 10 ms. NaN except on Linux. */
 export function timeOfAll (pid: number): number {
   try {
-    // skip the name, which may contain spaces; then take the user and system times of the process and of its ended children
+    // skip the name, which may contain spaces; then take the user and system times of the process and of its ended
+    // children
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').replace(/^.*\) /s, '').split(' ').slice(11, 15)
-    return childrenOf(pid).reduce((sum, child) => sum + timeOfAll(child), fields.reduce((sum, ticks) => sum + Number(ticks) * TICK, 0))
+    return childrenOf(pid).reduce(
+      (sum, child) => sum + timeOfAll(child),
+      fields.reduce((sum, ticks) => sum + Number(ticks) * TICK, 0)
+    )
   } catch {
     return NaN
   }
 }
 
 function childrenOf (pid: number): number[] {
-  return readdirSync(`/proc/${pid}/task`).flatMap(thread => readFileSync(`/proc/${pid}/task/${thread}/children`, 'utf8').split(' ').filter(text => text !== '').map(Number))
+  return readdirSync(`/proc/${pid}/task`).flatMap(thread =>
+    readFileSync(`/proc/${pid}/task/${thread}/children`, 'utf8')
+      .split(' ')
+      .filter(text => text !== '')
+      .map(Number)
+  )
 }

@@ -39,9 +39,16 @@ export interface ReportRow {
   readonly missing: readonly Missing[]
 }
 
-export function reportRow ({ scenario: { part, what, size }, row: { inFlight, targets }, rates, costs, missing }: Outcome): ReportRow {
+export function reportRow ({
+  scenario: { part, what, size },
+  row: { inFlight, targets },
+  rates,
+  costs,
+  missing
+}: Outcome): ReportRow {
   const ours = median(rates.get(OURS) ?? [])
-  const target = (contestant: string): { target?: number } => targets[contestant] === undefined ? {} : { target: targets[contestant] }
+  const target = (contestant: string): { target?: number } =>
+    targets[contestant] === undefined ? {} : { target: targets[contestant] }
   return {
     part,
     what,
@@ -49,8 +56,20 @@ export function reportRow ({ scenario: { part, what, size }, row: { inFlight, ta
     inFlight,
     figures: [...rates].map(([contestant, rounds]) => {
       const taken = costs.get(contestant) ?? []
-      const cost = taken.length === 0 ? {} : { here: median(taken.map(({ here }) => here)) * 1_000, there: median(taken.map(({ there }) => there)) * 1_000 }
-      const own = { contestant, rounds, median: median(rounds), min: Math.min(...rounds), max: Math.max(...rounds), ...cost }
+      const cost = taken.length === 0
+        ? {}
+        : {
+            here: median(taken.map(({ here }) => here)) * 1_000,
+            there: median(taken.map(({ there }) => there)) * 1_000
+          }
+      const own = {
+        contestant,
+        rounds,
+        median: median(rounds),
+        min: Math.min(...rounds),
+        max: Math.max(...rounds),
+        ...cost
+      }
       if (contestant === OURS) return own
       const ratio = ours / own.median
       const aim = target(contestant)
@@ -60,19 +79,45 @@ export function reportRow ({ scenario: { part, what, size }, row: { inFlight, ta
   }
 }
 
-const HEAD = ['what', 'in flight', 'contestant', 'calls/s', 'min–max', 'µs here + there', 'groupcache ÷ it', 'target', '']
+const HEAD = [
+  'what', 'in flight', 'contestant', 'calls/s', 'min–max', 'µs here + there', 'groupcache ÷ it', 'target', ''
+]
 
 /** A Markdown table with aligned columns. */
 export function table (rows: readonly ReportRow[]): string {
   const lines = rows.flatMap(({ what, inFlight, figures, missing }) => [
-    ...figures.map(({ contestant, median, min, max, here, there, ratio, target, met }) =>
-      [what, String(inFlight), contestant, count(median), `${count(min)}–${count(max)}`, here === undefined || there === undefined ? '' : `${micros(here)} + ${micros(there)}`, ratio?.toFixed(2) ?? '', aim(target), met === undefined ? '' : met ? 'met' : 'missed']),
-    ...missing.map(({ contestant, target }) => [what, String(inFlight), contestant, '–', '–', '', '–', aim(target), 'missing'])
+    ...figures.map(({ contestant, median, min, max, here, there, ratio, target, met }) => [
+      what,
+      String(inFlight),
+      contestant,
+      count(median),
+      `${count(min)}–${count(max)}`,
+      here === undefined || there === undefined ? '' : `${micros(here)} + ${micros(there)}`,
+      ratio?.toFixed(2) ?? '',
+      aim(target),
+      met === undefined ? '' : met ? 'met' : 'missed'
+    ]),
+    ...missing.map(({ contestant, target }) => [
+      what,
+      String(inFlight),
+      contestant,
+      '–',
+      '–',
+      '',
+      '–',
+      aim(target),
+      'missing'
+    ])
   ])
   const widths = HEAD.map((name, column) => Math.max(3, name.length, ...lines.map(line => line[column]?.length ?? 0)))
   const isText = (column: number): boolean => column === 0 || column === 2 || column === 8
-  const line = (cells: readonly string[]): string => `| ${cells.map((cell, i) => isText(i) ? cell.padEnd(widths[i] ?? 0) : cell.padStart(widths[i] ?? 0)).join(' | ')} |`
-  return [line(HEAD), `|${widths.map((width, i) => isText(i) ? '-'.repeat(width + 2) : `${'-'.repeat(width + 1)}:`).join('|')}|`, ...lines.map(line)].join('\n')
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((cell, i) => isText(i) ? cell.padEnd(widths[i] ?? 0) : cell.padStart(widths[i] ?? 0)).join(' | ')} |`
+  return [
+    line(HEAD),
+    `|${widths.map((width, i) => isText(i) ? '-'.repeat(width + 2) : `${'-'.repeat(width + 1)}:`).join('|')}|`,
+    ...lines.map(line)
+  ].join('\n')
 }
 
 /** Who did not take part, each once, with the reason. */

@@ -30,7 +30,10 @@ type Rounds = Pick<BenchOptions, 'rounds' | 'roundMs'>
 
 /** All rounds of all contestants, those that warm up included. */
 export function countRounds (scenarios: readonly Scenario[], { rounds }: Rounds): number {
-  return scenarios.reduce((sum, { others, rows }) => sum + (1 + Object.keys(others).length) * rows.length * (rounds + 1), 0)
+  return scenarios.reduce(
+    (sum, { others, rows }) => sum + (1 + Object.keys(others).length) * rows.length * (rounds + 1),
+    0
+  )
 }
 
 export async function runScenario (scenario: Scenario, options: Rounds, progress: Progress): Promise<Outcome[]> {
@@ -42,7 +45,19 @@ export async function runScenario (scenario: Scenario, options: Rounds, progress
     progress.skip(missing.size * rows.length * (options.rounds + 1))
     const outcomes: Outcome[] = []
     for (const row of rows) {
-      outcomes.push({ scenario, row, missing, ...await takeTurns(contestants, `${what}, ${row.inFlight} in flight`, row.inFlight, options, progress, !STARTING.includes(part)) })
+      outcomes.push({
+        scenario,
+        row,
+        missing,
+        ...(await takeTurns(
+          contestants,
+          `${what}, ${row.inFlight} in flight`,
+          row.inFlight,
+          options,
+          progress,
+          !STARTING.includes(part)
+        ))
+      })
     }
     return outcomes
   } finally {
@@ -77,18 +92,31 @@ async function closeAll (contestants: ReadonlyMap<string, Contestant>): Promise<
   await Promise.all([...contestants.values()].map(contestant => contestant.close()))
 }
 
-async function takeTurns (contestants: ReadonlyMap<string, Contestant>, what: string, inFlight: number, { rounds, roundMs }: Rounds, progress: Progress, isCounted: boolean): Promise<Pick<Outcome, 'rates' | 'costs'>> {
+async function takeTurns (
+  contestants: ReadonlyMap<string, Contestant>,
+  what: string,
+  inFlight: number,
+  { rounds, roundMs }: Rounds,
+  progress: Progress,
+  isCounted: boolean
+): Promise<Pick<Outcome, 'rates' | 'costs'>> {
   const rates = new Map([...contestants.keys()].map(name => [name, [] as number[]]))
   const costs = new Map([...contestants.keys()].map(name => [name, [] as ProcessorTime[]]))
   for (let round = 0; round <= rounds; round++) {
     for (const [name, contestant] of contestants) {
       progress.round(`${what} · ${round === 0 ? 'warm-up' : `round ${round}/${rounds}`} · ${name}`)
       const [before, began] = [processorTime(), performance.now()]
-      const rate = await contestant.rate(inFlight, roundMs).catch(cause => { throw new Error(`${what}: ${name} failed`, { cause }) })
+      const rate = await contestant.rate(inFlight, roundMs).catch(cause => {
+        throw new Error(`${what}: ${name} failed`, { cause })
+      })
       const [after, calls] = [processorTime(), rate * (performance.now() - began) / 1_000]
       if (round === 0) continue
       rates.get(name)?.push(rate)
-      if (isCounted && before !== undefined && after !== undefined) costs.get(name)?.push({ here: (after.here - before.here) / calls, there: (after.there - before.there) / calls })
+      if (isCounted && before !== undefined && after !== undefined) {
+        costs
+          .get(name)
+          ?.push({ here: (after.here - before.here) / calls, there: (after.there - before.there) / calls })
+      }
     }
   }
   return { rates, costs }

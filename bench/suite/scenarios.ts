@@ -52,17 +52,75 @@ const REMOTE_TARGETS = new Map([
 export function scenarios (only: readonly Part[], inFlight: readonly number[]): Scenario[] {
   const remote = { ours: openGroupcache, others: REMOTE_OTHERS }
   const all: Scenario[] = [
-    { part: 'remote', what: 'remote hit, 100 B', size: 100, ...remote, rows: inFlight.map(inFlight => ({ inFlight, targets: REMOTE_TARGETS.get(inFlight) ?? {} })) },
-    { part: 'large', what: 'remote hit, 10 kB', size: 10_000, ...remote, rows: [...[1, 16].map(inFlight => ({ inFlight, targets: { ioredis: 0.8 } })), { inFlight: 64, targets: remoteTargets(1) }] },
-    { part: 'large', what: 'remote hit, 1 MB', size: 1_000_000, ...remote, rows: [{ inFlight: 4, targets: remoteTargets(0.7) }] },
+    {
+      part: 'remote',
+      what: 'remote hit, 100 B',
+      size: 100,
+      ...remote,
+      rows: inFlight.map(inFlight => ({ inFlight, targets: REMOTE_TARGETS.get(inFlight) ?? {} }))
+    },
+    {
+      part: 'large',
+      what: 'remote hit, 10 kB',
+      size: 10_000,
+      ...remote,
+      rows: [
+        ...[1, 16].map(inFlight => ({ inFlight, targets: { ioredis: 0.8 } })),
+        { inFlight: 64, targets: remoteTargets(1) }
+      ]
+    },
+    {
+      part: 'large',
+      what: 'remote hit, 1 MB',
+      size: 1_000_000,
+      ...remote,
+      rows: [{ inFlight: 4, targets: remoteTargets(0.7) }]
+    },
     ...[1, 4].map((owners): Scenario => {
-      const [what, other] = owners === 1 ? ['100 keys of one owner', 'ioredis, one mget'] : [`100 keys over ${owners} owners`, `ioredis, ${owners} servers at once`]
-      return { part: 'batch', what, size: 100, ours: size => openGetMany(size, owners), others: { [other]: openMgets(owners) }, rows: [1, 4].map(inFlight => ({ inFlight, targets: { [other]: 0.8 } })) }
+      const [what, other] = owners === 1
+        ? ['100 keys of one owner', 'ioredis, one mget']
+        : [`100 keys over ${owners} owners`, `ioredis, ${owners} servers at once`]
+      return {
+        part: 'batch',
+        what,
+        size: 100,
+        ours: size => openGetMany(size, owners),
+        others: { [other]: openMgets(owners) },
+        rows: [1, 4].map(inFlight => ({ inFlight, targets: { [other]: 0.8 } }))
+      }
     }),
-    { part: 'cold', what: 'new keys, just started', size: 100, ours: openJustStarted, others: { 'a minute old': openMinuteOld, 'without a cache': openWithoutCache }, rows: [{ inFlight: 16, targets: { 'a minute old': 0.9 } }] },
-    { part: 'start', what: 'import', size: 0, ours: openImport, others: { ioredis: openImportOfIoredis }, rows: [{ inFlight: 1, targets: { ioredis: 0.5 } }] },
-    { part: 'local', what: 'local hit, await get', size: 100, ours: openLocalGet, others: { 'lru-cache': openAwaitedLru }, rows: [{ inFlight: 1, targets: { 'lru-cache': 0.8 } }] },
-    { part: 'local', what: 'local hit, peek', size: 100, ours: openPeek, others: { 'lru-cache': openLru }, rows: [{ inFlight: 1, targets: { 'lru-cache': 0.6 } }] }
+    {
+      part: 'cold',
+      what: 'new keys, just started',
+      size: 100,
+      ours: openJustStarted,
+      others: { 'a minute old': openMinuteOld, 'without a cache': openWithoutCache },
+      rows: [{ inFlight: 16, targets: { 'a minute old': 0.9 } }]
+    },
+    {
+      part: 'start',
+      what: 'import',
+      size: 0,
+      ours: openImport,
+      others: { ioredis: openImportOfIoredis },
+      rows: [{ inFlight: 1, targets: { ioredis: 0.5 } }]
+    },
+    {
+      part: 'local',
+      what: 'local hit, await get',
+      size: 100,
+      ours: openLocalGet,
+      others: { 'lru-cache': openAwaitedLru },
+      rows: [{ inFlight: 1, targets: { 'lru-cache': 0.8 } }]
+    },
+    {
+      part: 'local',
+      what: 'local hit, peek',
+      size: 100,
+      ours: openPeek,
+      others: { 'lru-cache': openLru },
+      rows: [{ inFlight: 1, targets: { 'lru-cache': 0.6 } }]
+    }
   ]
   return all.filter(({ part }) => only.includes(part))
 }

@@ -18,7 +18,11 @@ const CLIENTS = 8
 const categoryOf = (id: number): string => id % 2 === 0 ? 'books' : 'games'
 
 async function request<T> (url: string, method = 'GET', body?: object): Promise<T> {
-  const response = await fetch(url, { method, body: JSON.stringify(body), headers: { 'content-type': 'application/json' } })
+  const response = await fetch(url, {
+    method,
+    body: JSON.stringify(body),
+    headers: { 'content-type': 'application/json' }
+  })
   if (!response.ok) throw new Error(`${method} ${url}: ${await response.text()}`)
   return await response.json() as T
 }

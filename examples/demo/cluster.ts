@@ -48,11 +48,14 @@ export class Cluster {
   async formed (): Promise<void> {
     const living = this.nodes.filter(node => node.state === 'starting' || node.state === 'running')
     const names = living.map(node => node.name).sort().join()
-    await until(() => living.every(node => node.state === 'running' && node.status?.members.toSorted().join() === names), {
-      within: formDeadline,
-      otherwise: () => `the cluster had not formed: ${living.map(describeView).join('; ')}`,
-      signal: this.#signal
-    })
+    await until(
+      () => living.every(node => node.state === 'running' && node.status?.members.toSorted().join() === names),
+      {
+        within: formDeadline,
+        otherwise: () => `the cluster had not formed: ${living.map(describeView).join('; ')}`,
+        signal: this.#signal
+      }
+    )
   }
 
   /** Waits until all other nodes have dropped the dead one. Returns the milliseconds that the slowest took. */

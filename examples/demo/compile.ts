@@ -6,12 +6,21 @@ import { fileURLToPath } from 'node:url'
 
 /**
  * @param source - a program in TypeScript
- * @returns the path of the compiled file. It is inside the project, so it finds its packages, and is deleted when this process exits
+ * @returns the path of the compiled file. It is inside the project, so it finds its packages, and is deleted when this
+ * process exits
  */
 export async function compile (source: URL): Promise<string> {
   const folder = mkdtempSync(fileURLToPath(new URL('../../.tmp-', import.meta.url)))
   process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
   const file = `${folder}/program.mjs`
-  await build({ entryPoints: [fileURLToPath(source)], outfile: file, bundle: true, packages: 'external', format: 'esm', platform: 'node', logLevel: 'silent' })
+  await build({
+    entryPoints: [fileURLToPath(source)],
+    outfile: file,
+    bundle: true,
+    packages: 'external',
+    format: 'esm',
+    platform: 'node',
+    logLevel: 'silent'
+  })
   return file
 }

@@ -35,7 +35,11 @@ export class Database {
    * @param onProgress - called periodically with the fraction of rows that are inserted
    * @throws Error that says which database could not be reached, and why
    */
-  static async start (rows: readonly CityRow[], onProgress: (part: number) => void, signal: AbortSignal): Promise<Database> {
+  static async start (
+    rows: readonly CityRow[],
+    onProgress: (part: number) => void,
+    signal: AbortSignal
+  ): Promise<Database> {
     const own = process.env.DATABASE_URL
     const embedded = own === undefined || own === '' ? await startEmbedded(signal) : undefined
     const url = embedded?.url ?? own ?? ''
@@ -133,11 +137,15 @@ function cityFunction (schema: string): string {
 }
 
 async function startEmbedded (signal: AbortSignal): Promise<{ url: string, server: ChildProcess }> {
-  const server = fork(new URL('./database-server.ts', import.meta.url), { stdio: ['ignore', 'ignore', 'inherit', 'ipc'] })
+  const server = fork(new URL('./database-server.ts', import.meta.url), {
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc']
+  })
   const late = AbortSignal.timeout(startDeadline)
   try {
     const exited = new AbortController()
-    server.once('exit', code => exited.abort(new Error(`the embedded database ended with code ${code} before it was ready`)))
+    server.once('exit', code =>
+      exited.abort(new Error(`the embedded database ended with code ${code} before it was ready`))
+    )
     const [url] = await once(server, 'message', {
       signal: AbortSignal.any([signal, exited.signal, late])
     }) as [string]

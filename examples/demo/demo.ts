@@ -24,8 +24,17 @@ async function demo (options: Options, view: View, signal: AbortSignal): Promise
   let run: Run | undefined
   try {
     const patience = setTimeout(() => { view.say('it takes longer, as this machine is busy with other work') }, 15_000)
-    database = await Database.start(dataset.rows, part => view.say(`${percent(part)} of the cities are in it`), signal).finally(() => { clearTimeout(patience) })
-    view.say(`${database.description} with ${count(dataset.rows.length)} cities is ready after ${duration(performance.now() - begun)}`)
+    database = await Database.start(
+      dataset.rows,
+      part => view.say(`${percent(part)} of the cities are in it`),
+      signal
+    ).finally(() => {
+      clearTimeout(patience)
+    })
+    view.say(
+      `${database.description} with ${count(dataset.rows.length)} cities is ready after ` +
+        `${duration(performance.now() - begun)}`
+    )
     run = new Run(program, options, dataset, database, event => view.say(event), signal)
     view.follow(run)
     await run.play()
@@ -56,14 +65,17 @@ async function main (): Promise<number> {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => interrupt.abort(new Interrupted(signal)))
   }
-  process.stdout.on('error', error => interrupt.abort(error)) // the reader has closed the pipe, as in `npm run demo | head`
+  // the reader has closed the pipe, as in `npm run demo | head`
+  process.stdout.on('error', error => interrupt.abort(error))
   const view = new View(process.stdout)
   try {
     return await demo(options, view, interrupt.signal) ? 0 : 1
   } catch (error) {
     view.close()
     const interrupted = error instanceof Interrupted
-    process.stderr.write(interrupted ? `\nstopped by ${error.message}\n` : `\nThe demo has failed: ${(error as Error).message}\n`)
+    process.stderr.write(
+      interrupted ? `\nstopped by ${error.message}\n` : `\nThe demo has failed: ${(error as Error).message}\n`
+    )
     return interrupted ? 130 : 1
   }
 }

@@ -10,7 +10,12 @@ const patience = 8_000
  *
  * @returns whether it ended by itself
  */
-export async function endChild (child: ChildProcess, ask = () => { if (child.connected) child.disconnect() }): Promise<boolean> {
+export async function endChild (
+  child: ChildProcess,
+  ask = () => {
+    if (child.connected) child.disconnect()
+  }
+): Promise<boolean> {
   if (child.exitCode !== null || child.signalCode !== null) return true
   let alone = true
   const exit = once(child, 'exit')

@@ -10,7 +10,9 @@ export function percent (part: number): string {
 
 /** Milliseconds as milliseconds or seconds, whichever reads better. */
 export function duration (milliseconds: number): string {
-  return milliseconds < 1000 ? `${milliseconds.toFixed(milliseconds < 10 ? 2 : 0)} ms` : `${(milliseconds / 1000).toFixed(2)} s`
+  return milliseconds < 1000
+    ? `${milliseconds.toFixed(milliseconds < 10 ? 2 : 0)} ms`
+    : `${(milliseconds / 1000).toFixed(2)} s`
 }
 
 /** Columns as wide as their widest cell; the first is flush left, the others flush right. */

@@ -65,7 +65,9 @@ export class NodeProcess {
     try {
       return (await counted)[0]
     } catch (error) {
-      throw late.aborted ? new Error(`${this.name} did not say within ${countDeadline / 1_000} s how many keys ${owner} owns`) : error
+      throw late.aborted
+        ? new Error(`${this.name} did not say within ${countDeadline / 1_000} s how many keys ${owner} owns`)
+        : error
     }
   }
 

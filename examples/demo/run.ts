@@ -54,10 +54,19 @@ export class Run {
   /** Aborts the run when a part of it fails, or a node exits unexpectedly. */
   readonly #failure = new AbortController()
   #startedAt: number | undefined
-  /** Whether all planned events have happened. On a slow machine the new node is late, and must still get some requests. */
+  /**
+   * Whether all planned events have happened. On a slow machine the new node is late, and must still get some requests.
+   */
   #isOver = false
 
-  constructor (program: string, options: Options, dataset: Dataset, database: Database, say: (event: string) => void, signal: AbortSignal) {
+  constructor (
+    program: string,
+    options: Options,
+    dataset: Dataset,
+    database: Database,
+    say: (event: string) => void,
+    signal: AbortSignal
+  ) {
     this.#options = options
     this.#dataset = dataset
     this.#database = database
@@ -84,7 +93,9 @@ export class Run {
     const begun = performance.now()
     this.cluster.add(nodes)
     await this.cluster.formed()
-    this.#say(`${nodes} nodes have found each other, ${inSeconds(performance.now() - begun)} after their processes were started`)
+    this.#say(
+      `${nodes} nodes have found each other, ${inSeconds(performance.now() - begun)} after their processes were started`
+    )
     const page = this.cluster.nodes.find(({ page }) => page !== undefined)?.page
     if (page !== undefined) {
       this.#say(`while this runs, the cluster can be seen at ${page}`)
@@ -93,14 +104,20 @@ export class Run {
 
     const random = seededRandom(seed)
     const countQueries = async (): Promise<void> => {
-      [this.queries, this.uncachedQueries] = await Promise.all([this.#database.queries('cache'), this.#database.queries('database')])
+      [this.queries, this.uncachedQueries] = await Promise.all([
+        this.#database.queries('cache'),
+        this.#database.queries('database')
+      ])
     }
     const counting = setInterval(() => { void countQueries().catch(() => {}) }, countInterval)
     try {
       this.#say(`the ${asked} largest cities are read once, to warm the cache`)
       await this.#fill(random)
       this.firstQueries = await this.#database.queries('cache')
-      this.#say(`asking for ${rate} cities per second for ${seconds} s, with seed ${seed}${this.#options.compare ? '; reads with and without the cache take turns' : ''}`)
+      this.#say(
+        `asking for ${rate} cities per second for ${seconds} s, ` +
+          `with seed ${seed}${this.#options.compare ? '; reads with and without the cache take turns' : ''}`
+      )
       this.#startedAt = performance.now()
       await this.#together(this.#readInTurns(random), this.#incidents())
     } finally {
@@ -125,11 +142,15 @@ export class Run {
   /** Loads every city that will be requested. This does not count towards the readers' latency. */
   async #fill (random: () => number): Promise<void> {
     const ids = this.#dataset.rows.slice(0, asked).map(({ id }) => id)
-    for (let i = 0; i < ids.length; i += this.#perTurn) await this.#read(ids.slice(i, i + this.#perTurn), 'cache', random)
+    for (let i = 0; i < ids.length; i += this.#perTurn) {
+      await this.#read(ids.slice(i, i + this.#perTurn), 'cache', random)
+    }
     this.tally.restart()
   }
 
-  /** Alternates, so that other load on the machine affects both equally. Each is the first to read a city equally often. */
+  /**
+   * Alternates, so that other load on the machine affects both equally. Each is the first to read a city equally often.
+   */
   async #readInTurns (random: () => number): Promise<void> {
     const places = new Zipf(asked, random)
     const order: Source[] = this.#options.compare ? ['cache', 'database'] : ['cache']
@@ -174,7 +195,9 @@ export class Run {
 
   async #killOne (): Promise<void> {
     const [witness, victim] = this.cluster.running
-    if (witness === undefined || victim === undefined) throw new Error('there are not two nodes left to kill one of them')
+    if (witness === undefined || victim === undefined) {
+      throw new Error('there are not two nodes left to kill one of them')
+    }
     // Just before the kill, because afterwards nobody can say what the dead one owned.
     const keysLost = await witness.countOwned([...this.tally.distinct], victim.name, this.#signal)
     const killedAt = Date.now()
@@ -197,7 +220,9 @@ function inSeconds (milliseconds: number): string {
 }
 
 function openBrowser (url: string, onFailure: () => void): void {
-  const [program, ...args] = { darwin: ['open'], win32: ['cmd', '/c', 'start'] }[process.platform as string] ?? ['xdg-open']
+  const [program, ...args] = { darwin: ['open'], win32: ['cmd', '/c', 'start'] }[process.platform as string] ?? [
+    'xdg-open'
+  ]
   spawn(program as string, [...args, url], { stdio: 'ignore', detached: true })
     .on('error', onFailure)
     .on('exit', code => { if (code !== 0 && code !== null) onFailure() })

@@ -30,21 +30,42 @@ export function judge (run: Run): Verdict {
   ]
 
   function rows (...lines: Array<[string, (reads: Tally, queries: number) => string]>): string[][] {
-    return lines.map(([name, cell]) => [name, cell(tally, run.queries - run.firstQueries), ...(uncached.asked > 0 ? [cell(uncached, run.uncachedQueries)] : [])])
+    return lines.map(([name, cell]) => [
+      name,
+      cell(tally, run.queries - run.firstQueries),
+      ...uncached.asked > 0 ? [cell(uncached, run.uncachedQueries)] : []
+    ])
   }
 
   const isSlowerAtWorst = uncached.asked > 0 && tally.quantile(0.99) > uncached.quantile(0.99)
-  const reloads = death === undefined ? '' : `, and one more for each of the ${count(death.keysLost)} lost with ${death.name} that was asked for again`
+  const reloads = death === undefined
+    ? ''
+    : `, and one more for each of the ${count(death.keysLost)} lost with ${death.name} that was asked for again`
   const lines = [
     ...table(figures).map(line => `  ${line}`),
-    ...(isSlowerAtWorst ? ['  (with the cache, the slowest reads waited for a process that had died, until the others knew)'] : []),
+    ...isSlowerAtWorst
+      ? ['  (with the cache, the slowest reads waited for a process that had died, until the others knew)']
+      : [],
     '',
-    check(bad === 0, `${bad === 0 ? 'every read was' : `all but ${count(bad)} reads were`} answered, and correctly${tally.cutOff === 0 ? '' : ` (${count(tally.cutOff)} were under way at the killed process itself)`}`),
-    check(run.queries <= queriesPerKey * keys, `one query for each city${reloads}: ${count(run.queries)} queries for ${count(tally.distinct.size)} cities`)
+    check(
+      bad === 0,
+      `${bad === 0 ? 'every read was' : `all but ${count(bad)} reads were`} answered, ` +
+        'and ' +
+        `correctly${tally.cutOff === 0 ? '' : ` (${count(tally.cutOff)} were under way at the killed process itself)`}`
+    ),
+    check(
+      run.queries <= queriesPerKey * keys,
+      `one query for each city${reloads}: ${count(run.queries)} queries for ${count(tally.distinct.size)} cities`
+    )
   ]
   if (death !== undefined) {
-    lines.push(check(death.droppedAfter <= dropTarget,
-      `every survivor had dropped ${death.name} after ${duration(death.droppedAfter)} (at most ${duration(dropTarget)})`))
+    lines.push(
+      check(
+        death.droppedAfter <= dropTarget,
+        `every survivor had dropped ${death.name} after ${duration(death.droppedAfter)} (at most ` +
+          `${duration(dropTarget)})`
+      )
+    )
   }
   return { text: [...lines, ...remarks(run)].join('\n'), success: bad === 0 }
 }
@@ -57,7 +78,12 @@ function check (good: boolean, claim: string): string {
 function remarks (run: Run): string[] {
   const slow = run.tally.quantile(0.5)
   return [
-    ...(slow > busyMedian ? [`this machine was too busy for so many gets a second (half of them took more than ${duration(slow)}): try npm run demo -- --rate 100`] : []),
+    ...slow > busyMedian
+      ? [
+          `this machine was too busy for so many gets a second (half of them took more than ${duration(slow)}): ` +
+            'try npm run demo -- --rate 100'
+        ]
+      : [],
     ...run.tally.examples,
     ...run.stragglers.map(name => `${name} had to be killed: it did not end by itself after it was stopped`),
     ...run.cluster.nodes.filter(node => node.stderr !== '').map(node => `${node.name} wrote to stderr: ${node.stderr}`)

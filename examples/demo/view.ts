@@ -95,7 +95,9 @@ function cells (node: NodeProcess): string[] {
   const { status } = node
   if (status === undefined) return [node.name, 'starting']
   const { stats } = status
-  const numbers = [stats.mainHits, stats.hotHits, stats.peerGets - stats.peerErrors, stats.loads, stats.items].map(count)
+  const numbers = [stats.mainHits, stats.hotHits, stats.peerGets - stats.peerErrors, stats.loads, stats.items].map(
+    count
+  )
   if (node.state === 'killed') return [node.name, 'killed', '', '', ...numbers]
   return [node.name, String(status.members.length), percent(status.share), count(node.getsPerSecond), ...numbers]
 }
@@ -106,6 +108,10 @@ function styleOf (node: NodeProcess): Style {
 }
 
 function summary ({ tally, uncached, queries }: Run): string {
-  return `${count(tally.answered)} gets answered${uncached.answered === 0 ? '' : ` (and ${count(uncached.answered)} without the cache)`}, for ${count(tally.distinct.size)} keys, ${count(queries)} database queries, ` +
+  return (
+    `${count(tally.answered)} gets ` +
+      `answered${uncached.answered === 0 ? '' : ` (and ${count(uncached.answered)} without the cache)`}, ` +
+      `for ${count(tally.distinct.size)} keys, ${count(queries)} database queries, ` +
     `${count(tally.failed)} failed, ${count(tally.wrong)} wrong`
+  )
 }

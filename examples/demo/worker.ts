@@ -28,7 +28,8 @@ async function start ({ name, cluster, members, database, hasPage }: NodeSetting
     return rows[0].city
   }
   const cities = cache.group<City>('cities', { load: id => query(id, 'cache') })
-  const openDoor = (port: number): Promise<HttpServer> => createHttpServer({ cache, groups: { cities }, showValues: true, port })
+  const openDoor = (port: number): Promise<HttpServer> =>
+    createHttpServer({ cache, groups: { cities }, showValues: true, port })
   // the default port, which groupcache top uses, or else any free port
   const door = hasPage ? await openDoor(4580).catch(() => openDoor(0)) : undefined
   const node = new Node(cache, cities, id => query(id, 'database'), pool, door)
@@ -48,7 +49,13 @@ class Node {
   #share = 0
   #answers: Answer[] = []
 
-  constructor (cache: Groupcache, cities: Group<City>, query: (id: string) => Promise<City>, pool: pg.Pool, door: HttpServer | undefined) {
+  constructor (
+    cache: Groupcache,
+    cities: Group<City>,
+    query: (id: string) => Promise<City>,
+    pool: pg.Pool,
+    door: HttpServer | undefined
+  ) {
     this.#cache = cache
     this.#cities = cities
     this.#query = query

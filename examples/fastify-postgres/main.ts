@@ -1,5 +1,5 @@
-// Runs three instances of the shop in front of one PostgreSQL: a stampede without and with the cache, a list of a hundred
-// products, and an update that all instances see at once.
+// Runs three instances of the shop in front of one PostgreSQL: a stampede without and with the cache, a list of a
+// hundred products, and an update that all instances see at once.
 
 import assert from 'node:assert/strict'
 import { fork } from 'node:child_process'
@@ -43,13 +43,21 @@ try {
 
 async function demonstrate (instances: string[]): Promise<void> {
   const { rows: [row] } = await db.query<{ server_version: string }>('show server_version')
-  console.log(`PostgreSQL ${row?.server_version}, ${INSTANCES} instances, ${REQUESTS} requests of one product page at once`)
+  console.log(
+    `PostgreSQL ${row?.server_version}, ${INSTANCES} instances, ${REQUESTS} requests of one product page at once`
+  )
   console.log()
   const without = await stampede(instances, '/uncached/products/7')
   const cached = await stampede(instances, '/products/7')
   console.log(`${''.padEnd(20)}${'queries'.padStart(10)}${'median'.padStart(12)}${'slowest'.padStart(12)}`)
-  for (const [name, { queries, median, slowest }] of Object.entries({ 'without the cache': without, 'with the cache': cached })) {
-    console.log(`${name.padEnd(20)}${`${queries}`.padStart(10)}${`${median.toFixed(0)} ms`.padStart(12)}${`${slowest.toFixed(0)} ms`.padStart(12)}`)
+  for (const [name, { queries, median, slowest }] of Object.entries({
+    'without the cache': without,
+    'with the cache': cached
+  })) {
+    console.log(
+      `${name.padEnd(20)}${`${queries}`.padStart(10)}${`${median.toFixed(0)} ms`.padStart(12)}` +
+        `${`${slowest.toFixed(0)} ms`.padStart(12)}`
+    )
   }
   assert.equal(without.queries, REQUESTS)
   assert.equal(cached.queries, 1)
@@ -62,17 +70,29 @@ async function demonstrate (instances: string[]): Promise<void> {
   assert.ok(listQueries <= INSTANCES)
 
   const before = await queries()
-  await fetch(`${instances[1]}/products/7`, { method: 'PUT', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ cents: 1999 }) })
+  await fetch(`${instances[1]}/products/7`, {
+    method: 'PUT',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ cents: 1999 })
+  })
   const pages = await Promise.all([...instances, ...instances].map(instance => pageOf(`${instance}/products/7`)))
   console.log()
-  console.log(`PUT at shop-2: 507 -> 1999 cents; then ${pages.slice(0, INSTANCES).map(({ cents }, i) => `shop-${i + 1} says ${cents}`).join(', ')}`)
+  console.log(
+    `PUT at shop-2: 507 -> 1999 cents; then ${pages
+      .slice(0, INSTANCES)
+      .map(({ cents }, i) => `shop-${i + 1} says ${cents}`)
+      .join(', ')}`
+  )
   console.log(`queries for that: ${await queries() - before}`)
   assert.deepEqual(new Set(pages.map(({ cents }) => cents)), new Set([1999]))
   assert.equal(await queries() - before, 1)
 }
 
 /** Sends all requests at once, spread over the instances. */
-async function stampede (instances: string[], path: string): Promise<{ queries: number, median: number, slowest: number }> {
+async function stampede (
+  instances: string[],
+  path: string
+): Promise<{ queries: number, median: number, slowest: number }> {
   const before = await queries()
   const times = await Promise.all(Array.from({ length: REQUESTS }, async (_, i) => {
     const begin = performance.now()
@@ -92,7 +112,9 @@ async function pageOf<T = { cents: number }> (address: string): Promise<T> {
 
 /** How often a query has run, as counted by the database. */
 async function queries (of: 'page_queries' | 'list_queries' = 'page_queries'): Promise<number> {
-  const { rows } = await db.query<{ count: string }>(`select case when is_called then last_value else 0 end as count from ${of}`)
+  const { rows } = await db.query<{ count: string }>(
+    `select case when is_called then last_value else 0 end as count from ${of}`
+  )
   return Number(rows[0]?.count)
 }
 
@@ -102,10 +124,22 @@ async function startInstances (): Promise<string[]> {
   return Promise.all(ports.map(async (port, i) => {
     const child = fork(new URL('server.ts', import.meta.url), {
       execArgv: ['--import', 'tsx'],
-      env: { ...process.env, DATABASE_URL: url.href, NAME: `shop-${i + 1}`, INSTANCES: `${INSTANCES}`, CACHE_PORT: `${port}`, SEEDS: ports.join() }
+      env: {
+        ...process.env,
+        DATABASE_URL: url.href,
+        NAME: `shop-${i + 1}`,
+        INSTANCES: `${INSTANCES}`,
+        CACHE_PORT: `${port}`,
+        SEEDS: ports.join()
+      }
     })
     children.push(child)
-    const [address] = await Promise.race([once(child, 'message'), once(child, 'exit').then(() => { throw new Error('an instance ended while it was starting') })]) as [string]
+    const [address] = await Promise.race([
+      once(child, 'message'),
+      once(child, 'exit').then(() => {
+        throw new Error('an instance ended while it was starting')
+      })
+    ]) as [string]
     return address
   }))
 }

@@ -1,5 +1,5 @@
-// Runs a temporary PostgreSQL server from the installed binaries, for as long as this process runs. It listens only on a
-// Unix socket in its temporary directory.
+// Runs a temporary PostgreSQL server from the installed binaries, for as long as this process runs. It listens only on
+// a Unix socket in its temporary directory.
 
 import { execFile, execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -27,8 +27,28 @@ export async function startPrivatePostgres (settings: Record<string, string> = {
     if (user.uid !== undefined) chownSync(folder, user.uid, user.gid)
 
     const data = join(folder, 'data')
-    await promisify(execFile)(join(bin, 'initdb'), ['--pgdata', data, '--username', 'shop', '--auth', 'trust', '--encoding', 'UTF8', '--locale', 'C', '--no-sync'], { ...user, cwd: folder })
-    const server = spawn(join(bin, 'postgres'), ['-D', data, '-k', folder, '-c', 'listen_addresses=', '-c', 'fsync=off', '-c', 'log_min_messages=panic', ...Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`])], { ...user, cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] })
+    await promisify(execFile)(
+      join(bin, 'initdb'),
+      ['--pgdata', data, '--username', 'shop', '--auth', 'trust', '--encoding', 'UTF8', '--locale', 'C', '--no-sync'],
+      { ...user, cwd: folder }
+    )
+    const server = spawn(
+      join(bin, 'postgres'),
+      [
+        '-D',
+        data,
+        '-k',
+        folder,
+        '-c',
+        'listen_addresses=',
+        '-c',
+        'fsync=off',
+        '-c',
+        'log_min_messages=panic',
+        ...Object.entries(settings).flatMap(([name, value]) => ['-c', `${name}=${value}`])
+      ],
+      { ...user, cwd: folder, stdio: ['ignore', 'ignore', 'inherit'] }
+    )
     const exit = once(server, 'exit')
     const onExit = (): void => {
       server.kill('SIGQUIT')
@@ -60,8 +80,14 @@ export async function startPrivatePostgres (settings: Record<string, string> = {
 function binaries (): string {
   const versions = ['/usr/lib/postgresql', '/opt/homebrew/opt', '/usr/local/opt']
     .flatMap(root => existsSync(root) ? readdirSync(root).sort().reverse().map(name => join(root, name, 'bin')) : [])
-  const found = [...(process.env.PATH ?? '').split(delimiter), ...versions].find(folder => existsSync(join(folder, 'initdb')) && existsSync(join(folder, 'postgres')))
-  if (found === undefined) throw new Error('PostgreSQL was not found: install it (apt-get install postgresql), or set DATABASE_URL to an empty database')
+  const found = [...(process.env.PATH ?? '').split(delimiter), ...versions].find(
+    folder => existsSync(join(folder, 'initdb')) && existsSync(join(folder, 'postgres'))
+  )
+  if (found === undefined) {
+    throw new Error(
+      'PostgreSQL was not found: install it (apt-get install postgresql), or set DATABASE_URL to an empty database'
+    )
+  }
   return found
 }
 

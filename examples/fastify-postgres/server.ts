@@ -37,7 +37,9 @@ const products = cache.group<Product | undefined>('products', {
 })
 
 const app = Fastify()
-const product = { schema: { params: { type: 'object', properties: { id: { type: 'integer', minimum: 1, maximum: 2 ** 31 - 1 } } } } } as const
+const product = {
+  schema: { params: { type: 'object', properties: { id: { type: 'integer', minimum: 1, maximum: 2 ** 31 - 1 } } } }
+} as const
 
 app.get<{ Params: { id: number } }>('/products/:id', product, async ({ params }, reply) => {
   const page = await pages.get(`${params.id}`)

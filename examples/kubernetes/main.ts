@@ -1,4 +1,5 @@
-// Runs three instances of the app on this machine, probes them as Kubernetes would, and replaces one as a rolling update does.
+// Runs three instances of the app on this machine, probes them as Kubernetes would, and replaces one as a rolling
+// update does.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -24,7 +25,15 @@ class Pod {
     this.#http = `http://127.0.0.1:${httpPort}`
     this.#process = spawn(process.execPath, ['--import', 'tsx', fileURLToPath(new URL('server.ts', import.meta.url))], {
       stdio: ['ignore', 'inherit', 'inherit'],
-      env: { ...process.env, POD_NAME: name, PORT: `${httpPort}`, CACHE_ADDRESS: '127.0.0.1', CACHE_PORT: `${cachePort}`, CACHE_PEERS: peers.join(), CACHE_SECRET: 'a secret for trying it out' }
+      env: {
+        ...process.env,
+        POD_NAME: name,
+        PORT: `${httpPort}`,
+        CACHE_ADDRESS: '127.0.0.1',
+        CACHE_PORT: `${cachePort}`,
+        CACHE_PEERS: peers.join(),
+        CACHE_SECRET: 'a secret for trying it out'
+      }
     })
     process.on('exit', () => { this.#process.kill('SIGKILL') })
   }

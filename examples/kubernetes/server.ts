@@ -6,13 +6,22 @@ import { hostname } from 'node:os'
 import { bootstrap, createGroupcache, dns, stopOnSignals } from 'groupcache'
 
 const {
-  PORT = '8080', CACHE_PORT = '4001', CACHE_ADDRESS = '0.0.0.0', CACHE_HOSTNAME, CACHE_PEERS = '', CACHE_SECRET, CACHE_SECRET_FILE,
-  CACHE_WEIGHT = '1', POD_NAME = hostname()
+  PORT = '8080',
+  CACHE_PORT = '4001',
+  CACHE_ADDRESS = '0.0.0.0',
+  CACHE_HOSTNAME,
+  CACHE_PEERS = '',
+  CACHE_SECRET,
+  CACHE_SECRET_FILE,
+  CACHE_WEIGHT = '1',
+  POD_NAME = hostname()
 } = process.env
 
 // the newline at the end of a file is not part of the secret
 const secret = CACHE_SECRET_FILE === undefined ? CACHE_SECRET : readFileSync(CACHE_SECRET_FILE, 'utf8').trim()
-if (secret === undefined || secret.startsWith('replace me')) throw new Error('a secret is needed: openssl rand -base64 32')
+if (secret === undefined || secret.startsWith('replace me')) {
+  throw new Error('a secret is needed: openssl rand -base64 32')
+}
 
 // It has no `name`, so that a new pod takes over the keys of the one that it replaces, and no other key moves.
 const cache = await createGroupcache({
@@ -43,12 +52,15 @@ async function answer (path: string): Promise<[number, unknown]> {
     case '/stats': return [200, cache.stats()]
     default: {
       const key = /^\/squares\/(\d{1,9})$/.exec(path)?.[1]
-      return key === undefined ? [404, { error: 'not found' }] : [200, { square: await squares.get(key), from: POD_NAME }]
+      return key === undefined
+        ? [404, { error: 'not found' }]
+        : [200, { square: await squares.get(key), from: POD_NAME }]
     }
   }
 }
 
-// The pod accepts requests once it has found the others, so that it does not load what they have. The very first pod waits for a second.
+// The pod accepts requests once it has found the others, so that it does not load what they have. The very first pod
+// waits for a second.
 await cache.ready({ members: 2, allowAlone: true })
 
 // On SIGTERM, the server finishes its requests, and the cache hands over its values.

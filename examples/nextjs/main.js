@@ -10,7 +10,11 @@ import { setTimeout } from 'node:timers/promises'
 function startInstance () {
   return new Promise((resolve, reject) => {
     const env = { GROUPCACHE_DISCOVERY: 'host', ...process.env }
-    const child = spawn(process.execPath, ['node_modules/next/dist/bin/next', 'start', '--hostname', '127.0.0.1', '--port', '0'], { env, stdio: ['ignore', 'pipe', 'inherit'] })
+    const child = spawn(
+      process.execPath,
+      ['node_modules/next/dist/bin/next', 'start', '--hostname', '127.0.0.1', '--port', '0'],
+      { env, stdio: ['ignore', 'pipe', 'inherit'] }
+    )
     child.once('exit', () => { reject(new Error('next start has ended: was the site built?')) })
     createInterface({ input: child.stdout }).on('line', line => {
       const [, port] = /http:\/\/127\.0\.0\.1:(\d+)/.exec(line) ?? []

@@ -1,4 +1,5 @@
-// Keeps the workers running, and replaces them one at a time on SIGHUP: the new worker starts first, then the old one hands over its values.
+// Keeps the workers running, and replaces them one at a time on SIGHUP: the new worker starts first, then the old one
+// hands over its values.
 
 import cluster from 'node:cluster'
 import { availableParallelism } from 'node:os'
@@ -17,7 +18,12 @@ const change = job => { work = work.then(job) }
 
 /** Resolves with true when the new worker listens, or with false if it exits first. */
 function start () {
-  return new Promise(resolve => { cluster.fork().once('listening', () => resolve(true)).once('exit', () => resolve(false)) })
+  return new Promise(resolve => {
+    cluster
+      .fork()
+      .once('listening', () => resolve(true))
+      .once('exit', () => resolve(false))
+  })
 }
 
 function stop (worker) {

@@ -61,7 +61,10 @@ await provider.forceFlush()
 const shown = showTrace(exporter.getFinishedSpans())
 for (const line of shown) console.log(line)
 // the loader's span is a child of b's span, which is a descendant of the request's span at a
-assert.match(shown.join('\n'), /^GET .*\n {2}groupcache\.get .*\n {4}groupcache\.rpc .*\n {6}groupcache\.serve .*\n(.*\n)* {8}groupcache\.load .*\n {10}SELECT price /)
+assert.match(
+  shown.join('\n'),
+  /^GET .*\n {2}groupcache\.get .*\n {4}groupcache\.rpc .*\n {6}groupcache\.serve .*\n(.*\n)* {8}groupcache\.load .*\n {10}SELECT price /
+)
 
 // What Prometheus does every 15 seconds: GET /metrics.
 const server = createServer((_, response) => {

@@ -2,7 +2,11 @@
 
 import type { ReadableSpan } from '@opentelemetry/sdk-trace-base'
 
-/** One line for each span, children below their parent, in the order they began. @throws when the spans are not one trace */
+/**
+ * One line for each span, children below their parent, in the order they began.
+ *
+ * @throws when the spans are not one trace
+ */
 export function showTrace (spans: readonly ReadableSpan[]): string[] {
   const traces = new Set(spans.map(span => span.spanContext().traceId))
   if (traces.size !== 1) throw new Error(`expected one trace, got ${traces.size}`)

@@ -1,4 +1,5 @@
-// Starts PM2 with ecosystem.config.cjs, reads keys, reloads, reads them again, and stops. It uses a temporary PM2 home, so yours is not touched.
+// Starts PM2 with ecosystem.config.cjs, reads keys, reloads, reads them again, and stops. It uses a temporary PM2 home,
+// so yours is not touched.
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -37,7 +38,13 @@ try {
 async function pm2 (...args: string[]): Promise<void> {
   await promisify(execFile)('pm2', args, {
     timeout: 120_000,
-    env: { ...process.env, PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: 'true', PORT: `${port}`, CACHE_CLUSTER: `shop-${process.pid}` }
+    env: {
+      ...process.env,
+      PM2_HOME: home,
+      PM2_DISABLE_VERSION_CHECK: 'true',
+      PORT: `${port}`,
+      CACHE_CLUSTER: `shop-${process.pid}`
+    }
   })
 }
 

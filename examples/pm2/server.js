@@ -15,7 +15,9 @@ const squares = cache.group('squares', { load: key => Number(key) ** 2 })
 
 const server = createServer((request, response) => {
   squares.get(request.url?.slice(1) ?? '').then(square => {
-    response.setHeader('content-type', 'application/json').end(JSON.stringify({ square, pid: process.pid, loads: squares.stats().loads }))
+    response
+      .setHeader('content-type', 'application/json')
+      .end(JSON.stringify({ square, pid: process.pid, loads: squares.stats().loads }))
   }, err => {
     response.writeHead(500).end(String(err))
   })

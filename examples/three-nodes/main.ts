@@ -22,7 +22,11 @@ class Node {
       killSignal: 'SIGKILL'
     })
     this.#process.on('error', err => { throw err })
-    if (this.#process.stdout !== null) createInterface(this.#process.stdout).on('line', line => { this.lines.push(line) })
+    if (this.#process.stdout !== null) {
+      createInterface(this.#process.stdout).on('line', line => {
+        this.lines.push(line)
+      })
+    }
   }
 
   /** Waits until the process has printed a matching line. */
@@ -30,7 +34,11 @@ class Node {
     for (;;) {
       const line = this.lines.find(line => line.includes(text))
       if (line !== undefined) return line
-      if (this.#process.exitCode !== null || this.#process.signalCode !== null) throw new Error(`a node ended with ${this.#process.exitCode ?? this.#process.signalCode} before it printed "${text}"`)
+      if (this.#process.exitCode !== null || this.#process.signalCode !== null) {
+        throw new Error(
+          `a node ended with ${this.#process.exitCode ?? this.#process.signalCode} before it printed "${text}"`
+        )
+      }
       await new Promise(resolve => { setTimeout(resolve, 20) })
     }
   }

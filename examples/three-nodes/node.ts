@@ -40,4 +40,11 @@ try {
 }
 
 // The process keeps answering the others' gets until main.ts or Ctrl-C stops it.
-process.once('SIGTERM', () => { console.log(`${name} loaded ${loaded.length} keys: ${loaded.map(Number).sort((a, b) => a - b).join(', ')}`) })
+process.once('SIGTERM', () => {
+  console.log(
+    `${name} loaded ${loaded.length} keys: ${loaded
+      .map(Number)
+      .sort((a, b) => a - b)
+      .join(', ')}`
+  )
+})

@@ -14,7 +14,9 @@ const origin = createServer((_request, response) => {
 await once(origin.listen(0, '127.0.0.1'), 'listening')
 const url = `http://127.0.0.1:${(origin.address() as AddressInfo).port}/`
 
-const caches = await Promise.all([0, 1].map(() => createGroupcache({ cluster: 'fetching', discovery: [host()], listen: ['/ip4/127.0.0.1/tcp/0'] })))
+const caches = await Promise.all(
+  [0, 1].map(() => createGroupcache({ cluster: 'fetching', discovery: [host()], listen: ['/ip4/127.0.0.1/tcp/0'] }))
+)
 await Promise.all(caches.map(cache => cache.ready({ members: 2 })))
 
 for (const [i, cache] of caches.entries()) {

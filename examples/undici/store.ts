@@ -24,7 +24,9 @@ export class GroupcacheStore implements Pick<Store, 'get' | 'createWriteStream' 
     // if this threw, undici would fail a request that the origin can still answer
     const entries = await this.#group.get(idOf(key)).catch(warn) ?? []
     const found = entries.find(entry => fits(entry, key) && entry.deleteAt > Date.now())
-    return found === undefined ? undefined : { ...found, headers: { ...found.headers }, cacheControlDirectives: { ...found.cacheControlDirectives } }
+    return found === undefined
+      ? undefined
+      : { ...found, headers: { ...found.headers }, cacheControlDirectives: { ...found.cacheControlDirectives } }
   }
 
   createWriteStream (key: Key, value: Value): Writable {
@@ -47,14 +49,18 @@ export class GroupcacheStore implements Pick<Store, 'get' | 'createWriteStream' 
     await Promise.allSettled(this.#writing)
   }
 
-  /** Never rejects: undici calls it after a failed write without waiting for it, so a rejection would end the process. */
+  /**
+   * Never rejects: undici calls it after a failed write without waiting for it, so a rejection would end the process.
+   */
   async delete (key: Omit<Key, 'headers'>): Promise<void> {
     await this.#group.remove(idOf(key)).catch(warn)
   }
 
   async #add (key: Key, entry: Entry): Promise<void> {
     const others = (await this.#group.get(idOf(key)) ?? []).filter(each => !fits(each, key))
-    await this.#group.set(idOf(key), [entry, ...others].slice(0, MAX_VARIANTS), { ttl: Math.max(0, entry.deleteAt - Date.now()) })
+    await this.#group.set(idOf(key), [entry, ...others].slice(0, MAX_VARIANTS), {
+      ttl: Math.max(0, entry.deleteAt - Date.now())
+    })
   }
 }
 
@@ -70,5 +76,8 @@ function idOf ({ origin, path }: Pick<Key, 'origin' | 'path'>): string {
 }
 
 function fits ({ method, vary = {} }: Entry, key: Key): boolean {
-  return method === key.method && Object.entries(vary).every(([name, value]) => String(value ?? '') === String(key.headers?.[name] ?? ''))
+  return (
+    method === key.method &&
+    Object.entries(vary).every(([name, value]) => String(value ?? '') === String(key.headers?.[name] ?? ''))
+  )
 }

@@ -2,7 +2,10 @@
 
 import { createGroupcache } from 'groupcache'
 
-/** Takes the options of `createGroupcache`, plus `group`, the name of the group. Nitro adds `driver`, the path of this file. */
+/**
+ * Takes the options of `createGroupcache`, plus `group`, the name of the group. Nitro adds `driver`, the path of this
+ * file.
+ */
 export default function groupcacheDriver ({ group: name = 'storage', driver: _path, ...options }) {
   const starting = createGroupcache(options)
   const opening = starting.then(async cache => {
@@ -18,7 +21,9 @@ export default function groupcacheDriver ({ group: name = 'storage', driver: _pa
     hasItem: async key => await (await opening).get(key) !== undefined,
     getItem: async key => await (await opening).get(key) ?? null,
     // unstorage's ttl is in seconds
-    setItem: async (key, value, { ttl } = {}) => { await (await opening).set(key, value, ttl === undefined ? {} : { ttl: ttl * 1000 }) },
+    setItem: async (key, value, { ttl } = {}) => {
+      await (await opening).set(key, value, ttl === undefined ? {} : { ttl: ttl * 1000 })
+    },
     removeItem: async key => { await (await opening).remove(key) },
     getKeys: async prefix => {
       const keys = []

@@ -40,7 +40,8 @@ describe('an allow list', () => {
       for (const address of [addressOf(c), addressOf(c).replace(/\/p2p\/.*/, '')]) {
         const err = await rejection(a.addPeer(address))
         expect(err).to.be.instanceOf(HandshakeRefusedError)
-        expect(err.message).to.equal(`cannot reach ${address}: this node does not let it in: check that \`allow\` lists it`)
+        expect(err.message)
+          .to.equal(`cannot reach ${address}: this node does not let it in: check that \`allow\` lists it`)
       }
       expect([a, b, c].map(names)).to.deep.equal([['n0', 'n1'], ['n0', 'n1'], ['n2']])
     })

@@ -23,15 +23,30 @@ describe('bad input', () => {
   afterEach(stopClusters)
 
   describe('for peers:', () => {
-    const cases: Array<[name: string, address: (node: StandaloneGroupcache) => unknown, error: string, message: RegExp]> = [
+    const cases: Array<
+      [name: string, address: (node: StandaloneGroupcache) => unknown, error: string, message: RegExp]
+    > = [
       ['that nobody listens on', () => UNREACHABLE, 'PeerUnreachableError', /tcp\/1.*ECONNREFUSED/],
       ['that has no port', () => '127.0.0.1', 'InvalidParametersError', /expected .*multiaddr.*got "127\.0\.0\.1"/],
       ['that is empty', () => '', 'InvalidParametersError', /expected .*multiaddr/],
       ['that is a number', () => 4001, 'InvalidParametersError', /expected .*multiaddr.*4001/],
       ['that is undefined', () => undefined, 'InvalidParametersError', /expected .*multiaddr.*undefined/],
       ["that is the node's own", node => addressOf(node), 'InvalidParametersError', /own address/],
-      ["that is the node's own, without its peer id", node => addressOf(node).replace(/\/p2p\/.*/, ''), 'InvalidParametersError', /own address/],
-      ["that is the node's own, by a DNS name", node => addressOf(node).replace(/\/p2p\/.*/, '').replace('/ip4/127.0.0.1', '/dns4/localhost'), 'InvalidParametersError', /own address/]
+      [
+        "that is the node's own, without its peer id",
+        node => addressOf(node).replace(/\/p2p\/.*/, ''),
+        'InvalidParametersError',
+        /own address/
+      ],
+      [
+        "that is the node's own, by a DNS name",
+        node =>
+          addressOf(node)
+            .replace(/\/p2p\/.*/, '')
+            .replace('/ip4/127.0.0.1', '/dns4/localhost'),
+        'InvalidParametersError',
+        /own address/
+      ]
     ]
     for (const [name, address, error, message] of cases) {
       it(`addPeer refuses an address ${name}, and leaves the ring unchanged`, async () => {
@@ -60,9 +75,21 @@ describe('bad input', () => {
 
     it('ready and addPeer refuse invalid options', async () => {
       const node = await startNode()
-      const wrong = [undefined, null, 5, { members: 0 }, { members: '2' }, { member: 2 }, { members: 2, signal: 'soon' }]
-      for (const options of wrong) expect((await failureOf(node.ready(options as never))).name).to.equal('InvalidParametersError')
-      for (const options of [null, 5, { signal: 'soon' }, { timeout: 5 }]) expect((await failureOf(node.addPeer(UNREACHABLE, options as never))).name).to.equal('InvalidParametersError')
+      const wrong = [
+        undefined,
+        null,
+        5,
+        { members: 0 },
+        { members: '2' },
+        { member: 2 },
+        { members: 2, signal: 'soon' }
+      ]
+      for (const options of wrong) {
+        expect((await failureOf(node.ready(options as never))).name).to.equal('InvalidParametersError')
+      }
+      for (const options of [null, 5, { signal: 'soon' }, { timeout: 5 }]) {
+        expect((await failureOf(node.addPeer(UNREACHABLE, options as never))).name).to.equal('InvalidParametersError')
+      }
     })
 
     it('removePeer ignores an unknown peer, and refuses a malformed address or its own id', async () => {
@@ -82,7 +109,9 @@ describe('bad input', () => {
     const node = await startNode()
     const port = /tcp\/(\d+)/.exec(addressOf(node))?.[1] as string
     const address = `/ip4/127.0.0.1/tcp/${port}`
-    const failure = await failureOf(createGroupcache({ discovery: [], listen: ['/ip4/127.0.0.1/tcp/0', address] })) as ListenError
+    const failure = await failureOf(
+      createGroupcache({ discovery: [], listen: ['/ip4/127.0.0.1/tcp/0', address] })
+    ) as ListenError
     expect(failure).to.be.instanceOf(ListenError)
     expect(failure.message).to.equal(`cannot listen at ${address}: ${failure.reasons[0]?.reason}`)
     expect(failure.reasons).to.have.lengthOf(1)
@@ -93,8 +122,10 @@ describe('bad input', () => {
 
   it('such as an unknown or invalid option makes createGroupcache reject, and is named', async () => {
     expect((await failureOf(createGroupcache({ clutser: 'x' } as never))).message).to.match(/clutser/)
-    expect((await failureOf(createGroupcache({ listen: '/ip4/127.0.0.1/tcp/0' as never }))).message).to.match(/listen: expected an array/)
-    expect((await failureOf(createGroupcache({ listen: ['0.0.0.0'] }))).message).to.match(/listen: expected a multiaddr such as .*, got "0\.0\.0\.0"/)
+    expect((await failureOf(createGroupcache({ listen: '/ip4/127.0.0.1/tcp/0' as never }))).message)
+      .to.match(/listen: expected an array/)
+    expect((await failureOf(createGroupcache({ listen: ['0.0.0.0'] }))).message)
+      .to.match(/listen: expected a multiaddr such as .*, got "0\.0\.0\.0"/)
     const half = { type: 'Ed25519', raw: new Uint8Array(64), sign: () => {}, publicKey: null }
     for (const privateKey of [new Uint8Array(64), 'very secret', {}, null, half]) {
       const failure = await failureOf(createGroupcache({ discovery: [], privateKey: privateKey as never }))
@@ -107,15 +138,24 @@ describe('bad input', () => {
     const node = await startNode()
     node.group('users', { load: key => key })
     expect(() => node.group('users', { load: key => key })).to.throw(DuplicateGroupError, '"users"')
-    for (const name of ['', 'x'.repeat(256), '\ud800', 7]) expect(() => node.group(name as string, { load: key => key })).to.throw(/group name: expected/)
+    for (const name of ['', 'x'.repeat(256), '\ud800', 7]) {
+      expect(() => node.group(name as string, { load: key => key })).to.throw(/group name: expected/)
+    }
   })
 
   describe('from the network', () => {
     it('fails no get when it is garbage on the port', async () => {
       const nodes = await startManual(2)
-      const groups = nodes.map(node => node.group<string>('group', { load: key => key, hot: false })) as [Group<string>, Group<string>]
+      const groups = nodes.map(node => node.group<string>('group', { load: key => key, hot: false })) as [
+        Group<string>,
+        Group<string>
+      ]
       const port = Number(/tcp\/(\d+)/.exec(addressOf(nodes[1] as StandaloneGroupcache))?.[1])
-      for (const garbage of ['GET / HTTP/1.1\r\n\r\n', '\u0000'.repeat(10_000), '\u0013/multistream/1.0.0\n\u0007/noise\n' + 'x'.repeat(500)]) {
+      for (const garbage of [
+        'GET / HTTP/1.1\r\n\r\n',
+        '\u0000'.repeat(10_000),
+        '\u0013/multistream/1.0.0\n\u0007/noise\n' + 'x'.repeat(500)
+      ]) {
         const socket = connect(port, '127.0.0.1')
         socket.on('error', () => { /* the node may cut it off with a reset */ })
         socket.end(garbage)
@@ -128,7 +168,10 @@ describe('bad input', () => {
     it('adds no member when it is a malformed table, or one in another peer\'s name', async () => {
       const victim = await startNode()
       const records: Array<(offender: StandaloneGroupcache) => string> = [
-        () => 'nonsense', () => JSON.stringify({ id: 'x' }), () => JSON.stringify(recordOf(victim)), offender => JSON.stringify({ ...recordOf(offender), weight: -1 })
+        () => 'nonsense',
+        () => JSON.stringify({ id: 'x' }),
+        () => JSON.stringify(recordOf(victim)),
+        offender => JSON.stringify({ ...recordOf(offender), weight: -1 })
       ]
       for (const recordFor of records) {
         const offender = await startNode({ cluster: 'another' })
@@ -146,7 +189,15 @@ describe('bad input', () => {
 })
 
 function recordOf (node: StandaloneGroupcache): Record<string, unknown> {
-  return { id: node.peerId.toString(), name: node.name, weight: 1, state: 'alive', incarnation: 0, since: 0, addresses: [] }
+  return {
+    id: node.peerId.toString(),
+    name: node.name,
+    weight: 1,
+    state: 'alive',
+    incarnation: 0,
+    since: 0,
+    addresses: []
+  }
 }
 
 /** An unsigned varint. */

@@ -20,7 +20,9 @@ import type { StandaloneGroupcache } from '../../src/index.js'
 const ANSWERS = 150
 
 /** Has the end of the handshake and what follows it arrive at once, with a bit flipped in what follows. */
-async function spoiler (victim: StandaloneGroupcache): Promise<{ address: string, spoilt: Promise<void>, close: () => void }> {
+async function spoiler (
+  victim: StandaloneGroupcache
+): Promise<{ address: string, spoilt: Promise<void>, close: () => void }> {
   const port = Number(addressOf(victim).split('/')[4])
   const spoilt = Promise.withResolvers<void>()
   const server = createServer(outer => {
@@ -41,11 +43,26 @@ async function spoiler (victim: StandaloneGroupcache): Promise<{ address: string
         }, 30)
       }
     })
-    for (const [one, other] of [[inner, outer], [outer, inner]] as const) one.on('error', () => {}).on('close', () => { other.destroy() })
+    for (const [one, other] of [
+      [inner, outer],
+      [outer, inner]
+    ] as const) {
+      one
+        .on('error', () => {})
+        .on('close', () => {
+          other.destroy()
+        })
+    }
     inner.on('close', () => { spoilt.resolve() })
   })
   await new Promise<void>(resolve => { server.listen(0, '127.0.0.1', resolve) })
-  return { address: `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}/p2p/${victim.peerId.toString()}`, spoilt: spoilt.promise, close: () => { server.close() } }
+  return {
+    address: `/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}/p2p/${victim.peerId.toString()}`,
+    spoilt: spoilt.promise,
+    close: () => {
+      server.close()
+    }
+  }
 }
 
 function socketOf (connection: Connection | undefined): Socket {
@@ -93,7 +110,12 @@ describe('a connection that ends at the wrong time', () => {
   it('does not crash a member that was about to refuse it', async () => {
     const victim = await startNode()
     // without the limits of a member
-    const other = await createLibp2p({ transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()], connectionMonitor: { enabled: false } })
+    const other = await createLibp2p({
+      transports: [tcp()],
+      connectionEncrypters: [noise()],
+      streamMuxers: [yamux()],
+      connectionMonitor: { enabled: false }
+    })
     for (let i = 0; i < MAX_PEER_CONNECTIONS; i++) await other.dial(victim.multiaddrs, { force: true })
     await until(() => victim.libp2p.getConnections(other.peerId).length === MAX_PEER_CONNECTIONS)
     const { address, spoilt, close } = await spoiler(victim)
@@ -109,7 +131,9 @@ describe('a connection that ends at the wrong time', () => {
       const [node, other] = [await startNode(), await startNode({ cluster: 'another' })]
       if (dials === 'this node') await node.libp2p.dial(other.multiaddrs)
       else await other.libp2p.dial(node.multiaddrs)
-      await until(() => node.libp2p.getConnections(other.peerId).length > 0 && other.libp2p.getConnections(node.peerId).length > 0)
+      await until(
+        () => node.libp2p.getConnections(other.peerId).length > 0 && other.libp2p.getConnections(node.peerId).length > 0
+      )
       const socket = socketOf(node.libp2p.getConnections(other.peerId)[0])
       // as when the buffers below are full
       Object.assign(socket, { _write: () => {}, _writev: () => {} })
@@ -130,7 +154,12 @@ describe('a connection that ends at the wrong time', () => {
     /** Whether news goes both ways, over the only connection that they have. */
     const isWell = (): boolean => [a, b].every(({ libp2p }) => {
       const connections = libp2p.getConnections()
-      return connections.length === 1 && connections[0]?.streams.some(({ direction, protocol }) => direction === 'outbound' && protocol.startsWith('/meshsub/'))
+      return (
+        connections.length === 1 &&
+        connections[0]?.streams.some(
+          ({ direction, protocol }) => direction === 'outbound' && protocol.startsWith('/meshsub/')
+        )
+      )
     })
     await a.addPeer(addressOf(b))
     await until(isWell, { what: 'gossip' })

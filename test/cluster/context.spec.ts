@@ -20,14 +20,25 @@ describe('the async context of a caller', () => {
   after(() => cluster.stop())
 
   it('does not reach a loader, whether it runs locally, at the owner or from the queue', async () => {
-    const [group] = cluster.group('contexts', { maxConcurrentLoads: 1, load: async key => { await Promise.resolve(); seen.set(key, request.getStore()); return key } })
+    const [group] = cluster.group('contexts', {
+      maxConcurrentLoads: 1,
+      load: async key => {
+        await Promise.resolve()
+        seen.set(key, request.getStore())
+        return key
+      }
+    })
     const keys = [0, 1].flatMap(owner => [0, 1, 2].map(nth => cluster.keyOwnedBy(owner, nth)))
     await Promise.all(keys.map(async key => { await request.run(`get ${key}`, () => group?.get(key)) }))
     expect(keys.map(key => [key, seen.has(key), seen.get(key)])).to.deep.equal(keys.map(key => [key, true, undefined]))
   })
 
   it('reaches its getOrSet closure, whoever owns the key, also from the queue and in a refresh', async () => {
-    const [group] = cluster.group<unknown>('closures', { maxConcurrentLoads: 1, ttl: 1_000, staleWhileRevalidate: 60_000 })
+    const [group] = cluster.group<unknown>('closures', {
+      maxConcurrentLoads: 1,
+      ttl: 1_000,
+      staleWhileRevalidate: 60_000
+    })
     const keys = [0, 1].flatMap(owner => [0, 1, 2].map(nth => cluster.keyOwnedBy(owner, nth)))
     const read = async (): Promise<unknown> => { await setImmediate(); return request.getStore() }
     const getAll = (tenant: string): Promise<unknown[]> =>
@@ -63,7 +74,11 @@ describe('the async context of a caller', () => {
   })
 
   it('does not reach event listeners', async () => {
-    const joined = new Promise<string | undefined>(resolve => { cluster.nodes[0]?.addEventListener('member:join', () => { resolve(request.getStore()) }) })
+    const joined = new Promise<string | undefined>(resolve => {
+      cluster.nodes[0]?.addEventListener('member:join', () => {
+        resolve(request.getStore())
+      })
+    })
     await request.run('adds a member', () => cluster.add())
     expect(await joined).to.equal(undefined)
   })
@@ -72,8 +87,15 @@ describe('the async context of a caller', () => {
     const name = createContextKey('span')
     context.setGlobalContextManager(new AsyncLocalStorageContextManager())
     try {
-      const [group] = cluster.group('traced', { load: async () => { await Promise.resolve(); return [request.getStore(), context.active().getValue(name)] } })
-      const got = request.run('mine', () => context.with(ROOT_CONTEXT.setValue(name, 'the caller\'s'), () => group?.get(cluster.keyOwnedBy(0))))
+      const [group] = cluster.group('traced', {
+        load: async () => {
+          await Promise.resolve()
+          return [request.getStore(), context.active().getValue(name)]
+        }
+      })
+      const got = request.run('mine', () =>
+        context.with(ROOT_CONTEXT.setValue(name, "the caller's"), () => group?.get(cluster.keyOwnedBy(0)))
+      )
       expect(await got).to.deep.equal([undefined, 'the caller\'s'])
     } finally {
       context.disable()
@@ -81,8 +103,12 @@ describe('the async context of a caller', () => {
   })
 
   it('does not reach a loader even if the module was imported during a request', async () => {
-    const { outside } = await request.run('loads the module', () => import(`../../src/util/outside.js?${Date.now()}`)) as { outside: <R>(work: () => R) => R }
+    const { outside } = await request.run(
+      'loads the module',
+      () => import(`../../src/util/outside.js?${Date.now()}`)
+    ) as { outside: <R>(work: () => R) => R }
     expect(request.run('now', () => outside(() => request.getStore()))).to.equal(undefined)
-    expect(request.run('now', () => new AsyncResource('test').runInAsyncScope(() => request.getStore()))).to.equal('now')
+    expect(request.run('now', () => new AsyncResource('test').runInAsyncScope(() => request.getStore())))
+      .to.equal('now')
   })
 })

@@ -38,7 +38,11 @@ describe('discovery:', () => {
   it('pull replaces the peers of a member with manual membership', async () => {
     const others = await Promise.all(['a', 'b'].map(name => startNode({ name, membership: 'manual' })))
     let listed = others.map(addressOf)
-    const node = await startNode({ name: 'node', membership: 'manual', discovery: [pull(() => [...listed, addressOf(node0())], { interval: 20 })] })
+    const node = await startNode({
+      name: 'node',
+      membership: 'manual',
+      discovery: [pull(() => [...listed, addressOf(node0())], { interval: 20 })]
+    })
     function node0 (): typeof node { return node }
     await node.ready({ members: 3, signal: AbortSignal.timeout(60_000) })
     listed = listed.slice(0, 1)
@@ -51,7 +55,10 @@ describe('discovery:', () => {
     const own = `/ip4/127.0.0.1/tcp/${port}`
     const other = await startNode({ name: 'other' })
     const theirs = addressOf(other).replace(/\/p2p\/.*/, '')
-    for (const source of [bootstrap([own, '/ip4/127.0.0.1/tcp/1', theirs]), pull(() => [own, 'nonsense', '/ip4/127.0.0.1/tcp/1', theirs], { interval: 50 })]) {
+    for (const source of [
+      bootstrap([own, '/ip4/127.0.0.1/tcp/1', theirs]),
+      pull(() => [own, 'nonsense', '/ip4/127.0.0.1/tcp/1', theirs], { interval: 50 })
+    ]) {
       const node = await startNode({ name: 'node', listen: [own], discovery: [source] })
       await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
       expect(node.members.map(({ name }) => name)).to.have.members(['node', 'other'])
@@ -74,14 +81,21 @@ describe('discovery:', () => {
     transports: [tcp()],
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
-    services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ discovery: [bootstrap(peers)] }) }
+    services: {
+      identify: identify(),
+      pubsub: gossipsub(gossipsubSettings),
+      cache: groupcache({ discovery: [bootstrap(peers)] })
+    }
   })
 
   it('addPeer rejects if the service stops during the dial while its libp2p node keeps running', async () => {
     const stopped = Promise.withResolvers<void>()
     const [first, second] = [await createNode([]), await createNode([], stopped.promise)]
     try {
-      const adding = second.services.cache.addPeer(String(first.getMultiaddrs()[0])).then(() => 'no error', (err: Error) => err.name)
+      const adding = second.services.cache.addPeer(String(first.getMultiaddrs()[0])).then(
+        () => 'no error',
+        (err: Error) => err.name
+      )
       await second.services.cache.stop()
       stopped.resolve()
       expect(await adding).to.equal('NotStartedError')

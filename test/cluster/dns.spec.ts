@@ -39,14 +39,22 @@ describe('dns() against a DNS server', () => {
 
   /** A node that finds the others by SRV records, and is in them. */
   async function startListed (name: string, options: GroupcacheOptions = {}): Promise<StandaloneGroupcache> {
-    const node = await startNode({ name, discovery: [dns({ hostname: SERVICE, interval: 100, resolver: server.resolver() })], ...options })
+    const node = await startNode({
+      name,
+      discovery: [dns({ hostname: SERVICE, interval: 100, resolver: server.resolver() })],
+      ...options
+    })
     list(node)
     return node
   }
 
   function list (node: StandaloneGroupcache): void {
     server.records.push(
-      { type: 'SRV', name: SERVICE, data: { target: `${node.name}.${NAME}`, port: portOf(node), priority: 0, weight: 1 } },
+      {
+        type: 'SRV',
+        name: SERVICE,
+        data: { target: `${node.name}.${NAME}`, port: portOf(node), priority: 0, weight: 1 }
+      },
       { type: 'A', name: `${node.name}.${NAME}`, data: '127.0.0.1' }
     )
   }
@@ -64,7 +72,11 @@ describe('dns() against a DNS server', () => {
     const losses: string[] = []
     for (const node of nodes) {
       node.addEventListener('member:join', ({ detail }) => { joins.push(detail.name) })
-      for (const type of ['member:leave', 'member:fail'] as const) node.addEventListener(type, ({ detail }) => { losses.push(detail.name) })
+      for (const type of ['member:leave', 'member:fail'] as const) {
+        node.addEventListener(type, ({ detail }) => {
+          losses.push(detail.name)
+        })
+      }
     }
     const { records } = server
     for (const failure of ['SERVFAIL', 'NXDOMAIN', 'REFUSED', 'NOERROR', 'garbage', 'silence'] as const) {
@@ -122,16 +134,21 @@ describe('dns() against a DNS server', () => {
       await other.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
       await first.stop()
       const second = await startNode({ name: 'second', listen, membership, discovery: [] })
-      await until(() => namesOf(other).join() === 'other,second', { what: `the other one in its place (${membership})` })
+      await until(() => namesOf(other).join() === 'other,second', {
+        what: `the other one in its place (${membership})`
+      })
       await Promise.all([second, other].map(node => node.stop()))
     }
   })
 
   it('makes manual membership follow the records, and removes no peer while the server fails', async () => {
-    const [b] = await Promise.all(['b', 'a', 'c'].map(name => startListed(name, { membership: 'manual', discovery: [] }))) as [StandaloneGroupcache]
+    const [b] = await Promise.all(
+      ['b', 'a', 'c'].map(name => startListed(name, { membership: 'manual', discovery: [] }))
+    ) as [StandaloneGroupcache]
     const node = await startListed('node', { membership: 'manual' })
     await node.ready({ members: 4, signal: AbortSignal.timeout(60_000) })
-    const isOf = (gone: StandaloneGroupcache) => (record: Answer) => JSON.stringify(record).includes(`"${gone.name}.${NAME}"`)
+    const isOf = (gone: StandaloneGroupcache) => (record: Answer) =>
+      JSON.stringify(record).includes(`"${gone.name}.${NAME}"`)
     server.records = server.records.filter(record => !isOf(b)(record))
     await until(() => namesOf(node).join() === 'a,c,node', { what: 'b off the ring' })
     for (const failure of ['SERVFAIL', 'NXDOMAIN', 'silence'] as const) {
@@ -154,7 +171,11 @@ describe('dns() against a DNS server', () => {
     const before = process.env['RES_OPTIONS']
     process.env['RES_OPTIONS'] = 'use-vc'
     try {
-      const node = await startNode({ name: 'node', membership: 'manual', discovery: [dns({ hostname: SERVICE, interval: 100, resolver: server.resolver() })] })
+      const node = await startNode({
+        name: 'node',
+        membership: 'manual',
+        discovery: [dns({ hostname: SERVICE, interval: 100, resolver: server.resolver() })]
+      })
       await node.ready({ members: 6, signal: AbortSignal.timeout(60_000) })
       expect(namesOf(node)).to.deep.equal([...names, 'node'])
     } finally {
@@ -165,15 +186,22 @@ describe('dns() against a DNS server', () => {
 
   it('uses the system resolver by default', async () => {
     const seed = await startNode({ name: 'seed' })
-    const node = await startNode({ name: 'node', discovery: [dns({ hostname: 'localhost', port: portOf(seed), interval: 100 })] })
+    const node = await startNode({
+      name: 'node',
+      discovery: [dns({ hostname: 'localhost', port: portOf(seed), interval: 100 })]
+    })
     await node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
     expect(namesOf(node)).to.deep.equal(['node', 'seed'])
   })
 
   it('does not make a node its own peer if its announced and listen addresses differ', async () => {
     const node = await startListed('node', { listen: ['/ip4/0.0.0.0/tcp/0'], announce: ['/ip4/192.0.2.1/tcp/4001'] })
-    server.records = [{ type: 'SRV', name: SERVICE, data: { target: `node.${NAME}`, port: listenPort(node), priority: 0, weight: 0 } }]
-    const own = Object.values(networkInterfaces()).flat().flatMap(entry => entry?.family === 'IPv4' ? [entry.address] : [])
+    server.records = [
+      { type: 'SRV', name: SERVICE, data: { target: `node.${NAME}`, port: listenPort(node), priority: 0, weight: 0 } }
+    ]
+    const own = Object.values(networkInterfaces())
+      .flat()
+      .flatMap(entry => entry?.family === 'IPv4' ? [entry.address] : [])
     for (const address of ['127.0.0.1', ...own]) server.records.push({ type: 'A', name: `node.${NAME}`, data: address })
     await turns(4)
     expect(node.members).to.have.length(1)
@@ -183,7 +211,9 @@ describe('dns() against a DNS server', () => {
 
 /** The port behind what a node announces. */
 function listenPort (node: StandaloneGroupcache): number {
-  const { components } = node.libp2p as unknown as { components: { transportManager: { getAddrs: () => Array<{ toString: () => string }> } } }
+  const { components } = node.libp2p as unknown as {
+    components: { transportManager: { getAddrs: () => Array<{ toString: () => string }> } }
+  }
   const port = /tcp\/(\d+)/.exec(String(components.transportManager.getAddrs()[0]))?.[1]
   if (port === undefined) throw new Error('the node does not listen')
   return Number(port)

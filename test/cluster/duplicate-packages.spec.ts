@@ -25,7 +25,13 @@ describe('two copies of the package in a process', function () {
     expect(other.json).to.not.equal(one.json)
     await using cluster = await createTestCluster(2)
     let loads = 0
-    const groups = cluster.group('texts', index => ({ codec: index === 0 ? one.json<string>() : other.json<string>(), load: async key => { loads++; return key } }))
+    const groups = cluster.group('texts', index => ({
+      codec: index === 0 ? one.json<string>() : other.json<string>(),
+      load: async key => {
+        loads++
+        return key
+      }
+    }))
     const keys = [cluster.keyOwnedBy(0), cluster.keyOwnedBy(1)]
     for (const group of groups) expect(await group.getMany(keys)).to.deep.equal(keys)
     expect(loads).to.equal(2)

@@ -1,4 +1,5 @@
-// Messages take a fast path between stream and socket: over real connections, all comes as it was sent, whichever path the other end takes.
+// Messages take a fast path between stream and socket: over real connections, all comes as it was sent, whichever path
+// the other end takes.
 
 import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
@@ -61,7 +62,9 @@ function readAll (stream: Stream): { readonly bytes: number } {
   const read = { bytes: 0 }
   useFastPath(stream, data => {
     for (const bytes of data instanceof Uint8Array ? [data] : data) {
-      if (Buffer.compare(bytes, part(read.bytes, bytes.length)) !== 0) throw new Error(`wrong after ${read.bytes} bytes`)
+      if (Buffer.compare(bytes, part(read.bytes, bytes.length)) !== 0) {
+        throw new Error(`wrong after ${read.bytes} bytes`)
+      }
       read.bytes += bytes.length
     }
   })
@@ -71,7 +74,10 @@ function readAll (stream: Stream): { readonly bytes: number } {
 async function open (farTakesIt: boolean): Promise<Ends> {
   const a = await startNode({ cluster: 'a' })
   // where traffic is counted, all goes the usual path
-  const b = await startNode({ cluster: 'b', ...(farTakesIt ? {} : { metrics: prometheusMetrics({ registry: new Registry() }) }) })
+  const b = await startNode({
+    cluster: 'b',
+    ...(farTakesIt ? {} : { metrics: prometheusMetrics({ registry: new Registry() }) })
+  })
   const accepted = Promise.withResolvers<Stream>()
   await b.libp2p.handle(PROTOCOL, stream => { accepted.resolve(stream) })
   const connection = await a.libp2p.dial(b.multiaddrs)
@@ -85,7 +91,13 @@ async function open (farTakesIt: boolean): Promise<Ends> {
   }
   near.send(part(0, 1))
   const far = await accepted.promise
-  return { near, far, connection, usual: () => usual, sockets: { near: socketOf(connection), far: socketOf(b.libp2p.getConnections()[0]) } }
+  return {
+    near,
+    far,
+    connection,
+    usual: () => usual,
+    sockets: { near: socketOf(connection), far: socketOf(b.libp2p.getConnections()[0]) }
+  }
 }
 
 /** As streams send that are not for requests. */
@@ -109,15 +121,50 @@ function longBuffers (socket: Socket, method: 'write' | 'push', above = 10_000):
 }
 
 /** As all layers are known to be. */
-const layer = { writeBuffer: { length: 0 }, readBuffer: { length: 0 }, writableNeedsDrain: false, sendingData: false, writeStatus: 'writable', readStatus: 'readable', remoteWriteStatus: 'writable', onData: () => {}, listenerCount: () => 1 }
+const layer = {
+  writeBuffer: { length: 0 },
+  readBuffer: { length: 0 },
+  writableNeedsDrain: false,
+  sendingData: false,
+  writeStatus: 'writable',
+  readStatus: 'readable',
+  remoteWriteStatus: 'writable',
+  onData: () => {},
+  listenerCount: () => 1
+}
 
 /** @param change - what is other than usual, of a stream, of TCP, or below Noise @returns which path a message took */
 function pathOf (change: { stream?: object, tcp?: object, below?: object }): string[] {
   const took: string[] = []
   const transport = { ...layer, socket: { write: () => took.push('fast') > 0 }, ...change.tcp }
-  const encrypted = { ...layer, stream: change.below ?? transport, handshake: { encrypt: (plain: Uint8Array) => plain, decrypt: () => new Uint8Array() }, decoder: { decode: () => [] } }
-  const stream = { ...layer, addEventListener: () => {}, streamId: 1, state: 3, maxMessageSize: 1_000, sendWindowCapacity: 1_000, recvWindow: 1_000, recvWindowCapacity: 1_000, sendWindowUpdate: () => {}, onMuxerNeedsDrain: () => {}, send: () => took.push('usual') > 0, ...change.stream }
-  const muxer = { maConn: encrypted, streams: [stream], decoder: { buffer: { length: 0 } }, send: () => true, onData: () => {}, _newStream: () => stream }
+  const encrypted = {
+    ...layer,
+    stream: change.below ?? transport,
+    handshake: { encrypt: (plain: Uint8Array) => plain, decrypt: () => new Uint8Array() },
+    decoder: { decode: () => [] }
+  }
+  const stream = {
+    ...layer,
+    addEventListener: () => {},
+    streamId: 1,
+    state: 3,
+    maxMessageSize: 1_000,
+    sendWindowCapacity: 1_000,
+    recvWindow: 1_000,
+    recvWindowCapacity: 1_000,
+    sendWindowUpdate: () => {},
+    onMuxerNeedsDrain: () => {},
+    send: () => took.push('usual') > 0,
+    ...change.stream
+  }
+  const muxer = {
+    maConn: encrypted,
+    streams: [stream],
+    decoder: { buffer: { length: 0 } },
+    send: () => true,
+    onData: () => {},
+    _newStream: () => stream
+  }
   const path = FastPath.of({ encryption: '/noise', maConn: transport, muxer } as unknown as Connection)
   if (path !== undefined) fastPaths.set(stream as unknown as Stream, path)
   new FastStream(stream as unknown as Stream, () => {}).send(part(0, 10))
@@ -139,7 +186,12 @@ describe('a message of a stream', () => {
 
   it('takes the usual path, with a warning, if a layer of libp2p has changed', async () => {
     const warned = once(process, 'warning') as Promise<[Error & { code?: string }]>
-    const connection = { multiplexer: '/yamux/1.0.0', encryption: '/noise', maConn: { socket: {} }, muxer: { maConn: {} } }
+    const connection = {
+      multiplexer: '/yamux/1.0.0',
+      encryption: '/noise',
+      maConn: { socket: {} },
+      muxer: { maConn: {} }
+    }
     expect(FastPath.of(connection as unknown as Connection)).to.equal(undefined)
     const [warning] = await warned
     expect(warning.code).to.equal('GROUPCACHE_DEPENDENCY_CHANGED')
@@ -250,14 +302,27 @@ describe('a message of a stream', () => {
       transports: [tcp()],
       connectionEncrypters: [noise()],
       streamMuxers: [yamux()],
-      services: { identify: identify(), pubsub: gossipsub(), cache: groupcache({ membership: 'manual', discovery: [] }) }
+      services: {
+        identify: identify(),
+        pubsub: gossipsub(),
+        cache: groupcache({ membership: 'manual', discovery: [] })
+      }
     })))
     try {
-      for (const [i, { services }] of nodes.entries()) await services.cache.setPeers(nodes[1 - i]?.getMultiaddrs() ?? [])
-      const groups = nodes.map(({ services }) => services.cache.group('values', { codec: asBytes(), load: key => part(0, Number(key)) }))
+      for (const [i, { services }] of nodes.entries()) {
+        await services.cache.setPeers(nodes[1 - i]?.getMultiaddrs() ?? [])
+      }
+      const groups = nodes.map(({ services }) =>
+        services.cache.group('values', { codec: asBytes(), load: key => part(0, Number(key)) })
+      )
       const lengths = [100, 5_000, 20_000, 70_000, 1_000_000]
-      for (const length of lengths) for (const group of groups) expect(Buffer.compare(await group.get(String(length)), part(0, length))).to.equal(0)
-      expect(groups.reduce((sum, group) => sum + group.stats().peerHits, 0), 'values that came from the other node').to.equal(lengths.length)
+      for (const length of lengths) {
+        for (const group of groups) {
+          expect(Buffer.compare(await group.get(String(length)), part(0, length))).to.equal(0)
+        }
+      }
+      expect(groups.reduce((sum, group) => sum + group.stats().peerHits, 0), 'values that came from the other node')
+        .to.equal(lengths.length)
     } finally {
       for (const node of nodes) await node.stop()
     }
@@ -303,7 +368,9 @@ describe('a message of a stream', () => {
           if (sent === 1) expect(usual() - before, 'messages that went the usual path').to.equal(0)
           sent += length
         }
-        await until(() => kept.reduce((sum, { length }) => sum + length, 0) === sent, { what: 'all has come, and is still there' })
+        await until(() => kept.reduce((sum, { length }) => sum + length, 0) === sent, {
+          what: 'all has come, and is still there'
+        })
         expect(Buffer.compare(Buffer.concat(kept), part(0, sent))).to.equal(0)
       })
 
@@ -311,7 +378,9 @@ describe('a message of a stream', () => {
         const { near, far } = await open(farTakesIt)
         await once(far, 'message')
         const isRight: boolean[] = []
-        const reader = new FrameSink(frame => { isRight.push(Buffer.compare(frame.subarray(HEAD_BYTES), part(idOf(frame), 10_000)) === 0) })
+        const reader = new FrameSink(frame => {
+          isRight.push(Buffer.compare(frame.subarray(HEAD_BYTES), part(idOf(frame), 10_000)) === 0)
+        })
         useFastPath(far, data => { reader.push(data) })
         const outbox = new Outbox(near, { onData: () => {}, close: err => { throw err } })
         // more than the window of the stream has room for

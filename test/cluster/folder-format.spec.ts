@@ -1,5 +1,5 @@
-// What users have stored opens in every later release. The folders in test/support/vectors/ were written by the first release of their format, and are never written again:
-// a new format gets a new folder beside them.
+// What users have stored opens in every later release. The folders in test/support/vectors/ were written by the first
+// release of their format, and are never written again: a new format gets a new folder beside them.
 
 import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
@@ -42,7 +42,8 @@ describe('a folder of format 1', () => {
     await rm(folder, { recursive: true })
   })
 
-  const copy = (name: string): Promise<void> => cp(fileURLToPath(new URL(`../support/vectors/${name}`, import.meta.url)), folder, { recursive: true })
+  const copy = (name: string): Promise<void> =>
+    cp(fileURLToPath(new URL(`../support/vectors/${name}`, import.meta.url)), folder, { recursive: true })
 
   for (const [name, options] of [['folder-1', {}], ['folder-1-secret', { secret: SECRET }]] as const) {
     it(`restores its values, tags, ttls and ages: ${name}`, async () => {
@@ -50,7 +51,9 @@ describe('a folder of format 1', () => {
       const node = await startNode({ cluster: 'vector', folder, ...options })
       const kinds = node.group('kinds')
       const texts = node.group('in/JSON', { codec: json() })
-      await until(() => kinds.stats().items === Object.keys(KINDS).length && texts.stats().items === 1, { what: 'all values are taken up' })
+      await until(() => kinds.stats().items === Object.keys(KINDS).length && texts.stats().items === 1, {
+        what: 'all values are taken up'
+      })
       expect(await kinds.getMany(Object.keys(KINDS))).to.deep.equal(Object.values(KINDS))
       expect(await texts.get('list')).to.deep.equal([1, { a: 'b' }])
       expect((await kinds.getEntry('timed'))?.ttl).to.be.within(CENTURY / 2, CENTURY)
@@ -61,8 +64,18 @@ describe('a folder of format 1', () => {
   }
 
   const unusable: Record<string, [name: string, options: GroupcacheOptions, GroupOptions<unknown>, RegExp]> = {
-    'another codec': ['folder-1', {}, { codec: bytes() }, /cannot restore all values of group .*: they were written by another codec, whose format is/],
-    'another secret': ['folder-1-secret', { secret: 'not the secret of a test vector' }, {}, /restores no values: it was written with another secret/]
+    'another codec': [
+      'folder-1',
+      {},
+      { codec: bytes() },
+      /cannot restore all values of group .*: they were written by another codec, whose format is/
+    ],
+    'another secret': [
+      'folder-1-secret',
+      { secret: 'not the secret of a test vector' },
+      {},
+      /restores no values: it was written with another secret/
+    ]
   }
   for (const [what, [name, options, ofGroups, expected]] of Object.entries(unusable)) {
     it(`restores nothing with ${what}, and causes one warning`, async () => {
@@ -99,7 +112,11 @@ describe('a folder of format 1', () => {
       addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
       transports: [tcp()],
       streamMuxers: [yamux()],
-      services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ cluster: 'vector', folder, discovery: [] }) }
+      services: {
+        identify: identify(),
+        pubsub: gossipsub(gossipsubSettings),
+        cache: groupcache({ cluster: 'vector', folder, discovery: [] })
+      }
     })
     try {
       const kinds = node.services.cache.group('kinds')

@@ -16,7 +16,10 @@ import type { Libp2p } from '@libp2p/interface'
 const NEWS = newsTopicOf('default')
 
 /** What is looked at of a member's gossipsub and peer store. */
-interface Watched { pubsub: GossipSub & { score: { rejectInvalidMessage: (id: string, topic: string) => void } }, rejected: string[] }
+interface Watched {
+  pubsub: GossipSub & { score: { rejectInvalidMessage: (id: string, topic: string) => void } }
+  rejected: string[]
+}
 
 describe('in gossipsub,', () => {
   let offender: Libp2p
@@ -28,7 +31,12 @@ describe('in gossipsub,', () => {
 
   async function start (): Promise<Watched & { say: (rpc: Partial<RPC>) => void, tags: () => number }> {
     const victim = await startNode()
-    offender = await createLibp2p({ transports: [tcp()], connectionEncrypters: [noise()], streamMuxers: [yamux()], connectionMonitor: { enabled: false } })
+    offender = await createLibp2p({
+      transports: [tcp()],
+      connectionEncrypters: [noise()],
+      streamMuxers: [yamux()],
+      connectionMonitor: { enabled: false }
+    })
     const connection = await offender.dial(victim.multiaddrs)
     const stream = await connection.newStream('/meshsub/1.1.0')
     const { pubsub } = (victim.libp2p as unknown as { services: Pick<Watched, 'pubsub'> }).services
@@ -46,14 +54,35 @@ describe('in gossipsub,', () => {
       rejected.push(topic)
       reject(id, topic)
     }
-    return { pubsub, rejected, tags: () => tags, say: rpc => { stream.send(lp.encode.single(RPC.encode({ subscriptions: [], messages: [], ...rpc }))) } }
+    return {
+      pubsub,
+      rejected,
+      tags: () => tags,
+      say: rpc => {
+        stream.send(lp.encode.single(RPC.encode({ subscriptions: [], messages: [], ...rpc })))
+      }
+    }
   }
 
-  const prunes = (count: number): Partial<RPC> => ({ control: { ihave: [], iwant: [], graft: [], idontwant: [], prune: Array.from({ length: count }, () => ({ topicID: NEWS, peers: [] })) } })
+  const prunes = (count: number): Partial<RPC> => ({
+    control: {
+      ihave: [],
+      iwant: [],
+      graft: [],
+      idontwant: [],
+      prune: Array.from({ length: count }, () => ({ topicID: NEWS, peers: [] }))
+    }
+  })
 
   /** As if somebody else had said so. */
   const forged = (topic: string, count: number): Partial<RPC> => ({
-    messages: Array.from({ length: count }, (_, i) => ({ from: offender.peerId.toMultihash().bytes, data: Uint8Array.of(i), seqno: new Uint8Array(8), topic, signature: new Uint8Array(64) }))
+    messages: Array.from({ length: count }, (_, i) => ({
+      from: offender.peerId.toMultihash().bytes,
+      data: Uint8Array.of(i),
+      seqno: new Uint8Array(8),
+      topic,
+      signature: new Uint8Array(64)
+    }))
   })
 
   it('a peer cannot unsubscribe thousands of times at once, or fill the peer store by it', async () => {

@@ -30,7 +30,11 @@ describe('with real members,', () => {
   it('a member that leaves is known to be gone before its stop has finished', async () => {
     const nodes = await testNodes(3) as Nodes
     const left: string[] = []
-    for (const node of [nodes[0], nodes[1]]) node.addEventListener('member:leave', event => { left.push(`${event.detail.name} ${event.detail.state} at ${node.name}`) })
+    for (const node of [nodes[0], nodes[1]]) {
+      node.addEventListener('member:leave', event => {
+        left.push(`${event.detail.name} ${event.detail.state} at ${node.name}`)
+      })
+    }
     await until(() => nodes.every(node => node.stats().connections === 2), { what: 'the full mesh' })
     await nodes[2].stop()
     expect(left).to.have.members(['n2 left at n0', 'n2 left at n1'])
@@ -66,7 +70,9 @@ describe('with real members,', () => {
     expect(aborted).to.equal(1)
     await nodes[0].stop()
     await nodes[1].stop()
-    await until(() => !process.getActiveResourcesInfo().some(resource => resource.startsWith('TCP')), { what: 'no TCP handle' })
+    await until(() => !process.getActiveResourcesInfo().some(resource => resource.startsWith('TCP')), {
+      what: 'no TCP handle'
+    })
   })
 
   it('await using stops the node', async () => {

@@ -36,7 +36,9 @@ describe('a name', () => {
     expect(err).to.include({ name: 'NameTakenError', taken: 'n0' })
     expect(err.message).to.include(`"n0" is taken by ${older.peerId.toString()}`)
     expect(await rejection(newer.ready({ members: 1 }))).to.equal(err)
-    for (const each of [group, there]) expect(KEYS.filter(key => each.owner(key).peerId.equals(newer.peerId))).to.deep.equal([])
+    for (const each of [group, there]) {
+      expect(KEYS.filter(key => each.owner(key).peerId.equals(newer.peerId))).to.deep.equal([])
+    }
     expect(await group.get('key-1')).to.equal(await there.get('key-1'))
     await older.stop()
     await until(() => KEYS.some(key => group.owner(key).self), { what: 'the newer one to be on the ring' })

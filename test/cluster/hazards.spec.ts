@@ -16,7 +16,10 @@ describe('in a real process,', () => {
 
   it('a jump of the wall clock expires nothing, because only the remaining ttl travels', async () => {
     const { now } = Date
-    const [a, b] = (await testNodes(2)).map(node => node.group('g', { ttl: 60_000, load: key => key })) as [Group<string>, Group<string>]
+    const [a, b] = (await testNodes(2)).map(node => node.group('g', { ttl: 60_000, load: key => key })) as [
+      Group<string>,
+      Group<string>
+    ]
     const key = keyOwnedBy('n1', a)
     await b.get(key)
     try {
@@ -32,13 +35,20 @@ describe('in a real process,', () => {
     const collect = runInNewContext('gc') as () => void
     const nodes = await testNodes(2) as [Node, Node]
     // a small value that is kept comes in one frame with a large one that is not
-    const small = nodes.map(node => node.group<Uint8Array>('small', { codec: bytes(), load: key => new Uint8Array(100).fill(key.length) }))[0] as Group<Uint8Array>
-    const large = nodes.map(node => node.group<Uint8Array>('large', { codec: bytes(), hot: false, load: () => new Uint8Array(64 * 1024) }))[0] as Group<Uint8Array>
-    const theirs = (group: Group<Uint8Array>, prefix: string): string[] => Array.from({ length: 400 }, (_, i) => `${prefix} ${i}`).filter(key => !group.owner(key).self)
+    const small = nodes.map(node =>
+      node.group<Uint8Array>('small', { codec: bytes(), load: key => new Uint8Array(100).fill(key.length) })
+    )[0] as Group<Uint8Array>
+    const large = nodes.map(node =>
+      node.group<Uint8Array>('large', { codec: bytes(), hot: false, load: () => new Uint8Array(64 * 1024) })
+    )[0] as Group<Uint8Array>
+    const theirs = (group: Group<Uint8Array>, prefix: string): string[] =>
+      Array.from({ length: 400 }, (_, i) => `${prefix} ${i}`).filter(key => !group.owner(key).self)
     const fill = async (prefix: string): Promise<number> => {
       const largeKeys = theirs(large, prefix)
       const smallKeys = theirs(small, prefix)
-      for (const [i, key] of smallKeys.entries()) await Promise.all([small.get(key), large.get(largeKeys[i % largeKeys.length] as string)])
+      for (const [i, key] of smallKeys.entries()) {
+        await Promise.all([small.get(key), large.get(largeKeys[i % largeKeys.length] as string)])
+      }
       return smallKeys.length
     }
     await fill('warm')

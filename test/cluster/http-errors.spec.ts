@@ -18,7 +18,11 @@ class Gone extends Error {
   static { Object.assign(this.prototype, { status: 410, expose: true }) }
 }
 
-const failing: Record<string, () => Error> = { 'not found': () => new NotFound('no such product'), gone: () => new Gone('sold out'), broken: () => new Error('no database') }
+const failing: Record<string, () => Error> = {
+  'not found': () => new NotFound('no such product'),
+  gone: () => new Gone('sold out'),
+  broken: () => new Error('no database')
+}
 
 describe('an error that a loader throws for a web framework', () => {
   it('gives the same response as without the cache, whoever owns the key', async () => {
@@ -29,16 +33,22 @@ describe('an error that a loader throws for a web framework', () => {
     const app = Fastify()
     app.get('/plain/:key', ({ params }) => load((params as { key: string }).key))
     app.get('/loaded/:key', ({ params }) => (loaded[0] as Group<string>).get((params as { key: string }).key))
-    app.get('/made/:key', ({ params }) => { const { key } = params as { key: string }; return (made[0] as Group<string>).getOrSet(key, () => load(key)) })
+    app.get('/made/:key', ({ params }) => {
+      const { key } = params as { key: string }
+      return (made[0] as Group<string>).getOrSet(key, () => load(key))
+    })
     try {
       for (const [kind, status] of [['not found', 404], ['gone', 410], ['broken', 500]] as const) {
         for (const owner of ['n0', 'n1']) {
-          const key = Array.from({ length: 100 }, (_, i) => `${kind}:${i}`).find(key => loaded[0]?.owner(key).name === owner) ?? ''
+          const key =
+            Array.from({ length: 100 }, (_, i) => `${kind}:${i}`).find(key => loaded[0]?.owner(key).name === owner) ??
+            ''
           const plain = await app.inject(`/plain/${key}`)
           expect(plain.statusCode).to.equal(status)
           for (const way of ['loaded', 'made']) {
             const answer = await app.inject(`/${way}/${key}`)
-            expect([answer.statusCode, answer.headers['cache-control']], `${way} ${key}`).to.deep.equal([status, plain.headers['cache-control']])
+            expect([answer.statusCode, answer.headers['cache-control']], `${way} ${key}`)
+              .to.deep.equal([status, plain.headers['cache-control']])
             if (status < 500) expect(answer.json()).to.deep.equal(plain.json())
           }
         }
@@ -50,8 +60,16 @@ describe('an error that a loader throws for a web framework', () => {
 
   it('keeps its status, headers and class name when it comes from another member', async () => {
     await using cluster = await createTestCluster(2)
-    const [group] = cluster.group('g', { loadLocallyOnLoadError: false, load: async key => { throw (failing[key] as () => Error)() } })
-    for (const [key, fields, name] of [['not found', { status: 404, statusCode: 404 }, 'NotFound'], ['gone', { status: 410, statusCode: 410, expose: true }, 'Gone']] as const) {
+    const [group] = cluster.group('g', {
+      loadLocallyOnLoadError: false,
+      load: async key => {
+        throw (failing[key] as () => Error)()
+      }
+    })
+    for (const [key, fields, name] of [
+      ['not found', { status: 404, statusCode: 404 }, 'NotFound'],
+      ['gone', { status: 410, statusCode: 410, expose: true }, 'Gone']
+    ] as const) {
       const load = (): Promise<never> => { throw (failing[key] as () => Error)() }
       const owned = cluster.keyOwnedBy(1)
       const [here] = cluster.group(`of ${key}`, { loadLocallyOnLoadError: false, load })
@@ -60,6 +78,7 @@ describe('an error that a loader throws for a web framework', () => {
       expect((err.cause as Error).name).to.equal(name)
       expect(err.peerId).to.not.equal(undefined)
     }
-    expect((await rejection(group?.get('not found') as Promise<never>) as unknown as LoadError).headers).to.deep.equal({ 'cache-control': 'no-store' })
+    expect((await rejection(group?.get('not found') as Promise<never>) as unknown as LoadError).headers)
+      .to.deep.equal({ 'cache-control': 'no-store' })
   })
 })

@@ -18,7 +18,10 @@ describe('an HTTP server in front of an origin', () => {
   })
 
   /** The n-th answer of the origin says so, until it is told to fail. */
-  async function start (headers: Record<string, string>, status = 200): Promise<{ origin: HttpOrigin, get: (at: number) => Promise<Response>, fails: { is: boolean } }> {
+  async function start (
+    headers: Record<string, string>,
+    status = 200
+  ): Promise<{ origin: HttpOrigin, get: (at: number) => Promise<Response>, fails: { is: boolean } }> {
     const fails = { is: false }
     const origin = await HttpOrigin.start((_request, response) => {
       response.writeHead(fails.is ? 500 : status, headers).end(`answer ${origin.asked.length}`)
@@ -32,8 +35,14 @@ describe('an HTTP server in front of an origin', () => {
     for (const [i, at] of [0, 1, 0, 1].entries()) {
       const response = await get(at)
       // whichever member has it
-      expect([response.headers.get('cache-status')?.split(';')[1], response.headers.has('age')]).to.deep.equal(i === 0 ? [' fwd=miss', false] : [' hit', true])
-      expect([response.status, response.headers.get('content-type'), response.headers.get('etag'), await response.text()]).to.deep.equal([200, 'text/html', '"1"', 'answer 1'])
+      expect([response.headers.get('cache-status')?.split(';')[1], response.headers.has('age')])
+        .to.deep.equal(i === 0 ? [' fwd=miss', false] : [' hit', true])
+      expect([
+        response.status,
+        response.headers.get('content-type'),
+        response.headers.get('etag'),
+        await response.text()
+      ]).to.deep.equal([200, 'text/html', '"1"', 'answer 1'])
       expect(Number(response.headers.get('age'))).to.be.within(0, 5)
     }
     expect(origin.asked).to.have.length(1)
@@ -44,13 +53,16 @@ describe('an HTTP server in front of an origin', () => {
     for (const at of [0, 1]) {
       const { headers } = await get(at)
       const left = Number(/ttl=(-?\d+)/.exec(headers.get('cache-status') ?? '')?.[1])
-      expect([Number(headers.get('age')) + left, left]).to.satisfy(([sum, left]: [number, number]) => Math.abs(sum - 600) <= 1 && left > 300 && left <= 320)
+      expect([Number(headers.get('age')) + left, left])
+        .to.satisfy(([sum, left]: [number, number]) => Math.abs(sum - 600) <= 1 && left > 300 && left <= 320)
     }
   })
 
   it('expands {+key} to a path and a query, and {key} to one path segment', async () => {
     const origin = await HttpOrigin.start((request, response) => { response.end(request.url) })
-    const [door] = await openServers(1, { groups: { paths: { origin: `${origin.url}/{group}/{+key}` }, items: { origin: `${origin.url}/{group}/{key}` } } })
+    const [door] = await openServers(1, {
+      groups: { paths: { origin: `${origin.url}/{group}/{+key}` }, items: { origin: `${origin.url}/{group}/{key}` } }
+    })
     const asked = async (path: string): Promise<string> => (await fetch(`${door?.url}/v1/${path}`)).text()
     expect(await asked('paths/docs/intro')).to.equal('/paths/docs/intro')
     expect(await asked('paths/docs/intro%3Fpage=2&a=%C3%BC%20%23')).to.equal('/paths/docs/intro?page=2&a=%C3%BC%20%23')
@@ -58,8 +70,12 @@ describe('an HTTP server in front of an origin', () => {
     expect(await asked('paths/docs/intro%3Fq=a%2526b%252F%25zz')).to.equal('/paths/docs/intro?q=a%26b%2F%25zz')
     expect(await asked('items/a%2526b')).to.equal('/items/a%2526b')
     expect(await asked('items/docs/intro')).to.equal('/items/docs%2Fintro')
-    for (const group of ['paths', 'items']) expect((await fetch(`${door?.url}/v1/${group}:key?key=..`)).status, group).to.equal(502)
-    for (const key of ['a/../../b', 'a/%2e%2E/b', '.%2e', '%2e/b']) expect((await fetch(`${door?.url}/v1/paths:key?key=${encodeURIComponent(key)}`)).status, key).to.equal(502)
+    for (const group of ['paths', 'items']) {
+      expect((await fetch(`${door?.url}/v1/${group}:key?key=..`)).status, group).to.equal(502)
+    }
+    for (const key of ['a/../../b', 'a/%2e%2E/b', '.%2e', '%2e/b']) {
+      expect((await fetch(`${door?.url}/v1/paths:key?key=${encodeURIComponent(key)}`)).status, key).to.equal(502)
+    }
   })
 
   it('fetches a no-store response for every request', async () => {
@@ -81,7 +97,8 @@ describe('an HTTP server in front of an origin', () => {
     expect(origin.asked.length).to.be.greaterThan(1)
   })
 
-  it('serves a stale response when the origin fails, if that is allowed, and reports the failure otherwise', async () => {
+  it('serves a stale response when the origin fails, if that is allowed, ' +
+    'and reports the failure otherwise', async () => {
     for (const [control, status] of [['max-age=0, stale-if-error=60', 200], ['max-age=0', 500]] as const) {
       const { fails, get } = await start({ 'cache-control': control })
       expect((await get(0)).status).to.equal(200)
@@ -103,7 +120,11 @@ describe('an HTTP server in front of an origin', () => {
       ';;, <, "'
     ]
     const origin = await HttpOrigin.start(({ url }, response) => {
-      response.socket?.write(`HTTP/1.1 103 Early Hints\r\nLink: ${links[Number(url?.slice(1))]}\r\nConnection: x\r\nX-Text: \xfc\r\n\r\nHTTP/1.1 102 Processing\r\n\r\n`, 'latin1')
+      response.socket?.write(
+        `HTTP/1.1 103 Early Hints\r\nLink: ${links[Number(url?.slice(1))]}\r\nConnection: x\r\nX-Text: \xfc\r\n\r\n` +
+          'HTTP/1.1 102 Processing\r\n\r\n',
+        'latin1'
+      )
       response.end('page')
     })
     const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
@@ -112,13 +133,18 @@ describe('an HTTP server in front of an origin', () => {
       const interim: unknown[] = []
       sent.on('information', ({ statusCode, headers }) => { interim.push([statusCode, { ...headers }]) })
       const [response] = await once(sent, 'response', { signal: AbortSignal.timeout(5_000) }) as [IncomingMessage]
-      expect([String((await response.toArray())[0]), interim]).to.deep.equal(['page', [[103, { link, 'x-text': '\xfc' }], [102, {}]]])
+      expect([String((await response.toArray())[0]), interim])
+        .to.deep.equal(['page', [[103, { link, 'x-text': '\xfc' }], [102, {}]]])
     }
   })
 
   it('forwards unusual statuses and non-ASCII header bytes, and maps status 999 to 599', async () => {
     const origin = await HttpOrigin.start(({ url }, response) => {
-      response.socket?.end(`HTTP/1.1 ${url?.slice(1)} Odd\r\nCache-Control: max-age=60\r\nX-Text: \xfc\r\nContent-Length: 2\r\nConnection: close\r\n\r\nno`, 'latin1')
+      response.socket?.end(
+        `HTTP/1.1 ${url?.slice(1)} Odd\r\nCache-Control: max-age=60\r\nX-Text: \xfc\r\nContent-Length: 2\r\n` +
+          'Connection: close\r\n\r\nno',
+        'latin1'
+      )
     })
     const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (const [status, wanted] of [['999', [599, 'no']], ['205', [205, '']], ['200', [200, 'no']]] as const) {
@@ -133,7 +159,9 @@ describe('an HTTP server in front of an origin', () => {
   it('keeps no part of a body without a length, when the origin resets the connection or falls silent', async () => {
     let socket: IncomingMessage['socket'] | undefined
     const origin = await HttpOrigin.start(() => {})
-    const [door] = await openServers(1, { groups: { reset: { origin: `${origin.url}/{key}` }, silent: { origin: `${origin.url}/{key}`, timeout: 1_000 } } })
+    const [door] = await openServers(1, {
+      groups: { reset: { origin: `${origin.url}/{key}` }, silent: { origin: `${origin.url}/{key}`, timeout: 1_000 } }
+    })
     const head = 'HTTP/1.0 200 OK\r\ncache-control: max-age=60\r\n\r\n'
     for (const group of ['reset', 'silent']) {
       origin.handler = request => { (socket = request.socket).write(`${head}half`) }
@@ -158,12 +186,17 @@ describe('an HTTP server in front of an origin', () => {
 
   it('gives a batch no variant that was made for the headers of another client', async () => {
     const origin = await HttpOrigin.start((request, response) => {
-      response.writeHead(200, { 'cache-control': 'max-age=60', vary: 'x-tenant' }).end(`for ${String(request.headers['x-tenant'] ?? 'anybody')}`)
+      response
+        .writeHead(200, { 'cache-control': 'max-age=60', vary: 'x-tenant' })
+        .end(`for ${String(request.headers['x-tenant'] ?? 'anybody')}`)
     })
     const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     expect(await (await fetch(`${door?.url}/v1/pages/k`, { headers: { 'x-tenant': 'a' } })).text()).to.equal('for a')
     for (let i = 0; i < 2; i++) {
-      const many = await fetch(`${door?.url}/v1/pages:getMany`, { method: 'POST', body: JSON.stringify({ keys: ['k'] }) })
+      const many = await fetch(`${door?.url}/v1/pages:getMany`, {
+        method: 'POST',
+        body: JSON.stringify({ keys: ['k'] })
+      })
       expect(await many.json()).to.have.nested.property('values[0].value.body', 'for anybody')
     }
     expect(origin.asked).to.have.length(2)
@@ -172,13 +205,17 @@ describe('an HTTP server in front of an origin', () => {
   it('expires all variants of a key when the key is expired, and no others', async () => {
     let version = 1
     const origin = await HttpOrigin.start((request, response) => {
-      response.writeHead(200, { 'cache-control': 'max-age=600', vary: 'x-language' }).end(`${String(request.headers['x-language'])} ${version}`)
+      response
+        .writeHead(200, { 'cache-control': 'max-age=600', vary: 'x-language' })
+        .end(`${String(request.headers['x-language'])} ${version}`)
     })
     const doors = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     const pages = async (key: string): Promise<string[]> => {
       const texts = new Set<string>()
       for (const language of ['en', 'fr', 'de']) {
-        for (const { url } of doors) texts.add(await (await fetch(`${url}/v1/pages/${key}`, { headers: { 'x-language': language } })).text())
+        for (const { url } of doors) {
+          texts.add(await (await fetch(`${url}/v1/pages/${key}`, { headers: { 'x-language': language } })).text())
+        }
       }
       return [...texts]
     }
@@ -189,7 +226,10 @@ describe('an HTTP server in front of an origin', () => {
       return origin.asked.length === asked
     })
     version = 2
-    expect((await fetch(`${doors[0]?.url}/v1/pages:expire`, { method: 'POST', body: JSON.stringify({ key: 'expired' }) })).status).to.equal(204)
+    expect(
+      (await fetch(`${doors[0]?.url}/v1/pages:expire`, { method: 'POST', body: JSON.stringify({ key: 'expired' }) }))
+        .status
+    ).to.equal(204)
     expect(await pages('expired')).to.deep.equal(['en 2', 'fr 2', 'de 2'])
     expect(await pages('other')).to.deep.equal(['en 1', 'fr 1', 'de 1'])
     const { marks } = await (await fetch(`${doors[0]?.url}/v1/day`)).json() as { marks: Array<{ kind: string }> }
@@ -212,25 +252,39 @@ describe('an HTTP server in front of an origin', () => {
   it('tells the origin the length of a body, whatever the method', async () => {
     const origin = await HttpOrigin.start((request, response) => { request.pipe(response) })
     const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
-    for (const method of ['OPTIONS', 'POST']) expect(await (await fetch(`${door?.url}/v1/pages/k`, { method, body: 'sent' })).text(), method).to.equal('sent')
+    for (const method of ['OPTIONS', 'POST']) {
+      expect(await (await fetch(`${door?.url}/v1/pages/k`, { method, body: 'sent' })).text(), method).to.equal('sent')
+    }
   })
 
-  it('rewrites a redirect to the resource that the origin means, with reserved characters in a segment or with UTF-8 that is not percent-encoded', async () => {
+  it('rewrites a redirect to the resource that the origin means, ' +
+    'with reserved characters in a segment or with UTF-8 that is not percent-encoded', async () => {
     let location = ''
     const origin = await HttpOrigin.start((request, response) => {
       if (request.url === '/old') response.writeHead(302, { location: Buffer.from(location).toString('latin1') }).end()
       else response.end(request.url)
     })
-    const [door] = await openServers(1, { groups: { items: { origin: `${origin.url}/{key}` }, paths: { origin: `${origin.url}/{+key}` } } })
-    const places = [['/joe%40example.com', '/joe%40example.com'], ['/a%2Fb%25', '/a%2Fb%25'], ['/café', '/caf%C3%A9'], [`${door?.url}/café`, '/caf%C3%A9']] as const
+    const [door] = await openServers(1, {
+      groups: { items: { origin: `${origin.url}/{key}` }, paths: { origin: `${origin.url}/{+key}` } }
+    })
+    const places = [
+      ['/joe%40example.com', '/joe%40example.com'],
+      ['/a%2Fb%25', '/a%2Fb%25'],
+      ['/café', '/caf%C3%A9'],
+      [`${door?.url}/café`, '/caf%C3%A9']
+    ] as const
     for (const [said, meant] of places) {
       location = said
-      for (const group of ['items', 'paths']) expect(await (await fetch(`${door?.url}/v1/${group}/old`)).text(), `${said} of ${group}`).to.equal(meant)
+      for (const group of ['items', 'paths']) {
+        expect(await (await fetch(`${door?.url}/v1/${group}/old`)).text(), `${said} of ${group}`).to.equal(meant)
+      }
     }
   })
 
   it('names the key and its group when the origin breaks off an answer that the owner was asked for', async () => {
-    const origin = await HttpOrigin.start(request => { request.socket.end('HTTP/1.1 200 OK\r\ncache-control: no-store\r\ncontent-length: 9\r\n\r\nhalf') })
+    const origin = await HttpOrigin.start(request => {
+      request.socket.end('HTTP/1.1 200 OK\r\ncache-control: no-store\r\ncontent-length: 9\r\n\r\nhalf')
+    })
     const doors = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     let [tried, said] = [0, '']
     // until the members know that both have a door, each asks the origin itself, and passes on the part that came
@@ -249,43 +303,63 @@ describe('an HTTP server in front of an origin', () => {
     const origin = await HttpOrigin.start(({ url = '' }, response) => {
       const codings = decodeURIComponent(url.slice(1))
       const body = bodies[codings] as Buffer
-      response.writeHead(200, { 'cache-control': 'max-age=60', 'transfer-encoding': `${codings}, chunked` }).end(body.subarray(0, body.length - cut))
+      response
+        .writeHead(200, { 'cache-control': 'max-age=60', 'transfer-encoding': `${codings}, chunked` })
+        .end(body.subarray(0, body.length - cut))
     })
     const [door] = await openServers(1, { groups: { pages: { origin: `${origin.url}/{key}` } } })
-    const read = (codings: string): Promise<string> => fetch(`${door?.url}/v1/pages/${codings}`).then(response => response.ok ? response.text() : 'failed').catch(() => 'failed')
+    const read = (codings: string): Promise<string> =>
+      fetch(`${door?.url}/v1/pages/${codings}`)
+        .then(response => response.ok ? response.text() : 'failed')
+        .catch(() => 'failed')
     expect(await read('gzip')).to.equal('failed')
     cut = 0
-    for (const codings of Object.keys(bodies)) expect([await read(codings), await read(codings)], codings).to.deep.equal(['text', 'text'])
+    for (const codings of Object.keys(bodies)) {
+      expect([await read(codings), await read(codings)], codings).to.deep.equal(['text', 'text'])
+    }
     expect(origin.asked).to.have.length(3)
   })
 
-  it('serves the stale response within stale-if-error when the origin breaks off an answer that the owner was asked for', async () => {
-    const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=0, stale-if-error=600' }).end('old') })
+  it('serves the stale response within stale-if-error when the origin breaks off an answer that the owner was ' +
+    'asked for', async () => {
+    const origin = await HttpOrigin.start((_request, response) => {
+      response.writeHead(200, { 'cache-control': 'max-age=0, stale-if-error=600' }).end('old')
+    })
     const doors = await openServers(2, { groups: { pages: { origin: `${origin.url}/{key}` } } })
     const { url } = doors.find(({ groups }) => groups.get('pages')?.owner('k').self === false) as OpenServer
-    const get = async (): Promise<unknown> => fetch(`${url}/v1/pages/k`).then(async response => [response.status, await response.text()])
+    const get = async (): Promise<unknown> =>
+      fetch(`${url}/v1/pages/k`).then(async response => [response.status, await response.text()])
     expect(await get()).to.deep.equal([200, 'old'])
-    origin.handler = request => { request.socket.end('HTTP/1.1 200 OK\r\ncache-control: max-age=0, stale-if-error=600\r\ncontent-length: 9\r\n\r\nhalf') }
+    origin.handler = request => {
+      request.socket.end(
+        'HTTP/1.1 200 OK\r\ncache-control: max-age=0, stale-if-error=600\r\ncontent-length: 9\r\n\r\nhalf'
+      )
+    }
     expect(await get()).to.deep.equal([200, 'old'])
     await fetch(`${url}/v1/pages/k`, { method: 'DELETE' })
     expect(await get()).to.have.property('0', 502)
   })
 
   it('says that the origin was asked when a store owns the key', async () => {
-    const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60' }).end('text') })
+    const origin = await HttpOrigin.start((_request, response) => {
+      response.writeHead(200, { 'cache-control': 'max-age=60' }).end('text')
+    })
     const [, app] = await testNodes(2, { member: index => index === 0 ? { store: true } : { weight: 0 } })
     const { url } = await openAt(app as OpenServer['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })
     for (const key of ['a', 'b', 'c', 'd', 'e']) {
       for (const wanted of [[' fwd=miss', false], [' hit', true]]) {
         const response = await fetch(`${url}/v1/pages/${key}`)
         await response.text()
-        expect([response.headers.get('cache-status')?.split(';')[1], response.headers.has('age')], key).to.deep.equal(wanted)
+        expect([response.headers.get('cache-status')?.split(';')[1], response.headers.has('age')], key)
+          .to.deep.equal(wanted)
       }
     }
   })
 
   it('keeps compressed answers while a member without an HTTP server has the group', async () => {
-    const origin = await HttpOrigin.start((_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60', 'content-encoding': 'gzip' }).end(gzipSync('text')) })
+    const origin = await HttpOrigin.start((_request, response) => {
+      response.writeHead(200, { 'cache-control': 'max-age=60', 'content-encoding': 'gzip' }).end(gzipSync('text'))
+    })
     const [first, worker] = await testNodes(2, { member: index => ({ weight: 1 - index, log: false }) })
     worker?.group('pages')
     const { url } = await openAt(first as OpenServer['cache'], { groups: { pages: { origin: `${origin.url}/{key}` } } })

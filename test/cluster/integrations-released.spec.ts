@@ -9,7 +9,9 @@ import { buildReleased, hasReleased, importReleased } from '../support/released.
 import type { StandaloneGroupcache } from '../../src/index.js'
 import type { HttpServer } from '../../src/integrations/http-server/index.js'
 
-async function importIntegration (path: string): Promise<{ createSideDoor: typeof createHttpServer, Site: typeof Site }> {
+async function importIntegration (
+  path: string
+): Promise<{ createSideDoor: typeof createHttpServer, Site: typeof Site }> {
   return await import(new URL(`dist/integrations/${path}`, await buildReleased()).href) as never
 }
 

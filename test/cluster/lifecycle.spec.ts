@@ -55,7 +55,11 @@ describe('lifecycle:', () => {
   it('two concurrent calls of stop() announce one departure, and both wait for the end', async () => {
     const [a, b] = await testNodes(2) as [StandaloneGroupcache, StandaloneGroupcache]
     const events: string[] = []
-    for (const kind of ['leave', 'fail'] as const) a.addEventListener(`member:${kind}`, ({ detail }) => { events.push(`${kind} ${detail.name}`) })
+    for (const kind of ['leave', 'fail'] as const) {
+      a.addEventListener(`member:${kind}`, ({ detail }) => {
+        events.push(`${kind} ${detail.name}`)
+      })
+    }
     const seen = await Promise.all([b.stop().then(() => b.libp2p.status), b.stop().then(() => b.libp2p.status)])
     expect(seen).to.deep.equal(['stopped', 'stopped'])
     await until(() => events.length > 0, { what: 'the end of the other one' })
@@ -68,8 +72,15 @@ describe('lifecycle:', () => {
     // mocha has a timer of its own from then on
     await Promise.resolve()
     const before = kinds.map(open)
-    const nodes = [await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [] })] as StandaloneGroupcache[]
-    nodes.push(await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([addressOf(nodes[0] as StandaloneGroupcache)])] }))
+    const nodes = [
+      await createGroupcache({ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [] })
+    ] as StandaloneGroupcache[]
+    nodes.push(
+      await createGroupcache({
+        listen: ['/ip4/127.0.0.1/tcp/0'],
+        discovery: [bootstrap([addressOf(nodes[0] as StandaloneGroupcache)])]
+      })
+    )
     await Promise.all(nodes.map(node => node.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
     expect(open('TCP')).to.be.greaterThan(before[0] as number)
     for (const node of nodes) await node.stop()
@@ -134,7 +145,10 @@ describe('lifecycle:', () => {
       const failing = createGroupcache({ listen: [addressOf(node).replace(/\/p2p\/.*/, '')], discovery: [] })
       expect(await nameOf(failing)).to.equal('ListenError')
       expect(calls.at(-1)).to.equal('stop')
-      for (const [start, stop] of [[() => node.start(), () => node.stop()], [() => node.libp2p.start(), () => node.libp2p.stop()]] as const) {
+      for (const [start, stop] of [
+        [() => node.start(), () => node.stop()],
+        [() => node.libp2p.start(), () => node.libp2p.stop()]
+      ] as const) {
         await stop()
         expect(calls.at(-1)).to.equal('stop')
         await start()
@@ -172,7 +186,9 @@ describe('lifecycle:', () => {
   let timer: NodeJS.Timeout | undefined
 
   it('a peer that was added by a DNS name can be listed and removed by that name', async () => {
-    const [node, other] = await Promise.all(['node', 'other'].map(name => startNode({ name, membership: 'manual' }))) as [StandaloneGroupcache, StandaloneGroupcache]
+    const [node, other] = await Promise.all(
+      ['node', 'other'].map(name => startNode({ name, membership: 'manual' }))
+    ) as [StandaloneGroupcache, StandaloneGroupcache]
     const address = addressOf(other).replace(/\/p2p\/.*/, '').replace('/ip4/127.0.0.1', '/dns4/localhost')
     await node.addPeer(address)
     await other.stop()
@@ -183,21 +199,35 @@ describe('lifecycle:', () => {
   })
 
   it('the connection limit allows the largest supported cluster', async () => {
-    const { components } = (await startNode()).libp2p as unknown as { components: { connectionManager: { getMaxConnections: () => number } } }
+    const { components } = (await startNode()).libp2p as unknown as {
+      components: { connectionManager: { getMaxConnections: () => number } }
+    }
     expect(components.connectionManager.getMaxConnections()).to.be.at.least(MAX_MEMBERS)
   })
 
   it('a member announces its public addresses, which libp2p would withhold', async () => {
     const node = await startNode()
-    const { components } = node.libp2p as unknown as { components: { transportManager: { getAddrs: () => Multiaddr[] } } }
+    const { components } = node.libp2p as unknown as {
+      components: { transportManager: { getAddrs: () => Multiaddr[] } }
+    }
     const addresses = components.transportManager.getAddrs()
-    components.transportManager.getAddrs = () => [...addresses, multiaddr('/ip4/198.41.0.4/tcp/4001'), multiaddr('/ip6/2001:503:ba3e::2:30/tcp/4001')]
-    expect(node.multiaddrs.map(String)).to.include.members(['/ip4/198.41.0.4/tcp/4001', '/ip6/2001:503:ba3e::2:30/tcp/4001'].map(address => `${address}/p2p/${node.peerId.toString()}`))
+    components.transportManager.getAddrs = () => [
+      ...addresses,
+      multiaddr('/ip4/198.41.0.4/tcp/4001'),
+      multiaddr('/ip6/2001:503:ba3e::2:30/tcp/4001')
+    ]
+    expect(node.multiaddrs.map(String)).to.include.members(
+      ['/ip4/198.41.0.4/tcp/4001', '/ip6/2001:503:ba3e::2:30/tcp/4001'].map(
+        address => `${address}/p2p/${node.peerId.toString()}`
+      )
+    )
   })
 
   it('a manual peer is redialled at the address that it announced', async () => {
     const [a, b] = await startManual(2) as [StandaloneGroupcache, StandaloneGroupcache]
-    const [atA] = [a, b].map(node => node.group<string>('group', { load: key => `${key} from ${node.name}`, hot: false }))
+    const [atA] = [a, b].map(node =>
+      node.group<string>('group', { load: key => `${key} from ${node.name}`, hot: false })
+    )
     await a.libp2p.hangUp(b.peerId)
     await a.libp2p.peerStore.delete(b.peerId)
     await until(() => a.stats().connections === 0, { what: 'no connection' })

@@ -29,7 +29,13 @@ describe('a connection', () => {
     const far = await offender.libp2p.dial(victim.multiaddrs)
     await until(() => victim.libp2p.getConnections(offender.peerId).length > 0)
     const { muxer } = far as unknown as { muxer: { maConn: { send: (bytes: Uint8Array) => void } } }
-    return { connection: victim.libp2p.getConnections(offender.peerId)[0] as Connection, far, sendRaw: bytes => { muxer.maConn.send(bytes) } }
+    return {
+      connection: victim.libp2p.getConnections(offender.peerId)[0] as Connection,
+      far,
+      sendRaw: bytes => {
+        muxer.maConn.send(bytes)
+      }
+    }
   }
 
   it('closes as soon as a frame is announced that exceeds the window of a stream', async () => {
@@ -50,7 +56,9 @@ describe('a connection', () => {
 
   it('that closes while a stream is being opened causes no uncaught error', async () => {
     const { connection } = await start()
-    const { muxer } = connection as unknown as { muxer: { onCreateStream: () => Stream, maConn: { abort: (err: Error) => void } } }
+    const { muxer } = connection as unknown as {
+      muxer: { onCreateStream: () => Stream, maConn: { abort: (err: Error) => void } }
+    }
     // what is thrown in a microtask fails the test, and would end a process
     const stream = muxer.onCreateStream()
     muxer.maConn.abort(new Error('gone'))
@@ -59,9 +67,17 @@ describe('a connection', () => {
   })
 
   it('accepts frames of up to 16 MiB with the default window of Yamux', () => {
-    const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: { length: 12, subarray: () => header(1, length) } } }
+    const muxer = {
+      maConn: {},
+      send: () => true,
+      onData: () => {},
+      _newStream: () => {},
+      streams: [],
+      decoder: { buffer: { length: 12, subarray: () => header(1, length) } }
+    }
     let length = 16 * 1024 * 1024
-    expect(limitConnection({ maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection, NO_LIMITS)).to.equal(true)
+    expect(limitConnection({ maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection, NO_LIMITS))
+      .to.equal(true)
     const { onData } = muxer as { onData: (data: Uint8Array) => void }
     onData(new Uint8Array(0))
     length++
@@ -70,8 +86,12 @@ describe('a connection', () => {
 
   it('limits the write buffers below its streams', async () => {
     const { connection } = await start()
-    const { maConn, muxer } = connection as unknown as { maConn: { maxWriteBufferLength: number }, muxer: { maConn: { maxWriteBufferLength: number } } }
-    expect([maConn.maxWriteBufferLength, muxer.maConn.maxWriteBufferLength]).to.deep.equal([MAX_CONNECTION_BYTES, MAX_CONNECTION_BYTES])
+    const { maConn, muxer } = connection as unknown as {
+      maConn: { maxWriteBufferLength: number }
+      muxer: { maConn: { maxWriteBufferLength: number } }
+    }
+    expect([maConn.maxWriteBufferLength, muxer.maConn.maxWriteBufferLength])
+      .to.deep.equal([MAX_CONNECTION_BYTES, MAX_CONNECTION_BYTES])
   })
 
   it('ends when answers to pings pile up because the peer does not read', async () => {
@@ -91,7 +111,9 @@ describe('a connection', () => {
     const closed = new Promise(resolve => { stream.addEventListener('close', resolve) })
     const message = Buffer.from('\u0003/a\n')
     stream.addEventListener('message', () => { /* read, and forgotten */ })
-    for (let bytes = 0; bytes <= MAX_NEGOTIATION_BYTES; bytes += 1_000 * message.length) stream.send(Buffer.concat(Array.from({ length: 1_000 }, () => message)))
+    for (let bytes = 0; bytes <= MAX_NEGOTIATION_BYTES; bytes += 1_000 * message.length) {
+      stream.send(Buffer.concat(Array.from({ length: 1_000 }, () => message)))
+    }
     await closed
     expect(far.status).to.equal('open')
   })

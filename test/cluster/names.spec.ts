@@ -26,7 +26,9 @@ async function pageData (url: string, isWanted: (look: ClusterSnapshot) => boole
   let text = ''
   for await (const chunk of (body as ReadableStream<Uint8Array>).pipeThrough(new TextDecoderStream())) {
     text += chunk
-    const looks = [...text.matchAll(/^event: look\ndata: (.*)\n/gm)].map(([, json = '']) => JSON.parse(json) as ClusterSnapshot)
+    const looks = [...text.matchAll(/^event: look\ndata: (.*)\n/gm)].map(
+      ([, json = '']) => JSON.parse(json) as ClusterSnapshot
+    )
     const look = looks.find(isWanted)
     if (look !== undefined) return look
   }
@@ -80,7 +82,8 @@ describe('a member without a name', () => {
     // opened after the death, so it knows of that member from events alone
     const { url } = await openAt(a, {})
     const look = await pageData(url, ({ members }) => members.length === 3)
-    expect(look.members.map(({ displayName }) => displayName)).to.have.members([a, b, c].map(({ displayName }) => displayName))
+    expect(look.members.map(({ displayName }) => displayName))
+      .to.have.members([a, b, c].map(({ displayName }) => displayName))
     expect(look.whole.verdict.reasons.join()).to.include(`${c.displayName} died`)
     expect(JSON.stringify([look.displayName, look.whole])).to.not.match(PEER_ID)
     const query = new URLSearchParams({ name: c.displayName, id: c.peerId.toString() })

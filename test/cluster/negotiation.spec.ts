@@ -1,4 +1,5 @@
-// Who goes on and on instead of choosing a protocol is cut off before libp2p has read it; whoever is honest notices nothing.
+// Who goes on and on instead of choosing a protocol is cut off before libp2p has read it; whoever is honest notices
+// nothing.
 
 import { expect } from 'chai'
 import { connect, createServer } from 'node:net'
@@ -30,17 +31,26 @@ interface Muxed { muxer: { createStream: (options: object) => Promise<Stream>, s
 /** What is to be ended after a test. */
 const running: Array<() => unknown> = []
 
-/** Without the limits of a member. `onSecured` may say something before the multiplexer is chosen, which Noise is told to leave to those behind it. */
+/**
+ * Without the limits of a member. `onSecured` may say something before the multiplexer is chosen, which Noise is told
+ * to leave to those behind it.
+ */
 async function plainNode (onSecured?: (secured: SecuredConnection) => void): Promise<Libp2p> {
   const encrypter = (components: NoiseComponents): ConnectionEncrypter => {
     const plain = noise()(components)
     if (onSecured === undefined) return plain
-    const secure = (side: 'secureInbound' | 'secureOutbound'): ConnectionEncrypter[typeof side] => async (connection, options) => {
-      const secured = await plain[side](connection, { ...options, skipStreamMuxerNegotiation: true })
-      onSecured(secured)
-      return secured
+    const secure =
+      (side: 'secureInbound' | 'secureOutbound'): ConnectionEncrypter[typeof side] =>
+        async (connection, options) => {
+          const secured = await plain[side](connection, { ...options, skipStreamMuxerNegotiation: true })
+          onSecured(secured)
+          return secured
+        }
+    return {
+      protocol: plain.protocol,
+      secureInbound: secure('secureInbound'),
+      secureOutbound: secure('secureOutbound')
     }
-    return { protocol: plain.protocol, secureInbound: secure('secureInbound'), secureOutbound: secure('secureOutbound') }
   }
   const node = await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
@@ -86,7 +96,9 @@ describe('protocol negotiation', () => {
   /** Each resolves when the node has ended it. */
   const attempts: Record<string, (victim: StandaloneGroupcache, flood: Uint8Array) => Promise<void>> = {
     'of an encryption, with a peer that connects': async (victim, flood) => {
-      const socket = connect(Number(addressOf(victim).split('/')[4]), '127.0.0.1').on('error', () => {}).on('data', () => {})
+      const socket = connect(Number(addressOf(victim).split('/')[4]), '127.0.0.1')
+        .on('error', () => {})
+        .on('data', () => {})
       const closed = new Promise<void>(resolve => { socket.on('close', () => { resolve() }) })
       socket.end(flood)
       await closed
@@ -128,7 +140,10 @@ describe('protocol negotiation', () => {
   }
   for (const [who, attempt] of Object.entries(attempts)) {
     // who proposes reads one answer to each proposal
-    const floods = { 'a length that does not end': ENDLESS, ...(who.includes('that is') ? {} : { 'proposals without end': PROPOSALS }) }
+    const floods = {
+      'a length that does not end': ENDLESS,
+      ...(who.includes('that is') ? {} : { 'proposals without end': PROPOSALS })
+    }
     for (const [what, flood] of Object.entries(floods)) {
       it(`${who}, is cut off early on ${what}`, async () => {
         const victim = await startNode(who.includes('encryption') ? { secret: SECRET } : {})
@@ -144,8 +159,15 @@ describe('protocol negotiation', () => {
       it(`succeeds when the multiplexer is chosen ${how}`, async () => {
         for (const dials of ['it', 'the member'] as const) {
           const [member, plain] = [await startNode(), await plainNode(onSecured)]
-          const identified = [member.libp2p, plain].map(node => new Promise(resolve => { node.addEventListener('peer:identify', resolve) }))
-          const connection = await (dials === 'it' ? plain.dial(member.multiaddrs) : member.libp2p.dial(plain.getMultiaddrs()))
+          const identified = [member.libp2p, plain].map(
+            node =>
+              new Promise(resolve => {
+                node.addEventListener('peer:identify', resolve)
+              })
+          )
+          const connection = await (dials === 'it'
+            ? plain.dial(member.multiaddrs)
+            : member.libp2p.dial(plain.getMultiaddrs()))
           await Promise.all(identified)
           const gossip = (): Stream[] => connection.streams.filter(({ protocol }) => protocol.startsWith('/meshsub/'))
           await until(() => gossip().length === 2, { what: 'each has a stream for gossip' })
@@ -156,7 +178,11 @@ describe('protocol negotiation', () => {
     it('passes any bytes that directly follow it on to the chosen protocol', async () => {
       const [member, plain] = [await startNode(), await plainNode()]
       const heard = Promise.withResolvers<Uint8Array>()
-      await member.libp2p.handle('/test', stream => { stream.addEventListener('message', ({ data }) => { heard.resolve(data.subarray()) }) })
+      await member.libp2p.handle('/test', stream => {
+        stream.addEventListener('message', ({ data }) => {
+          heard.resolve(data.subarray())
+        })
+      })
       await plain.handle('/test', stream => { stream.send(ENDLESS) })
       const connection = await plain.dial(member.multiaddrs)
       // all at once, as Go's libp2p has it
@@ -165,7 +191,11 @@ describe('protocol negotiation', () => {
       expect(Buffer.compare(await heard.promise, ENDLESS)).to.equal(0)
       // who is asked speaks first
       const asked = await member.libp2p.dialProtocol(plain.peerId, ['/another', '/test'])
-      const answer = await new Promise<Uint8Array>(resolve => { asked.addEventListener('message', ({ data }) => { resolve(data.subarray()) }) })
+      const answer = await new Promise<Uint8Array>(resolve => {
+        asked.addEventListener('message', ({ data }) => {
+          resolve(data.subarray())
+        })
+      })
       expect(Buffer.compare(answer, ENDLESS)).to.equal(0)
     })
   })

@@ -23,7 +23,10 @@ describe('a member that violates the protocol or its limits', () => {
 
   it('loses only the stream, however often it does so', async () => {
     const [victim, offender] = await startManual(2) as [StandaloneGroupcache, StandaloneGroupcache]
-    const [, group] = [victim, offender].map(node => node.group<string>('g', { load: () => node.name })) as [unknown, Group<string>]
+    const [, group] = [victim, offender].map(node => node.group<string>('g', { load: () => node.name })) as [
+      unknown,
+      Group<string>
+    ]
     for (let i = 0; i < 5; i++) await offend(offender, victim)
     expect(await group.get(keyOwnedBy(victim.name, group))).to.equal(victim.name)
     expect(victim.members).to.have.length(2)
@@ -52,6 +55,7 @@ describe('a member that violates the protocol or its limits', () => {
       }
     }
     await until(() => refused > 0 || connections.some(({ status }) => status !== 'open'), { what: 'one has ended' })
-    expect(victim.libp2p.getConnections(offender.peerId).filter(({ status }) => status === 'open')).to.have.length.at.most(MAX_PEER_CONNECTIONS)
+    expect(victim.libp2p.getConnections(offender.peerId).filter(({ status }) => status === 'open'))
+      .to.have.length.at.most(MAX_PEER_CONNECTIONS)
   })
 })

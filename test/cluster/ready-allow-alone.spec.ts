@@ -27,7 +27,12 @@ describe('ready({ allowAlone: true })', () => {
   })
 
   it('rejects while the other members refuse this process', async () => {
-    const other = await createGroupcache({ cluster: 'if there', listen: ['127.0.0.1:0'], discovery: [], secret: SECRET })
+    const other = await createGroupcache({
+      cluster: 'if there',
+      listen: ['127.0.0.1:0'],
+      discovery: [],
+      secret: SECRET
+    })
     nodes.push(other)
     const node = await start(bootstrap(other.multiaddrs))
     expect((await rejection(node.ready({ members: 2, allowAlone: true }))).name).to.equal('HandshakeRefusedError')

@@ -17,9 +17,24 @@ describe('in a cluster with a member of the last release,', function () {
   it('getOrSet, claim, set, expire, getEntry and keys work whichever release owns the key', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
-    released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery: [bootstrap(node.multiaddrs.map(String))], listen: ['/ip4/127.0.0.1/tcp/0'] })
-    const old = released.group<string>('g', { ttl: 60_000, staleWhileRevalidate: 60_000, load: async key => `${key} loaded` })
-    const group = node.group<string>('g', { ttl: 60_000, staleWhileRevalidate: 60_000, load: async key => `${key} loaded` })
+    released = await (
+      await importReleased()
+    ).createGroupcache({
+      cluster,
+      name: 'old',
+      discovery: [bootstrap(node.multiaddrs.map(String))],
+      listen: ['/ip4/127.0.0.1/tcp/0']
+    })
+    const old = released.group<string>('g', {
+      ttl: 60_000,
+      staleWhileRevalidate: 60_000,
+      load: async key => `${key} loaded`
+    })
+    const group = node.group<string>('g', {
+      ttl: 60_000,
+      staleWhileRevalidate: 60_000,
+      load: async key => `${key} loaded`
+    })
     await Promise.all([node, released].map(each => each.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
     for (const owner of ['old', 'new']) {
       const key = keyOwnedBy(owner, group)
@@ -106,11 +121,22 @@ describe('in a cluster with a member of the last release,', function () {
     const cluster = randomUUID()
     const store = await startNode({ cluster, name: 'store', store: true })
     const discovery = [bootstrap(store.multiaddrs.map(String))]
-    released = await (await importReleased()).createGroupcache({ cluster, name: 'old', discovery, listen: ['/ip4/127.0.0.1/tcp/0'] })
+    released = await (
+      await importReleased()
+    ).createGroupcache({ cluster, name: 'old', discovery, listen: ['/ip4/127.0.0.1/tcp/0'] })
     const app = await startNode({ cluster, name: 'app', discovery, weight: 0, listen: [] })
-    await Promise.all([store, released, app].map(each => each.ready({ members: 3, signal: AbortSignal.timeout(60_000) })))
+    await Promise.all(
+      [store, released, app].map(each => each.ready({ members: 3, signal: AbortSignal.timeout(60_000) }))
+    )
     const loads: string[] = []
-    const [old, group] = [released, app].map(node => node.group<string>('g', { load: async key => { loads.push(key); return `${key} from ${node.name}` } })) as [Group<string>, Group<string>]
+    const [old, group] = [released, app].map(node =>
+      node.group<string>('g', {
+        load: async key => {
+          loads.push(key)
+          return `${key} from ${node.name}`
+        }
+      })
+    ) as [Group<string>, Group<string>]
     const keys = Array.from({ length: 60 }, (_, i) => `k${i}`)
     const [first, second] = [keys.slice(0, 30), keys.slice(30)]
     const values = [...await old.getMany(first), ...await group.getMany(second)]
@@ -126,10 +152,21 @@ describe('in a cluster with a member of the last release,', function () {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     const { createGroupcache, bytes: releasedBytes } = await importReleased()
-    released = await createGroupcache({ cluster, name: 'old', discovery: [bootstrap(node.multiaddrs.map(String))], listen: ['/ip4/127.0.0.1/tcp/0'] })
+    released = await createGroupcache({
+      cluster,
+      name: 'old',
+      discovery: [bootstrap(node.multiaddrs.map(String))],
+      listen: ['/ip4/127.0.0.1/tcp/0']
+    })
     const load = async (key: string): Promise<Uint8Array> => Buffer.from(`picture ${key}`)
-    const old = { changed: released.group('changed', { load: async key => `text ${key}` }), kept: released.group('kept', { load, codec: releasedBytes() }) }
-    const groups = { changed: node.group('changed', { load, codec: bytes() }), kept: node.group('kept', { load, codec: bytes() }) }
+    const old = {
+      changed: released.group('changed', { load: async key => `text ${key}` }),
+      kept: released.group('kept', { load, codec: releasedBytes() })
+    }
+    const groups = {
+      changed: node.group('changed', { load, codec: bytes() }),
+      kept: node.group('kept', { load, codec: bytes() })
+    }
     await Promise.all([node, released].map(each => each.ready({ members: 2, signal: AbortSignal.timeout(60_000) })))
     for (const name of ['changed', 'kept'] as const) {
       const keys = Array.from({ length: 40 }, (_, i) => `k${i}`).filter(key => old[name].owner(key).name === 'old')

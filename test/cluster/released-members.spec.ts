@@ -1,4 +1,5 @@
-// Today's members and those of the last release in one cluster: a rolling deploy from the one to the other loses nothing.
+// Today's members and those of the last release in one cluster: a rolling deploy from the one to the other loses
+// nothing.
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
@@ -44,7 +45,8 @@ describe('members of the last release and of today', function () {
 
   /** One more member, once all have seen it. */
   async function join (version: Version, name: string): Promise<Member> {
-    const discovery = members.length === 0 ? [] : [bootstrap(members.flatMap(({ node }) => node.multiaddrs.map(String)))]
+    const discovery =
+      members.length === 0 ? [] : [bootstrap(members.flatMap(({ node }) => node.multiaddrs.map(String)))]
     const node = await create[version]({ cluster, name, discovery, listen: ['/ip4/127.0.0.1/tcp/0'] })
     const group = node.group<string>('g', {
       load: (key, context) => {
@@ -55,7 +57,9 @@ describe('members of the last release and of today', function () {
     })
     const member = { node, group }
     members.push(member)
-    await Promise.all(members.map(({ node }) => node.ready({ members: members.length, signal: AbortSignal.timeout(60_000) })))
+    await Promise.all(
+      members.map(({ node }) => node.ready({ members: members.length, signal: AbortSignal.timeout(60_000) }))
+    )
     return member
   }
 
@@ -71,7 +75,12 @@ describe('members of the last release and of today', function () {
   }
 
   it('get, set and remove each other\'s values, by key and by tag', async () => {
-    for (const [version, name] of [['released', 'a'], ['released', 'b'], ['new', 'c'], ['new', 'd']] as const) await join(version, name)
+    for (const [version, name] of [
+      ['released', 'a'],
+      ['released', 'b'],
+      ['new', 'c'],
+      ['new', 'd']
+    ] as const) { await join(version, name) }
     await expectFresh()
     expect(loads.length, 'each is loaded once').to.equal(KEYS.length)
     for (const { node: { name }, group } of members) {
@@ -92,7 +101,11 @@ describe('members of the last release and of today', function () {
   })
 
   it('lose a tag in every group when a worker without groups removes it', async () => {
-    for (const [version, name] of [['released', 'a'], ['released', 'b'], ['new', 'c']] as const) await join(version, name)
+    for (const [version, name] of [
+      ['released', 'a'],
+      ['released', 'b'],
+      ['new', 'c']
+    ] as const) { await join(version, name) }
     // only the old members have the pages
     const pages = members.slice(0, 2).map(({ node, group }) => node.group<string>('pages', {
       load: (key, { setTags }) => { setTags([tagOf(key)]); return group.get(key) }
@@ -212,7 +225,12 @@ describe('a member of an earlier release', function () {
       const cluster = randomUUID()
       const node = await startNode({ cluster, name: 'new' })
       const { createGroupcache } = await importReleased(commit)
-      const other = old = await createGroupcache({ cluster, name: 'old', discovery: [], listen: ['/ip4/127.0.0.1/tcp/0'] })
+      const other = (old = await createGroupcache({
+        cluster,
+        name: 'old',
+        discovery: [],
+        listen: ['/ip4/127.0.0.1/tcp/0']
+      }))
       const joined: string[] = []
       node.addEventListener('member:join', ({ detail }) => { joined.push(detail.name) })
       const warnings = await warningsOf('GROUPCACHE_MEMBER_TOO_OLD', async () => {

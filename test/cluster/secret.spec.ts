@@ -29,7 +29,11 @@ const PROMPTLY = 1_000
 
 /** What is refused, and that it is told promptly. */
 async function refusal (attempt: Promise<unknown>): Promise<Error & Record<string, unknown>> {
-  return rejection(within(systemClock, PROMPTLY, attempt, () => { throw new Error(`not refused within ${PROMPTLY} ms`) }))
+  return rejection(
+    within(systemClock, PROMPTLY, attempt, () => {
+      throw new Error(`not refused within ${PROMPTLY} ms`)
+    })
+  )
 }
 
 function namesOf (nodes: readonly StandaloneGroupcache[]): string[][] {
@@ -49,11 +53,17 @@ describe('a cluster with a secret', () => {
 
   it('admits nodes that have the secret as a string or bytes, and offers only Noise bound to it', async () => {
     const [a] = await startCluster(2, { secret: SECRET })
-    const third = await startNode({ name: 'third', secret: Buffer.from(SECRET), discovery: [bootstrap([addressOf(a as StandaloneGroupcache)])] })
+    const third = await startNode({
+      name: 'third',
+      secret: Buffer.from(SECRET),
+      discovery: [bootstrap([addressOf(a as StandaloneGroupcache)])]
+    })
     await third.ready({ members: 3, signal: AbortSignal.timeout(60_000) })
     expect(encryptersOf(third.libp2p)).to.have.length(1)
     expect(encryptersOf(third.libp2p)[0]).to.match(/^\/groupcache\/noise\/1\.0\.0\/[0-9a-f]{16}$/)
-    for (const connection of third.libp2p.getConnections()) expect(connection.encryption).to.equal(encryptersOf(third.libp2p)[0])
+    for (const connection of third.libp2p.getConnections()) {
+      expect(connection.encryption).to.equal(encryptersOf(third.libp2p)[0])
+    }
     expect(encryptersOf((await startNode()).libp2p)).to.deep.equal(['/noise'])
   })
 
@@ -61,7 +71,11 @@ describe('a cluster with a secret', () => {
     const [node] = await startManual(1, { secret: SECRET }) as [StandaloneGroupcache]
     const { id, prologue } = await stretch(Buffer.from(SECRET), node.cluster)
     const outcomeWith = async (encrypter: (components: NoiseComponents) => ConnectionEncrypter): Promise<string> => {
-      const libp2p = await createLibp2p({ transports: [tcp()], connectionEncrypters: [encrypter], streamMuxers: [yamux()] })
+      const libp2p = await createLibp2p({
+        transports: [tcp()],
+        connectionEncrypters: [encrypter],
+        streamMuxers: [yamux()]
+      })
       try {
         return (await libp2p.dial(multiaddr(addressOf(node)), { signal: AbortSignal.timeout(20_000) })).status
       } catch (err) {
@@ -71,8 +85,10 @@ describe('a cluster with a secret', () => {
       }
     }
     expect(await outcomeWith(components => keyedNoise(components, { id, prologue }))).to.equal('open')
-    expect(await outcomeWith(components => keyedNoise(components, { id, prologue: new Uint8Array(32) }))).to.equal('EncryptionFailedError')
-    const plain = (components: NoiseComponents): ConnectionEncrypter => Object.assign(noise()(components), { protocol: encryptersOf(node.libp2p)[0] as string })
+    expect(await outcomeWith(components => keyedNoise(components, { id, prologue: new Uint8Array(32) })))
+      .to.equal('EncryptionFailedError')
+    const plain = (components: NoiseComponents): ConnectionEncrypter =>
+      Object.assign(noise()(components), { protocol: encryptersOf(node.libp2p)[0] as string })
     expect(await outcomeWith(plain)).to.equal('EncryptionFailedError')
   })
 
@@ -83,7 +99,13 @@ describe('a cluster with a secret', () => {
     const [a] = nodes as [StandaloneGroupcache]
     const port = Number(/tcp\/(\d+)/.exec(addressOf(a))?.[1])
     const silent = Array.from({ length: 20 }, () => connect(port, '127.0.0.1').on('error', () => {}))
-    const noisy = Array.from({ length: 20 }, () => connect(port, '127.0.0.1').on('error', () => {}).on('connect', function (this: ReturnType<typeof connect>) { this.end('GET / HTTP/1.1\r\n\r\n') }))
+    const noisy = Array.from({ length: 20 }, () =>
+      connect(port, '127.0.0.1')
+        .on('error', () => {})
+        .on('connect', function (this: ReturnType<typeof connect>) {
+          this.end('GET / HTTP/1.1\r\n\r\n')
+        })
+    )
     const strangers = await Promise.all(['x', 'y', 'z', 'w'].map(name => startNode({ name, membership: 'manual' })))
     try {
       const outcomes = await Promise.all(strangers.map(async stranger => {
@@ -92,7 +114,8 @@ describe('a cluster with a secret', () => {
         return names
       }))
       const count = (name: string): number => outcomes.flat().filter(each => each === name).length
-      // the noisy ones have taken some of what this host may have at once; what comes beyond that is ended before the handshake
+      // the noisy ones have taken some of what this host may have at once; what comes beyond that is ended before the
+      // handshake
       expect(count('HandshakeRefusedError')).to.be.at.least(FLEETING_BURST - noisy.length)
       expect(count('HandshakeRefusedError') + count('PeerUnreachableError')).to.equal(200)
       await gets.end()
@@ -111,13 +134,37 @@ describe('a cluster with a secret', () => {
     const { prologue } = await stretch(Buffer.from(SECRET), node.cluster)
     const refused = await rejection(stranger.addPeer(addressOf(node)))
     const other = await rejection(node.addPeer(addressOf(stranger)))
-    const shown = [node, node.libp2p, componentsOf(node.libp2p).upgrader.getConnectionEncrypters(), node.stats(), refused, other]
-      .map(what => inspect(what, { depth: Infinity, showHidden: true, maxArrayLength: null, maxStringLength: null, breakLength: Infinity, compact: 100 })).join('\n')
+    const shown = [
+      node,
+      node.libp2p,
+      componentsOf(node.libp2p).upgrader.getConnectionEncrypters(),
+      node.stats(),
+      refused,
+      other
+    ]
+      .map(what =>
+        inspect(what, {
+          depth: Infinity,
+          showHidden: true,
+          maxArrayLength: null,
+          maxStringLength: null,
+          breakLength: Infinity,
+          compact: 100
+        })
+      )
+      .join('\n')
       // numbers stand in columns
       .replace(/\s+/g, ' ')
     expect(shown).to.include('/groupcache/noise/1.0.0/')
     const bytes = [...prologue.subarray(4, 12)]
-    for (const trace of [SECRET, bytes.join(', '), Buffer.from(bytes).toString('hex'), bytes.map(byte => byte.toString(16).padStart(2, '0')).join(' '), Buffer.from(SECRET).toString('hex'), [...Buffer.from(SECRET)].join(', ')]) {
+    for (const trace of [
+      SECRET,
+      bytes.join(', '),
+      Buffer.from(bytes).toString('hex'),
+      bytes.map(byte => byte.toString(16).padStart(2, '0')).join(' '),
+      Buffer.from(SECRET).toString('hex'),
+      [...Buffer.from(SECRET)].join(', ')
+    ]) {
       expect(shown.includes(trace), trace).to.equal(false)
     }
   })
@@ -151,9 +198,13 @@ describe('a busy cluster with a secret refuses a peer', () => {
           expect(err).to.be.instanceOf(HandshakeRefusedError)
           expect(err.name).to.equal('HandshakeRefusedError')
           expect(err.peer).to.equal(address)
-          expect(err.message).to.equal(`cannot reach ${address}: the handshake failed: check that \`secret\` and \`cluster\` are the same on both nodes`)
+          expect(err.message).to.equal(
+            `cannot reach ${address}: the handshake failed: ` +
+              'check that `secret` and `cluster` are the same on both nodes'
+          )
         }
-        expect((await refusal(other.setPeers([addressOf(a)]))).errors).to.have.nested.property('[0].name', 'HandshakeRefusedError')
+        expect((await refusal(other.setPeers([addressOf(a)]))).errors)
+          .to.have.nested.property('[0].name', 'HandshakeRefusedError')
         // the other way round, too
         expect(await refusal(a.addPeer(addressOf(other)))).to.be.instanceOf(HandshakeRefusedError)
         expect(namesOf([...nodes, other])).to.deep.equal([['n0', 'n1'], ['n0', 'n1'], ['stranger']])
@@ -169,15 +220,23 @@ describe('secret rotation', () => {
   afterEach(stopNodes)
 
   it('[long] lets two nodes connect exactly if they have a secret in common', async () => {
-    const lists = [['the old secret'], ['the new secret', 'the old secret'], ['the old secret', 'the new secret'], ['the new secret']]
+    const lists = [
+      ['the old secret'],
+      ['the new secret', 'the old secret'],
+      ['the old secret', 'the new secret'],
+      ['the new secret']
+    ]
     const nodes: StandaloneGroupcache[] = []
-    for (const [i, secret] of lists.entries()) nodes.push(await startNode({ name: `n${i}`, secret, membership: 'manual' }))
+    for (const [i, secret] of lists.entries()) {
+      nodes.push(await startNode({ name: `n${i}`, secret, membership: 'manual' }))
+    }
     for (const [i, from] of nodes.entries()) {
       for (const [j, to] of nodes.entries()) {
         if (i === j) continue
         const hasCommon = lists[i]?.some(secret => lists[j]?.includes(secret)) === true
         const outcome = await from.addPeer(addressOf(to)).then(() => 'added', (err: Error) => err.name)
-        expect(outcome, `${lists[i]?.join(' + ')} to ${lists[j]?.join(' + ')}`).to.equal(hasCommon ? 'added' : 'HandshakeRefusedError')
+        expect(outcome, `${lists[i]?.join(' + ')} to ${lists[j]?.join(' + ')}`)
+          .to.equal(hasCommon ? 'added' : 'HandshakeRefusedError')
       }
     }
   })
@@ -233,13 +292,24 @@ describe('clusterSecurity', () => {
       addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
       transports: [tcp()],
       streamMuxers: [yamux()],
-      services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ cluster: 'shop', name: 'app', membership: 'manual', discovery: [bootstrap([addressOf(member)])] }) }
+      services: {
+        identify: identify(),
+        pubsub: gossipsub(gossipsubSettings),
+        cache: groupcache({
+          cluster: 'shop',
+          name: 'app',
+          membership: 'manual',
+          discovery: [bootstrap([addressOf(member)])]
+        })
+      }
     })
     running.push(libp2p)
     await until(() => libp2p.services.cache.members.length === 2, { what: 'the application among the members' })
     const address = libp2p.getMultiaddrs().map(String)[0] as string
     await member.addPeer(address)
-    const groups = [libp2p.services.cache, member].map(cache => cache.group<string>('group', { load: key => `${key} from ${cache.name}` }))
+    const groups = [libp2p.services.cache, member].map(cache =>
+      cache.group<string>('group', { load: key => `${key} from ${cache.name}` })
+    )
     for (let i = 0; i < 20; i++) expect(await groups[0]?.get(`k${i}`)).to.equal(await groups[1]?.get(`k${i}`))
     const stranger = await startNode({ cluster: 'shop' })
     expect(await refusal(stranger.addPeer(address))).to.be.instanceOf(HandshakeRefusedError)

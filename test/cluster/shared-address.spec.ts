@@ -1,4 +1,5 @@
-// One address for many members, as a Kubernetes service has that is not headless: each connection to it leads to any of them.
+// One address for many members, as a Kubernetes service has that is not headless: each connection to it leads to any of
+// them.
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
@@ -32,10 +33,20 @@ describe('members behind one shared address', function () {
       services.push(service)
       await once(service, 'listening')
       const address = `/ip4/127.0.0.1/tcp/${(service.address() as AddressInfo).port}`
-      nodes.push(await createGroupcache({ cluster, name: `pod-${i}`, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [pull(() => isReady() ? [address] : [], { interval: 500 })] }))
+      nodes.push(
+        await createGroupcache({
+          cluster,
+          name: `pod-${i}`,
+          listen: ['/ip4/127.0.0.1/tcp/0'],
+          discovery: [pull(() => isReady() ? [address] : [], { interval: 500 })]
+        })
+      )
     }
     await until(() => nodes.every(({ members }) => members.length === 2), { timeout: 90_000, what: 'both see both' })
-    await until(() => said.some(text => /^127\.0\.0\.1:\d+ leads to several members, such as pod-\d and pod-\d/.test(text)), { what: 'the warning' })
+    await until(
+      () => said.some(text => /^127\.0\.0\.1:\d+ leads to several members, such as pod-\d and pod-\d/.test(text)),
+      { what: 'the warning' }
+    )
     process.off('warning', onWarning)
     expect(nodes.map(({ members }) => members.length)).to.deep.equal([2, 2])
   })
@@ -48,5 +59,17 @@ function lead (socket: Socket, node: StandaloneGroupcache | undefined): void {
     return
   }
   const other = connect(Number(port), '127.0.0.1')
-  for (const [from, to] of [[socket, other], [other, socket]] as const) from.on('error', () => { to.destroy() }).on('close', () => { to.destroy() }).pipe(to)
+  for (const [from, to] of [
+    [socket, other],
+    [other, socket]
+  ] as const) {
+    from
+      .on('error', () => {
+        to.destroy()
+      })
+      .on('close', () => {
+        to.destroy()
+      })
+      .pipe(to)
+  }
 }

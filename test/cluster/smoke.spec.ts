@@ -30,7 +30,10 @@ class Service {
     this.process = fork(file, [name, cluster], { execArgv: ['--disable-warning=GROUPCACHE_MEMBER_DIED'] })
     this.#calls = new IpcCalls(name, (message, onSent) => this.process.send(message, onSent))
     this.ready = new Promise((resolve, reject) => {
-      this.process.on('message', message => { if (message === 'ready') resolve(); else this.#calls.onAnswer(message as Answer) })
+      this.process.on('message', message => {
+        if (message === 'ready') resolve()
+        else this.#calls.onAnswer(message as Answer)
+      })
       this.process.once('exit', () => {
         const reason = new Error(`process ${name} has ended`)
         this.#calls.end(reason)
@@ -56,7 +59,13 @@ describe('the packed package in three processes', function () {
     folder = mkdtempSync(join(ROOT, '.tmp-'))
     const installed = join(folder, 'node_modules/groupcache')
     mkdirSync(installed, { recursive: true })
-    const [packed] = JSON.parse(execFileSync('npm', ['pack', '--json', '--ignore-scripts', '--pack-destination', folder], { cwd: ROOT, encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] })) as [{ filename: string }]
+    const [packed] = JSON.parse(
+      execFileSync('npm', ['pack', '--json', '--ignore-scripts', '--pack-destination', folder], {
+        cwd: ROOT,
+        encoding: 'utf8',
+        stdio: ['ignore', 'pipe', 'ignore']
+      })
+    ) as [{ filename: string }]
     execFileSync('tar', ['-xf', join(folder, packed.filename), '-C', installed, '--strip-components=1'])
     const file = join(folder, 'member.mjs')
     copyFileSync(fileURLToPath(new URL('smoke-member.js', import.meta.url)), file)
@@ -80,9 +89,19 @@ describe('the packed package in three processes', function () {
     const [victim, ...others] = services as [Service, ...Service[]]
     await Promise.all(services.map(service => service.readOn(KEYS)))
     victim.process.kill('SIGKILL')
-    await until(async () => (await Promise.all(others.map(service => service.seen()))).every(({ members }) => members.join() === 'b,c'), { what: 'the others without it' })
+    await until(
+      async () =>
+        (await Promise.all(others.map(service => service.seen()))).every(({ members }) => members.join() === 'b,c'),
+      { what: 'the others without it' }
+    )
     const reads = (await Promise.all(others.map(service => service.seen()))).map(seen => seen.reads)
-    await until(async () => (await Promise.all(others.map(service => service.seen()))).every((seen, i) => seen.reads > (reads[i] as number) + 1_000), { what: 'reads after that' })
+    await until(
+      async () =>
+        (await Promise.all(others.map(service => service.seen()))).every(
+          (seen, i) => seen.reads > (reads[i] as number) + 1_000
+        ),
+      { what: 'reads after that' }
+    )
     for (const { wrong } of await Promise.all(others.map(service => service.seen()))) expect(wrong).to.deep.equal([])
     const ended = others.map(async ({ process }) => (await once(process, 'exit') as [number])[0])
     await Promise.all(others.map(service => service.stop()))

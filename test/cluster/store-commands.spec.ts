@@ -53,9 +53,12 @@ describe('the HTTP server of a store', () => {
     const { code, err } = await command(['remove', 'mistyped', 'k', '--url', url])
     expect([code, store.stats().groups['mistyped']], err).to.deep.equal([1, undefined])
     await groupOfApp('private').getMany(KEYS)
-    for (const path of ['private/k0', 'private:key?key=k0']) expect((await fetch(`${url}/v1/${path}`)).status).to.equal(404)
+    for (const path of ['private/k0', 'private:key?key=k0']) {
+      expect((await fetch(`${url}/v1/${path}`)).status).to.equal(404)
+    }
     expect((await fetch(`${url}/v1/private:getMany`, { method: 'POST', body: '{"keys":["k0"]}' })).status).to.equal(404)
-    expect(await (await fetch(`${url}/v1/private:look?key=k0`)).json()).to.include.keys('held').and.not.include.keys('value')
+    expect(await (await fetch(`${url}/v1/private:look?key=k0`)).json())
+      .to.include.keys('held').and.not.include.keys('value')
   })
 
   for (const first of ['store', 'application']) {

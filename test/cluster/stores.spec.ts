@@ -26,9 +26,16 @@ describe('a store with a folder', () => {
     for (const life of ['first', 'second']) {
       const store = await startNode({ name: 'store', store: true, folder })
       const app = await startNode({ name: 'app', weight: 0, folder, discovery: [bootstrap([addressOf(store)])] })
-      const group = app.group<string>('g', { load: async key => { loads.push(key); return `${key} of the ${life} life` } })
+      const group = app.group<string>('g', {
+        load: async key => {
+          loads.push(key)
+          return `${key} of the ${life} life`
+        }
+      })
       await app.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
-      if (life === 'second') await until(() => store.stats().groups['g']?.items === KEYS.length, { what: 'the values are taken up' })
+      if (life === 'second') {
+        await until(() => store.stats().groups['g']?.items === KEYS.length, { what: 'the values are taken up' })
+      }
       expect(await group.getMany(KEYS)).to.deep.equal(KEYS.map(key => `${key} of the first life`))
       await until(() => store.stats().groups['g']?.items === KEYS.length, { what: 'the store has all values' })
       await app.stop()
@@ -45,12 +52,15 @@ describe('a client-only member that does not listen', () => {
   it('exchanges gossip with a store, also after a restart', async () => {
     const store = await startNode({ store: true })
     const asker = await startNode({ weight: 0, listen: [] })
-    const hasNews = (node: StandaloneGroupcache): boolean => gossipOf(node).getSubscribers(newsTopicOf(store.cluster)).length === 1
+    const hasNews = (node: StandaloneGroupcache): boolean =>
+      gossipOf(node).getSubscribers(newsTopicOf(store.cluster)).length === 1
     for (const life of ['first', 'second']) {
       await asker.start()
       await asker.addPeer(addressOf(store))
       await until(() => [asker, store].every(hasNews), { what: `news pass both ways in its ${life} life` })
-      for (const { peerId } of [asker, store]) expect((await asker.libp2p.peerStore.get(peerId)).protocols).to.include('/meshsub/1.2.0')
+      for (const { peerId } of [asker, store]) {
+        expect((await asker.libp2p.peerStore.get(peerId)).protocols).to.include('/meshsub/1.2.0')
+      }
       await asker.stop()
       await until(() => !hasNews(store), { what: 'the store has forgotten it' })
     }

@@ -16,7 +16,10 @@ const KEYS = Array.from({ length: 60 }, (_, i) => `key-${i}`)
 
 describe('a test cluster', () => {
   let cluster: TestCluster
-  const start = async (...args: Parameters<typeof createTestCluster>): Promise<TestCluster> => { cluster = await createTestCluster(...args); return cluster }
+  const start = async (...args: Parameters<typeof createTestCluster>): Promise<TestCluster> => {
+    cluster = await createTestCluster(...args)
+    return cluster
+  }
   afterEach(() => cluster.stop())
 
   it('has members that see one another, and load each key once for all', async () => {
@@ -34,7 +37,8 @@ describe('a test cluster', () => {
   it('opens no port and no socket', async () => {
     await start(2)
     expect(process.getActiveResourcesInfo().filter(resource => /TCP|UDP|Pipe(?!Wrap)/.test(resource))).to.deep.equal([])
-    expect(cluster.nodes.flatMap(node => node.multiaddrs.map(address => address.toString().replace(/\/p2p\/.*/, '')))).to.deep.equal(['/memory/member-0', '/memory/member-1'])
+    expect(cluster.nodes.flatMap(node => node.multiaddrs.map(address => address.toString().replace(/\/p2p\/.*/, ''))))
+      .to.deep.equal(['/memory/member-0', '/memory/member-1'])
   })
 
   it('applies per-member options, and creates its groups at later members before they join', async () => {
@@ -81,7 +85,11 @@ describe('a test cluster', () => {
     const held = [own, other].map(key => origin.hold(key))
     const events: string[] = []
     for (const node of cluster.nodes.slice(0, 2)) {
-      for (const kind of ['leave', 'fail'] as const) node.addEventListener(`member:${kind}`, ({ detail }) => { events.push(`${kind} of ${detail.name} at ${node.name}`) })
+      for (const kind of ['leave', 'fail'] as const) {
+        node.addEventListener(`member:${kind}`, ({ detail }) => {
+          events.push(`${kind} of ${detail.name} at ${node.name}`)
+        })
+      }
     }
     const there = groups[2]?.get(other).catch((err: Error) => err.name)
     const here = groups[0]?.get(own)
@@ -93,7 +101,8 @@ describe('a test cluster', () => {
     for (const { release } of held) release()
     expect(await here).to.equal(`value of ${own}`)
     expect(events.sort()).to.deep.equal(['fail of n2 at n0', 'fail of n2 at n1'])
-    expect([cluster.live, names(cluster.nodes[0]), names(cluster.nodes[1])]).to.deep.equal([[0, 1], ['n0', 'n1'], ['n0', 'n1']])
+    expect([cluster.live, names(cluster.nodes[0]), names(cluster.nodes[1])])
+      .to.deep.equal([[0, 1], ['n0', 'n1'], ['n0', 'n1']])
     // once at the killed owner, once at its successor; the killed one loads nothing for those who ask it afterwards
     expect(origin.calls(own)).to.equal(2)
   })
@@ -149,12 +158,14 @@ describe('a test cluster', () => {
       const key = cluster.keyOwnedBy(0)
       cluster.partition([[0, 1], [2, 3, 4]], { kind })
       await cluster.settled()
-      expect(cluster.nodes.map(names)).to.deep.equal([['n0', 'n1'], ['n0', 'n1'], ['n2', 'n3', 'n4'], ['n2', 'n3', 'n4'], ['n2', 'n3', 'n4']])
+      expect(cluster.nodes.map(names))
+        .to.deep.equal([['n0', 'n1'], ['n0', 'n1'], ['n2', 'n3', 'n4'], ['n2', 'n3', 'n4'], ['n2', 'n3', 'n4']])
       for (const group of groups) await group.get(key)
       expect(origin.calls(key)).to.equal(2)
       origin.set(key, 'new')
       await groups[0]?.remove(key)
-      expect(await Promise.all(groups.map(group => group.get(key)))).to.deep.equal(['new', 'new', ...Array<string>(3).fill(`value of ${key}`)])
+      expect(await Promise.all(groups.map(group => group.get(key))))
+        .to.deep.equal(['new', 'new', ...Array<string>(3).fill(`value of ${key}`)])
       const added = await cluster.add({ side: 1 })
       await cluster.settled()
       expect([names(added), names(cluster.nodes[0])]).to.deep.equal([['n2', 'n3', 'n4', 'n5'], ['n0', 'n1']])
@@ -182,7 +193,11 @@ describe('a test cluster', () => {
     const origin = createFakeOrigin()
     const groups = cluster.group('g', { load: origin.load })
     const failures: string[] = []
-    for (const node of cluster.nodes) node.addEventListener('member:fail', ({ detail }) => { failures.push(detail.name) })
+    for (const node of cluster.nodes) {
+      node.addEventListener('member:fail', ({ detail }) => {
+        failures.push(detail.name)
+      })
+    }
     const key = cluster.keyOwnedBy(1)
     cluster.partition([[0], [1]], { kind: 'silent' })
     const get = groups[0]?.get(key)
@@ -217,7 +232,8 @@ describe('a test cluster', () => {
 
   it('lets a name be reused, but not by two running nodes', async () => {
     await start(2)
-    expect((await rejection(cluster.add({ name: 'n1' }))).message).to.equal('name: expected a name that no live node has, got "n1"')
+    expect((await rejection(cluster.add({ name: 'n1' }))).message)
+      .to.equal('name: expected a name that no live node has, got "n1"')
     const key = cluster.keyOwnedBy(1)
     await cluster.kill(1)
     await cluster.settled()
@@ -260,7 +276,8 @@ describe('a test cluster', () => {
   it('is isolated from other test clusters of the same name', async () => {
     const others = await Promise.all([createTestCluster(2), createTestCluster(3)])
     await start(2)
-    expect([...others, cluster].map(each => each.nodes.map(({ members }) => members.length))).to.deep.equal([[2, 2], [3, 3, 3], [2, 2]])
+    expect([...others, cluster].map(each => each.nodes.map(({ members }) => members.length)))
+      .to.deep.equal([[2, 2], [3, 3, 3], [2, 2]])
     await Promise.all(others.map(other => other.stop()))
     expect(cluster.nodes[0]?.members).to.have.length(2)
   })
@@ -269,7 +286,10 @@ describe('a test cluster', () => {
     await start(3)
     cluster.partition([[0], [1, 2]], { kind: 'silent' })
     const late = await rejection(cluster.settled({ timeout: 20 }))
-    expect(late).to.include({ name: 'TimeoutError', message: 'the cluster has not settled within 20 ms: node 0, n0, sees n0, n1, n2 instead of n0' })
+    expect(late).to.include({
+      name: 'TimeoutError',
+      message: 'the cluster has not settled within 20 ms: node 0, n0, sees n0, n1, n2 instead of n0'
+    })
     const reason = new Error('enough')
     expect(await rejection(cluster.settled({ signal: AbortSignal.abort(reason) }))).to.equal(reason)
     const waiting = rejection(cluster.settled())
@@ -281,13 +301,29 @@ describe('a test cluster', () => {
     await start(3)
     await cluster.kill(2)
     const sync: Array<[() => unknown, string, RegExp]> = [
-      [() => cluster.partition([[0], [5]]), 'InvalidParametersError', /sides: expected the index of a node, from 0 to 2, got 5/],
+      [
+        () => cluster.partition([[0], [5]]),
+        'InvalidParametersError',
+        /sides: expected the index of a node, from 0 to 2, got 5/
+      ],
       [() => cluster.partition([[0], [1, 2]]), 'NotStartedError', /sides: node 2 was killed/],
-      [() => cluster.partition([[0], [0, 1]]), 'InvalidParametersError', /each node on one side, got node 0 on sides 0 and 1/],
-      [() => cluster.partition([[0, 0], [1]]), 'InvalidParametersError', /each node on one side, got node 0 on side 0 twice/],
+      [
+        () => cluster.partition([[0], [0, 1]]),
+        'InvalidParametersError',
+        /each node on one side, got node 0 on sides 0 and 1/
+      ],
+      [
+        () => cluster.partition([[0, 0], [1]]),
+        'InvalidParametersError',
+        /each node on one side, got node 0 on side 0 twice/
+      ],
       [() => cluster.partition([[0]]), 'InvalidParametersError', /sides: expected two arrays of indexes or more/],
       [() => cluster.partition([[0], []]), 'InvalidParametersError', /sides: expected two arrays/],
-      [() => cluster.partition([[0], [1]], { kind: 'loud' as never }), 'InvalidParametersError', /kind: expected "refused" or "silent", got "loud"/],
+      [
+        () => cluster.partition([[0], [1]], { kind: 'loud' as never }),
+        'InvalidParametersError',
+        /kind: expected "refused" or "silent", got "loud"/
+      ],
       [() => cluster.keyOwnedBy(2), 'NotStartedError', /index: node 2 was killed/],
       [() => cluster.keyOwnedBy(0, 1e6), 'InvalidParametersError', /nth: expected fewer/]
     ]
@@ -308,11 +344,31 @@ describe('a test cluster', () => {
       [() => createTestCluster(0), 'InvalidParametersError', /n: expected a whole number from 1 to 32, got 0/],
       [() => createTestCluster(33), 'InvalidParametersError', /n: expected a whole number from 1 to 32, got 33/],
       [() => createTestCluster(undefined as never), 'InvalidParametersError', /n: expected a whole number/],
-      [() => createTestCluster(1, { discovery: [] } as never), 'InvalidParametersError', /options: expected options among cluster, .*got "discovery"/],
-      [() => createTestCluster(1, { member: 5 as never }), 'InvalidParametersError', /member: expected a function, got 5/],
-      [() => createTestCluster(1, { member: () => ({ listen: [] } as never) }), 'InvalidParametersError', /member\(\): expected options among/],
-      [() => createTestCluster(1, { membership: 'manual' as never }), 'InvalidParametersError', /membership: expected options such as/],
-      [() => createTestCluster(1, { membership: { probeTimeout: 20, suspicionMin: 20 } }), 'InvalidParametersError', /at least 2500 ms/]
+      [
+        () => createTestCluster(1, { discovery: [] } as never),
+        'InvalidParametersError',
+        /options: expected options among cluster, .*got "discovery"/
+      ],
+      [
+        () => createTestCluster(1, { member: 5 as never }),
+        'InvalidParametersError',
+        /member: expected a function, got 5/
+      ],
+      [
+        () => createTestCluster(1, { member: () => ({ listen: [] }) as never }),
+        'InvalidParametersError',
+        /member\(\): expected options among/
+      ],
+      [
+        () => createTestCluster(1, { membership: 'manual' as never }),
+        'InvalidParametersError',
+        /membership: expected options such as/
+      ],
+      [
+        () => createTestCluster(1, { membership: { probeTimeout: 20, suspicionMin: 20 } }),
+        'InvalidParametersError',
+        /at least 2500 ms/
+      ]
     ]
     for (const [call, name, message] of later) {
       const err = await rejection(call())
@@ -335,7 +391,8 @@ describe('a test cluster', () => {
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, MAX_STANDSTILL + 100)
     for (const group of groups) await group.get('another key')
     held.release()
-    expect([await got, await groups[1]?.get(key), origin.calls(key)]).to.deep.equal([`value of ${key}`, `value of ${key}`, 1])
+    expect([await got, await groups[1]?.get(key), origin.calls(key)])
+      .to.deep.equal([`value of ${key}`, `value of ${key}`, 1])
   })
 
   it('leaves no timer or handle after stop(), whatever was in progress', async () => {
@@ -408,7 +465,9 @@ describe('a fake origin', () => {
   it('fails on demand, as often as it was told to', async () => {
     const origin = createFakeOrigin()
     origin.fail('k', 'no error at all', { times: 2 })
-    for (let i = 0; i < 2; i++) expect(await origin.load('k').catch((thrown: unknown) => thrown)).to.equal('no error at all')
+    for (let i = 0; i < 2; i++) {
+      expect(await origin.load('k').catch((thrown: unknown) => thrown)).to.equal('no error at all')
+    }
     expect(await origin.load('k')).to.equal('value of k')
     origin.fail('k')
     for (let i = 0; i < 3; i++) expect((await rejection(origin.load('k'))).message).to.include('told to fail k')
@@ -421,7 +480,11 @@ describe('a fake origin', () => {
     const origin = createFakeOrigin()
     const held = origin.hold('k')
     const controller = new AbortController()
-    const [aborted, patient, other] = [rejection(origin.load('k', { signal: controller.signal })), origin.load('k'), origin.load('other')]
+    const [aborted, patient, other] = [
+      rejection(origin.load('k', { signal: controller.signal })),
+      origin.load('k'),
+      origin.load('other')
+    ]
     expect(await other).to.equal('value of other')
     await held.reached
     controller.abort(new Error('nobody waits'))

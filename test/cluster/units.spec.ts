@@ -93,13 +93,16 @@ describe('options with units', () => {
     expect(group?.stats().staleHits).to.equal(1)
     const interval = '30s'
     const sources = [mdns({ interval }), host({ interval }), pull(() => [], { interval })]
-    for (const source of [...sources, dns({ hostname: 'localhost', port: 1, interval })]) expect(source).to.be.a('function')
+    for (const source of [...sources, dns({ hostname: 'localhost', port: 1, interval })]) {
+      expect(source).to.be.a('function')
+    }
   })
 
   it('are refused without a unit, with a wrong one, and out of range', async () => {
     const cache = await oneMember()
     for (const ttl of ['300', '', 's', '_s', '-5s', '1.000s', '1,5h', '5MB', '1h30m', '5 constructor']) {
-      expect(() => cache.group('g', { ttl })).to.throw(/^ttl: expected a number, or a string with a unit such as "500ms"/)
+      expect(() => cache.group('g', { ttl }))
+        .to.throw(/^ttl: expected a number, or a string with a unit such as "500ms"/)
     }
     for (const maxBytes of ['4096', '5s']) {
       expect(() => cache.group('g', { maxBytes })).to.throw(/^maxBytes: expected .* with a unit such as "200MB"/)
@@ -132,7 +135,9 @@ describe('addresses written as host:port', () => {
   })
 
   it('are refused if the host or the port is invalid', () => {
-    for (const address of ['127.0.0.1:70000', '127.0.0.256:1', '::1:4001', '[x]:1', 'a b:1', 'http://localhost:1', ':1']) {
+    for (const address of [
+      '127.0.0.1:70000', '127.0.0.256:1', '::1:4001', '[x]:1', 'a b:1', 'http://localhost:1', ':1'
+    ]) {
       expect(() => bootstrap([address]), address).to.throw(/^peer: expected a multiaddr .*, or host:port/)
     }
   })

@@ -47,12 +47,19 @@ describe('arguments:', () => {
   }
 
   for (const [name, call] of Object.entries(CALLS)) {
-    it(`${name} refuses invalid options and an aborted signal, and takes options that are empty or undefined`, async () => {
+    it(`${name} refuses invalid options and an aborted signal, ` +
+      'and takes options that are empty or undefined', async () => {
       const callWith = (options: unknown) => () => call(group, 'k' as never, options as never)
-      for (const options of [null, 5, 'x', [], AbortSignal.abort()]) await expectInvalid(callWith(options), 'options', options)
-      for (const signal of [null, {}, 'x', new AbortController()]) await expectInvalid(callWith({ signal }), 'signal', signal)
+      for (const options of [null, 5, 'x', [], AbortSignal.abort()]) {
+        await expectInvalid(callWith(options), 'options', options)
+      }
+      for (const signal of [null, {}, 'x', new AbortController()]) {
+        await expectInvalid(callWith({ signal }), 'signal', signal)
+      }
       await expectInvalid(callWith({ singal: AbortSignal.abort() }), 'options', 'singal', 'did you mean `signal`. ')
-      for (const timeout of name in READS ? [-1, NaN, Infinity, 'soon', null, 2 ** 31] : []) await expectInvalid(callWith({ timeout }), 'timeout', timeout)
+      for (const timeout of name in READS ? [-1, NaN, Infinity, 'soon', null, 2 ** 31] : []) {
+        await expectInvalid(callWith({ timeout }), 'timeout', timeout)
+      }
       const reason = new Error('mine')
       expect(await refusal(callWith({ signal: AbortSignal.abort(reason) }))).to.equal(reason)
       expect(await refusal(callWith({ signal: AbortSignal.abort('not an Error') }))).to.be.instanceOf(AbortError)
@@ -61,16 +68,33 @@ describe('arguments:', () => {
   }
 
   it('any well-formed string is a key, at every member', async () => {
-    const keys = ['', '/', 'a/b c,d', '%2F', '日本', '😀', '\0', '__proto__', 'constructor', '\u00e9', 'e\u0301', 'k'.repeat(65_535), 'ß'.repeat(32_767)]
+    const keys = [
+      '',
+      '/',
+      'a/b c,d',
+      '%2F',
+      '日本',
+      '😀',
+      '\0',
+      '__proto__',
+      'constructor',
+      '\u00e9',
+      'e\u0301',
+      'k'.repeat(65_535),
+      'ß'.repeat(32_767)
+    ]
     const { a, b } = await cluster.group({ load: key => key })
-    expect([await a.getMany(keys), await Promise.all(keys.map(key => b.get(key))), keys.map(key => a.peek(key))]).to.deep.equal([keys, keys, keys])
+    expect([await a.getMany(keys), await Promise.all(keys.map(key => b.get(key))), keys.map(key => a.peek(key))])
+      .to.deep.equal([keys, keys, keys])
     await a.removeMany(keys)
     expect(keys.filter(key => b.peek(key) !== undefined)).to.deep.equal([])
   })
 
   it('an invalid key is refused, and fails alone in getManySettled', async () => {
     for (const key of INVALID_KEYS) {
-      for (const name of ['get', 'locate', 'remove', 'set']) await expectInvalid(() => (CALLS[name] as Call)(group, key), 'key', key)
+      for (const name of ['get', 'locate', 'remove', 'set']) {
+        await expectInvalid(() => (CALLS[name] as Call)(group, key), 'key', key)
+      }
       for (const method of ['peek', 'owner'] as const) expect(() => group[method](key)).to.throw(/^key: expected /)
       expect(await refusal(() => group.removeMany(['k', key]))).to.be.instanceOf(InvalidParametersError)
       expect(await rejection(group.getMany(['k', key]))).to.be.instanceOf(InvalidParametersError)
@@ -83,14 +107,19 @@ describe('arguments:', () => {
   it('a batch of keys must be an array without holes', async () => {
     const sparse = Object.assign(['k'], { 2: 'k' })
     for (const method of ['getMany', 'getManySettled', 'removeMany'] as const) {
-      for (const keys of ['k', undefined, null, 5, new Set(['k']), { length: 1, 0: 'k' }]) await expectInvalid(() => group[method](keys as never), 'keys', keys)
+      for (const keys of ['k', undefined, null, 5, new Set(['k']), { length: 1, 0: 'k' }]) {
+        await expectInvalid(() => group[method](keys as never), 'keys', keys)
+      }
     }
     expect(await refusal(() => group.removeMany(sparse))).to.be.instanceOf(InvalidParametersError)
-    expect((await group.getManySettled(sparse)).map(({ status }) => status)).to.deep.equal(['fulfilled', 'rejected', 'fulfilled'])
+    expect((await group.getManySettled(sparse)).map(({ status }) => status))
+      .to.deep.equal(['fulfilled', 'rejected', 'fulfilled'])
   })
 
   it('an invalid ttl or tag is refused', async () => {
-    for (const ttl of [-1, NaN, 'soon', null]) await expectInvalid(() => group.set('k', 'v', { ttl: ttl as never }), 'ttl', ttl)
+    for (const ttl of [-1, NaN, 'soon', null]) {
+      await expectInvalid(() => group.set('k', 'v', { ttl: ttl as never }), 'ttl', ttl)
+    }
     await expectInvalid(() => group.set('k', 'v', { tags: 't' as never }), 'tags', 't')
     await expectInvalid(() => group.set('k', 'v', { tags: new Array<string>(1) }), 'a tag in tags', undefined)
     for (const tag of ['', 5, undefined, '\ud800'] as never[]) {
@@ -102,7 +131,12 @@ describe('arguments:', () => {
   it('many calls may share a signal without a warning', async () => {
     const { signal } = new AbortController()
     const warnings = await warningsOf('MaxListenersExceededWarning', () =>
-      Promise.all(cluster.keys(20, 'b').flatMap(key => Object.values(CALLS).map(call => call(group, key as never, { signal } as never)))))
+      Promise.all(
+        cluster
+          .keys(20, 'b')
+          .flatMap(key => Object.values(CALLS).map(call => call(group, key as never, { signal } as never)))
+      )
+    )
     expect(warnings).to.deep.equal([])
   })
 

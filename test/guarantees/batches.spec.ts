@@ -69,10 +69,16 @@ describe('getMany and getManySettled', () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const { a } = await cluster.group<string>({ hot: false })
     const key = cluster.key('b')
-    const writes = [() => a.set(key, 'new'), () => a.remove(key), () => a.clear(), () => cluster.member('a').removeByTag('tag')]
+    const writes = [
+      () => a.set(key, 'new'),
+      () => a.remove(key),
+      () => a.clear(),
+      () => cluster.member('a').removeByTag('tag')
+    ]
     for (const write of writes) {
       await a.set(key, 'old', { tags: ['tag'] })
-      expect(await Promise.all([a.get(key), a.getMany([key]), write()]), String(write)).to.deep.equal(['old', ['old'], undefined])
+      expect(await Promise.all([a.get(key), a.getMany([key]), write()]), String(write))
+        .to.deep.equal(['old', ['old'], undefined])
     }
   })
 
@@ -90,15 +96,21 @@ describe('getMany and getManySettled', () => {
   it('fail for the keys that fail, while the other keys go on and are kept', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const [good, bad, slow] = cluster.keys(3, 'b') as [string, string, string]
-    const { a } = await cluster.group({ clone: false, loadLocallyOnLoadError: false, load: key => key === bad ? expect.fail('no row') : sleep(10).then(() => key) })
+    const { a } = await cluster.group({
+      clone: false,
+      loadLocallyOnLoadError: false,
+      load: key => key === bad ? expect.fail('no row') : sleep(10).then(() => key)
+    })
     const outcomes = await a.getManySettled([good, bad, good, bad])
-    expect(outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : (outcome.reason as Error).name)).to.deep.equal([good, 'LoadError', good, 'LoadError'])
+    expect(outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : (outcome.reason as Error).name))
+      .to.deep.equal([good, 'LoadError', good, 'LoadError'])
     expect(await duration(rejection(a.getMany([slow, bad])))).to.equal(0)
     await sleep(10)
     expect(a.peek(slow)).to.equal(slow)
   })
 
-  it('apply their timeout to the whole batch; loads go on only for other callers, and late values change nothing', async () => {
+  it('apply their timeout to the whole batch; loads go on only for other callers, ' +
+    'and late values change nothing', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const origin = new CountingOrigin()
     const { a, b } = await cluster.group({ load: origin.load })
@@ -109,11 +121,13 @@ describe('getMany and getManySettled', () => {
     const outcomes = await a.getManySettled([there, shared, alone, alone], { timeout: 100 })
     await origin.finish()
     const timedOut = 'not all of 4 values within 100 ms'
-    expect(outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : (outcome.reason as Error).message)).to.deep.equal(['v1', timedOut, timedOut, timedOut])
+    expect(outcomes.map(outcome => outcome.status === 'fulfilled' ? outcome.value : (outcome.reason as Error).message))
+      .to.deep.equal(['v1', timedOut, timedOut, timedOut])
     expect([await other, origin.aborted]).to.deep.equal(['v2', [false, false, true]])
   })
 
-  it('reject with the reason of their signal or at their timeout while an owner does not answer, with one listener that they remove', async () => {
+  it('reject with the reason of their signal or at their timeout while an owner does not answer, ' +
+    'with one listener that they remove', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const { a } = await cluster.group()
     const [keys, caller, reason] = [cluster.keys(100, 'b'), new AbortController(), new Error('mine')]
@@ -141,7 +155,8 @@ describe('getMany and getManySettled', () => {
 describe('lists at a member that has just joined', () => {
   useVirtualTime()
 
-  it('[long] load nothing again, even if one tick wants more keys of the previous owner than fit in a request', async () => {
+  it('[long] load nothing again, ' +
+    'even if one tick wants more keys of the previous owner than fit in a request', async () => {
     const cluster = await startCluster<'a' | 'b'>(['a'])
     let loaded = 0
     const groups = await cluster.group({ loadMany: keys => { loaded += keys.length; return keys } })
@@ -160,13 +175,19 @@ describe('loadMany', () => {
   const ways: Record<string, (groups: Record<'a' | 'b' | 'c', Group<string>>) => Promise<string[]>> = {
     'one getMany': ({ a }) => a.getMany(KEYS),
     'many single gets': ({ a }) => Promise.all(KEYS.map(key => a.get(key))),
-    'a getMany at every member': async ({ a, b, c }) => (await Promise.all([a.getMany(KEYS), b.getMany(KEYS), c.getMany(KEYS)]))[2]
+    'a getMany at every member': async ({ a, b, c }) =>
+      (await Promise.all([a.getMany(KEYS), b.getMany(KEYS), c.getMany(KEYS)]))[2]
   }
   for (const [way, get] of Object.entries(ways)) {
     it(`is called once at each owner for ${way}`, async () => {
       const cluster = await sharedCluster('a', 'b', 'c')
       const asked: string[] = []
-      const groups = await cluster.group({ loadMany: keys => { asked.push(...keys); return keys.map(key => `value of ${key}`) } })
+      const groups = await cluster.group({
+        loadMany: keys => {
+          asked.push(...keys)
+          return keys.map(key => `value of ${key}`)
+        }
+      })
       expect(await get(groups)).to.deep.equal(KEYS.map(key => `value of ${key}`))
       expect(asked).to.have.members(KEYS)
       expect(Object.values(groups).map(group => group.stats().loads)).to.deep.equal([1, 1, 1])

@@ -100,7 +100,8 @@ describe('a client-only member', () => {
   })
 
   describe('whose groups all have `hot: false`', () => {
-    const start = async (): Promise<VirtualCluster<'store' | 'web' | 'fn'>> => startCluster(['store', 'web', 'fn'], byName)
+    const start = async (): Promise<VirtualCluster<'store' | 'web' | 'fn'>> =>
+      startCluster(['store', 'web', 'fn'], byName)
 
     it('delays no write while it is frozen, in any group', async () => {
       const cluster = await start()

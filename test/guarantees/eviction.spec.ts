@@ -9,21 +9,25 @@ import type { Group } from '../../src/index.js'
 import type { TestGroupOptions } from '../support/virtual-cluster.js'
 
 /** Keys of equal length, so that all entries have the same size. */
-const keys = (count: number, from: number): string[] => Array.from({ length: count }, (_, i) => `key ${10_000 + from + i}`)
+const keys = (count: number, from: number): string[] =>
+  Array.from({ length: count }, (_, i) => `key ${10_000 + from + i}`)
 
 async function readAll (group: Group<string>, wanted: readonly string[]): Promise<void> {
   for (const key of wanted) await group.get(key)
 }
 
 /** Peeks, which may count as uses: call it last. */
-const keptOf = (group: Group<string>, wanted: readonly string[]): number => wanted.filter(key => group.peek(key) !== undefined).length
+const keptOf = (group: Group<string>, wanted: readonly string[]): number =>
+  wanted.filter(key => group.peek(key) !== undefined).length
 
 describe('a full cache', () => {
   useVirtualTime()
   let entryBytes: number
 
-  const alone = async <V = string>(options: TestGroupOptions<V>): Promise<Group<V>> => (await (await sharedCluster('a')).group(options)).a
-  const withRoomFor = (count: number, options: TestGroupOptions = {}): Promise<Group<string>> => alone({ maxBytes: count * entryBytes, ...options })
+  const alone = async <V = string>(options: TestGroupOptions<V>): Promise<Group<V>> =>
+    (await (await sharedCluster('a')).group(options)).a
+  const withRoomFor = (count: number, options: TestGroupOptions = {}): Promise<Group<string>> =>
+    alone({ maxBytes: count * entryBytes, ...options })
 
   before(async () => {
     const group = await alone({})
@@ -70,7 +74,9 @@ describe('a full cache', () => {
   it('keeps a value that took long to load, unless all do', async () => {
     for (const usual of [1, 200]) {
       const [report] = keys(1, 0) as [string]
-      const group = await withRoomFor(100, { load: key => sleep(key === report ? 200 : usual).then(() => `${key} from a`) })
+      const group = await withRoomFor(100, {
+        load: key => sleep(key === report ? 200 : usual).then(() => `${key} from a`)
+      })
       for (const wanted of [keys(100, 100), [report], keys(300, 200)]) await group.getMany(wanted)
       expect(keptOf(group, [report]), `others take ${usual} ms`).to.equal(usual === 1 ? 1 : 0)
     }
@@ -79,7 +85,9 @@ describe('a full cache', () => {
   it('keeps a key that is wanted again after it was evicted, removed or replaced', async () => {
     const wanted = keys(20, 0)
     const ways: Array<(group: Group<string>) => Promise<void>> = [
-      group => readAll(group, keys(20, 200)), group => group.removeMany(wanted), group => group.setMany(wanted.map(key => [key, `${key} from a`]))
+      group => readAll(group, keys(20, 200)),
+      group => group.removeMany(wanted),
+      group => group.setMany(wanted.map(key => [key, `${key} from a`]))
     ]
     for (const lose of ways) {
       const group = await withRoomFor(100)
@@ -102,7 +110,11 @@ describe('a full cache', () => {
 
   it('does not change bytes that readers hold when it reuses their memory', async () => {
     for (const size of [10, 1_000, 20_000]) {
-      const group = await alone({ codec: bytes(), maxBytes: 100_000, load: key => new Uint8Array(size).fill(key === 'held' ? 1 : 255) })
+      const group = await alone({
+        codec: bytes(),
+        maxBytes: 100_000,
+        load: key => new Uint8Array(size).fill(key === 'held' ? 1 : 255)
+      })
       const held: Uint8Array[] = []
       for (let i = 0; i < 10; i++) held.push(await group.get('held'))
       await group.remove('held')
@@ -135,7 +147,8 @@ describe('a full cache', () => {
     expect(keptOf(a, ofB.slice(-20))).to.equal(20)
   })
 
-  it('shares the maxBytes of the process among groups: a scan in one does not evict what is popular in another', async () => {
+  it('shares the maxBytes of the process among groups: ' +
+    'a scan in one does not evict what is popular in another', async () => {
     const cluster = await startCluster(['a'], { maxBytes: 100 * entryBytes })
     const [{ a: used }, { a: scanned }] = [await cluster.group(), await cluster.group()]
     await readAll(used, keys(75, 0))

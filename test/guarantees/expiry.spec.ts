@@ -81,7 +81,14 @@ describe('expiry:', () => {
 
     it('lives as long as its loader last said before it settled, or as its set says', async () => {
       for (const ttl of [10, 5_000, Infinity]) {
-        const { a, b } = await createGroups({ ttl: 1_000, load: (_key, context) => { context.setTtl(7); context.setTtl(ttl); return origin.load(key, context) } })
+        const { a, b } = await createGroups({
+          ttl: 1_000,
+          load: (_key, context) => {
+            context.setTtl(7)
+            context.setTtl(ttl)
+            return origin.load(key, context)
+          }
+        })
         const [loaded, set, byDefault] = cluster.keys(3, 'b') as [string, string, string]
         await b.get(loaded)
         origin.loads.at(-1)?.context.setTtl(1)
@@ -94,7 +101,8 @@ describe('expiry:', () => {
       }
     })
 
-    it('with a ttl of 0 is shared by those who wait for it, is not kept, and supersedes the value before it', async () => {
+    it('with a ttl of 0 is shared by those who wait for it, is not kept, ' +
+      'and supersedes the value before it', async () => {
       const load = (_key: string, context: LoadContext): Promise<string> => {
         if (origin.loads.length > 0) context.setTtl(0)
         return origin.load(key, context)
@@ -132,7 +140,8 @@ describe('expiry:', () => {
       for (const wrong of [-1, NaN, 'soon', null, undefined, 5n]) {
         const { b } = await createGroups({ load: (_key, { setTtl }) => { setTtl(wrong as number); return '' } })
         const err = await rejection(b.get(key))
-        expect(err, show(wrong)).to.be.instanceOf(LoadError).with.nested.property('cause.message').that.matches(/^setTtl: expected .+, got /)
+        expect(err, show(wrong))
+          .to.be.instanceOf(LoadError).with.nested.property('cause.message').that.matches(/^setTtl: expected .+, got /)
       }
     })
 
@@ -160,7 +169,8 @@ describe('expiry:', () => {
       expect(b.stats()).to.include({ gets: 4, mainHits: 3, staleHits: 2, joined: 0, loads: 2 })
     })
 
-    it('keeps the stale value until its window ends when the refresh fails, and retries unless errorTtl says otherwise', async () => {
+    it('keeps the stale value until its window ends when the refresh fails, ' +
+      'and retries unless errorTtl says otherwise', async () => {
       for (const [errorTtl, loads] of [[0, 4], [100, 3]] as const) {
         origin.isDown = false
         const { b } = await createGroups({ ttl: 1_000, staleWhileRevalidate: 500, errorTtl })
@@ -199,7 +209,8 @@ describe('expiry:', () => {
       expect(await b.get(key), 'the load succeeds').to.equal('v2')
       origin.isDown = true
       await ageBeyondTtl(b, 499)
-      expect([await b.get(key), await a.get(key), b.peek(key), a.peek(key)]).to.deep.equal(['v2', 'v2', undefined, undefined])
+      expect([await b.get(key), await a.get(key), b.peek(key), a.peek(key)])
+        .to.deep.equal(['v2', 'v2', undefined, undefined])
       expect(b.stats().loadErrors).to.equal(2)
       cluster.age(1)
       expect(await rejection(b.get(key))).to.be.instanceOf(LoadError)
@@ -219,24 +230,30 @@ describe('expiry:', () => {
     for (const option of ['staleWhileRevalidate', 'staleIfError']) {
       origin.isDown = false
       const first = origin.loads.length + 1
-      const { b } = await createGroups({ ttl: 10, [option]: (value: string) => windows[Number(value.slice(1)) - first]?.() })
+      const { b } = await createGroups({
+        ttl: 10,
+        [option]: (value: string) => windows[Number(value.slice(1)) - first]?.()
+      })
       const keys = cluster.keys(windows.length, 'b')
       for (const each of keys) await b.get(each)
       cluster.age(20)
       origin.isDown = true
-      expect((await b.getManySettled(keys)).map(({ status }) => status === 'fulfilled'), option).to.deep.equal([true, false, false, false, false])
+      expect((await b.getManySettled(keys)).map(({ status }) => status === 'fulfilled'), option)
+        .to.deep.equal([true, false, false, false, false])
     }
   })
 
   describe('errorTtl', () => {
-    it('fails the gets of one key at once with the remembered error, at every member, for exactly that long', async () => {
+    it('fails the gets of one key at once with the remembered error, at every member, ' +
+      'for exactly that long', async () => {
       const { a, b } = await createGroups({ errorTtl: 100 })
       origin.isDown = true
       const first = await rejection(b.get(key))
       origin.isDown = false
       await sleep(99)
       expect(await rejection(b.get(key))).to.equal(first)
-      expect(await rejection(a.get(key))).to.be.instanceOf(LoadError).with.property('message').that.includes('load 1 failed')
+      expect(await rejection(a.get(key)))
+        .to.be.instanceOf(LoadError).with.property('message').that.includes('load 1 failed')
       expect(await a.get(cluster.key('c'))).to.equal('v2')
       await sleep(1)
       expect(await b.get(key)).to.equal('v3')

@@ -28,7 +28,12 @@ class Database {
 }
 
 /** Gets a key at each group every `interval` ms for `ms`, and ignores the outcomes. @returns the number of gets */
-async function traffic (groups: Array<Group<string>>, nextKey: () => string, ms: number, interval: number): Promise<number> {
+async function traffic (
+  groups: Array<Group<string>>,
+  nextKey: () => string,
+  ms: number,
+  interval: number
+): Promise<number> {
   let gets = 0
   for (let time = 0; time < ms; time += interval) {
     void Promise.allSettled(groups.map(group => group.get(nextKey())))
@@ -47,10 +52,13 @@ describe('a source that is down', () => {
   useVirtualTime()
 
   const cases: Array<[string, GroupOptions<string>]> = [
-    ['without old values', {}], ['with staleWhileRevalidate', STALE_WHILE_REVALIDATE], ['with staleIfError', STALE_IF_ERROR]
+    ['without old values', {}],
+    ['with staleWhileRevalidate', STALE_WHILE_REVALIDATE],
+    ['with staleIfError', STALE_IF_ERROR]
   ]
   for (const [what, options] of cases) {
-    it(`[long] gets at most a tenth of the queries, and values are fresh a second after its return, ${what}`, async () => {
+    it('[long] gets at most a tenth of the queries, ' +
+      `and values are fresh a second after its return, ${what}`, async () => {
       const [database, keys] = [new Database(), keysOf(1_000)]
       const { a, b, c } = await (await startCluster(['a', 'b', 'c'])).group({ load: database.load, ...options })
       if (options.ttl !== undefined) await a.getMany(keys)
@@ -123,7 +131,8 @@ describe('requests for rows that do not exist', () => {
   }
   for (const [ids, keyOf] of Object.entries(crawlers)) {
     for (const options of [STALE_WHILE_REVALIDATE, STALE_IF_ERROR, { ttl: 1_000 }]) {
-      it(`do not delay the renewal of another key, even one that has just failed: ${ids}, ${Object.keys(options).join(' and ')}`, async () => {
+      it(`do not delay the renewal of another key, even one that has just failed: ${ids}, ` +
+        `${Object.keys(options).join(' and ')}`, async () => {
         const database = new Database()
         const { a } = await (await sharedCluster('a')).group({ load: database.load, ...options })
         await a.get('k7')
@@ -170,7 +179,9 @@ describe('the log', () => {
   useVirtualTime()
 
   /** A member that has loaded ten new keys a second for a while. */
-  async function start (options: GroupOptions<string> = {}): Promise<{ database: Database, group: Group<string>, lines: string[], run: (ms: number) => Promise<number> }> {
+  async function start (
+    options: GroupOptions<string> = {}
+  ): Promise<{ database: Database, group: Group<string>, lines: string[], run: (ms: number) => Promise<number> }> {
     const [database, lines] = [new Database(), [] as string[]]
     const note = (line: string): void => { lines.push(line) }
     const log = { info: note, warn: note }

@@ -24,7 +24,8 @@ describe('a get', () => {
       expect(await Promise.all([a, c, a, b].map(group => group.get(key)))).to.deep.equal(Array(4).fill(`${key} from b`))
       expect(b.stats()).to.include({ loads: 1, items: 0, hotItems: 1 })
       await sleep(FALLBACK_TTL - 1)
-      expect([await a.get(key), await b.get(key), cluster.loads.length]).to.deep.equal([`${key} from b`, `${key} from b`, 1])
+      expect([await a.get(key), await b.get(key), cluster.loads.length])
+        .to.deep.equal([`${key} from b`, `${key} from b`, 1])
       await sleep(1)
       expect(b.peek(key)).to.equal(undefined)
       expect((await a.locate(key)).unknown.map(({ name }) => name)).to.deep.equal(['x'])
@@ -54,11 +55,13 @@ describe('a get', () => {
       const { a } = await cluster.group(name => ({ load: () => { throw new Error(`no database at ${name}`) } }))
       const keys = [cluster.key('x', 'a'), cluster.key('x', 'b')] as const
       await cluster.kill('x')
-      expect(await rejection(a.get(keys[0]))).to.be.instanceOf(LoadError).with.property('earlier').that.is.instanceOf(PeerUnreachableError)
+      expect(await rejection(a.get(keys[0])))
+        .to.be.instanceOf(LoadError).with.property('earlier').that.is.instanceOf(PeerUnreachableError)
       expect((await rejection(a.get(keys[1]))).earlier).to.have.property('message').that.includes('no database at b')
     })
 
-    it('is loaded once while the ring drops another dead member first, and the value becomes the successor\'s own', async () => {
+    it('is loaded once while the ring drops another dead member first, ' +
+      'and the value becomes the successor\'s own', async () => {
       const cluster = await startCluster(['a', 'x', 'y'], MANUAL)
       const origin = new CountingOrigin()
       const { a } = await cluster.group({ load: origin.load })
@@ -90,7 +93,8 @@ describe('a get', () => {
       expect(b.peek(key)).to.equal(undefined)
     })
 
-    it('is loaded by the caller when the successor is silent too, because a third wait takes longer than a load', async () => {
+    it('is loaded by the caller when the successor is silent too, ' +
+      'because a third wait takes longer than a load', async () => {
       const cluster = await startCluster(['a', 'b', 'x', 'y'], MANUAL)
       const { a } = await cluster.group()
       const key = cluster.key('x', 'y', 'b')
@@ -123,7 +127,13 @@ describe('a get', () => {
       const { a, b, c } = await cluster.group()
       const key = cluster.key('d', 'c', 'b', 'a')
       expect([await a.get(key), a.peek(key)]).to.deep.equal([`${key} from c`, undefined])
-      expect([a, b, c].map(group => group.stats()).map(({ gets, peerGets, serverGets }) => [gets, peerGets, serverGets])).to.deep.equal([[1, 1, 0], [0, 1, 1], [0, 0, 1]])
+      expect(
+        [a, b, c].map(group => group.stats()).map(({ gets, peerGets, serverGets }) => [gets, peerGets, serverGets])
+      ).to.deep.equal([
+        [1, 1, 0],
+        [0, 1, 1],
+        [0, 0, 1]
+      ])
     })
 
     it('is answered from a copy or with the owner\'s answer, and neither is copied again', async () => {
@@ -197,21 +207,36 @@ describe('a get', () => {
       }
       const { a } = await cluster.group(name => name === 'a' ? { load: () => { throw new Error('no') } } : undefined)
       expect((await a.locate(key)).unknown.map(({ name }) => name)).to.have.members(['b', 'x'])
-      expect(await rejection(a.get(key))).to.be.instanceOf(LoadError).with.property('earlier').that.is.instanceOf(GroupNotFoundError)
+      expect(await rejection(a.get(key)))
+        .to.be.instanceOf(LoadError).with.property('earlier').that.is.instanceOf(GroupNotFoundError)
     })
 
-    it('is loaded once, by the member that will own the key, before the members have heard who has a loader', async () => {
+    it('is loaded once, by the member that will own the key, ' +
+      'before the members have heard who has a loader', async () => {
       const names = ['a', 'b', 'v', 'w'] as const
       const cluster = await startCluster([...names])
       const key = cluster.key('w', 'v', 'b', 'a')
       const loads: string[] = []
       const cases = [...names.map(name => [name]), names].map(askers => {
-        const groups = names.map(name => cluster.member(name).group<string>(askers.join(), name < 'v' ? { load: () => { loads.push(name); return 'value' } } : { ttl: Infinity }))
+        const groups = names.map(name =>
+          cluster.member(name).group<string>(
+            askers.join(),
+            name < 'v'
+              ? {
+                  load: () => {
+                    loads.push(name)
+                    return 'value'
+                  }
+                }
+              : { ttl: Infinity }
+          )
+        )
         return { groups, first: Promise.all(askers.map(asker => cluster.member(asker).group(askers.join()).get(key))) }
       })
       await sleep(2 * FALLBACK_TTL)
       for (const { groups, first } of cases) {
-        expect(new Set([...await first, ...await Promise.all(groups.map(group => group.get(key)))])).to.deep.equal(new Set(['value']))
+        expect(new Set([...await first, ...await Promise.all(groups.map(group => group.get(key)))]))
+          .to.deep.equal(new Set(['value']))
       }
       expect(loads).to.deep.equal(cases.map(() => 'b'))
     })

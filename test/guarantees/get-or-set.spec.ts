@@ -17,7 +17,8 @@ describe('getOrSet', () => {
     expect((await Promise.all(calls)).map(({ name }) => name)).to.deep.equal(['NotStartedError', 'NotStartedError'])
   })
 
-  it('fails all waiting callers together while a failure is remembered, not one per round of the event loop', async () => {
+  it('fails all waiting callers together while a failure is remembered, ' +
+    'not one per round of the event loop', async () => {
     const cluster = await sharedCluster('a', 'b')
     const { a } = await cluster.group({ load: undefined, errorTtl: 60_000 })
     const fail = (): never => { throw new Error('the bank is closed') }
@@ -25,7 +26,9 @@ describe('getOrSet', () => {
     for (let i = 0; i < 100; i++) void rejection(a.getOrSet(cluster.key('b'), fail)).then(err => failures.push(err))
     for (let round = 0; round < 50; round++) await new Promise(resolve => { setImmediate(resolve) })
     expect(failures).to.have.length(100)
-    for (const err of failures) expect(err).to.be.instanceOf(LoadError).with.property('message').that.includes('the bank is closed')
+    for (const err of failures) {
+      expect(err).to.be.instanceOf(LoadError).with.property('message').that.includes('the bank is closed')
+    }
   })
 
   for (const way of ['clear', 'remove'] as const) {
@@ -72,7 +75,8 @@ describe('getOrSet', () => {
     for (const key of [cluster.key('a'), cluster.key('b')]) {
       await a.getOrSet(key, () => 'old')
       await sleep(5_000)
-      expect(await a.getOrSet(key, ({ previous }) => `was ${previous?.value} for ${previous?.age} ms`)).to.equal('was old for 5000 ms')
+      expect(await a.getOrSet(key, ({ previous }) => `was ${previous?.value} for ${previous?.age} ms`))
+        .to.equal('was old for 5000 ms')
     }
   })
 

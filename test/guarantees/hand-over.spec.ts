@@ -23,7 +23,8 @@ describe('hand-over:', () => {
   }
 
   describe('a member that joins', () => {
-    it('receives its values unasked, with their tags and remaining ttl, and the previous owner then drops them', async () => {
+    it('receives its values unasked, with their tags and remaining ttl, ' +
+      'and the previous owner then drops them', async () => {
       const cluster = await startCluster<'a' | 'b'>(['b'])
       const groups = await cluster.group({ load: new CountingOrigin().load, ttl: 600_000 })
       const [moved, kept] = [cluster.keys(150, 'a'), cluster.keys(10, 'b', 'a')]
@@ -42,14 +43,16 @@ describe('hand-over:', () => {
       expect(a.stats().items).to.equal(0)
     })
 
-    it('fetches a value that is wanted before it has arrived, which counts as no request, and loads only what nobody has', async () => {
+    it('fetches a value that is wanted before it has arrived, which counts as no request, ' +
+      'and loads only what nobody has', async () => {
       const cluster = await startCluster<'a' | 'b'>(['b'])
       const groups = await cluster.group()
       const [single, missing, ...batch] = cluster.keys(5, 'a') as [string, string, ...string[]]
       await groups.b.getMany([single, ...batch])
       await cluster.add('a')
       const { a, b } = groups
-      expect(await Promise.all([a.get(single), a.getMany(batch), a.get(missing)])).to.deep.equal([`${single} from b`, batch.map(key => `${key} from b`), `${missing} from a`])
+      expect(await Promise.all([a.get(single), a.getMany(batch), a.get(missing)]))
+        .to.deep.equal([`${single} from b`, batch.map(key => `${key} from b`), `${missing} from a`])
       expect([a.stats().takenOver, a.stats().peerGets, b.stats().serverGets]).to.deep.equal([4, 0, 0])
     })
 
@@ -62,33 +65,47 @@ describe('hand-over:', () => {
       expect([await groups.a.get(key), cluster.loads.length]).to.deep.equal([`${key} from c`, 1])
     })
 
-    it('takes what was set or loaded after a removal, but nothing that is stale or written in another format', async () => {
+    it('takes what was set or loaded after a removal, ' +
+      'but nothing that is stale or written in another format', async () => {
       const cluster = await startCluster<'a' | 'b'>(['b'])
       const groups = await cluster.group({ staleWhileRevalidate: 60_000, staleIfError: 60_000 })
-      const numbers = await cluster.group<number>(name => ({ codec: name === 'b' ? json() : messagePack(), load: () => 5 }))
+      const numbers = await cluster.group<number>(name => ({
+        codec: name === 'b' ? json() : messagePack(),
+        load: () => 5
+      }))
       const [set, reloaded, stale] = cluster.keys(3, 'a') as [string, string, string]
-      await Promise.all([groups.b.set(set, 'set'), groups.b.set(stale, 'stale', { ttl: 0 }), groups.b.remove(reloaded), numbers.b.get(set)])
+      await Promise.all([
+        groups.b.set(set, 'set'),
+        groups.b.set(stale, 'stale', { ttl: 0 }),
+        groups.b.remove(reloaded),
+        numbers.b.get(set)
+      ])
       await groups.b.get(reloaded)
       await cluster.add('a')
-      expect(await groups.a.getMany([set, reloaded, stale])).to.deep.equal(['set', `${reloaded} from b`, `${stale} from a`])
+      expect(await groups.a.getMany([set, reloaded, stale]))
+        .to.deep.equal(['set', `${reloaded} from b`, `${stale} from a`])
       // the value is sent unasked first, and then asked for
       await sleep(1_000)
       expect([await numbers.a.get(set), numbers.a.stats().takenOver]).to.deep.equal([5, 0])
     })
 
-    it('takes the keys only once it has the group; until then the previous owner answers and loads nothing again', async () => {
+    it('takes the keys only once it has the group; ' +
+      'until then the previous owner answers and loads nothing again', async () => {
       const cluster = await startCluster<'a' | 'b' | 'c'>(['b', 'c'])
       const { b, c } = await cluster.group(name => name === 'a' ? undefined : { hot: false })
       const key = cluster.key('a', 'b')
       await b.get(key)
       await cluster.add('a')
-      expect([await c.get(key), await b.get(key), cluster.loads.length]).to.deep.equal([`${key} from b`, `${key} from b`, 1])
+      expect([await c.get(key), await b.get(key), cluster.loads.length])
+        .to.deep.equal([`${key} from b`, `${key} from b`, 1])
     })
   })
 
   describe('a new owner whose previous owner is slow', () => {
     /** Member a has just joined, and nothing that b sends reaches it until `release` is called. */
-    async function joined (options: TestGroupOptions): Promise<{ a: Group<string>, b: Group<string>, keys: [string, string], release: () => void }> {
+    async function joined (
+      options: TestGroupOptions
+    ): Promise<{ a: Group<string>, b: Group<string>, keys: [string, string], release: () => void }> {
       const cluster = await startCluster<'a' | 'b'>(['b'])
       const groups = await cluster.group(options)
       const keys = cluster.keys(2, 'a') as [string, string]
@@ -103,7 +120,8 @@ describe('hand-over:', () => {
       const origin = new CountingOrigin()
       const { a, keys } = await joined({ load: origin.load })
       const left = rejection(a.get(keys[1], { timeout: 500 }))
-      expect(await duration(Promise.all([a.get(keys[0]), left]))).to.be.within(TAKE_OVER_TIMEOUT, 2.5 * TAKE_OVER_TIMEOUT)
+      expect(await duration(Promise.all([a.get(keys[0]), left])))
+        .to.be.within(TAKE_OVER_TIMEOUT, 2.5 * TAKE_OVER_TIMEOUT)
       expect(origin.keys).to.deep.equal([keys[0]])
     })
 
@@ -126,7 +144,9 @@ describe('hand-over:', () => {
         await Promise.all([during, invalidated])
         for (const ms of [0, 1_000]) {
           await sleep(ms)
-          for (const group of [a, b]) expect(await group.getMany(keys)).to.deep.equal(Array(2).fill(way === 'set' ? 'set' : 'loaded'))
+          for (const group of [a, b]) {
+            expect(await group.getMany(keys)).to.deep.equal(Array(2).fill(way === 'set' ? 'set' : 'loaded'))
+          }
         }
       })
     }
@@ -166,7 +186,8 @@ describe('hand-over:', () => {
       expect(await c.get(key)).to.equal('v2')
     })
 
-    it('a previous owner answers with its value while the new owner can notify it, and not after a removal or without contact', async () => {
+    it('a previous owner answers with its value while the new owner can notify it, ' +
+      'and not after a removal or without contact', async () => {
       const cluster = await startCluster(['a', 'b'], MANUAL)
       await cluster.setRing([], 'b')
       const { a, b } = await cluster.group({ hot: false })
@@ -192,7 +213,10 @@ describe('hand-over:', () => {
       const reports = progressOf(cluster, 'a')
       await cluster.stop('a')
       expect(keys.map(key => (b.owner(key).self ? b : c).peek(key))).to.deep.equal(keys.map(() => 'set'))
-      expect(reports.at(-1)).to.include({ reason: 'stop', offered: keys.length, taken: keys.length }).and.have.property('bytes').that.is.above(20_000 * long.length)
+      expect(reports.at(-1))
+        .to.include({ reason: 'stop', offered: keys.length, taken: keys.length })
+        .and.have.property('bytes')
+        .that.is.above(20_000 * long.length)
       expect(reports.map(({ isDone }) => isDone).indexOf(true)).to.equal(reports.length - 1)
     })
 
@@ -232,10 +256,15 @@ describe('hand-over:', () => {
     it('sends the values of each group that were used last, up to handOver.maxBytes', async () => {
       const cluster = await startCluster(['a', 'b'], { handOver: { maxBytes: 45_000 } })
       const keys = cluster.keys(5, 'a')
-      const groups = [await cluster.group({ load: () => 'x'.repeat(10_000) }), await cluster.group({ load: () => 'x'.repeat(10_000) })]
+      const groups = [
+        await cluster.group({ load: () => 'x'.repeat(10_000) }),
+        await cluster.group({ load: () => 'x'.repeat(10_000) })
+      ]
       for (const key of [...keys, keys[0] as string]) for (const { a } of groups) await a.get(key)
       await cluster.stop('a')
-      for (const { b } of groups) expect(keys.filter(key => b.peek(key) !== undefined)).to.deep.equal([keys[0], keys[4]])
+      for (const { b } of groups) {
+        expect(keys.filter(key => b.peek(key) !== undefined)).to.deep.equal([keys[0], keys[4]])
+      }
     })
 
     it('sends nothing with handOver.timeout: 0, and is not delayed by a member that lacks the group', async () => {
@@ -289,13 +318,16 @@ describe('hand-over:', () => {
     expect(await b.get(key)).to.equal('only here')
   })
 
-  it('a replica answers for an owner that is silent, whether the successor has it or a member in another zone', async () => {
+  it('a replica answers for an owner that is silent, ' +
+    'whether the successor has it or a member in another zone', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], name => ({ ...MANUAL, zone: name === 'c' ? 'west' : 'east' }))
     const { a, b, c } = await cluster.group({ copies: 2, hot: false })
     const keys = [cluster.key('a', 'b'), cluster.key('a', 'c')]
     await a.getMany(keys)
     await eventually(() => c.stats().replicaItems === 2)
     cluster.isolate('a')
-    for (const values of await Promise.all([b.getMany(keys), c.getMany(keys)])) expect(values).to.deep.equal(keys.map(key => `${key} from a`))
+    for (const values of await Promise.all([b.getMany(keys), c.getMany(keys)])) {
+      expect(values).to.deep.equal(keys.map(key => `${key} from a`))
+    }
   })
 })

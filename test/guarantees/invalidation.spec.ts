@@ -28,7 +28,8 @@ describe('invalidation:', () => {
           const all = Object.values(groups)
           for (const group of all) await group.get(key)
           expect(await duration(Promise.all(callers.map(name => invalidate(groups[name], key))))).to.equal(0)
-          expect(all.map(group => group.peek(key))).to.deep.equal([undefined, way === 'set' ? 'set' : undefined, undefined])
+          expect(all.map(group => group.peek(key)))
+            .to.deep.equal([undefined, way === 'set' ? 'set' : undefined, undefined])
           for (const group of all) expect(await group.get(key)).to.equal(next('v2'))
         }
       })
@@ -51,11 +52,14 @@ describe('invalidation:', () => {
         expect([a, b, c].map(group => group.peek(key))).to.deep.equal(Array(3).fill(next('v2')))
       })
 
-      it('is not undone by answers that are on their way: to a get, to a batch, or to a caller that has left', async () => {
+      it('is not undone by answers that are on their way: to a get, to a batch, ' +
+        'or to a caller that has left', async () => {
         const cluster = await sharedCluster('a', 'b', 'c')
         const [key, other] = cluster.keys(2, 'b') as [string, string]
         const reads: Array<(group: Group<string>) => Promise<unknown>> = [
-          group => group.get(key), group => group.getMany([key, other]), group => rejection(group.get(key, { timeout: 1 }))
+          group => group.get(key),
+          group => group.getMany([key, other]),
+          group => rejection(group.get(key, { timeout: 1 }))
         ]
         for (const read of reads) {
           const { a, b } = await cluster.group({ load: new CountingOrigin().load })
@@ -128,7 +132,12 @@ describe('invalidation:', () => {
       it('leaves no stale value to fall back on, not even for a refresh that has begun', async () => {
         const cluster = await sharedCluster('a', 'b', 'c')
         const origin = new CountingOrigin()
-        const { a, b } = await cluster.group({ load: origin.load, ttl: 1_000, staleWhileRevalidate: 5_000, staleIfError: 60_000 })
+        const { a, b } = await cluster.group({
+          load: origin.load,
+          ttl: 1_000,
+          staleWhileRevalidate: 5_000,
+          staleIfError: 60_000
+        })
         const [refreshed, failing] = cluster.keys(2, 'b') as [string, string]
         await b.getMany([refreshed, failing])
         origin.isSlow = true
@@ -154,7 +163,9 @@ describe('invalidation:', () => {
     const keys = cluster.keys(60)
     for (const group of Object.values(groups)) await group.getMany(keys)
     await groups.a.removeMany([...keys.slice(1), 'never loaded'])
-    for (const group of Object.values(groups)) expect(keys.filter(key => group.peek(key) !== undefined)).to.deep.equal(keys.slice(0, 1))
+    for (const group of Object.values(groups)) {
+      expect(keys.filter(key => group.peek(key) !== undefined)).to.deep.equal(keys.slice(0, 1))
+    }
   })
 
   describe('a set', () => {
@@ -164,7 +175,8 @@ describe('invalidation:', () => {
       const [key, value] = [cluster.key('b'), [1]]
       await a.set(key, value)
       value.push(2)
-      expect([a, b, c].map(group => [group.stats().items, group.stats().hotItems])).to.deep.equal([[0, 0], [1, 0], [0, 0]])
+      expect([a, b, c].map(group => [group.stats().items, group.stats().hotItems]))
+        .to.deep.equal([[0, 0], [1, 0], [0, 0]])
       expect([await c.get(key), cluster.loads]).to.deep.equal([[1], []])
     })
 
@@ -173,10 +185,12 @@ describe('invalidation:', () => {
       const { a, b, c } = await cluster.group()
       const key = cluster.key('b')
       await Promise.all([a.set(key, 'of a'), c.set(key, 'of c')])
-      expect([await a.get(key), await b.get(key), await c.get(key)].join()).to.be.oneOf(['of a,of a,of a', 'of c,of c,of c'])
+      expect([await a.get(key), await b.get(key), await c.get(key)].join())
+        .to.be.oneOf(['of a,of a,of a', 'of c,of c,of c'])
     })
 
-    it('with wait: \'owner\' resolves before the others have dropped their copies; the caller reads its own write', async () => {
+    it('with wait: \'owner\' resolves before the others have dropped their copies; ' +
+      'the caller reads its own write', async () => {
       const cluster = await sharedCluster('a', 'b', 'c')
       const { a, b, c } = await cluster.group({ load: () => 'loaded' })
       const key = cluster.key('b')
@@ -208,7 +222,9 @@ describe('invalidation:', () => {
       const cluster = await startCluster(['a', 'b', 'c', 'x'], MANUAL)
       const [ofDead, copied] = [cluster.key('x', 'b'), cluster.key('c')]
       const cases = []
-      for (const [way, invalidate] of INVALIDATIONS) cases.push({ way, invalidate, groups: await cluster.group({ load: new CountingOrigin().load }) })
+      for (const [way, invalidate] of INVALIDATIONS) {
+        cases.push({ way, invalidate, groups: await cluster.group({ load: new CountingOrigin().load }) })
+      }
       for (const { groups } of cases) await groups.x.get(copied)
       await cluster.kill('x')
       for (const { way, invalidate, groups: { a, b, c } } of cases) {
@@ -220,7 +236,10 @@ describe('invalidation:', () => {
 
     for (const [way, invalidate] of INVALIDATIONS) {
       const needsAll = way === 'removeByTag' || way === 'clear'
-      it(`${way} waits ${needsAll ? 'until a silent member is off the ring, because it owns keys too' : 'for the lease of a silent member'}`, async () => {
+      it(`${way} waits ` +
+        `${needsAll
+          ? 'until a silent member is off the ring, because it owns keys too'
+          : 'for the lease of a silent member'}`, async () => {
         const cluster = await startCluster(['b', 'c'], MANUAL)
         const { b, c } = await cluster.group({ load: new CountingOrigin().load })
         const key = cluster.key('b')
@@ -268,13 +287,16 @@ describe('invalidation:', () => {
             for (const name of cluster.names) await groups[name].get(key)
             const old = origin.loads.map((_, i) => `v${i + 1}`)
             await invalidate(groups[caller], key)
-            for (const name of [caller, ...ringOf[caller]]) expect(old, `${way} at ${caller}, get at ${name}`).to.not.include(await groups[name].get(key))
+            for (const name of [caller, ...ringOf[caller]]) {
+              expect(old, `${way} at ${caller}, get at ${name}`).to.not.include(await groups[name].get(key))
+            }
           }
         }
       })
     }
 
-    it('a member that loses a key and regains it keeps neither the value nor a load that was removed meanwhile', async () => {
+    it('a member that loses a key and regains it keeps neither the value nor a load that was removed ' +
+      'meanwhile', async () => {
       const cluster = await startCluster(['a', 'b'], MANUAL)
       for (const name of cluster.names) await cluster.setRing([], name)
       const origin = new CountingOrigin()

@@ -35,10 +35,16 @@ describe('limits:', () => {
       expect((await gets).map(({ status }) => status === 'rejected')).to.deep.equal(numbers(6).map(key => key === '1'))
     })
 
-    it('never runs a load whose callers left the queue, and frees the slot of a load that times out or is abandoned', async () => {
+    it('never runs a load whose callers left the queue, ' +
+      'and frees the slot of a load that times out or is abandoned', async () => {
       const origin = new CountingOrigin({ isSlow: true })
       const group = await alone({ maxConcurrentLoads: 1, loadTimeout: 100, load: origin.load })
-      const gets = [group.get('times out'), group.get('left', { timeout: 10 }), group.get('abandoned', { timeout: 150 }), group.get('last')]
+      const gets = [
+        group.get('times out'),
+        group.get('left', { timeout: 10 }),
+        group.get('abandoned', { timeout: 150 }),
+        group.get('last')
+      ]
       const outcomes = Promise.all(gets.map(get => get.catch((err: Error) => err.name)))
       // loadTimeout counts from the start of a load, which for the last one is at 150 ms
       await sleep(249)
@@ -61,7 +67,8 @@ describe('limits:', () => {
       await origin.finish(1)
       caller.abort()
       await Promise.all([first, left, origin.finish(2)])
-      expect([await Promise.all(gets), group.peek('k'), origin.keys]).to.deep.equal([['v2', 'v2', 'v2'], 'v2', ['first', 'k']])
+      expect([await Promise.all(gets), group.peek('k'), origin.keys])
+        .to.deep.equal([['v2', 'v2', 'v2'], 'v2', ['first', 'k']])
     })
 
     it('does not share a queued load with callers after a removal, once it has begun', async () => {
@@ -79,7 +86,13 @@ describe('limits:', () => {
 
     it('answers with the stale value within staleIfError when a load has waited too long', async () => {
       const origin = new CountingOrigin()
-      const group = await alone({ ttl: 100, staleIfError: 1e9, maxConcurrentLoads: 1, loadTimeout: 1e6, load: origin.load })
+      const group = await alone({
+        ttl: 100,
+        staleIfError: 1e9,
+        maxConcurrentLoads: 1,
+        loadTimeout: 1e6,
+        load: origin.load
+      })
       await group.get('stale')
       await sleep(100)
       origin.isSlow = true
@@ -90,19 +103,27 @@ describe('limits:', () => {
     })
   })
 
-  it(`[long] at most ${MAX_WAITING_GETS} gets of a group wait, and they make room when they end, leave or fail`, async () => {
+  it(`[long] at most ${MAX_WAITING_GETS} gets of a group wait, and they make room when they end, ` +
+    'leave or fail', async () => {
     const origin = new CountingOrigin({ isSlow: true })
     const [group, other] = [await alone({ load: origin.load, loadTimeout: 100 }), await alone({})]
     const caller = new AbortController()
     const keys = numbers(64)
     for (const end of [async () => { caller.abort() }, () => sleep(100), () => origin.finish()]) {
       const options = caller.signal.aborted ? {} : caller
-      const waiting = [...Array.from({ length: MAX_WAITING_GETS / 64 - 1 }, () => group.getManySettled(keys, options)), Promise.allSettled(keys.map(key => group.get(key, options)))]
+      const waiting = [
+        ...Array.from({ length: MAX_WAITING_GETS / 64 - 1 }, () => group.getManySettled(keys, options)),
+        Promise.allSettled(keys.map(key => group.get(key, options)))
+      ]
       await sleep()
-      for (const get of [group.get('0'), group.get('new'), group.getMany(['0'])]) expect(await rejection(get)).to.be.instanceOf(OverloadedError)
+      for (const get of [group.get('0'), group.get('new'), group.getMany(['0'])]) {
+        expect(await rejection(get)).to.be.instanceOf(OverloadedError)
+      }
       expect(await other.get('k')).to.equal('k from a')
       await end()
-      const reasons = (await Promise.all(waiting)).flat().map(outcome => outcome.status === 'rejected' && (outcome.reason as Error).name)
+      const reasons = (await Promise.all(waiting))
+        .flat()
+        .map(outcome => outcome.status === 'rejected' && (outcome.reason as Error).name)
       expect([...new Set(reasons)]).to.have.length(1).and.not.include('OverloadedError')
     }
   })
@@ -113,7 +134,10 @@ describe('limits:', () => {
     // with `clone`, a key that occurs twice waits twice
     const { a } = await cluster.group({ load: origin.load, clone: true })
     const [keys, caller] = [numbers(64), new AbortController()]
-    const lists = [caller, { timeout: 10 }].flatMap(options => [rejection(a.getMany([...keys, ...keys], options)), a.getManySettled(keys, options)])
+    const lists = [caller, { timeout: 10 }].flatMap(options => [
+      rejection(a.getMany([...keys, ...keys], options)),
+      a.getManySettled(keys, options)
+    ])
     await sleep()
     caller.abort()
     await Promise.all(lists)
@@ -124,12 +148,15 @@ describe('limits:', () => {
     await Promise.all([waiting, origin.finish()])
   })
 
-  it(`[long] lists with more than ${MAX_SERVED_REQUESTS} keys of one owner between them are not refused, be the keys missing or in its memory`, async () => {
+  it(`[long] lists with more than ${MAX_SERVED_REQUESTS} keys of one owner between them are not refused, ` +
+    'be the keys missing or in its memory', async () => {
     const cluster = await sharedCluster('a', 'b')
     const { a } = await cluster.group({ loadMany: keys => sleep(10).then(() => keys), hot: false })
     const keys = cluster.keys(17_000, 'b')
     for (const length of [1_000, 50]) {
-      const lists = Array.from({ length: keys.length / length }, (_, i) => a.getMany(keys.slice(i * length, (i + 1) * length)))
+      const lists = Array.from({ length: keys.length / length }, (_, i) =>
+        a.getMany(keys.slice(i * length, (i + 1) * length))
+      )
       expect((await Promise.all(lists)).flat()).to.deep.equal(keys)
     }
   })
@@ -150,7 +177,8 @@ describe('limits:', () => {
     expect(group.stats()).to.include({ items: 15, evictions: 5 })
   })
 
-  it('a value that is larger than maxBytes is answered and not kept, and displaces nothing but the old value of its key', async () => {
+  it('a value that is larger than maxBytes is answered and not kept, ' +
+    'and displaces nothing but the old value of its key', async () => {
     const group = await alone({ maxBytes: 2_000, load: key => key === 'large' ? 'x'.repeat(3_000) : key })
     await group.getMany(['small', 'replaced'])
     expect(await group.get('large')).to.have.length(3_000)
@@ -159,7 +187,8 @@ describe('limits:', () => {
   })
 
   describe('between members,', () => {
-    it('maxConcurrentLoads counts the loads for other members and refreshes too, for each member and group apart', async () => {
+    it('maxConcurrentLoads counts the loads for other members and refreshes too, ' +
+      'for each member and group apart', async () => {
       const cluster = await sharedCluster('a', 'b')
       const origin = new CountingOrigin()
       const options = { maxConcurrentLoads: 2, ttl: 10, staleWhileRevalidate: 1e6, load: origin.load }
@@ -175,7 +204,8 @@ describe('limits:', () => {
       await Promise.all([gets, origin.finish(6)])
     })
 
-    it('[long] a full queue fails gets and batches with an OverloadedError, and no other member loads instead', async () => {
+    it('[long] a full queue fails gets and batches with an OverloadedError, ' +
+      'and no other member loads instead', async () => {
       const cluster = await sharedCluster('a', 'b')
       const { a, b } = await cluster.group({ maxConcurrentLoads: 1, load: () => new Promise<string>(() => {}) })
       const keys = cluster.keys(MAX_QUEUED_LOADS + 5, 'b')
@@ -184,13 +214,16 @@ describe('limits:', () => {
       await sleep()
       for (const group of [a, b]) {
         expect(await rejection(group.get(extra[0]))).to.be.instanceOf(OverloadedError)
-        for (const outcome of await group.getManySettled(extra)) expect(outcome).to.have.property('reason').that.is.instanceOf(OverloadedError)
+        for (const outcome of await group.getManySettled(extra)) {
+          expect(outcome).to.have.property('reason').that.is.instanceOf(OverloadedError)
+        }
       }
       expect([a.stats().loads, b.stats().loads]).to.deep.equal([0, 1])
       await Promise.all([waiting, b.close()])
     })
 
-    it('maxBytes bounds owned values and copies together, and copies take about an eighth of a full cache', async () => {
+    it('maxBytes bounds owned values and copies together, ' +
+      'and copies take about an eighth of a full cache', async () => {
       const cluster = await sharedCluster('a', 'b')
       const { a } = await cluster.group({ maxBytes: 100_000, codec: bytes(), load: () => new Uint8Array(1_000) })
       const [own, others] = [cluster.keys(200, 'a'), cluster.keys(200, 'b')]
@@ -202,7 +235,8 @@ describe('limits:', () => {
       const { items, hotItems } = a.stats()
       expect(items + hotItems).to.be.within(70, 99)
       expect(hotItems).to.be.within(items / 8 - 1, items / 8 + 2)
-      expect([own[0], own[1], others[199]].map(key => a.peek(key as string) !== undefined)).to.deep.equal([true, false, true])
+      expect([own[0], own[1], others[199]].map(key => a.peek(key as string) !== undefined))
+        .to.deep.equal([true, false, true])
     })
 
     it('hot.maxItems keeps the copies that were used last, and hot: false keeps none', async () => {
@@ -220,7 +254,8 @@ describe('limits:', () => {
   describe('hot.promote \'popular\'', () => {
     const hot = { promote: 'popular' } as const
 
-    it('copies a value that other members ask for twice, also across a refresh; the owner\'s own gets do not count', async () => {
+    it('copies a value that other members ask for twice, also across a refresh; ' +
+      'the owner\'s own gets do not count', async () => {
       const cluster = await sharedCluster('a', 'b', 'c')
       const { a, b, c } = await cluster.group({ hot, ttl: 100, staleWhileRevalidate: 60_000 })
       const key = cluster.key('b')
@@ -264,7 +299,10 @@ describe('encoding that takes long', () => {
       cluster.stall(10)
       return Buffer.from(value)
     }
-    const { a } = await cluster.group({ load: key => key, codec: { encode, decode: value => Buffer.from(value).toString() } })
+    const { a } = await cluster.group({
+      load: key => key,
+      codec: { encode, decode: value => Buffer.from(value).toString() }
+    })
     const caller = new AbortController()
     const [first, left, rest] = [a.get('first'), rejection(a.getMany(numbers(20), caller)), a.getMany(['next', 'last'])]
     await first

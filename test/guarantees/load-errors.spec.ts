@@ -30,7 +30,8 @@ describe('a loader', () => {
     expect(a.stats()).to.include({ loads: 1, loadErrors: 0, peerGets: 1, peerErrors: 1, items: 0 })
   })
 
-  it('that ran in place of the owner has its value kept for a few seconds, or for its ttl if that is shorter', async () => {
+  it('that ran in place of the owner has its value kept for a few seconds, ' +
+    'or for its ttl if that is shorter', async () => {
     for (const [ttl, kept] of [[Infinity, FALLBACK_TTL], [100, 100]] as const) {
       const { a } = await cluster.group(name => name === 'b' ? { load: fail } : { ttl })
       await a.get(key)
@@ -53,8 +54,14 @@ describe('a loader', () => {
     const { a } = await cluster.group({ load: fail, loadLocallyOnLoadError: false })
     const err = await rejection(a.get(key))
     const owner = a.owner(key).peerId.toString()
-    expect(err).to.be.instanceOf(LoadError).and.include({ key, group: a.name }).and.have.nested.property('cause.message', 'no such user')
-    expect([String(err.peerId), err.message]).to.deep.equal([owner, `loading "${key}" of group "${a.name}" failed at ${a.owner(key).displayName}: no such user`])
+    expect(err)
+      .to.be.instanceOf(LoadError)
+      .and.include({ key, group: a.name })
+      .and.have.nested.property('cause.message', 'no such user')
+    expect([String(err.peerId), err.message]).to.deep.equal([
+      owner,
+      `loading "${key}" of group "${a.name}" failed at ${a.owner(key).displayName}: no such user`
+    ])
     expect(err.stack).to.not.include('RangeError')
     expect(a.stats().loads).to.equal(0)
   })
@@ -71,14 +78,17 @@ describe('a loader', () => {
     })
   }
 
-  it('that hangs is aborted and fails at loadTimeout; its late value is not kept, and its key is free again', async () => {
+  it('that hangs is aborted and fails at loadTimeout; its late value is not kept, ' +
+    'and its key is free again', async () => {
     const origin = new CountingOrigin({ isSlow: true })
     const { a, b } = await cluster.group({ load: origin.load, loadTimeout: 100, loadLocallyOnLoadError: false })
     const failures = Promise.all([rejection(b.get(key)), rejection(a.get(key))])
     await sleep(99)
     expect(origin.aborted).to.deep.equal([false])
     expect(await duration(failures)).to.equal(1)
-    for (const err of await failures) expect(err).to.be.instanceOf(LoadError).with.property('message').that.includes('did not settle within 100 ms')
+    for (const err of await failures) {
+      expect(err).to.be.instanceOf(LoadError).with.property('message').that.includes('did not settle within 100 ms')
+    }
     expect((await failures)[0].cause).to.include({ name: 'TimeoutError' })
     await origin.finish()
     origin.isSlow = false
@@ -88,8 +98,18 @@ describe('a loader', () => {
   })
 
   it('may return nested thenables, and has 30 s by default', async () => {
-    const thenable = (then: (resolve: (value: unknown) => void) => void): Promise<string> => ({ then }) as unknown as Promise<string>
-    const { b } = await cluster.group({ load: wanted => thenable(resolve => { resolve(thenable(inner => { if (wanted === key) inner('value') })) }) })
+    const thenable = (then: (resolve: (value: unknown) => void) => void): Promise<string> =>
+      ({ then }) as unknown as Promise<string>
+    const { b } = await cluster.group({
+      load: wanted =>
+        thenable(resolve => {
+          resolve(
+            thenable(inner => {
+              if (wanted === key) inner('value')
+            })
+          )
+        })
+    })
     expect(await b.get(key)).to.equal('value')
     expect(await duration(rejection(b.get(cluster.key('b', 'a'))))).to.equal(30_000)
   })

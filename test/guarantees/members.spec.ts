@@ -25,7 +25,8 @@ describe('members', () => {
     await sleep()
     await a.removePeer(b.peerId)
     release()
-    expect(await adding).to.be.instanceOf(PeerUnreachableError).with.property('message').that.includes('removed meanwhile')
+    expect(await adding)
+      .to.be.instanceOf(PeerUnreachableError).with.property('message').that.includes('removed meanwhile')
     expect(a.members).to.have.length(1)
     await a.addPeer(address)
     expect(a.members).to.have.length(2)
@@ -35,15 +36,22 @@ describe('members', () => {
     const cluster = await startCluster(['a', 'b', 'c'])
     await (await cluster.group()).b.get(cluster.key('b'))
     const events: string[] = []
-    for (const type of ['member:leave', 'member:fail', 'ring:change'] as const) cluster.member('a').addEventListener(type, () => { events.push(type) })
+    for (const type of ['member:leave', 'member:fail', 'ring:change'] as const) {
+      cluster.member('a').addEventListener(type, () => {
+        events.push(type)
+      })
+    }
     await cluster.stop('b')
     await cluster.kill('c')
     await sleep(10_000)
     expect(events).to.deep.equal(['ring:change', 'member:leave', 'member:fail', 'ring:change'])
   })
 
-  it('that are stores have only the groups of their applications, also while they keep replicas for each other', async () => {
-    const cluster = await startCluster(['store 1', 'store 2', 'app'], name => name === 'app' ? { weight: 0 } : { store: true })
+  it('that are stores have only the groups of their applications, ' +
+    'also while they keep replicas for each other', async () => {
+    const cluster = await startCluster(['store 1', 'store 2', 'app'], name =>
+      name === 'app' ? { weight: 0 } : { store: true }
+    )
     const { app } = await cluster.group(name => name === 'app' ? { copies: 2 } : undefined)
     await app.getMany(cluster.keys(20))
     await sleep(10_000)

@@ -58,12 +58,16 @@ describe('one load for the cluster:', () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const { a, b } = await cluster.group({ ttl: 1_000, staleWhileRevalidate: 60_000 })
     const key = cluster.key('b', 'c')
-    const places = ({ cachedAt }: Located): string[] => cachedAt.map(({ member, where }) => `${member.name} ${where}`).sort()
+    const places = ({ cachedAt }: Located): string[] =>
+      cachedAt.map(({ member, where }) => `${member.name} ${where}`).sort()
     const before = await a.locate(key)
-    expect([before.owner.name, before.successor?.name, places(before), before.unknown, a.peek(key)]).to.deep.equal(['b', 'c', [], [], undefined])
+    expect([before.owner.name, before.successor?.name, places(before), before.unknown, a.peek(key)])
+      .to.deep.equal(['b', 'c', [], [], undefined])
     await a.get(key)
     const stats = [a.stats(), b.stats()]
-    for (const group of [a, b]) expect([places(await group.locate(key)), group.peek(key)]).to.deep.equal([['a hot', 'b main'], `${key} from b`])
+    for (const group of [a, b]) {
+      expect([places(await group.locate(key)), group.peek(key)]).to.deep.equal([['a hot', 'b main'], `${key} from b`])
+    }
     expect([a.stats(), b.stats()]).to.deep.equal(stats)
     cluster.age(1_000)
     expect([places(await a.locate(key)), b.stats().loads]).to.deep.equal([['b stale'], 1])
@@ -128,7 +132,12 @@ describe('one load for the cluster:', () => {
     const pending = [loading, rejection(a.get(key)), rejection(a.getMany(batch))]
     await sleep()
     await a.close()
-    const later = [a.get(key), a.getMany(batch), a.locate(key), ...INVALIDATIONS.map(([, invalidate]) => invalidate(a, key))].map(rejection)
+    const later = [
+      a.get(key),
+      a.getMany(batch),
+      a.locate(key),
+      ...INVALIDATIONS.map(([, invalidate]) => invalidate(a, key))
+    ].map(rejection)
     for (const err of await Promise.all([...pending, ...later])) expect(err).to.be.instanceOf(NotStartedError)
     expect(origin.loads[0]?.context.signal.reason).to.be.instanceOf(NotStartedError)
     release()

@@ -104,7 +104,12 @@ describe('a process that was paused', () => {
   it('shows a loader no previous value before it has resynced', async () => {
     const cluster = await startCluster(['a', 'b'], MANUAL)
     const origin = new CountingOrigin()
-    const { a } = await cluster.group({ load: origin.load, ttl: 1_000, staleWhileRevalidate: 60_000, maxConcurrentLoads: 1 })
+    const { a } = await cluster.group({
+      load: origin.load,
+      ttl: 1_000,
+      staleWhileRevalidate: 60_000,
+      maxConcurrentLoads: 1
+    })
     const [key, busy] = cluster.keys(2, 'a') as [string, string]
     await a.get(key)
     cluster.age(1_000)
@@ -117,7 +122,8 @@ describe('a process that was paused', () => {
     cluster.stall(MAX_STANDSTILL)
     await origin.finish(2)
     await first
-    expect(origin.loads.map(({ key, context }) => [key, context.previous])).to.deep.equal([[key, undefined], [busy, undefined], [key, undefined]])
+    expect(origin.loads.map(({ key, context }) => [key, context.previous]))
+      .to.deep.equal([[key, undefined], [busy, undefined], [key, undefined]])
   })
 })
 
@@ -133,11 +139,19 @@ describe('a member that was declared dead while it was cut off', () => {
     await eventually(() => cluster.member('a').members.length === 1 && cluster.member('b').members.length === 2)
     await Promise.all([b.remove(keys[0]), a.remove(keys[2])])
     const seen: unknown[] = []
-    cluster.member('a').addEventListener('member:join', ({ detail }) => { if (detail.name === 'b') seen.push(a.peek(keys[0])) })
+    cluster.member('a').addEventListener('member:join', ({ detail }) => {
+      if (detail.name === 'b') seen.push(a.peek(keys[0]))
+    })
     cluster.member('b').addEventListener('member:join', () => { seen.push(b.peek(keys[2])) })
     cluster.heal()
     await eventually(() => cluster.names.every(name => cluster.member(name).members.length === 3))
     expect(seen).to.deep.equal([undefined, undefined])
-    for (const group of [a, b]) expect([await group.get(keys[0]), await group.get(keys[1]), await group.get(keys[2])]).to.deep.equal(['v4', 'v2', 'v5'])
+    for (const group of [a, b]) {
+      expect([await group.get(keys[0]), await group.get(keys[1]), await group.get(keys[2])]).to.deep.equal([
+        'v4',
+        'v2',
+        'v5'
+      ])
+    }
   })
 })

@@ -19,7 +19,10 @@ describe('with a quorum', () => {
   let lines: string[]
   let registry: Registry
 
-  async function start (names: Name[] = ['a', 'b', 'c'], options?: MemberOptions): Promise<Record<Name, Group<number>>> {
+  async function start (
+    names: Name[] = ['a', 'b', 'c'],
+    options?: MemberOptions
+  ): Promise<Record<Name, Group<number>>> {
     version = 1
     lines = []
     registry = new Registry()

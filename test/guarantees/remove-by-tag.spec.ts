@@ -17,7 +17,8 @@ describe('cache.removeByTag', () => {
   const tagged: GroupOptions<number> = { load: (key, { setTags }) => { setTags([key]); return version } }
 
   for (const owners of [{}, { store: true }]) {
-    it(`removes the tag from every group of ${'store' in owners ? 'a store' : 'the others'}, for a worker without groups`, async () => {
+    it(`removes the tag from every group of ${'store' in owners ? 'a store' : 'the others'}, ` +
+      'for a worker without groups', async () => {
       const cluster = await startCluster(['owner', 'web', 'worker'], name => name === 'owner' ? owners : { weight: 0 })
       const options = (name: string): GroupOptions<number> | undefined =>
         name === 'web' || (name === 'owner' && !('store' in owners)) ? tagged : undefined
@@ -112,7 +113,9 @@ describe('cache.removeByTag', () => {
   it('rejects a bad tag, an aborted signal, and a call after stop()', async () => {
     const cluster = await startCluster(['a'])
     const cache = cluster.member('a')
-    const failures = [cache.removeByTag(7 as never), cache.removeByTag('t', { signal: AbortSignal.abort() })].map(rejection)
+    const failures = [cache.removeByTag(7 as never), cache.removeByTag('t', { signal: AbortSignal.abort() })].map(
+      rejection
+    )
     await cluster.stop('a')
     failures.push(rejection(cache.removeByTag('t')))
     const names = (await Promise.all(failures)).map(({ name }) => name)

@@ -22,13 +22,24 @@ describe('removeByTag', () => {
   })
 
   it('removes what was loaded or set with the tag, at owners and in copies, and nothing else', async () => {
-    const tagsOf = (each: string): string[] => [[], ['x'], ['y'], ['y', 'x', 'x']][Number(each.slice(1)) % 4] as string[]
-    const { a, b } = await cluster.group({ load: (each, { setTags }) => { setTags(['x']); setTags(tagsOf(each)); return each } })
+    const tagsOf = (each: string): string[] =>
+      [[], ['x'], ['y'], ['y', 'x', 'x']][Number(each.slice(1)) % 4] as string[]
+    const { a, b } = await cluster.group({
+      load: (each, { setTags }) => {
+        setTags(['x'])
+        setTags(tagsOf(each))
+        return each
+      }
+    })
     const keys = cluster.keys(40)
     for (const each of keys.slice(20)) await a.set(each, each, { tags: tagsOf(each) })
     for (const group of [a, b]) await group.getMany(keys)
     for (const tag of ['x', 'never used']) await a.removeByTag(tag)
-    for (const group of [a, b]) expect(keys.filter(each => group.peek(each) !== undefined)).to.deep.equal(keys.filter(each => !tagsOf(each).includes('x')))
+    for (const group of [a, b]) {
+      expect(keys.filter(each => group.peek(each) !== undefined)).to.deep.equal(
+        keys.filter(each => !tagsOf(each).includes('x'))
+      )
+    }
   })
 
   it('goes by the tags of the present value, however the tagged value before it went', async () => {
@@ -51,9 +62,20 @@ describe('removeByTag', () => {
     }
   })
 
-  it('keeps the result of a running load only if it turns out not to have the tag, and its key was not removed too', async () => {
-    for (const [tags, isRemoved, kept] of [[['y'], false, 'v'], [['y', 'x'], false, undefined], [[], true, undefined]] as const) {
-      const { a, b } = await cluster.group({ load: async (_key, { setTags }) => { await sleep(10); setTags(tags); return 'v' } })
+  it('keeps the result of a running load only if it turns out not to have the tag, ' +
+    'and its key was not removed too', async () => {
+    for (const [tags, isRemoved, kept] of [
+      [['y'], false, 'v'],
+      [['y', 'x'], false, undefined],
+      [[], true, undefined]
+    ] as const) {
+      const { a, b } = await cluster.group({
+        load: async (_key, { setTags }) => {
+          await sleep(10)
+          setTags(tags)
+          return 'v'
+        }
+      })
       const get = a.get(key)
       await sleep()
       await a.removeByTag('x')
@@ -79,7 +101,8 @@ describe('removeByTag', () => {
   it('needs valid tags: a loader that gives others fails, and says so', async () => {
     for (const tags of ['x', [5], [''], null]) {
       const { b } = await cluster.group({ load: (_key, { setTags }) => { setTags(tags as string[]); return 'v' } })
-      expect(await rejection(b.get(key)), show(tags)).to.be.instanceOf(LoadError).with.nested.property('cause.message').that.includes('setTags: expected ')
+      expect(await rejection(b.get(key)), show(tags))
+        .to.be.instanceOf(LoadError).with.nested.property('cause.message').that.includes('setTags: expected ')
     }
   })
 })

@@ -20,10 +20,29 @@ describe('values:', () => {
     key = cluster.key('b')
   })
 
-  it('of every kind, falsy ones included, are loaded once and are the same from a load, from memory and from a copy', async () => {
+  it('of every kind, falsy ones included, are loaded once and are the same from a load, ' +
+    'from memory and from a copy', async () => {
     const kinds = (): unknown[] => [
-      null, undefined, 0, '', false, true, [], { a: null }, 'ä☃😀', -1.5, NaN, 2n ** 70n, new Date(5), new Set([1, 'a']), /a+/gi,
-      Uint8Array.of(1, 2).buffer, Uint8Array.of(1, 2), Int16Array.of(-1, 500), Float64Array.of(0.5), BigInt64Array.of(-5n),
+      null,
+      undefined,
+      0,
+      '',
+      false,
+      true,
+      [],
+      { a: null },
+      'ä☃😀',
+      -1.5,
+      NaN,
+      2n ** 70n,
+      new Date(5),
+      new Set([1, 'a']),
+      /a+/gi,
+      Uint8Array.of(1, 2).buffer,
+      Uint8Array.of(1, 2),
+      Int16Array.of(-1, 500),
+      Float64Array.of(0.5),
+      BigInt64Array.of(-5n),
       { date: new Date(1), list: [new Set([1]), undefined, null], bytes: Uint8Array.of(3) }
     ]
     const keys = cluster.keys(kinds().length, 'b')
@@ -53,7 +72,16 @@ describe('values:', () => {
   it('are encoded once, and decoded a few times however often they are read, Dates included', async () => {
     const calls = { encode: 0, decode: 0 }
     const inner = messagePack<Array<{ at: Date }>>()
-    const codec: typeof inner = { encode: value => { calls.encode++; return inner.encode(value) }, decode: encoded => { calls.decode++; return inner.decode(encoded) } }
+    const codec: typeof inner = {
+      encode: value => {
+        calls.encode++
+        return inner.encode(value)
+      },
+      decode: encoded => {
+        calls.decode++
+        return inner.decode(encoded)
+      }
+    }
     const { a } = await cluster.group({ codec, load: () => [{ at: new Date(5) }] })
     await Promise.all(Array.from({ length: 50 }, () => a.get(key)))
     expect(calls).to.deep.equal({ encode: 1, decode: 1 })
@@ -66,7 +94,10 @@ describe('values:', () => {
   })
 
   it('may be changed by every reader with clone: true, also bytes, and twice the same key of a batch', async () => {
-    for (const [codec, value] of [[undefined, { list: [1], at: new Date(5) }], [bytes(), new Uint8Array(2_000)]] as Array<[Codec<object>, object]>) {
+    for (const [codec, value] of [
+      [undefined, { list: [1], at: new Date(5) }],
+      [bytes(), new Uint8Array(2_000)]
+    ] as Array<[Codec<object>, object]>) {
       const { a, b } = await cluster.group({ codec, clone: true, load: () => value })
       for (const group of [b, a, b, a, b, a]) {
         for (const mine of [await group.get(key), ...await group.getMany([key, key])]) {
@@ -81,7 +112,11 @@ describe('values:', () => {
     const shared = new Uint8Array(1)
     const keys = cluster.keys(3, 'b')
     for (const base of [{}, bytes()]) {
-      const codec: Codec<number> = { ...base, encode: value => shared.fill(value), decode: encoded => encoded[0] ?? NaN }
+      const codec: Codec<number> = {
+        ...base,
+        encode: value => shared.fill(value),
+        decode: encoded => encoded[0] ?? NaN
+      }
       const { b } = await cluster.group({ codec, load: each => keys.indexOf(each) })
       for (let i = 0; i < 2; i++) expect(await b.getMany(keys)).to.deep.equal([0, 1, 2])
     }
@@ -89,41 +124,68 @@ describe('values:', () => {
 
   it('that are instances of a class arrive as their data, with one warning for the group', async () => {
     class RowDataPacket { id = 1 }
-    const [a, b] = cluster.names.map(name => cluster.member(name).group<unknown>('rows', { load: () => [new RowDataPacket()] }))
+    const [a, b] = cluster.names.map(name =>
+      cluster.member(name).group<unknown>('rows', { load: () => [new RowDataPacket()] })
+    )
     const warnings = await warningsOf('GROUPCACHE_CLASS_INSTANCE', async () => {
-      for (const group of [b, a]) expect(await group?.getMany(cluster.keys(2, 'b'))).to.deep.equal([[{ id: 1 }], [{ id: 1 }]])
+      for (const group of [b, a]) {
+        expect(await group?.getMany(cluster.keys(2, 'b'))).to.deep.equal([[{ id: 1 }], [{ id: 1 }]])
+      }
     })
     expect(warnings).to.have.length(1)
-    expect(warnings[0]).to.match(/^group "rows": the value\[0\] is an instance of RowDataPacket.* password .* `classes`/)
+    expect(warnings[0])
+      .to.match(/^group "rows": the value\[0\] is an instance of RowDataPacket.* password .* `classes`/)
   })
 
-  it('that cannot be encoded fail with a CodecError that says where, and a failed set leaves the old value', async () => {
-    const { a, b } = await cluster.group<unknown>({ load: () => ({ user: { save () {} } }), loadLocallyOnLoadError: false })
+  it('that cannot be encoded fail with a CodecError that says where, ' +
+    'and a failed set leaves the old value', async () => {
+    const { a, b } = await cluster.group<unknown>({
+      load: () => ({ user: { save () {} } }),
+      loadLocallyOnLoadError: false
+    })
     for (const group of [a, b]) {
       const err = await rejection(group.get(key))
-      expect(err).to.be.instanceOf(CodecError).and.include({ key, group: a.name }).and.have.property('message').that.includes('the value.user.save is a function')
+      expect(err)
+        .to.be.instanceOf(CodecError)
+        .and.include({ key, group: a.name })
+        .and.have.property('message')
+        .that.includes('the value.user.save is a function')
     }
     expect(b.stats()).to.include({ items: 0, loadErrors: 2 })
     await a.set(key, 'old')
     expect(await rejection(a.set(key, Symbol('s')))).to.be.instanceOf(CodecError)
     expect(await a.get(key)).to.equal('old')
     const text = await cluster.group({ codec: { encode: () => 'text', decode: () => '' } as unknown as Codec<string> })
-    expect(await rejection(text.b.get(key))).to.be.instanceOf(CodecError).with.property('message').that.includes('instead of a Uint8Array')
+    expect(await rejection(text.b.get(key)))
+      .to.be.instanceOf(CodecError).with.property('message').that.includes('instead of a Uint8Array')
   })
 
   it('that cannot be decoded fail with a CodecError and are dropped, so that the next get loads again', async () => {
     let works = false
-    const { b } = await cluster.group({ codec: { encode: value => Buffer.from(value), decode: () => works ? 'decoded' : expect.fail('garbled') } })
+    const { b } = await cluster.group({
+      codec: { encode: value => Buffer.from(value), decode: () => works ? 'decoded' : expect.fail('garbled') }
+    })
     expect(await rejection(b.get(key))).to.be.instanceOf(CodecError)
     works = true
     expect([await b.get(key), b.stats().loads]).to.deep.equal(['decoded', 2])
   })
 
   it('that another member sends as invalid bytes are loaded by the caller', async () => {
-    const invalid = [Buffer.alloc(200_000, 0x91), Buffer.from('ddffffffff', 'hex'), Buffer.from('c9ffffffff01', 'hex'), Buffer.alloc(0)]
+    const invalid = [
+      Buffer.alloc(200_000, 0x91),
+      Buffer.from('ddffffffff', 'hex'),
+      Buffer.from('c9ffffffff01', 'hex'),
+      Buffer.alloc(0)
+    ]
     const keys = cluster.keys(invalid.length, 'b')
-    const raw = { format: DEFAULT_FORMAT, encode: (value: unknown) => value as Uint8Array, decode: (value: Uint8Array) => value }
-    const { a } = await cluster.group<unknown>(name => name === 'b' ? { codec: raw, load: each => invalid[keys.indexOf(each)] } : {})
+    const raw = {
+      format: DEFAULT_FORMAT,
+      encode: (value: unknown) => value as Uint8Array,
+      decode: (value: Uint8Array) => value
+    }
+    const { a } = await cluster.group<unknown>(name =>
+      name === 'b' ? { codec: raw, load: each => invalid[keys.indexOf(each)] } : {}
+    )
     for (const each of keys) expect(await a.get(each)).to.equal(`${each} from a`)
   })
 
@@ -132,7 +194,8 @@ describe('values:', () => {
     const options = { codec: bytes(), maxValueBytes: 100, load: () => new Uint8Array(size) }
     const { a, b } = await cluster.group({ ...options, loadLocallyOnLoadError: false })
     for (const call of [() => b.get(key), () => a.get(key), () => a.set(key, new Uint8Array(101))]) {
-      expect(await rejection(call())).to.be.instanceOf(ValueTooLargeError).and.include({ group: a.name, key, bytes: 101, limit: 100 })
+      expect(await rejection(call()))
+        .to.be.instanceOf(ValueTooLargeError).and.include({ group: a.name, key, bytes: 101, limit: 100 })
     }
     const generous = await cluster.group(name => name === 'a' ? { ...options, maxValueBytes: 200 } : options)
     expect(await generous.a.get(key), 'the caller loads for itself').to.have.length(101)
@@ -164,8 +227,23 @@ describe('values:', () => {
     ['messagePack()', messagePack(), Number],
     ['json()', json(), Number],
     ['bytes()', bytes(), digits => new TextEncoder().encode(digits)],
-    ['a named codec', { format: 'csv', encode: value => Buffer.from(String(value)), decode: encoded => Buffer.from(encoded).toString().split(',') }, digits => [digits]],
-    ['an unnamed codec', { encode: value => Buffer.from(JSON.stringify(value)), decode: encoded => JSON.parse(Buffer.from(encoded).toString()) as unknown }, Number]
+    [
+      'a named codec',
+      {
+        format: 'csv',
+        encode: value => Buffer.from(String(value)),
+        decode: encoded => Buffer.from(encoded).toString().split(',')
+      },
+      digits => [digits]
+    ],
+    [
+      'an unnamed codec',
+      {
+        encode: value => Buffer.from(JSON.stringify(value)),
+        decode: encoded => JSON.parse(Buffer.from(encoded).toString()) as unknown
+      },
+      Number
+    ]
   ]
   for (const [name, codec, valueOf] of codecs) {
     it(`that ${name} wrote are not misread by a member with another codec, which loads its own`, async () => {
@@ -178,7 +256,8 @@ describe('values:', () => {
           loadLocallyOnLoadError: false,
           load: each => (member === 'b' ? valueOf : otherValueOf)(texts[keys.indexOf(each)] as string)
         }))
-        expect([await b.getMany(keys), await a.getMany(keys)], other).to.deep.equal([texts.map(valueOf), texts.map(otherValueOf)])
+        expect([await b.getMany(keys), await a.getMany(keys)], other)
+          .to.deep.equal([texts.map(valueOf), texts.map(otherValueOf)])
         await a.set(key, otherValueOf('7'))
         expect(await b.get(key), other).to.deep.equal(valueOf('5'))
       }

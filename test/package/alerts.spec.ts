@@ -1,4 +1,5 @@
-// What Prometheus makes of our metrics and alert rules, by its own tool: a day with a deploy, an outage, a group with too little memory, and a member that dies.
+// What Prometheus makes of our metrics and alert rules, by its own tool: a day with a deploy, an outage, a group with
+// too little memory, and a member that dies.
 
 import { prometheusMetrics } from '@libp2p/prometheus-metrics'
 import { expect } from 'chai'
@@ -22,7 +23,9 @@ function promtool (args: readonly string[], input = ''): string {
 describe('Prometheus', () => {
   let folder: string
   before(function () {
-    if (spawnSync('promtool', ['--version']).error !== undefined) leaveOut(this, 'there is no promtool here (apt-get install --no-install-recommends prometheus)')
+    if (spawnSync('promtool', ['--version']).error !== undefined) {
+      leaveOut(this, 'there is no promtool here (apt-get install --no-install-recommends prometheus)')
+    }
     folder = mkdtempSync(join(tmpdir(), 'groupcache-alerts-'))
   })
   after(() => { if (folder !== undefined) rmSync(folder, { recursive: true }) })
@@ -43,7 +46,8 @@ describe('Prometheus', () => {
     await startNode({ name: 'a', metrics: prometheusMetrics({ registry, collectDefaultMetrics: false }) })
     const told = await registry.getMetricsAsJSON()
     const all = await AggregatorRegistry.aggregate([told, told, told]).metrics()
-    expect(all).to.include('groupcache_members{state="alive"} 1\n').and.include('groupcache_cluster_info{cluster="default"} 1\n')
+    expect(all)
+      .to.include('groupcache_members{state="alive"} 1\n').and.include('groupcache_cluster_info{cluster="default"} 1\n')
   })
 
   it('accepts the alerting rules', () => {
@@ -52,23 +56,47 @@ describe('Prometheus', () => {
 
   it('fires one alert per incident, and none for a deploy or a full cache', () => {
     /** Samples of a counter, one a minute: so much more in each, but for some minutes. */
-    const counter = (perMinute: number, exceptions: ReadonlyArray<readonly [from: number, to: number, perMinute: number]> = []): string => {
+    const counter = (
+      perMinute: number,
+      exceptions: ReadonlyArray<readonly [from: number, to: number, perMinute: number]> = []
+    ): string => {
       let sum = 0
       return Array.from({ length: DAY }, (_, minute) => {
         sum += exceptions.find(([from, to]) => minute >= from && minute < to)?.[2] ?? perMinute
         return sum
       }).join(' ')
     }
-    const gauge = (usual: number, exceptions: ReadonlyArray<readonly [from: number, to: number, value: number]> = []): string =>
-      Array.from({ length: DAY }, (_, minute) => exceptions.find(([from, to]) => minute >= from && minute < to)?.[2] ?? usual).join(' ')
+    const gauge = (
+      usual: number,
+      exceptions: ReadonlyArray<readonly [from: number, to: number, value: number]> = []
+    ): string =>
+      Array.from(
+        { length: DAY },
+        (_, minute) => exceptions.find(([from, to]) => minute >= from && minute < to)?.[2] ?? usual
+      ).join(' ')
     const DAY = 24 * 60
-    const [deploy, outage, small, death, split] = [[100, 112], [400, 430], [700, 760], [1_000, 1_030], [1_200, 1_240]] as const
+    const [deploy, outage, small, death, split] = [
+      [100, 112],
+      [400, 430],
+      [700, 760],
+      [1_000, 1_030],
+      [1_200, 1_240]
+    ] as const
     const [minority, rejections] = [[200, 240], [540, 580]] as const
     const series = ['a', 'b', 'c'].flatMap((instance, i) => {
       const of = (name: string, labels = ''): string => `${name}{job="shop",instance="${instance}"${labels}}`
       return [
         // each begins anew in the deploy
-        [of('groupcache_gets_total', ',group="users"'), `${counter(6_000).split(' ').slice(0, deploy[0] + 4 * i).join(' ')} _ _ ${counter(6_000).split(' ').slice(0, DAY - deploy[0] - 4 * i - 2).join(' ')}`],
+        [
+          of('groupcache_gets_total', ',group="users"'),
+          `${counter(6_000)
+            .split(' ')
+            .slice(0, deploy[0] + 4 * i)
+            .join(' ')} _ _ ${counter(6_000)
+            .split(' ')
+            .slice(0, DAY - deploy[0] - 4 * i - 2)
+            .join(' ')}`
+        ],
         [of('groupcache_gets_total', ',group="reports"'), counter(600)],
         [of('groupcache_evictions_total', ',group="users"'), counter(900)],
         [of('groupcache_loaded_again_total', ',group="users"'), counter(90)],
@@ -78,7 +106,15 @@ describe('Prometheus', () => {
         [of('groupcache_get_wait_seconds_count'), counter(700)],
         // loads hang in the outage, and wait for their turn where the memory is too small
         [of('groupcache_get_wait_seconds_bucket', ',le="1"'), counter(700, [[...outage, 100], [...small, 300]])],
-        [of('groupcache_members', ',state="alive"'), gauge(3, [[deploy[0] + 2, deploy[0] + 4 + i, 2], [deploy[0] + 8, deploy[0] + 10 - i, 2], [...death, 2], [...split, 1]])],
+        [
+          of('groupcache_members', ',state="alive"'),
+          gauge(3, [
+            [deploy[0] + 2, deploy[0] + 4 + i, 2],
+            [deploy[0] + 8, deploy[0] + 10 - i, 2],
+            [...death, 2],
+            [...split, 1]
+          ])
+        ],
         [of('groupcache_quorum_lost'), gauge(0, [[deploy[0], deploy[0] + 1, 1], [...minority, Number(i === 0)]])],
         [of('groupcache_rejected_removals_total'), counter(0, [[...rejections, 3]])],
         [of('groupcache_missing_members'), gauge(0, [[...death, 1]])]
@@ -94,17 +130,33 @@ describe('Prometheus', () => {
     ] as const
     const tests = Array.from({ length: DAY / 10 - 1 }, (_, i) => 10 * (i + 1)).flatMap(minute => {
       // when an alert begins and ends within a quarter of an hour is up to the rule
-      if (troubles.some(([[from, to]]) => (minute >= from && minute < from + 20) || (minute >= to && minute < to + 20))) return []
+      if (
+        troubles.some(([[from, to]]) => (minute >= from && minute < from + 20) || (minute >= to && minute < to + 20))
+      ) {
+        return []
+      }
       const now = troubles.filter(([[from, to]]) => minute >= from && minute < to)
       return [{
         expr: 'ALERTS{alertstate="firing"}',
         eval_time: `${minute}m`,
-        exp_samples: now.map(([, alertname, severity, labels]) => ({ labels: `ALERTS{${Object.entries({ alertname, alertstate: 'firing', job: 'shop', severity, ...labels }).map(([name, value]) => `${name}="${value}"`).join()}}`, value: 1 }))
+        exp_samples: now.map(([, alertname, severity, labels]) => ({
+          labels: `ALERTS{${Object.entries({ alertname, alertstate: 'firing', job: 'shop', severity, ...labels })
+            .map(([name, value]) => `${name}="${value}"`)
+            .join()}}`,
+          value: 1
+        }))
       }]
     })
     expect(tests.filter(({ exp_samples: samples }) => samples.length > 0)).to.have.length.above(4)
     const file = join(folder, 'day.json')
-    writeFileSync(file, JSON.stringify({ rule_files: [RULES], evaluation_interval: '1m', tests: [{ interval: '1m', input_series: series, promql_expr_test: tests }] }))
+    writeFileSync(
+      file,
+      JSON.stringify({
+        rule_files: [RULES],
+        evaluation_interval: '1m',
+        tests: [{ interval: '1m', input_series: series, promql_expr_test: tests }]
+      })
+    )
     expect(promtool(['test', 'rules', file])).to.include('SUCCESS')
   })
 })

@@ -1,4 +1,5 @@
-// Compiles the TypeScript in the documents, and runs the blocks that can run here. Needs the build, because they import the package by name.
+// Compiles the TypeScript in the documents, and runs the blocks that can run here. Needs the build, because they import
+// the package by name.
 
 import { expect } from 'chai'
 import { rmSync, writeFileSync } from 'node:fs'
@@ -14,7 +15,11 @@ const snippets: Snippet[] = documents().flatMap(path => codeBlocks(readDocument(
   .filter(({ language }) => language === 'ts')
   .map(({ code, line }) => ({ name: `${path}:${line}`, code })))
 
-/** Compiles each snippet as its own module, with prelude.d.ts. @returns the errors, each with its line in the document */
+/**
+ * Compiles each snippet as its own module, with prelude.d.ts.
+ *
+ * @returns the errors, each with its line in the document
+ */
 function errorsIn (snippets: readonly Snippet[]): string[] {
   const files = new Map(snippets.map((snippet, i) => [`${FOLDER}snippet-${i}.ts`, snippet]))
   const sources = new Map([...files].map(([file, { code }]) => [file, `${code}\nexport {}`]))
@@ -35,8 +40,12 @@ describe('the code in the documents', function () {
   // these blocks need packages that only the example installs, so they are compared instead of compiled
   it('matches the tested example on the page about databases', () => {
     const unindented = (code: string): string => code.trim().replaceAll(/^ +/gm, '')
-    const example = unindented(readDocument('examples/database/drizzle.ts') + readDocument('examples/database/prisma.ts'))
-    const excerpts = codeBlocks(readDocument('docs/with-your-database.md')).filter(({ language }) => language === 'typescript')
+    const example = unindented(
+      readDocument('examples/database/drizzle.ts') + readDocument('examples/database/prisma.ts')
+    )
+    const excerpts = codeBlocks(readDocument('docs/with-your-database.md')).filter(
+      ({ language }) => language === 'typescript'
+    )
     expect(excerpts).to.have.length(4)
     for (const { code } of excerpts) expect(example).to.include(unindented(code))
   })

@@ -25,7 +25,9 @@ describe('the documents', () => {
   })
 
   it('have a dashboard that queries only existing metrics', () => {
-    const dashboard = JSON.parse(read('grafana/groupcache.json')) as { panels: Array<{ title: string, targets: Array<{ expr: string }> }> }
+    const dashboard = JSON.parse(read('grafana/groupcache.json')) as {
+      panels: Array<{ title: string, targets: Array<{ expr: string }> }>
+    }
     for (const { title, targets } of dashboard.panels) {
       for (const { expr } of targets) {
         const asked = [...expr.matchAll(/groupcache_\w+/g)].map(([name]) => name.replace(/_(?:count|bucket)$/, ''))
@@ -36,15 +38,26 @@ describe('the documents', () => {
   })
 
   it('quote warnings and errors correctly, and list every warning code', () => {
-    const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts')).map(file => readFileSync(`${SRC}${file}`, 'utf8')).join('\n').replaceAll('\\`', '')
+    const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
+      .filter(file => file.endsWith('.ts'))
+      .map(file => readFileSync(`${SRC}${file}`, 'utf8'))
+      .join('\n')
+      .replaceAll('\\`', '')
       // a long message is written as several strings
       .replaceAll(/[`'] \+\s+[`']/g, '')
     const manual = read('troubleshooting.md')
-    const rows = manual.slice(manual.indexOf('## Warnings')).split('\n').filter(line => line.startsWith('| `')).map(line => line.split(' | '))
+    const rows = manual
+      .slice(manual.indexOf('## Warnings'))
+      .split('\n')
+      .filter(line => line.startsWith('| `'))
+      .map(line => line.split(' | '))
     expect(rows.length).to.be.greaterThan(30)
     for (const [name = '', says = ''] of rows) {
       // the fixed text between the placeholders
-      const parts = [...says.matchAll(/`([^`]+)`/g)].flatMap(([, text = '']) => text.split('…')).map(part => part.trim()).filter(part => /\w{4}/.test(part))
+      const parts = [...says.matchAll(/`([^`]+)`/g)]
+        .flatMap(([, text = '']) => text.split('…'))
+        .map(part => part.trim())
+        .filter(part => /\w{4}/.test(part))
       expect(parts.filter(part => !sources.includes(part)), name).to.deep.equal([])
     }
     const codes = new Set([...sources.matchAll(/'(GROUPCACHE_\w+)'/g)].map(([, code]) => code as string))

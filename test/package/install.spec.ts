@@ -1,4 +1,5 @@
-// The package as users install it, into an empty folder: the README's first program runs, and so does the command. Needs the npm registry.
+// The package as users install it, into an empty folder: the README's first program runs, and so does the command.
+// Needs the npm registry.
 
 import { expect } from 'chai'
 import { execFile, spawn } from 'node:child_process'
@@ -16,7 +17,10 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const start = promisify(execFile)
 const DEFAULTS = 'createGroupcache()'
 const PROGRAM = /```js\n(.*?making report.*?)```/s.exec(readFileSync(join(ROOT, 'README.md'), 'utf8'))?.[1]
-const { version, exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { version: string, exports: object }
+const { version, exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
+  version: string
+  exports: object
+}
 const TARBALL = `./groupcache-${version}.tgz`
 // where `npx -p … -c …` runs the tests, an inner npx would take those options for its own
 const env = { ...process.env, npm_config_call: undefined, npm_config_package: undefined }
@@ -42,15 +46,19 @@ describe('the package works when it is installed into an empty folder', function
     expect(stdout + stderr).to.not.match(/warn/i)
   }
 
-  const npm = (...args: string[]): Promise<void> => quietly('npm', ...args, '--no-audit', '--no-fund', '--prefer-offline')
+  const npm = (...args: string[]): Promise<void> =>
+    quietly('npm', ...args, '--no-audit', '--no-fund', '--prefer-offline')
 
   /** Checks the declarations of all dependencies, too. */
   async function compiles (file: string): Promise<void> {
     const options = ['--noEmit', '--strict', '--target', 'es2022', '--lib', 'esnext', '--module', 'nodenext']
     const types = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')]
     const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
-    const { stdout } = await start(process.execPath, [compiler, ...options, ...types, file], { cwd: folder })
-      .catch((err: unknown) => { throw new Error(`tsc failed:\n${(err as { stdout: string }).stdout}`, { cause: err }) })
+    const { stdout } = await start(process.execPath, [compiler, ...options, ...types, file], { cwd: folder }).catch(
+      (err: unknown) => {
+        throw new Error(`tsc failed:\n${(err as { stdout: string }).stdout}`, { cause: err })
+      }
+    )
     expect(stdout).to.equal('')
   }
 
@@ -65,7 +73,10 @@ describe('the package works when it is installed into an empty folder', function
   async function works (): Promise<void> {
     if (PROGRAM?.includes(DEFAULTS) !== true) throw new Error(`README.md has no first program with ${DEFAULTS}`)
     // with the defaults, the program would look for members on the LAN
-    await writeFile(join(folder, 'report.mjs'), PROGRAM.replace(DEFAULTS, "createGroupcache({ discovery: [], listen: ['127.0.0.1:0'] })"))
+    await writeFile(
+      join(folder, 'report.mjs'),
+      PROGRAM.replace(DEFAULTS, "createGroupcache({ discovery: [], listen: ['127.0.0.1:0'] })")
+    )
     const child = spawn(process.execPath, ['report.mjs'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
     const lines: string[] = []
     for await (const line of createInterface({ input: child.stdout })) {
@@ -75,10 +86,15 @@ describe('the package works when it is installed into an empty folder', function
     expect(lines).to.deep.equal(['making report 7', `{ id: '7', madeBy: ${child.pid} }`])
     const { stdout } = await start(join(folder, 'node_modules/.bin/groupcache'), ['--help'])
     expect(stdout).to.match(/serve/)
-    const door = await start(process.execPath, ['--print', "typeof require('groupcache/http').createHttpServer"], { cwd: folder })
+    const door = await start(process.execPath, ['--print', "typeof require('groupcache/http').createHttpServer"], {
+      cwd: folder
+    })
     expect(door.stdout.trim()).to.equal('function')
     const entries = Object.keys(exports).filter(entry => entry !== './package.json')
-    await writeFile(join(folder, 'app.ts'), entries.map((entry, i) => `export * as entry${i} from 'groupcache${entry.slice(1)}'\n`).join(''))
+    await writeFile(
+      join(folder, 'app.ts'),
+      entries.map((entry, i) => `export * as entry${i} from 'groupcache${entry.slice(1)}'\n`).join('')
+    )
     await compiles('app.ts')
   }
 
@@ -99,7 +115,11 @@ describe('the package works when it is installed into an empty folder', function
   it('[long] from a tarball, by yarn, which fails where a dependency needs a newer Node.js', async () => {
     await pack()
     const registry = (await start('npm', ['config', 'get', 'registry'])).stdout.trim()
-    await start('npx', ['--yes', 'yarn@1', 'add', TARBALL, '--registry', registry, '--cache-folder', join(folder, 'cache')], { cwd: folder, env })
+    await start(
+      'npx',
+      ['--yes', 'yarn@1', 'add', TARBALL, '--registry', registry, '--cache-folder', join(folder, 'cache')],
+      { cwd: folder, env }
+    )
     await works()
   })
 
@@ -109,7 +129,9 @@ describe('the package works when it is installed into an empty folder', function
     await start('npm', ['install', '--no-audit', '--no-fund', TARBALL, ...own], { cwd: folder })
     await copyFile(join(ROOT, 'examples/libp2p-service/main.ts'), join(folder, 'main.ts'))
     await compiles('main.ts')
-    const { stdout, stderr } = await start(process.execPath, [join(ROOT, 'node_modules/tsx/dist/cli.mjs'), 'main.ts'], { cwd: folder })
+    const { stdout, stderr } = await start(process.execPath, [join(ROOT, 'node_modules/tsx/dist/cli.mjs'), 'main.ts'], {
+      cwd: folder
+    })
     expect(stdout).to.include('cannot connect')
     expect(stderr).to.not.include('GROUPCACHE_DEPENDENCY_CHANGED')
   })

@@ -20,7 +20,9 @@ const PURE_IMPORTS = ['@libp2p/interface', 'msgpackr/pack', 'node:events', 'node
 interface Import { from: string, to: string, isType: boolean }
 
 function sourceFiles (): string[] {
-  return readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts')).map(file => normalize(file))
+  return readdirSync(SRC, { recursive: true, encoding: 'utf8' })
+    .filter(file => file.endsWith('.ts'))
+    .map(file => normalize(file))
 }
 
 function importsOf (file: string): Import[] {
@@ -84,12 +86,19 @@ describe('the layers', () => {
 })
 
 describe('tests outside test/unit/ and test/support/', () => {
-  const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file))
+  const files = readdirSync(TEST, { recursive: true, encoding: 'utf8' }).filter(
+    file => /\.[cm]?[jt]s$/.test(file) && !/^(unit|support)\//.test(file)
+  )
   const importing = (path: RegExp): string[] => files.filter(file => path.test(readFileSync(join(TEST, file), 'utf8')))
 
-  it('import nothing from the folders that hold a node\'s state if they are specs, so that this code can be replaced under them', () => {
+  it('import nothing from the folders that hold a node\'s state if they are specs, ' +
+    'so that this code can be replaced under them', () => {
     expect(files.length).to.be.greaterThan(100)
-    expect(importing(/\.\.\/src\/(group|store|transfer|node|cluster|discovery|membership|ring)\//).filter(file => file.endsWith('.spec.ts'))).to.deep.equal([])
+    expect(
+      importing(/\.\.\/src\/(group|store|transfer|node|cluster|discovery|membership|ring)\//).filter(file =>
+        file.endsWith('.spec.ts')
+      )
+    ).to.deep.equal([])
   })
 
   it('import only the formats and pure rules of those folders if they are programs, such as the fuzzers', () => {
@@ -101,11 +110,15 @@ describe('the names of classes and types', () => {
   it('are unique in the source', () => {
     const filesByName = new Map<string, string[]>()
     for (const file of sourceFiles()) {
-      for (const [name] of readFileSync(join(SRC, file), 'utf8').matchAll(/(?<=^(?:export )?(?:abstract )?(?:class|interface|type) )\w+/gm)) {
+      for (const [name] of readFileSync(join(SRC, file), 'utf8').matchAll(
+        /(?<=^(?:export )?(?:abstract )?(?:class|interface|type) )\w+/gm
+      )) {
         filesByName.set(name, [...filesByName.get(name) ?? [], file])
       }
     }
     expect(filesByName.size).to.be.greaterThan(100)
-    expect([...filesByName].filter(([, files]) => files.length > 1).map(([name, files]) => `${name}: ${files.join(', ')}`)).to.deep.equal([])
+    expect(
+      [...filesByName].filter(([, files]) => files.length > 1).map(([name, files]) => `${name}: ${files.join(', ')}`)
+    ).to.deep.equal([])
   })
 })

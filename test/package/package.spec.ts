@@ -1,5 +1,5 @@
-// What those who install the package rely on, with what `npm run build` has built: it can be bundled, who does not use a part does not
-// load it, and the examples of docs/testing.md run.
+// What those who install the package rely on, with what `npm run build` has built: it can be bundled, who does not use
+// a part does not load it, and the examples of docs/testing.md run.
 
 import { expect } from 'chai'
 import { build } from 'esbuild'
@@ -53,13 +53,22 @@ describe('the package', function () {
   async function bundle (contents: string, format: 'esm' | 'cjs'): Promise<{ file: string, packages: Set<string> }> {
     const file = join(folder, format === 'esm' ? 'bundle.mjs' : 'bundle.cjs')
     const { metafile, warnings } = await build({
-      stdin: { contents, resolveDir: ROOT }, bundle: true, platform: 'node', target: 'node20', format, outfile: file, metafile: true, logLevel: 'silent'
+      stdin: { contents, resolveDir: ROOT },
+      bundle: true,
+      platform: 'node',
+      target: 'node20',
+      format,
+      outfile: file,
+      metafile: true,
+      logLevel: 'silent'
     })
     expect(warnings).to.deep.equal([])
     // our own files say what was packed into them
     const files = Object.keys(metafile.inputs).flatMap(input =>
       input.startsWith('dist/') ? readFileSync(join(ROOT, input), 'utf8').match(/^\/\/ node_modules.*/gm) ?? [] : input)
-    const packages = files.flatMap(file => /node_modules\/((?:@[^/]+\/)?[^/]+)\/(?!.*node_modules)/.exec(file)?.[1] ?? [])
+    const packages = files.flatMap(
+      file => /node_modules\/((?:@[^/]+\/)?[^/]+)\/(?!.*node_modules)/.exec(file)?.[1] ?? []
+    )
     return { file, packages: new Set(packages) }
   }
 
@@ -80,9 +89,14 @@ describe('the package', function () {
     expect(await run(file)).to.equal('200\n'.repeat(4))
   })
 
-  const runCode = (code: string): Promise<string> => run('--input-type=module', '--eval', `import { bootstrap, createGroupcache, groupcache } from 'groupcache'
+  const runCode = (code: string): Promise<string> =>
+    run(
+      '--input-type=module',
+      '--eval',
+      `import { bootstrap, createGroupcache, groupcache } from 'groupcache'
     const HERE = { listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [], log: false }
-    ${code}`)
+    ${code}`
+    )
 
   it('connects members with every type of private key', async () => {
     expect(await runCode(`
@@ -189,11 +203,13 @@ describe('the package', function () {
   })
 
   it('is one copy for import and require, and each entry also loads where require() takes only CommonJS', async () => {
-    const code = "import('groupcache').then(({ LoadError }) => console.log(LoadError === require('groupcache').LoadError))"
+    const code =
+      "import('groupcache').then(({ LoadError }) => console.log(LoadError === require('groupcache').LoadError))"
     expect(await run('--eval', code)).to.equal('true\n')
     const entries = "['', '/http', '/keyv', '/nestjs', '/next', '/opentelemetry', '/side-door', '/testing']"
-    expect(await run('--no-experimental-require-module', '-p', `${entries}.every(name => require('groupcache' + name))`))
-      .to.equal('true\n')
+    expect(
+      await run('--no-experimental-require-module', '-p', `${entries}.every(name => require('groupcache' + name))`)
+    ).to.equal('true\n')
   })
 
   it('has a licence text for each bundled package', () => {
@@ -220,19 +236,47 @@ describe('the package', function () {
   })
 
   describe('has types at each entry', () => {
-    const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { exports: Record<string, unknown> }
+    const { exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
+      exports: Record<string, unknown>
+    }
     const entries = Object.keys(exports).filter(entry => entry !== './package.json')
-    for (const options of [['commonjs', 'node10', '--ignoreDeprecations', '6.0'], ['node16', 'node16'], ['nodenext', 'nodenext'], ['esnext', 'bundler']]) {
+    for (const options of [
+      ['commonjs', 'node10', '--ignoreDeprecations', '6.0'],
+      ['node16', 'node16'],
+      ['nodenext', 'nodenext'],
+      ['esnext', 'bundler']
+    ]) {
       const [module = '', resolution = '', ...more] = options
       it(`with module ${module} and moduleResolution ${resolution}`, async () => {
         // a name that an entry lacks is an error only if its types are found
-        const code = entries.map((entry, i) => `import * as entry${i} from 'groupcache${entry.slice(1)}'\n// @ts-expect-error\nentry${i}.missing\n`).join('')
+        const code = entries
+          .map(
+            (entry, i) =>
+              `import * as entry${i} from 'groupcache${entry.slice(1)}'\n// @ts-expect-error\nentry${i}.missing\n`
+          )
+          .join('')
         const app = await mkdtemp(join(folder, 'types-'))
         await mkdir(join(app, 'node_modules'))
         await symlink(ROOT, join(app, 'node_modules/groupcache'))
         await writeFile(join(app, 'package.json'), '{}')
         await writeFile(join(app, 'app.ts'), code)
-        await run('node_modules/typescript/bin/tsc', '--ignoreConfig', '--noEmit', '--strict', '--skipLibCheck', '--target', 'es2022', '--types', 'node', '--module', module, '--moduleResolution', resolution, ...more, join(app, 'app.ts'))
+        await run(
+          'node_modules/typescript/bin/tsc',
+          '--ignoreConfig',
+          '--noEmit',
+          '--strict',
+          '--skipLibCheck',
+          '--target',
+          'es2022',
+          '--types',
+          'node',
+          '--module',
+          module,
+          '--moduleResolution',
+          resolution,
+          ...more,
+          join(app, 'app.ts')
+        )
       })
     }
   })
@@ -240,13 +284,21 @@ describe('the package', function () {
   it('does not load dependencies that only the HTTP server, metrics or tests need', async () => {
     const core = await bundle("export * from 'groupcache'", 'cjs')
     expect([...core.packages]).to.include.members(['libp2p', 'msgpackr'])
-    for (const name of ['hono', '@hono/node-server', 'prom-client', '@libp2p/prometheus-metrics', '@opentelemetry/api']) expect([...core.packages]).to.not.include(name)
+    for (const name of [
+      'hono', '@hono/node-server', 'prom-client', '@libp2p/prometheus-metrics', '@opentelemetry/api'
+    ]) {
+      expect([...core.packages]).to.not.include(name)
+    }
     const testing = await bundle("export * from 'groupcache/testing'", 'cjs')
     expect([...testing.packages].filter(name => !core.packages.has(name))).to.deep.equal([])
   })
 
   describe('has examples in docs/testing.md', () => {
-    const examples = new Map([...readFileSync(join(ROOT, 'docs/testing.md'), 'utf8').matchAll(/<!-- example: (\S+) -->\n```ts\n(.*?)```/gs)].map(([, name, code]) => [name as string, code as string]))
+    const examples = new Map(
+      [
+        ...readFileSync(join(ROOT, 'docs/testing.md'), 'utf8').matchAll(/<!-- example: (\S+) -->\n```ts\n(.*?)```/gs)
+      ].map(([, name, code]) => [name as string, code as string])
+    )
     before(async () => {
       for (const [name, code] of examples) await writeFile(join(folder, name), code)
       await writeFile(join(folder, 'tsconfig.json'), JSON.stringify({ extends: '../tsconfig.json', include: ['*.ts'] }))
@@ -258,11 +310,13 @@ describe('the package', function () {
     })
 
     it('that pass, with mocha', async () => {
-      expect(await run('node_modules/mocha/bin/mocha.js', join(folder, 'mocha.spec.ts'))).to.match(/2 passing/).and.not.match(/failing|pending/)
+      expect(await run('node_modules/mocha/bin/mocha.js', join(folder, 'mocha.spec.ts')))
+        .to.match(/2 passing/).and.not.match(/failing|pending/)
     })
 
     it('that pass, with node:test', async () => {
-      expect(await run('--import', 'tsx', '--test', join(folder, 'node.test.ts'))).to.match(/pass 1\n/).and.match(/fail 0\n/)
+      expect(await run('--import', 'tsx', '--test', join(folder, 'node.test.ts')))
+        .to.match(/pass 1\n/).and.match(/fail 0\n/)
     })
   })
 })

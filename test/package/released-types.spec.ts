@@ -11,8 +11,18 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const INTEGRATIONS = ['keyv', 'nestjs', 'next', 'opentelemetry', 'http-server', 'testing']
 const ENTRIES = ['index', ...INTEGRATIONS.map(name => `integrations/${name}/index`)]
 
-const { options } = ts.parseJsonConfigFileContent(ts.readConfigFile(join(ROOT, 'tsconfig.json'), file => ts.sys.readFile(file)).config, ts.sys, ROOT)
-const settings: ts.CompilerOptions = { ...options, noEmit: true, incremental: false, noUnusedLocals: false, skipLibCheck: true }
+const { options } = ts.parseJsonConfigFileContent(
+  ts.readConfigFile(join(ROOT, 'tsconfig.json'), file => ts.sys.readFile(file)).config,
+  ts.sys,
+  ROOT
+)
+const settings: ts.CompilerOptions = {
+  ...options,
+  noEmit: true,
+  incremental: false,
+  noUnusedLocals: false,
+  skipLibCheck: true
+}
 
 /**
  * A program passes the integrations a cache of the same version, which has all new methods. So the released
@@ -47,9 +57,16 @@ describe('the types of the released version', function () {
       return path
     })
     const program = ts.createProgram(paths, settings, host)
-    return paths.flatMap(path => program.getSemanticDiagnostics(program.getSourceFile(path)).map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n')))
-      // a class with private members is another one in each version, however alike they are; no program has both
-      .filter(text => !text.includes('refers to a different member that cannot be accessed'))
+    return (
+      paths
+        .flatMap(path =>
+          program
+            .getSemanticDiagnostics(program.getSourceFile(path))
+            .map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'))
+        )
+        // a class with private members is another one in each version, however alike they are; no program has both
+        .filter(text => !text.includes('refers to a different member that cannot be accessed'))
+    )
   }
 
   it('are all still exported, and accept the same uses', async function () {
@@ -62,12 +79,22 @@ describe('the types of the released version', function () {
     const files: Record<string, string> = {}
     for (const entry of ENTRIES) {
       const values = Object.keys(await import(new URL(`dist/${entry}.js`, await buildReleased()).href) as object)
-      const exported = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(join(released, `${entry}.ts`)) as ts.SourceFile) as ts.Symbol)
+      const exported = checker.getExportsOfModule(
+        checker.getSymbolAtLocation(program.getSourceFile(join(released, `${entry}.ts`)) as ts.SourceFile) as ts.Symbol
+      )
       expect(exported.length).to.be.greaterThan(0)
       const classes = exported.filter(({ name }) => !values.includes(name)).flatMap(each => {
         const symbol = (each.flags & ts.SymbolFlags.Alias) === 0 ? each : checker.getAliasedSymbol(each)
         const { typeParameters = [] } = checker.getDeclaredTypeOfSymbol(symbol) as ts.InterfaceType
-        return (symbol.flags & ts.SymbolFlags.Class) === 0 ? [] : [{ name: each.name, type: `${each.name}${typeParameters.length === 0 ? '' : `<${typeParameters.map(() => 'string').join()}>`}` }]
+        return (symbol.flags & ts.SymbolFlags.Class) === 0
+          ? []
+          : [
+              {
+                name: each.name,
+                type: `${each.name}` +
+                  `${typeParameters.length === 0 ? '' : `<${typeParameters.map(() => 'string').join()}>`}`
+              }
+            ]
       })
       const todaysEntry = from(join(ROOT, 'src'), entry.replace('http-server', 'side-door'))
       files[`${entry.replaceAll('/', '-')}.ts`] = [
@@ -77,7 +104,9 @@ describe('the types of the released version', function () {
         'type Public<T> = { [Name in keyof T]: T[Name] }',
         // a function takes what it took, and returns what can be used as what it returned
         ...values.map(name => `export const ${name}Then: typeof released.${name} = today.${name}`),
-        ...classes.map(({ name, type }) => `export const ${name}Then = (it: today.${type}): Public<released.${type}> => it`)
+        ...classes.map(
+          ({ name, type }) => `export const ${name}Then = (it: today.${type}): Public<released.${type}> => it`
+        )
       ].join('\n')
     }
     // programs build members themselves, in their tests for example

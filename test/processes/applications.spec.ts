@@ -29,14 +29,26 @@ describe('an application without a cluster name', function () {
     await symlink(join(ROOT, 'node_modules'), join(own, 'node_modules')).catch(() => {})
     // another process of the same package may be reading what is there
     const main = `${randomUUID()}.js`
-    if (!existsSync(join(own, 'package.json'))) writeFileSync(join(own, 'package.json'), JSON.stringify({ name: application, type: 'module' }))
-    await writeFile(join(own, main), `import { bootstrap, createGroupcache, host } from ${JSON.stringify(join(ROOT, 'dist/index.js'))}\n${code}`)
+    if (!existsSync(join(own, 'package.json'))) {
+      writeFileSync(join(own, 'package.json'), JSON.stringify({ name: application, type: 'module' }))
+    }
+    await writeFile(
+      join(own, main),
+      `import { bootstrap, createGroupcache, host } from ${JSON.stringify(join(ROOT, 'dist/index.js'))}\n${code}`
+    )
     const { stdout } = await promisify(execFile)(process.execPath, [main], { cwd: own, timeout: 100_000 })
     return JSON.parse(stdout) as T
   }
 
-  /** Whom a process of a package met, its users, and of what it was warned. It goes when it has met another one, or was warned. */
-  async function run (application: string, seed: string, options = ''): Promise<{ members: number, users: string[], warnings: string[] }> {
+  /**
+   * Whom a process of a package met, its users, and of what it was warned. It goes when it has met another one, or was
+   * warned.
+   */
+  async function run (
+    application: string,
+    seed: string,
+    options = ''
+  ): Promise<{ members: number, users: string[], warnings: string[] }> {
     return print(application, `
       const warnings = []
       process.on('warning', ({ message }) => { if (message.includes('cluster')) warnings.push(message) })
@@ -58,12 +70,20 @@ describe('an application without a cluster name', function () {
       const node = await startNode()
       const group = node.group<string>('users', { load: key => `${key} of this one` })
       const crm = await run('crm', addressOf(node))
-      expect([crm.members, new Set(crm.users.map(user => user.replace(/\d+/, '')))]).to.deep.equal([1, new Set([' of crm'])])
+      expect([crm.members, new Set(crm.users.map(user => user.replace(/\d+/, '')))])
+        .to.deep.equal([1, new Set([' of crm'])])
       expect(crm.warnings).to.have.length(1)
       await until(() => warnings.length > 0, { what: 'the warning' })
       expect(await group.get('1')).to.equal('1 of this one')
       expect(node.members).to.have.length(1)
-      expect([...warnings, ...crm.warnings].map(text => /this application, "(\w+)".*another application, "(\w+)".*`cluster`/.exec(text)?.slice(1).reverse())).to.deep.equal([['crm', 'groupcache'], ['groupcache', 'crm']])
+      expect(
+        [...warnings, ...crm.warnings].map(text =>
+          /this application, "(\w+)".*another application, "(\w+)".*`cluster`/.exec(text)?.slice(1).reverse()
+        )
+      ).to.deep.equal([
+        ['crm', 'groupcache'],
+        ['groupcache', 'crm']
+      ])
     } finally {
       process.off('warning', onWarning)
     }
@@ -98,7 +118,8 @@ describe('an application without a cluster name', function () {
       node.group<string>('users', { load: key => `${key} of this one` })
       const { members, users, warnings } = await run(application, addressOf(node), options)
       expect([members, warnings]).to.deep.equal([2, []])
-      expect(new Set(users.map(user => user.replace(/\d+/, '')))).to.deep.equal(new Set([` of ${application}`, ' of this one']))
+      expect(new Set(users.map(user => user.replace(/\d+/, ''))))
+        .to.deep.equal(new Set([` of ${application}`, ' of this one']))
     }
   })
 })

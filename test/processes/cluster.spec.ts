@@ -26,7 +26,13 @@ describe('five processes', function () {
   let workers: WorkerProcess[]
 
   beforeEach(async () => {
-    options = { cluster: randomUUID(), discovery: 'host', loadDelay: 20, isSteady: true, membership: { preset: 'local', suspicionMin: SILENCE, suspicionMax: SILENCE } }
+    options = {
+      cluster: randomUUID(),
+      discovery: 'host',
+      loadDelay: 20,
+      isSteady: true,
+      membership: { preset: 'local', suspicionMin: SILENCE, suspicionMax: SILENCE }
+    }
     workers = await startWorkers(5, options)
   })
   afterEach(endWorkers)
@@ -49,7 +55,9 @@ describe('five processes', function () {
       await Promise.all(KEYS.map(key => (workers[0] as WorkerProcess).call('get', key)))
       await Promise.all(workers.map(worker => worker.call('hammer', KEYS)))
       await hammered(workers, 500)
-      const owners = new Map(await Promise.all(KEYS.map(async key => [key, await (workers[0] as WorkerProcess).call('owner', key)] as const)))
+      const owners = new Map(
+        await Promise.all(KEYS.map(async key => [key, await (workers[0] as WorkerProcess).call('owner', key)] as const))
+      )
       const lost = KEYS.filter(key => names.includes(owners.get(key) as string))
       const loadsBefore = await Promise.all(survivors.map(async worker => (await worker.call('loads')).length))
       const killedAt = systemClock.now()
@@ -65,11 +73,17 @@ describe('five processes', function () {
       for (const those of seen) expect(those.map(({ name }) => name).sort()).to.deep.equal(names)
       const last = Math.max(...seen.flat().map(({ at }) => at)) - killedAt
       expect(last).to.be.lessThan(SILENCE / 2)
-      const loadedSince = (await Promise.all(survivors.map(async (worker, i) => (await worker.call('loads')).slice(loadsBefore[i])))).flat()
-      console.log(`    the last survivor's view is right after ${Math.round(last)} ms; ${loadedSince.length} loads of ${lost.length} lost keys`)
+      const loadedSince = (
+        await Promise.all(survivors.map(async (worker, i) => (await worker.call('loads')).slice(loadsBefore[i])))
+      ).flat()
+      console.log(
+        `    the last survivor's view is right after ${Math.round(last)} ms; ` +
+          `${loadedSince.length} loads of ${lost.length} lost keys`
+      )
       expect(loadedSince.filter(key => !lost.includes(key)), 'what was not lost').to.deep.equal([])
       const twice = loadedSince.filter((key, i) => loadedSince.indexOf(key) !== i)
-      expect(loadedSince.length, `loaded twice: ${twice.join()}; lost: ${lost.join()}`).to.be.greaterThan(0).and.at.most(lost.length)
+      expect(loadedSince.length, `loaded twice: ${twice.join()}; lost: ${lost.join()}`)
+        .to.be.greaterThan(0).and.at.most(lost.length)
     })
   }
 })
@@ -79,13 +93,23 @@ describe('a frozen process', function () {
   afterEach(endWorkers)
 
   it('fails no get at the other members, is declared dead, and rejoins when it resumes', async () => {
-    const [victim, ...survivors] = await startWorkers(5, { cluster: randomUUID(), discovery: 'host', loadDelay: 20 }) as [WorkerProcess, ...WorkerProcess[]]
+    const [victim, ...survivors] = await startWorkers(5, {
+      cluster: randomUUID(),
+      discovery: 'host',
+      loadDelay: 20
+    }) as [WorkerProcess, ...WorkerProcess[]]
     await Promise.all(survivors.map(worker => worker.call('hammer', KEYS)))
     await hammered(survivors, 500)
     const frozenAt = systemClock.now()
     victim.signal('SIGSTOP')
-    const sawIt = (event: string) => (worker: WorkerProcess): boolean => worker.events.some(seen => seen.event === event && seen.name === victim.name && seen.at > frozenAt)
-    await until(() => survivors.every(sawIt('member:fail')), { timeout: 60_000, what: 'all survivors without the frozen member' })
+    const sawIt =
+      (event: string) =>
+        (worker: WorkerProcess): boolean =>
+          worker.events.some(seen => seen.event === event && seen.name === victim.name && seen.at > frozenAt)
+    await until(() => survivors.every(sawIt('member:fail')), {
+      timeout: 60_000,
+      what: 'all survivors without the frozen member'
+    })
     await hammered(survivors, 500)
     victim.signal('SIGCONT')
     await until(() => survivors.every(sawIt('member:join')), { timeout: 60_000, what: 'all with it again' })

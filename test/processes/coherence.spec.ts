@@ -58,7 +58,9 @@ describe('five processes under load, one of them frozen for a while', function (
 
   async function startTraffic (members: readonly WorkerProcess[], seed: number): Promise<void> {
     await Promise.all(members.map(worker => worker.call('ready', 5)))
-    await Promise.all(members.map((worker, i) => worker.call('startTraffic', { seed: seed + i, perSecond: READS_PER_SECOND })))
+    await Promise.all(
+      members.map((worker, i) => worker.call('startTraffic', { seed: seed + i, perSecond: READS_PER_SECOND }))
+    )
   }
 
   /** Stops a process under way, and has it go on with updates of its own. */
@@ -91,7 +93,8 @@ describe('five processes under load, one of them frozen for a while', function (
     const wokeAt = since.reduce((first, { begin }) => Math.min(first, begin), Infinity)
     return since.filter(({ begin }) => begin < wokeAt + SECOND)
   }
-  const updatesWithin = ({ from, to }: Freeze): Update[] => updates.done.filter(({ begin, end, error }) => begin > from && end < to && error === undefined)
+  const updatesWithin = ({ from, to }: Freeze): Update[] =>
+    updates.done.filter(({ begin, end, error }) => begin > from && end < to && error === undefined)
 
   it(`[gate] fail no get, and return no value that was removed before the get; seed ${SEED}`, async () => {
     const [shortly, long, dying] = workers as [WorkerProcess, WorkerProcess, WorkerProcess]
@@ -114,21 +117,35 @@ describe('five processes under load, one of them frozen for a while', function (
     const stale = staleReads(reads, updates.done)
     const refused = updates.done.filter(({ error }) => error !== undefined)
     const stats = await Promise.all(workers.map(worker => worker.call('stats')))
-    const hits = stats.reduce((sum, { mainHits, hotHits }) => sum + mainHits + hotHits, 0) / stats.reduce((sum, { gets }) => sum + gets, 0)
+    const hits =
+      stats.reduce((sum, { mainHits, hotHits }) => sum + mainHits + hotHits, 0) /
+      stats.reduce((sum, { gets }) => sum + gets, 0)
     const awake = { short: readsAwake(shortly, short), long: readsAwake(long, longer) }
-    console.log(`    ${reads.length} reads (${Math.round(hits * 100)} % of gets from memory; ${awake.short.length} and ${awake.long.length} begun in the second after waking, the first one answered ${Math.round((awake.long.reduce((first, { end }) => Math.min(first, end), Infinity) - longer.to) / 1e6)} ms after it), ` +
-      `${updates.of('remove', 'removeMany', 'removeByTag', 'clear').length} removes, ${updates.of('set').length} sets, ${refused.length} of them refused, ` +
-      `${updatesWithin(longer).length} made while one was frozen; slowest remove ${slowest(updates.of('remove', 'removeMany', 'removeByTag', 'clear'))} ms, ` +
-      `slowest set ${slowest(updates.of('set'))} ms, slowest get ${slowest(reads)} ms, stale = ${stale.length}, failed = ${failures.length}`)
+    console.log(
+      `    ${reads.length} reads (${Math.round(hits * 100)} % of gets from memory; ` +
+        `${awake.short.length} and ${awake.long.length} begun in the second after waking, ` +
+        'the first one answered ' +
+        `${Math.round((awake.long.reduce((first, { end }) => Math.min(first, end), Infinity) - longer.to) / 1e6)} ms ` +
+        'after it), ' +
+        `${updates.of('remove', 'removeMany', 'removeByTag', 'clear').length} removes, ` +
+        `${updates.of('set').length} sets, ${refused.length} of them refused, ` +
+        `${updatesWithin(longer).length} made while one was frozen; ` +
+        `slowest remove ${slowest(updates.of('remove', 'removeMany', 'removeByTag', 'clear'))} ms, ` +
+        `slowest set ${slowest(updates.of('set'))} ms, slowest get ${slowest(reads)} ms, stale = ${stale.length}, ` +
+        `failed = ${failures.length}`
+    )
 
     expect(stale.slice(0, 10).map(each => tell(each, longer.from))).to.deep.equal([])
     expect(failures.slice(0, 10)).to.deep.equal([])
     for (const { error } of refused) {
       expect(error?.name).to.be.oneOf(['InvalidationIncompleteError', 'OwnerUnreachableError'])
-      expect(error?.members.map(id => peerIds.get(id))).to.have.length.above(0).and.satisfy((names: string[]) => names.every(name => [long.name, dying.name].includes(name)))
+      expect(error?.members.map(id => peerIds.get(id)))
+        .to.have.length.above(0)
+        .and.satisfy((names: string[]) => names.every(name => [long.name, dying.name].includes(name)))
     }
     // it was frozen, and there was something to be missed meanwhile
-    expect(long.reads.filter(({ begin, end }) => begin > longer.from + SECOND / 10 && end < longer.to)).to.deep.equal([])
+    expect(long.reads.filter(({ begin, end }) => begin > longer.from + SECOND / 10 && end < longer.to))
+      .to.deep.equal([])
     expect(updatesWithin(longer)).to.have.length.above(0)
     expect(awake.short).to.have.length.of.at.least(MIN_READS_AWAKE)
     expect(awake.long).to.have.length.of.at.least(MIN_READS_AWAKE)

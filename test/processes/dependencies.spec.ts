@@ -1,4 +1,5 @@
-// What src/libp2p does to dependencies fits the versions that are installed. Where it does not, an operator is told of it, once.
+// What src/libp2p does to dependencies fits the versions that are installed. Where it does not, an operator is told of
+// it, once.
 
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
@@ -10,7 +11,9 @@ import { until } from '../support/until.js'
 describe('the dependencies', () => {
   it('cause no warning in the tested versions', async function () {
     this.timeout(300_000)
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, [...argumentsOf(new URL('../support/two-members.ts', import.meta.url))])
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [
+      ...argumentsOf(new URL('../support/two-members.ts', import.meta.url))
+    ])
     expect([stdout.trim(), stderr]).to.deep.equal(['well', ''])
   })
 
@@ -21,7 +24,8 @@ describe('the dependencies', () => {
     try {
       for (let i = 0; i < 2; i++) warnUnpatched('@libp2p/gossipsub', 'a patch is skipped')
       await until(() => warnings.length > 0)
-      expect(warnings.map(({ code, message }) => [code, message.split(':')[0]])).to.deep.equal([['GROUPCACHE_DEPENDENCY_CHANGED', '@libp2p/gossipsub has changed inside']])
+      expect(warnings.map(({ code, message }) => [code, message.split(':')[0]]))
+        .to.deep.equal([['GROUPCACHE_DEPENDENCY_CHANGED', '@libp2p/gossipsub has changed inside']])
     } finally {
       process.off('warning', listen)
     }

@@ -49,7 +49,13 @@ describe('a cluster of processes', function () {
 
   async function end (): Promise<void> {
     const before = await Promise.all(workers.map(worker => worker.call('hammered')))
-    await until(async () => (await Promise.all(workers.map(worker => worker.call('hammered')))).every((made, i) => made - (before[i] as number) >= KEYS.length), { timeout: 60_000, what: 'gets of all keys everywhere' })
+    await until(
+      async () =>
+        (await Promise.all(workers.map(worker => worker.call('hammered')))).every(
+          (made, i) => made - (before[i] as number) >= KEYS.length
+        ),
+      { timeout: 60_000, what: 'gets of all keys everywhere' }
+    )
     for (const worker of workers) {
       failures.push(...await worker.call('endHammer'))
       loads.push(...await worker.call('loads'))
@@ -76,6 +82,7 @@ describe('a cluster of processes', function () {
     workers = [stays]
     await end()
     expect([failures, loads]).to.deep.equal([[], []])
-    expect(stays.events.map(({ event, name }) => `${event} ${name}`)).to.include(`member:leave ${ends.name}`).and.not.include(`member:fail ${ends.name}`)
+    expect(stays.events.map(({ event, name }) => `${event} ${name}`))
+      .to.include(`member:leave ${ends.name}`).and.not.include(`member:fail ${ends.name}`)
   })
 })

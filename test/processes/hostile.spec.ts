@@ -1,5 +1,5 @@
-// Peers that follow the protocol until they do not, each a process against a member in a process, while an honest member gets
-// keys of that one. By hand, with speeds: npm run hostile.
+// Peers that follow the protocol until they do not, each a process against a member in a process, while an honest
+// member gets keys of that one. By hand, with speeds: npm run hostile.
 
 import { expect } from 'chai'
 import { Arena } from '../stress/hostile/arena.js'
@@ -21,7 +21,9 @@ describe('a hostile peer', function () {
       const { grown, wrong, lines } = await arena.meet(attack)
       expect(wrong.slice(0, 3), wrong[0]).to.deep.equal([])
       expect(grown, `bytes; ${attack.mayHold.because}`).to.be.at.most(attack.mayHold.bytes)
-      if (attack.isLogged !== undefined) expect(lines.filter(line => attack.isLogged?.test(line))).to.have.length.above(0)
+      if (attack.isLogged !== undefined) {
+        expect(lines.filter(line => attack.isLogged?.test(line))).to.have.length.above(0)
+      }
       expect(await arena.isWell()).to.equal(true)
     })
   }

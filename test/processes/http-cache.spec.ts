@@ -27,7 +27,20 @@ describe('groupcache serve in front of an origin', function () {
       if (page === undefined) response.writeHead(404).end()
       else page(request, response)
     })
-    member = await serve('m0', [], ['--origin', `${origin.url}/{+key}`, '--group', 'items=' + `${origin.url}/items/{key}`, '--group', 'put', '--max-body-bytes', '1MB'])
+    member = await serve(
+      'm0',
+      [],
+      [
+        '--origin',
+        `${origin.url}/{+key}`,
+        '--group',
+        'items=' + `${origin.url}/items/{key}`,
+        '--group',
+        'put',
+        '--max-body-bytes',
+        '1MB'
+      ]
+    )
   })
   after(async () => {
     await endServed()
@@ -36,21 +49,42 @@ describe('groupcache serve in front of an origin', function () {
   beforeEach(() => { asked = [] })
 
   /** Without what `fetch` does by itself: it decodes bodies, follows redirects, and sends headers of its own. */
-  function get (path: string, headers: Record<string, string> = {}, { method = 'GET', body = '', group = 'default' } = {}): Promise<Got> {
+  function get (
+    path: string,
+    headers: Record<string, string> = {},
+    { method = 'GET', body = '', group = 'default' } = {}
+  ): Promise<Got> {
     return new Promise((resolve, reject) => {
       request(`${member.url}/v1/${group}/${path}`, { method, headers }, response => {
         const parts: Buffer[] = []
         response.on('data', part => parts.push(part as Buffer)).on('error', reject)
-        response.on('end', () => { resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) }) })
+        response.on('end', () => {
+          resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(parts) })
+        })
       }).on('error', reject).end(body)
     })
   }
-  const serves = (path: string, headers: Record<string, string | string[]>, body: string | Buffer = path, status = 200): void => {
+  const serves = (
+    path: string,
+    headers: Record<string, string | string[]>,
+    body: string | Buffer = path,
+    status = 200
+  ): void => {
     pages.set(`/${path}`, (_request, response) => { response.writeHead(status, headers).end(body) })
   }
 
   it('forwards all headers except hop-by-hop ones, on a miss and on a hit', async () => {
-    const headers = { 'cache-control': 'max-age=60', link: '</next>; rel=next', 'x-total-count': '7', 'access-control-allow-origin': '*', 'set-cookie': ['a=1', 'b=2'], vary: 'Origin', 'x-frame-options': 'SAMEORIGIN', connection: 'x-hop', 'x-hop': '1' }
+    const headers = {
+      'cache-control': 'max-age=60',
+      link: '</next>; rel=next',
+      'x-total-count': '7',
+      'access-control-allow-origin': '*',
+      'set-cookie': ['a=1', 'b=2'],
+      vary: 'Origin',
+      'x-frame-options': 'SAMEORIGIN',
+      connection: 'x-hop',
+      'x-hop': '1'
+    }
     serves('headers', headers)
     for (const how of ['fwd=miss', 'hit']) {
       const got = await get('headers')
@@ -66,7 +100,8 @@ describe('groupcache serve in front of an origin', function () {
     // a Date has whole seconds, and so may make an answer a second old
     pages.set('/no-hint', (_request, response) => { Object.assign(response, { sendDate: false }).end('no-hint') })
     const rush = await Promise.all(Array.from({ length: 10 }, () => get('no-hint')))
-    expect([new Set(rush.map(({ status }) => status)), (await get('no-hint')).headers['cache-status'], asked]).to.deep.equal([new Set([200]), 'groupcache; hit; ttl=2', ['/no-hint']])
+    expect([new Set(rush.map(({ status }) => status)), (await get('no-hint')).headers['cache-status'], asked])
+      .to.deep.equal([new Set([200]), 'groupcache; hit; ttl=2', ['/no-hint']])
     await until(async () => (await get('no-hint')).headers['cache-status']?.includes('hit') === false)
   })
 
@@ -74,8 +109,9 @@ describe('groupcache serve in front of an origin', function () {
     const ports = new Set<number | undefined>()
     pages.set('/unchanged', ({ headers, socket }, response) => {
       ports.add(socket.remotePort)
-      if (headers['if-none-match'] === '"1"') response.writeHead(304, { etag: '"1"', 'cache-control': 'no-cache' }).end()
-      else response.writeHead(200, { etag: '"1"', 'cache-control': 'no-cache' }).end('text')
+      if (headers['if-none-match'] === '"1"') {
+        response.writeHead(304, { etag: '"1"', 'cache-control': 'no-cache' }).end()
+      } else response.writeHead(200, { etag: '"1"', 'cache-control': 'no-cache' }).end('text')
     })
     for (let i = 0; i < 10; i++) expect(String((await get('unchanged')).body)).to.equal('text')
     expect(ports.size).to.be.at.most(2)
@@ -85,8 +121,13 @@ describe('groupcache serve in front of an origin', function () {
     let id = 0
     const tomorrow = new Date(Date.now() + 86_400_000).toUTCString()
     const modified = 'Mon, 01 Jan 2024 00:00:00 GMT'
-    for (const [name, own] of Object.entries({ session: { 'last-modified': modified }, login: { expires: tomorrow } })) {
-      pages.set(`/${name}`, (_request, response) => { response.writeHead(200, { ...own, 'set-cookie': `id=${++id}` }).end() })
+    for (const [name, own] of Object.entries({
+      session: { 'last-modified': modified },
+      login: { expires: tomorrow }
+    })) {
+      pages.set(`/${name}`, (_request, response) => {
+        response.writeHead(200, { ...own, 'set-cookie': `id=${++id}` }).end()
+      })
     }
     pages.set('/renewed', ({ headers }, response) => {
       if (headers['if-none-match'] === undefined) response.writeHead(200, { etag: '"1"', expires: '0' }).end('page')
@@ -106,7 +147,9 @@ describe('groupcache serve in front of an origin', function () {
 
   it('invalidates the Location of a response to a POST', async () => {
     let state = 'open'
-    pages.set('/orders/5', (_request, response) => { response.writeHead(200, { 'cache-control': 'max-age=60' }).end(state) })
+    pages.set('/orders/5', (_request, response) => {
+      response.writeHead(200, { 'cache-control': 'max-age=60' }).end(state)
+    })
     pages.set('/orders/5/cancel', (_request, response) => {
       state = 'cancelled'
       response.writeHead(303, { location: '/orders/5' }).end()
@@ -119,7 +162,9 @@ describe('groupcache serve in front of an origin', function () {
   it('serves a compressed response only to clients that accept it, even if the origin omits Vary', async () => {
     pages.set('/gzip', ({ headers }, response) => {
       const isGzip = headers['accept-encoding']?.includes('gzip') === true
-      response.writeHead(200, { 'cache-control': 'max-age=60', ...(isGzip ? { 'content-encoding': 'gzip' } : {}) }).end(isGzip ? gzipSync('text') : 'text')
+      response
+        .writeHead(200, { 'cache-control': 'max-age=60', ...(isGzip ? { 'content-encoding': 'gzip' } : {}) })
+        .end(isGzip ? gzipSync('text') : 'text')
     })
     expect((await get('gzip', { 'accept-encoding': 'gzip' })).body).to.deep.equal(gzipSync('text'))
     expect(String((await get('gzip')).body)).to.equal('text')
@@ -130,12 +175,21 @@ describe('groupcache serve in front of an origin', function () {
     pages.set('/encoded', ({ headers }, response) => {
       const text = `in ${headers['accept-language'] ?? 'no language'}`
       const isGzip = headers['accept-encoding']?.includes('gzip') === true
-      response.writeHead(200, { 'cache-control': 'max-age=60', vary: 'Accept-Encoding, Accept-Language', ...(isGzip ? { 'content-encoding': 'gzip' } : {}) }).end(isGzip ? gzipSync(text) : text)
+      response
+        .writeHead(200, {
+          'cache-control': 'max-age=60',
+          vary: 'Accept-Encoding, Accept-Language',
+          ...(isGzip ? { 'content-encoding': 'gzip' } : {})
+        })
+        .end(isGzip ? gzipSync(text) : text)
     })
     for (let i = 0; i < 2; i++) {
-      expect((await get('encoded', { 'accept-encoding': 'gzip, br', 'accept-language': 'de' })).body).to.deep.equal(gzipSync('in de'))
+      expect((await get('encoded', { 'accept-encoding': 'gzip, br', 'accept-language': 'de' })).body)
+        .to.deep.equal(gzipSync('in de'))
       expect(String((await get('encoded', { 'accept-language': 'fr, en;q=0.5' })).body)).to.equal('in fr, en;q=0.5')
-      expect((await get('encoded', { 'accept-encoding': 'br,GZIP', 'accept-language': 'de' })).headers['content-encoding']).to.equal('gzip')
+      expect(
+        (await get('encoded', { 'accept-encoding': 'br,GZIP', 'accept-language': 'de' })).headers['content-encoding']
+      ).to.equal('gzip')
       expect(String((await get('encoded')).body)).to.equal('in no language')
     }
     expect(asked).to.have.length(3)
@@ -147,11 +201,18 @@ describe('groupcache serve in front of an origin', function () {
       count++
       void delay(50).then(() => response.writeHead(200, { 'cache-control': 'private' }).end(headers.cookie))
     })
-    const bodies = await Promise.all(['a=1', 'a=2', 'a=3'].map(async cookie => String((await get('private', { cookie })).body)))
+    const bodies = await Promise.all(
+      ['a=1', 'a=2', 'a=3'].map(async cookie => String((await get('private', { cookie })).body))
+    )
     expect([bodies, count]).to.deep.equal([['a=1', 'a=2', 'a=3'], 3])
     // nothing is said here, and a cookie was shown: it may be somebody's own
-    pages.set('/silent', ({ headers }, response) => { response.writeHead(200, { 'last-modified': 'Sun, 06 Nov 1994 08:49:37 GMT' }).end(headers.cookie ?? 'nobody') })
-    expect([String((await get('silent', { authorization: 'Basic a' })).body), String((await get('silent', { cookie: 'a=5' })).body)]).to.deep.equal(['nobody', 'a=5'])
+    pages.set('/silent', ({ headers }, response) => {
+      response.writeHead(200, { 'last-modified': 'Sun, 06 Nov 1994 08:49:37 GMT' }).end(headers.cookie ?? 'nobody')
+    })
+    expect([
+      String((await get('silent', { authorization: 'Basic a' })).body),
+      String((await get('silent', { cookie: 'a=5' })).body)
+    ]).to.deep.equal(['nobody', 'a=5'])
   })
 
   it('rewrites redirects within the origin to its own paths', async () => {
@@ -174,21 +235,39 @@ describe('groupcache serve in front of an origin', function () {
   })
 
   it('responds with 304 to a matching ETag or date, and with 206 to a range', async () => {
-    serves('tagged', { 'cache-control': 'max-age=60', etag: '"a,b"', 'last-modified': 'Sun, 06 Nov 1994 08:49:37 GMT' }, '0123456789')
+    serves(
+      'tagged',
+      { 'cache-control': 'max-age=60', etag: '"a,b"', 'last-modified': 'Sun, 06 Nov 1994 08:49:37 GMT' },
+      '0123456789'
+    )
     await get('tagged')
-    const statuses = async (headers: Array<Record<string, string>>): Promise<number[]> => Promise.all(headers.map(async each => (await get('tagged', each)).status))
-    expect(await statuses([{ 'if-none-match': '"x", W/"a,b"' }, { 'if-none-match': '"a"' }, { 'if-modified-since': 'Sun, 06 Nov 1994 08:49:37 GMT' }, { 'if-modified-since': 'Sun, 06 Nov 1994 08:49:36 GMT' }])).to.deep.equal([304, 200, 304, 200])
+    const statuses = async (headers: Array<Record<string, string>>): Promise<number[]> =>
+      Promise.all(headers.map(async each => (await get('tagged', each)).status))
+    expect(
+      await statuses([
+        { 'if-none-match': '"x", W/"a,b"' },
+        { 'if-none-match': '"a"' },
+        { 'if-modified-since': 'Sun, 06 Nov 1994 08:49:37 GMT' },
+        { 'if-modified-since': 'Sun, 06 Nov 1994 08:49:36 GMT' }
+      ])
+    ).to.deep.equal([304, 200, 304, 200])
     const part = await get('tagged', { range: 'bytes=2-4' })
     expect([part.status, part.headers['content-range'], String(part.body)]).to.deep.equal([206, 'bytes 2-4/10', '234'])
     expect(String((await get('tagged', { range: 'bytes=-2' })).body)).to.equal('89')
-    expect(await statuses([{ range: 'bytes=10-' }, { range: 'bytes=2-4', 'if-range': '"other"' }])).to.deep.equal([416, 200])
+    expect(await statuses([{ range: 'bytes=10-' }, { range: 'bytes=2-4', 'if-range': '"other"' }]))
+      .to.deep.equal([416, 200])
     expect(asked).to.have.length(1)
   })
 
   it('caches the whole body when a client requests the range bytes=0-', async () => {
     pages.set('/film', ({ headers }, response) => {
-      if (headers.range === undefined) response.writeHead(200, { 'cache-control': 'max-age=60', 'content-length': 10 }).end('0123456789')
-      else response.writeHead(206, { 'cache-control': 'max-age=60', 'content-range': 'bytes 0-9/10' }).end('0123456789')
+      if (headers.range === undefined) {
+        response.writeHead(200, { 'cache-control': 'max-age=60', 'content-length': 10 }).end('0123456789')
+      } else {
+        response
+          .writeHead(206, { 'cache-control': 'max-age=60', 'content-range': 'bytes 0-9/10' })
+          .end('0123456789')
+      }
     })
     for (const how of ['fwd=miss', 'hit']) {
       const { status, headers, body } = await get('film', { range: 'bytes=0-' })
@@ -203,12 +282,29 @@ describe('groupcache serve in front of an origin', function () {
       const got = JSON.parse(String((await get('told', headers)).body)) as Record<string, string>
       return ['via', 'x-forwarded-for', 'x-forwarded-proto', 'x-forwarded-host'].map(name => got[name])
     }
-    pages.set('/told', ({ headers }, response) => response.writeHead(200, { 'cache-control': 'no-store' }).end(JSON.stringify(headers)))
+    pages.set('/told', ({ headers }, response) =>
+      response.writeHead(200, { 'cache-control': 'no-store' }).end(JSON.stringify(headers))
+    )
     const { host } = new URL(member.url)
     expect(await told()).to.deep.equal(['1.1 groupcache', '127.0.0.1', 'http', host])
-    expect(await told({ via: '1.0 front', 'x-forwarded-for': '192.0.2.1', 'x-forwarded-proto': 'https', 'x-forwarded-host': 'shop.example' })).to.deep.equal(['1.0 front, 1.1 groupcache', '192.0.2.1, 127.0.0.1', 'https', 'shop.example'])
+    expect(
+      await told({
+        via: '1.0 front',
+        'x-forwarded-for': '192.0.2.1',
+        'x-forwarded-proto': 'https',
+        'x-forwarded-host': 'shop.example'
+      })
+    ).to.deep.equal(['1.0 front, 1.1 groupcache', '192.0.2.1, 127.0.0.1', 'https', 'shop.example'])
 
-    pages.set('/fresh', ({ headers }, response) => Object.assign(response, { sendDate: false }).writeHead(headers['if-none-match'] === undefined ? 200 : 304, { 'cache-control': 'max-age=1', etag: '"1"', via: '1.1 behind' }).end())
+    pages.set('/fresh', ({ headers }, response) =>
+      Object.assign(response, { sendDate: false })
+        .writeHead(headers['if-none-match'] === undefined ? 200 : 304, {
+          'cache-control': 'max-age=1',
+          etag: '"1"',
+          via: '1.1 behind'
+        })
+        .end()
+    )
     const seen = new Set<string>()
     await until(async () => {
       const { headers } = await get('fresh')
@@ -218,7 +314,11 @@ describe('groupcache serve in front of an origin', function () {
       expect(headers.age !== undefined, how).to.equal(how.endsWith('hit'))
       return seen.add(how).size === 3
     })
-    expect([...seen]).to.deep.equal(['groupcache; fwd=miss; stored', 'groupcache; hit', 'groupcache; fwd=stale; fwd-status=304; stored'])
+    expect([...seen]).to.deep.equal([
+      'groupcache; fwd=miss; stored',
+      'groupcache; hit',
+      'groupcache; fwd=stale; fwd-status=304; stored'
+    ])
     expect((await get('told', {}, { method: 'POST' })).headers['cache-status']).to.match(/^groupcache; fwd=method/)
   })
 
@@ -233,11 +333,16 @@ describe('groupcache serve in front of an origin', function () {
   })
 
   it('rewrites redirects that the origin builds from X-Forwarded-Host', async () => {
-    pages.set('/moved', ({ headers }, response) => response.writeHead(302, { location: `http://${String(headers['x-forwarded-host'])}/new?a=b` }).end())
+    pages.set('/moved', ({ headers }, response) =>
+      response.writeHead(302, { location: `http://${String(headers['x-forwarded-host'])}/new?a=b` }).end()
+    )
     expect((await get('moved')).headers.location).to.equal('/v1/default/new%3Fa=b')
-    pages.set('/slashes', ({ headers }, response) => response.writeHead(302, { location: `http://${String(headers['x-forwarded-host'])}//a/b` }).end())
+    pages.set('/slashes', ({ headers }, response) =>
+      response.writeHead(302, { location: `http://${String(headers['x-forwarded-host'])}//a/b` }).end()
+    )
     expect((await get('slashes')).headers.location).to.equal('/v1/default//a/b')
-    expect((await get('moved', { 'x-forwarded-host': 'shop.example' })).headers.location).to.equal('http://shop.example/new?a=b')
+    expect((await get('moved', { 'x-forwarded-host': 'shop.example' })).headers.location)
+      .to.equal('http://shop.example/new?a=b')
   })
 
   it('does not serve a partial response as the whole body', async () => {
@@ -245,7 +350,11 @@ describe('groupcache serve in front of an origin', function () {
       if (headers.range === undefined) response.writeHead(200, { 'cache-control': 'max-age=60' }).end('whole')
       else response.writeHead(206, { 'cache-control': 'max-age=60', 'content-range': 'bytes 0-1/5' }).end('wh')
     })
-    expect([await get('part', { range: 'bytes=0-1' }), await get('part')].map(({ status, body }) => `${status} ${String(body)}`)).to.deep.equal(['206 wh', '200 whole'])
+    expect(
+      [await get('part', { range: 'bytes=0-1' }), await get('part')].map(
+        ({ status, body }) => `${status} ${String(body)}`
+      )
+    ).to.deep.equal(['206 wh', '200 whole'])
   })
 
   it('forwards OPTIONS and unsafe methods, and invalidates the target of an unsafe one', async () => {
@@ -253,12 +362,23 @@ describe('groupcache serve in front of an origin', function () {
     pages.set('/thing', (request, response) => {
       if (request.method === 'GET') response.writeHead(200, { 'cache-control': 'max-age=60' }).end(text)
       else if (request.method === 'OPTIONS') response.writeHead(204, { 'access-control-allow-methods': 'POST' }).end()
-      else request.on('data', part => { text = String(part) }).on('end', () => response.writeHead(201, { location: '/thing' }).end())
+      else {
+        request
+          .on('data', part => {
+            text = String(part)
+          })
+          .on('end', () => response.writeHead(201, { location: '/thing' }).end())
+      }
     })
     expect(String((await get('thing')).body)).to.equal('old')
-    expect((await get('thing', { origin: 'https://app.example' }, { method: 'OPTIONS' })).headers['access-control-allow-methods']).to.equal('POST')
+    expect(
+      (await get('thing', { origin: 'https://app.example' }, { method: 'OPTIONS' })).headers[
+        'access-control-allow-methods'
+      ]
+    ).to.equal('POST')
     const posted = await get('thing', {}, { method: 'POST', body: 'new' })
-    expect([posted.status, posted.headers.location, String((await get('thing')).body)]).to.deep.equal([201, '/v1/default/thing', 'new'])
+    expect([posted.status, posted.headers.location, String((await get('thing')).body)])
+      .to.deep.equal([201, '/v1/default/thing', 'new'])
     // whatever it does, it may have changed something
     expect((await get('thing', {}, { method: 'M-SEARCH', body: 'newer' })).status).to.equal(201)
     expect(String((await get('thing')).body)).to.equal('newer')
@@ -267,8 +387,9 @@ describe('groupcache serve in front of an origin', function () {
 
   it('revalidates a response that is stale on arrival each time, however soon it is asked for again', async () => {
     pages.set('/confirmed', ({ headers }, response) => {
-      if (headers['if-none-match'] === '"1"') response.writeHead(304, { 'cache-control': 'no-cache', 'x-seen': String(asked.length) }).end()
-      else response.writeHead(200, { 'cache-control': 'no-cache', etag: '"1"', 'x-seen': '1' }).end('body')
+      if (headers['if-none-match'] === '"1"') {
+        response.writeHead(304, { 'cache-control': 'no-cache', 'x-seen': String(asked.length) }).end()
+      } else response.writeHead(200, { 'cache-control': 'no-cache', etag: '"1"', 'x-seen': '1' }).end('body')
     })
     for (let seen = 1; seen <= 300; seen++) {
       const { status, headers, body } = await get('confirmed')
@@ -312,7 +433,15 @@ describe('groupcache serve in front of an origin', function () {
       response.writeHead(200, { 'cache-control': 'max-age=60' }).write('first')
       void delay(50).then(() => response.destroy())
     })
-    for (let i = 0; i < 2; i++) expect(await get('broken').then(({ body }) => String(body), (err: Error) => err.message), 'after the head, or before').to.be.oneOf(['aborted', 'socket hang up'])
+    for (let i = 0; i < 2; i++) {
+      expect(
+        await get('broken').then(
+          ({ body }) => String(body),
+          (err: Error) => err.message
+        ),
+        'after the head, or before'
+      ).to.be.oneOf(['aborted', 'socket hang up'])
+    }
     expect(asked).to.have.length(2)
   })
 
@@ -325,15 +454,28 @@ describe('groupcache serve in front of an origin', function () {
   })
 
   it('stores a whole PUT for its stated lifetime, and changes nothing if a condition fails', async () => {
-    const put = async (headers: Record<string, string>, body = 'v'): Promise<number> => (await get('k', headers, { method: 'PUT', body, group: 'put' })).status
+    const put = async (headers: Record<string, string>, body = 'v'): Promise<number> =>
+      (await get('k', headers, { method: 'PUT', body, group: 'put' })).status
     const read = (): Promise<Got> => get('k', {}, { group: 'put' })
-    expect([await put({ 'cache-control': 'max-age=30s' }), await put({ 'content-range': 'bytes 0-0/5' }), (await read()).status]).to.deep.equal([400, 400, 404])
-    expect([await put({ 'if-match': '*' }), await put({ 'if-none-match': '*', 'content-encoding': 'gzip' }, 'one'), await put({ 'if-none-match': '*' }, 'two')]).to.deep.equal([412, 204, 412])
+    expect([
+      await put({ 'cache-control': 'max-age=30s' }),
+      await put({ 'content-range': 'bytes 0-0/5' }),
+      (await read()).status
+    ]).to.deep.equal([400, 400, 404])
+    expect([
+      await put({ 'if-match': '*' }),
+      await put({ 'if-none-match': '*', 'content-encoding': 'gzip' }, 'one'),
+      await put({ 'if-none-match': '*' }, 'two')
+    ]).to.deep.equal([412, 204, 412])
     const { headers, body } = await read()
     expect([headers['content-encoding'], String(body)]).to.deep.equal(['gzip', 'one'])
-    expect([await put({ 'if-match': '"other"' }), await put({ 'if-match': String(headers.etag) }, 'three')]).to.deep.equal([412, 204])
-    const remove = async (tag: string): Promise<number> => (await get('k', { 'if-match': tag }, { method: 'DELETE', group: 'put' })).status
-    expect([await remove(String(headers.etag)), String((await read()).body), await remove('*'), (await read()).status]).to.deep.equal([412, 'three', 204, 404])
-    expect([await put({ expires: new Date(Date.now() - 60_000).toUTCString() }), (await read()).status]).to.deep.equal([204, 404])
+    expect([await put({ 'if-match': '"other"' }), await put({ 'if-match': String(headers.etag) }, 'three')])
+      .to.deep.equal([412, 204])
+    const remove = async (tag: string): Promise<number> =>
+      (await get('k', { 'if-match': tag }, { method: 'DELETE', group: 'put' })).status
+    expect([await remove(String(headers.etag)), String((await read()).body), await remove('*'), (await read()).status])
+      .to.deep.equal([412, 'three', 204, 404])
+    expect([await put({ expires: new Date(Date.now() - 60_000).toUTCString() }), (await read()).status])
+      .to.deep.equal([204, 404])
   })
 })

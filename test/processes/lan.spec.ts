@@ -61,9 +61,19 @@ describe('three hosts on a LAN', function () {
     const [host, other] = hosts as [Host, Host]
     const cluster = randomUUID()
     const worker = new WorkerProcess(host.namespace, host.namespace)
-    await worker.call('start', { name: 'a', cluster, discovery: 'mdns', listen: [`/ip4/${host.address}/tcp/0`], loadDelay: 1 })
+    await worker.call('start', {
+      name: 'a',
+      cluster,
+      discovery: 'mdns',
+      listen: [`/ip4/${host.address}/tcp/0`],
+      loadDelay: 1
+    })
     const script = argumentsOf(new URL('../support/unref-script.ts', import.meta.url))
-    const { stdout } = await promisify(execFile)('ip', ['netns', 'exec', other.namespace, process.execPath, ...script, cluster, 'mdns', other.address], { timeout: 25_000 })
+    const { stdout } = await promisify(execFile)(
+      'ip',
+      ['netns', 'exec', other.namespace, process.execPath, ...script, cluster, 'mdns', other.address],
+      { timeout: 25_000 }
+    )
     expect(stdout).to.equal('8 values')
   })
 })

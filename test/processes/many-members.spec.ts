@@ -1,4 +1,5 @@
-// Many members that share one thread. They need a core of their own: with less, each turn of the event loop takes seconds, and handshakes time out as fast as they begin.
+// Many members that share one thread. They need a core of their own: with less, each turn of the event loop takes
+// seconds, and handshakes time out as fast as they begin.
 
 import { expect } from 'chai'
 import { bootstrap } from '../../src/index.js'
@@ -10,7 +11,9 @@ describe('twenty-five nodes that start at once in one process', function () {
 
   it('see each other, and agree on the owner of each key', async () => {
     const seed = await startNode({ name: 'n0' })
-    const others = await Promise.all(Array.from({ length: 24 }, (_, i) => startNode({ name: `n${i + 1}`, discovery: [bootstrap([addressOf(seed)])] })))
+    const others = await Promise.all(
+      Array.from({ length: 24 }, (_, i) => startNode({ name: `n${i + 1}`, discovery: [bootstrap([addressOf(seed)])] }))
+    )
     const nodes = [seed, ...others]
     await Promise.all(nodes.map(node => node.ready({ members: 25, signal: AbortSignal.timeout(240_000) })))
     const groups = nodes.map(node => node.group<string>('group', { load: key => `${key} from ${node.name}` }))

@@ -1,4 +1,5 @@
-// Networks that are partly wrong, for real: hosts that are network namespaces, with firewalls between some of them. Needs root.
+// Networks that are partly wrong, for real: hosts that are network namespaces, with firewalls between some of them.
+// Needs root.
 
 import { expect } from 'chai'
 import { randomUUID } from 'node:crypto'
@@ -28,7 +29,11 @@ function timeOf ({ begin, end }: Read): number {
 }
 
 async function untilAllSeeAll (workers: readonly WorkerProcess[]): Promise<void> {
-  await until(async () => (await Promise.all(workers.map(worker => worker.call('members')))).every(seen => seen.length === workers.length), { timeout: 60_000, what: 'all see all' })
+  await until(
+    async () =>
+      (await Promise.all(workers.map(worker => worker.call('members')))).every(seen => seen.length === workers.length),
+    { timeout: 60_000, what: 'all see all' }
+  )
 }
 
 interface Traffic { workers: readonly WorkerProcess[], ms: number }
@@ -43,7 +48,10 @@ async function busyAndRight ({ workers, ms }: Traffic): Promise<void> {
   await Promise.all(workers.map(worker => worker.call('endTraffic')))
   const reads = workers.flatMap(worker => worker.reads)
   const stale = staleReads(reads, updates.done, () => true)
-  console.log(`    ${reads.length} reads, ${updates.done.length} updates; slowest get ${slowest(reads)} ms, slowest update ${slowest(updates.done)} ms`)
+  console.log(
+    `    ${reads.length} reads, ${updates.done.length} updates; slowest get ${slowest(reads)} ms, ` +
+      `slowest update ${slowest(updates.done)} ms`
+  )
   expect(stale.slice(0, 10).map(each => tell(each, 0))).to.deep.equal([])
   expect(workers.flatMap(worker => worker.failures).slice(0, 10)).to.deep.equal([])
   expect(updates.done.filter(({ error }) => error !== undefined).slice(0, 10)).to.deep.equal([])
@@ -64,7 +72,10 @@ describe('two of three hosts that cannot reach each other', function () {
   afterEach(() => { lan?.remove() })
   after(() => origin?.stop())
 
-  for (const [how, verdict, subnet] of [['refuses', 'reject with tcp reset', '10.231.9'], ['drops what they send', 'drop', '10.231.10']] as const) {
+  for (const [how, verdict, subnet] of [
+    ['refuses', 'reject with tcp reset', '10.231.9'],
+    ['drops what they send', 'drop', '10.231.10']
+  ] as const) {
     it(`relay around a firewall that ${how}, and warn about it; seed ${SEED}`, async () => {
       lan = new Lan(subnet)
       const at = lan.addSwitch()
@@ -73,11 +84,27 @@ describe('two of three hosts that cannot reach each other', function () {
       const cluster = randomUUID()
       const discovery = [`/ip4/${hosts[0].address}/tcp/${PORT}`]
       const workers = hosts.map(({ namespace }, i) => new WorkerProcess(`shop-${i + 1}`, namespace))
-      await Promise.all(workers.map((worker, i) => worker.call('start', { name: worker.name, cluster, discovery, listen: [`/ip4/${hosts[i]?.address}/tcp/${PORT}`], origin: origin.path })))
+      await Promise.all(
+        workers.map((worker, i) =>
+          worker.call('start', {
+            name: worker.name,
+            cluster,
+            discovery,
+            listen: [`/ip4/${hosts[i]?.address}/tcp/${PORT}`],
+            origin: origin.path
+          })
+        )
+      )
       const begin = systemClock.now()
       await untilAllSeeAll(workers)
-      const warning = new RegExp(`shop-2 cannot reach shop-3 at ${hosts[2].address}:${PORT}, though shop-1 can|shop-3 cannot reach shop-2 at ${hosts[1].address}:${PORT}, though shop-1 can`)
-      await until(() => workers.some(({ said }) => warning.test(said)), { timeout: 30_000, what: 'a warning that names the two' })
+      const warning = new RegExp(
+        `shop-2 cannot reach shop-3 at ${hosts[2].address}:${PORT}, ` +
+          `though shop-1 can|shop-3 cannot reach shop-2 at ${hosts[1].address}:${PORT}, though shop-1 can`
+      )
+      await until(() => workers.some(({ said }) => warning.test(said)), {
+        timeout: 30_000,
+        what: 'a warning that names the two'
+      })
       console.log(`    the warning came after ${Math.round(systemClock.now() - begin)} ms`)
       await busyAndRight({ workers, ms: BUSY })
     })
@@ -104,7 +131,18 @@ describe('members whose network breaks while they run', function () {
     const discovery = [`/ip4/${hosts[0]?.address}/tcp/${PORT}`]
     const workers = hosts.map(({ namespace }, i) => new WorkerProcess(`shop-${i + 1}`, namespace))
     const portOf = (i: number): number => PORT + hosts.slice(0, i).filter(host => host === hosts[i]).length
-    await Promise.all(workers.map((worker, i) => worker.call('start', { name: worker.name, cluster, discovery, listen: [`/ip4/${hosts[i]?.address}/tcp/${portOf(i)}`], origin: origin.path, ...options })))
+    await Promise.all(
+      workers.map((worker, i) =>
+        worker.call('start', {
+          name: worker.name,
+          cluster,
+          discovery,
+          listen: [`/ip4/${hosts[i]?.address}/tcp/${portOf(i)}`],
+          origin: origin.path,
+          ...options
+        })
+      )
+    )
     await untilAllSeeAll(workers)
     return workers
   }
@@ -117,14 +155,23 @@ describe('members whose network breaks while they run', function () {
     lan.loseLarge(hosts[2], 1_400)
     // reads only: a burst of removals is a large message too, and may fail
     await Promise.all(workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: 50 })))
-    await until(() => workers.every(({ reads }) => reads.length > 600), { timeout: 60_000, what: 'all have read for 12 s' })
+    await until(() => workers.every(({ reads }) => reads.length > 600), {
+      timeout: 60_000,
+      what: 'all have read for 12 s'
+    })
     await Promise.all(workers.map(worker => worker.call('endTraffic')))
     const reads = workers.flatMap(worker => worker.reads)
-    console.log(`    ${reads.length} reads, ${reads.filter(read => timeOf(read) > 1e9).length} over a second, slowest ${slowest(reads)} ms`)
+    console.log(
+      `    ${reads.length} reads, ${reads.filter(read => timeOf(read) > 1e9).length} over a second, ` +
+        `slowest ${slowest(reads)} ms`
+    )
     expect(workers.flatMap(worker => worker.failures).slice(0, 10)).to.deep.equal([])
     const address = (i: number): string => `${hosts[i]?.address}:${PORT}`
     for (const i of [0, 1]) {
-      const warning = new RegExp(`large packets between (shop-${i + 1} and shop-3 at ${address(2)}|shop-3 and shop-${i + 1} at ${address(i)}) are lost`)
+      const warning = new RegExp(
+        `large packets between (shop-${i + 1} and shop-3 at ${address(2)}|shop-3 and shop-${i + 1} at ${address(i)}) ` +
+          'are lost'
+      )
       expect(workers.some(({ said }) => warning.test(said)), String(warning)).to.equal(true)
     }
     // each of these connections holds up what waits on it once
@@ -159,7 +206,12 @@ describe('members whose network breaks while they run', function () {
     for (const worker of workers) expect(await worker.call('get', key), worker.name).to.equal(undefined)
     // nobody else could bring it
     await owner.call('set', small, 'small')
-    for (const worker of workers) expect([await worker.call('get', small), await worker.call('getMany', [small])], worker.name).to.deep.equal(['small', ['small']])
+    for (const worker of workers) {
+      expect([await worker.call('get', small), await worker.call('getMany', [small])], worker.name).to.deep.equal([
+        'small',
+        ['small']
+      ])
+    }
   })
 
   it(`relay around a new firewall between two connected members; seed ${SEED}`, async () => {
@@ -169,14 +221,18 @@ describe('members whose network breaks while they run', function () {
     const workers = await startOn(hosts)
     lan.separateWholly(hosts[1], hosts[2])
     await busyAndRight({ workers, ms: 8_000 })
-    expect(workers.some(({ said }) => /shop-[23] cannot reach shop-[23] at [\d.:]+, though shop-1 can/.test(said))).to.equal(true)
+    expect(workers.some(({ said }) => /shop-[23] cannot reach shop-[23] at [\d.:]+, though shop-1 can/.test(said)))
+      .to.equal(true)
   })
 
   it('replace idle connections that a firewall has dropped, also with manual membership', async () => {
     lan = new Lan('10.231.15')
     const at = lan.addSwitch()
     const hosts = [lan.addHost(at), lan.addHost(at)] as [Host, Host]
-    const workers = await startOn(hosts, { membership: 'manual', discovery: hosts.map(({ address }) => `/ip4/${address}/tcp/${PORT}`) })
+    const workers = await startOn(hosts, {
+      membership: 'manual',
+      discovery: hosts.map(({ address }) => `/ip4/${address}/tcp/${PORT}`)
+    })
     const [asker, other] = workers as [WorkerProcess, WorkerProcess]
     const names = Array.from({ length: 100 }, (_, i) => `k${i}`)
     const owners = await Promise.all(names.map(key => asker.call('owner', key)))
@@ -202,11 +258,16 @@ describe('members whose network breaks while they run', function () {
     const [near, far] = [lan.addHost(lan.addSwitch()), lan.addHost(lan.addSwitch())]
     const workers = await startOn([near, near, far, far])
     const left = workers.slice(0, 2)
-    // each asks all others, and keeps no copy: a member that was only heard of would first be dialled in vain, which takes five seconds by itself
+    // each asks all others, and keeps no copy: a member that was only heard of would first be dialled in vain, which
+    // takes five seconds by itself
     await Promise.all(workers.map(worker => worker.call('located', ['k0'])))
     await Promise.all(left.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: 50 })))
     lan.cut(1)
-    await until(async () => (await Promise.all(left.map(worker => worker.call('members')))).every(seen => seen.length === left.length), { timeout: 30_000, what: 'the others are given up' })
+    await until(
+      async () =>
+        (await Promise.all(left.map(worker => worker.call('members')))).every(seen => seen.length === left.length),
+      { timeout: 30_000, what: 'the others are given up' }
+    )
     await Promise.all(left.map(worker => worker.call('endTraffic')))
     const reads = left.flatMap(worker => worker.reads)
     const longest = Math.max(...reads.map(timeOf)) / 1e6
@@ -232,7 +293,11 @@ describe('hosts that have IPv6 alone', function () {
     const hosts = [lan.addHost(at), lan.addHost(at)]
     const cluster = randomUUID()
     const workers = hosts.map(({ namespace }) => new WorkerProcess(namespace, namespace))
-    await Promise.all(workers.map(worker => worker.call('start', { name: worker.name, cluster, discovery: 'mdns', listen: ['/ip6/::/tcp/0'] })))
+    await Promise.all(
+      workers.map(worker =>
+        worker.call('start', { name: worker.name, cluster, discovery: 'mdns', listen: ['/ip6/::/tcp/0'] })
+      )
+    )
     await untilAllSeeAll(workers)
   })
 })

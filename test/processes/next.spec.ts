@@ -14,7 +14,11 @@ describe('startMember() of groupcache/next', () => {
 
   it('lets a one-time signal listener clean up, and end the process with the same signal', () => {
     const script = argumentsOf(new URL('../support/next-script.ts', import.meta.url))
-    const { stdout, signal } = spawnSync(process.execPath, [...script, 'once'], { encoding: 'utf8', timeout: 25_000, killSignal: 'SIGKILL' })
+    const { stdout, signal } = spawnSync(process.execPath, [...script, 'once'], {
+      encoding: 'utf8',
+      timeout: 25_000,
+      killSignal: 'SIGKILL'
+    })
     expect([stdout, signal]).to.deep.equal(['true cleaned up', 'SIGTERM'])
   })
 })

@@ -32,7 +32,12 @@ describe('workers of node:cluster', function () {
     nodeCluster.setupPrimary({ exec: file, execArgv: [...flags], args: [randomUUID(), '4'] })
     workers = Array.from({ length: 4 }, () => nodeCluster.fork())
     const told = await Promise.all(workers.map(async worker => {
-      const [message] = await Promise.race([once(worker, 'message'), once(worker, 'exit').then(() => { throw new Error('a worker ended') })]) as [{ address: string, members: number }]
+      const [message] = await Promise.race([
+        once(worker, 'message'),
+        once(worker, 'exit').then(() => {
+          throw new Error('a worker ended')
+        })
+      ]) as [{ address: string, members: number }]
       return message
     }))
     expect(told.map(({ members }) => members)).to.deep.equal([4, 4, 4, 4])
@@ -43,14 +48,26 @@ describe('workers of node:cluster', function () {
     expect(workers.map(worker => worker.process.exitCode)).to.deep.equal([0, 0, 0, 0])
   })
 
-  for (const [type, prefix, listen] of [['udp4', '10.231.9', '/ip4/0.0.0.0/tcp/0'], ['udp6', 'fd00:231:9::', '/ip6/::/tcp/0']] as const) {
+  for (const [type, prefix, listen] of [
+    ['udp4', '10.231.9', '/ip4/0.0.0.0/tcp/0'],
+    ['udp6', 'fd00:231:9::', '/ip6/::/tcp/0']
+  ] as const) {
     it(`find each other through mdns(), each with its own ${type} socket`, async function () {
       const reason = obstacle()
       if (reason !== undefined) leaveOut(this, reason)
       const lan = new Lan(prefix)
       try {
         const { namespace } = lan.addHost(lan.addSwitch())
-        const { stdout } = await promisify(execFile)('ip', ['netns', 'exec', namespace, process.execPath, ...argumentsOf(PRIMARY), randomUUID(), listen, '3'])
+        const { stdout } = await promisify(execFile)('ip', [
+          'netns',
+          'exec',
+          namespace,
+          process.execPath,
+          ...argumentsOf(PRIMARY),
+          randomUUID(),
+          listen,
+          '3'
+        ])
         expect(JSON.parse(stdout)).to.include({ [type]: 3 })
       } finally {
         lan.remove()

@@ -1,5 +1,5 @@
-// Three real processes with more to do than they can: what waits is bounded, what is too much is refused by name, what is
-// let in is answered rightly, nobody is given up, and afterwards all is as before. `npm run overload` measures it.
+// Three real processes with more to do than they can: what waits is bounded, what is too much is refused by name, what
+// is let in is answered rightly, nobody is given up, and afterwards all is as before. `npm run overload` measures it.
 
 import { expect } from 'chai'
 import { MAX_WAITING_GETS } from '../../src/util/constants.js'
@@ -32,21 +32,44 @@ describe('three overloaded processes answer correctly, bound their memory, and r
   }
 
   it('when gets arrive faster than the loader can answer', async () => {
-    const outcome = await run.run({ scenario: 'slow loader', loops: 20, calm: 500, ms: 5_000, perSecond: 6_000, within: 2_000 })
+    const outcome = await run.run({
+      scenario: 'slow loader',
+      loops: 20,
+      calm: 500,
+      ms: 5_000,
+      perSecond: 6_000,
+      within: 2_000
+    })
     expectWell(outcome)
     expect(outcome.rejected).to.be.greaterThan(0)
     expect(outcome.answered).to.be.greaterThan(0)
   })
 
   it('when the load of a popular key stalls', async () => {
-    const outcome = await run.run({ scenario: 'hot key', loops: 4, calm: 500, ms: 5_000, perSecond: 15_000, within: 2_000 })
+    const outcome = await run.run({
+      scenario: 'hot key',
+      loops: 4,
+      calm: 500,
+      ms: 5_000,
+      perSecond: 15_000,
+      within: 2_000
+    })
     expectWell(outcome)
-    // its copies live for 100 ms, a load takes 50: were it loaded for each get, or at each member, it would be many more
+    // its copies live for 100 ms, a load takes 50: were it loaded for each get, or at each member, it would be many
+    // more
     expect(outcome.loads).to.be.within(1, 60)
   })
 
   it('when the values have 64 MiB', async () => {
-    const outcome = await run.run({ scenario: 'huge values', loops: 1, calm: 250, ms: 1_500, perSecond: 8, within: 2_000, recovers: 'gets' })
+    const outcome = await run.run({
+      scenario: 'huge values',
+      loops: 1,
+      calm: 250,
+      ms: 1_500,
+      perSecond: 8,
+      within: 2_000,
+      recovers: 'gets'
+    })
     expectWell(outcome)
     expect(outcome.answered).to.be.greaterThan(0)
   })

@@ -45,7 +45,17 @@ describe('five hosts, and a partition between two and three of them', function (
     sides = [workers.slice(0, SIDES[0]), workers.slice(SIDES[0])]
     const cluster = randomUUID()
     const discovery = hosts.map(({ address }) => `/ip4/${address}/tcp/${PORT}`)
-    await Promise.all(workers.map((worker, i) => worker.call('start', { name: worker.name, cluster, discovery, listen: [discovery[i] as string], origin: origin.path })))
+    await Promise.all(
+      workers.map((worker, i) =>
+        worker.call('start', {
+          name: worker.name,
+          cluster,
+          discovery,
+          listen: [discovery[i] as string],
+          origin: origin.path
+        })
+      )
+    )
     await Promise.all(workers.map(worker => worker.call('ready', workers.length)))
   })
   after(endWorkers)
@@ -58,7 +68,9 @@ describe('five hosts, and a partition between two and three of them', function (
   async function untilSee (groups: WorkerProcess[][], what: string): Promise<number> {
     const from = performance.now()
     await until(async () => {
-      const views = await Promise.all(groups.flatMap(group => group.map(async worker => ({ group, seen: await worker.call('members') }))))
+      const views = await Promise.all(
+        groups.flatMap(group => group.map(async worker => ({ group, seen: await worker.call('members') })))
+      )
       return views.every(({ group, seen }) => seen.join() === group.map(({ name }) => name).sort().join())
     }, { timeout: DEADLINE, what })
     return Math.round(performance.now() - from)
@@ -74,7 +86,9 @@ describe('five hosts, and a partition between two and three of them', function (
   it(`fail no get, and serve no removed value once the partition has healed; seed ${SEED}`, async () => {
     const updates = new Updates(seeded(SEED))
     const busy = new Updates(seeded(SEED + 1), BUSY_KEYS)
-    await Promise.all(workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: READS_PER_SECOND })))
+    await Promise.all(
+      workers.map((worker, i) => worker.call('startTraffic', { seed: SEED + i, perSecond: READS_PER_SECOND }))
+    )
     await updates.keepUp(workers, CALM)
 
     const cutAt = now()
@@ -100,13 +114,19 @@ describe('five hosts, and a partition between two and three of them', function (
     const made = [...updates.done, ...busy.done]
     const sideOf = new Map(sides.flatMap((side, i) => side.map(({ name }) => [name, i])))
     /** The halves cannot know of each other's updates while they are apart. */
-    const binds = (update: Update, read: Read): boolean => sideOf.get(update.node) === sideOf.get(read.node) || update.end < cutAt || read.begin > settledAt
+    const binds = (update: Update, read: Read): boolean =>
+      sideOf.get(update.node) === sideOf.get(read.node) || update.end < cutAt || read.begin > settledAt
     const stale = staleReads(reads, made, binds)
     const refused = made.filter(({ error }) => error !== undefined)
-    const within = (from: number, to: number, ofSide: number): number => made.filter(({ begin, end, node }) => begin > from && end < to && sideOf.get(node) === ofSide).length
+    const within = (from: number, to: number, ofSide: number): number =>
+      made.filter(({ begin, end, node }) => begin > from && end < to && sideOf.get(node) === ofSide).length
     const apart = [0, 1].map(side => within(apartAt, healedAt, side))
-    console.log(`    apart after ${splitMs} ms, together again after ${healMs} ms; ${reads.length} reads, ${made.length} updates (${apart.join(' and ')} by the halves alone), ` +
-      `${refused.length} of them refused; slowest update ${slowest(made)} ms, slowest get ${slowest(reads)} ms, stale = ${stale.length}, failed = ${failures.length}`)
+    console.log(
+      `    apart after ${splitMs} ms, together again after ${healMs} ms; ${reads.length} reads, ` +
+        `${made.length} updates (${apart.join(' and ')} by the halves alone), ` +
+        `${refused.length} of them refused; slowest update ${slowest(made)} ms, slowest get ${slowest(reads)} ms, ` +
+        `stale = ${stale.length}, failed = ${failures.length}`
+    )
 
     expect(stale.slice(0, 10).map(each => tell(each, healedAt))).to.deep.equal([])
     expect(failures.slice(0, 10)).to.deep.equal([])

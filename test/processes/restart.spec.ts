@@ -24,7 +24,14 @@ describe('values in a folder, with real processes', function () {
   beforeEach(async () => {
     folder = await mkdtemp(join(tmpdir(), 'groupcache-restart-'))
     // a busy machine takes longer than the five seconds that are usual
-    options = { discovery: 'host', cluster: folder, folder, secret: 'only for this test', handOver: { timeout: 60_000 }, isSteady: true }
+    options = {
+      discovery: 'host',
+      cluster: folder,
+      folder,
+      secret: 'only for this test',
+      handOver: { timeout: 60_000 },
+      isSteady: true
+    }
   })
   afterEach(async () => {
     await endWorkers()
@@ -45,7 +52,12 @@ describe('values in a folder, with real processes', function () {
 
     const next = await startWorkers(4, options)
     // on a busy machine reading takes longer than they are waited for
-    await until(async () => (await Promise.all(next.map(worker => worker.call('stats')))).reduce((sum, { items }) => sum + items, 0) >= 0.99 * KEYS.length, { timeout: 60_000, what: 'taking the values up' })
+    await until(
+      async () =>
+        (await Promise.all(next.map(worker => worker.call('stats')))).reduce((sum, { items }) => sum + items, 0) >=
+        0.99 * KEYS.length,
+      { timeout: 60_000, what: 'taking the values up' }
+    )
     await next[0]?.call('getAll', KEYS)
     expect(await loads(next)).to.be.at.most(KEYS.length / 100)
   })
@@ -53,9 +65,13 @@ describe('values in a folder, with real processes', function () {
   it('survive a restart by `node --watch`', async () => {
     const { flags, file } = program(new URL('../support/watched.ts', import.meta.url))
     const main = join(folder, 'main.mjs')
-    const save = (expected: number): Promise<void> => writeFile(main, `process.env.EXPECTED = ${expected}\nawait import(${JSON.stringify(pathToFileURL(file).href)})\n`)
+    const save = (expected: number): Promise<void> =>
+      writeFile(main, `process.env.EXPECTED = ${expected}\nawait import(${JSON.stringify(pathToFileURL(file).href)})\n`)
     await save(0)
-    const watching = spawn(process.execPath, ['--watch', ...flags, main], { env: { ...process.env, FOLDER: folder, KEYS: String(KEYS.length) }, stdio: ['ignore', 'pipe', 'inherit'] })
+    const watching = spawn(process.execPath, ['--watch', ...flags, main], {
+      env: { ...process.env, FOLDER: folder, KEYS: String(KEYS.length) },
+      stdio: ['ignore', 'pipe', 'inherit']
+    })
     try {
       const counts = countsIn(watching.stdout)
       expect((await counts.next()).value).to.equal(KEYS.length)

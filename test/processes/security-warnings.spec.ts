@@ -9,8 +9,14 @@ import { leaveOut } from '../support/leave-out.js'
 
 const INDEX = new URL('../../dist/index.js', import.meta.url).href
 
-/** The codes and texts of the warnings, with flags of those that are shown, of a process that starts a node twice and waits for `expected` warnings, where it expects some. */
-async function warningsOf (options: string, { expected = 0, prefix = [] as string[], flags = [] as string[] } = {}): Promise<string[]> {
+/**
+ * The codes and texts of the warnings, with flags of those that are shown, of a process that starts a node twice and
+ * waits for `expected` warnings, where it expects some.
+ */
+async function warningsOf (
+  options: string,
+  { expected = 0, prefix = [] as string[], flags = [] as string[] } = {}
+): Promise<string[]> {
   const script = `
     import { bootstrap, createGroupcache } from ${JSON.stringify(INDEX)}
     const said = []
@@ -23,7 +29,14 @@ async function warningsOf (options: string, { expected = 0, prefix = [] as strin
     while (said.length < ${expected} && Date.now() < deadline) await new Promise(resolve => setTimeout(resolve, 5))
     await Promise.all(nodes.map(node => node.stop()))
     console.log(JSON.stringify(said))`
-  const [file = process.execPath, ...args] = [...prefix, process.execPath, ...flags, '--input-type=module', '-e', script]
+  const [file = process.execPath, ...args] = [
+    ...prefix,
+    process.execPath,
+    ...flags,
+    '--input-type=module',
+    '-e',
+    script
+  ]
   const { stdout, stderr } = await promisify(execFile)(file, args, { timeout: 25_000 })
   const said = JSON.parse(stdout.trim().split('\n').at(-1) as string) as string[]
   // what Node is told not to show is an event all the same
@@ -36,9 +49,14 @@ describe('a process', function () {
 
   it('[gate] without the secret cannot join a cluster, and is warned once', async () => {
     const member = await startNode({ secret: 'what only the members know' })
-    const said = await warningsOf(`{ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(addressOf(member))}])] }`, { expected: 1 })
+    const said = await warningsOf(
+      `{ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(addressOf(member))}])] }`,
+      { expected: 1 }
+    )
     expect(said).to.have.length(1)
-    expect(said[0]).to.match(/^GROUPCACHE_HANDSHAKE_REFUSED cannot reach .*: the handshake failed: check that `secret` and `cluster` are the same/)
+    expect(said[0]).to.match(
+      /^GROUPCACHE_HANDSHAKE_REFUSED cannot reach .*: the handshake failed: check that `secret` and `cluster` are the same/
+    )
     expect(member.members).to.have.length(1)
   })
 
@@ -66,8 +84,15 @@ describe('a process', function () {
     it('is not warned if it has a secret or an allow list, or has turned the warning off', async () => {
       expect(await warningsOf("{ discovery: [], secret: 'what only the members know' }", { prefix })).to.deep.equal([])
       expect(await warningsOf('{ discovery: [], allow: [] }', { prefix })).to.deep.equal([])
-      expect(await warningsOf('{ discovery: [] }', { expected: 1, prefix, flags: ['--disable-warning=GROUPCACHE_NO_SECRET'] })).to.deep.equal([])
-      expect(await warningsOf('{ discovery: [] }', { expected: 1, prefix, flags: ['--disable-warning=ANOTHER'] })).to.have.length(1)
+      expect(
+        await warningsOf('{ discovery: [] }', {
+          expected: 1,
+          prefix,
+          flags: ['--disable-warning=GROUPCACHE_NO_SECRET']
+        })
+      ).to.deep.equal([])
+      expect(await warningsOf('{ discovery: [] }', { expected: 1, prefix, flags: ['--disable-warning=ANOTHER'] }))
+        .to.have.length(1)
     })
   })
 })

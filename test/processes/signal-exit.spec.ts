@@ -22,7 +22,8 @@ describe('SIGTERM in a process that uses signal-exit', () => {
   })
 
   it('leaves the exit to a listener of the application, which gets the signal once', () => {
-    expect(run('signal-exit-script.ts', 'application listens')).to.deep.equal(['stopped;listener;callback for null;', 7])
+    expect(run('signal-exit-script.ts', 'application listens'))
+      .to.deep.equal(['stopped;listener;callback for null;', 7])
   })
 
   it('ends a Next.js member whose server does not listen for it', () => {

@@ -1,5 +1,5 @@
-// The long run, short: what can be said in half a minute is that nothing fails while members come and go under load, and
-// that what was opened for it is closed again afterwards. Growth takes longer to see: npm run soak.
+// The long run, short: what can be said in half a minute is that nothing fails while members come and go under load,
+// and that what was opened for it is closed again afterwards. Growth takes longer to see: npm run soak.
 
 import { expect } from 'chai'
 import { STAYING, SoakCluster } from '../stress/soak/soak-cluster.js'

@@ -23,21 +23,34 @@ describe('two stores, and three applications of weight 0 without an open port', 
   it('load each value once, and keep the values through a deploy and the crash of a store', async () => {
     const cluster = randomUUID()
     const first = await serve('s0', [], ['--cluster', cluster, '--max-bytes', '200MB'], {}, 'store')
-    const second = await serve('s1', [first.address], ['--cluster', cluster], { GROUPCACHE_MAX_BYTES: '200MB' }, 'store')
+    const second = await serve(
+      's1',
+      [first.address],
+      ['--cluster', cluster],
+      { GROUPCACHE_MAX_BYTES: '200MB' },
+      'store'
+    )
     const discovery = [first.address, second.address]
     const startApps = async (generation: string): Promise<WorkerProcess[]> => {
       const apps = [0, 1, 2].map(i => new WorkerProcess(`${generation}${i}`))
-      await Promise.all(apps.map(app => app.call('start', { name: app.name, cluster, discovery, weight: 0, listen: [], group: { copies: 2 } })))
+      await Promise.all(
+        apps.map(app =>
+          app.call('start', { name: app.name, cluster, discovery, weight: 0, listen: [], group: { copies: 2 } })
+        )
+      )
       await Promise.all(apps.map(app => app.call('ready', 5)))
       return apps
     }
     // some at a time: on a busy machine a process would stand still for seconds, and be taken for dead
     const getAll = async (app: WorkerProcess): Promise<string[]> => {
       const values: string[] = []
-      for (let from = 0; from < KEYS.length; from += 500) values.push(...await app.call('getMany', KEYS.slice(from, from + 500)))
+      for (let from = 0; from < KEYS.length; from += 500) {
+        values.push(...(await app.call('getMany', KEYS.slice(from, from + 500))))
+      }
       return values
     }
-    const loadsOf = async (apps: readonly WorkerProcess[]): Promise<string[]> => (await Promise.all(apps.map(app => app.call('loads')))).flat()
+    const loadsOf = async (apps: readonly WorkerProcess[]): Promise<string[]> =>
+      (await Promise.all(apps.map(app => app.call('loads')))).flat()
 
     const apps = await startApps('old')
     const [values, ...others] = await Promise.all(apps.map(getAll))
@@ -64,11 +77,16 @@ describe('two stores, and three applications of weight 0 without an open port', 
     const cluster = randomUUID()
     const store = await serve('s0', [], ['--cluster', cluster], {}, 'store')
     const [frozen, other] = [new WorkerProcess('frozen'), new WorkerProcess('other')]
-    for (const app of [frozen, other]) await app.call('start', { name: app.name, cluster, discovery: [store.address], weight: 0, listen: [] })
+    for (const app of [frozen, other]) {
+      await app.call('start', { name: app.name, cluster, discovery: [store.address], weight: 0, listen: [] })
+    }
     expect(await frozen.call('get', 'k')).to.equal('k from frozen')
     await until(async () => (await other.call('members')).includes('frozen'), { timeout: 30_000 })
     frozen.signal('SIGSTOP')
-    await until(async () => !(await other.call('members')).includes('frozen'), { timeout: 60_000, what: 'that it is given up' })
+    await until(async () => !(await other.call('members')).includes('frozen'), {
+      timeout: 60_000,
+      what: 'that it is given up'
+    })
     await other.call('remove', 'k')
     expect(await other.call('get', 'k')).to.equal('k from other')
     frozen.signal('SIGCONT')
@@ -80,7 +98,10 @@ describe('two stores, and three applications of weight 0 without an open port', 
   it('exit on SIGINT even if an IPC listener is open, as under PM2', async () => {
     const { flags, file } = program(new URL('../../src/integrations/cli/main.ts', import.meta.url))
     const listens = 'data:text/javascript,process.on("message", () => {})'
-    const store = fork(file, ['store', '--cluster', randomUUID(), '--discovery', 'none'], { execArgv: [...flags, '--import', listens], stdio: ['ignore', 'pipe', 'inherit', 'ipc'] })
+    const store = fork(file, ['store', '--cluster', randomUUID(), '--discovery', 'none'], {
+      execArgv: [...flags, '--import', listens],
+      stdio: ['ignore', 'pipe', 'inherit', 'ipc']
+    })
     await once(store.stdout as Readable, 'data')
     store.kill('SIGINT')
     expect(await once(store, 'exit')).to.deep.equal([0, null])

@@ -1,4 +1,5 @@
-// A get of another member's key is one trace over both processes: two real ones, each with the real SDK of OpenTelemetry.
+// A get of another member's key is one trace over both processes: two real ones, each with the real SDK of
+// OpenTelemetry.
 
 import { expect } from 'chai'
 import { until } from '../support/until.js'
@@ -10,18 +11,29 @@ describe('traces over two processes', () => {
   afterEach(endWorkers)
 
   it('link the get, the request, the load at the owner and the spans of the loader', async () => {
-    const [asker, owner] = await startWorkers(2, { discovery: 'host', cluster: `traces-${process.pid}`, isSteady: true }) as [WorkerProcess, WorkerProcess]
+    const [asker, owner] = await startWorkers(2, {
+      discovery: 'host',
+      cluster: `traces-${process.pid}`,
+      isSteady: true
+    }) as [WorkerProcess, WorkerProcess]
     await Promise.all([asker.call('trace'), owner.call('trace')])
     const key = await keyOf(owner, asker)
     await asker.call('get', key)
     const [here, there] = await Promise.all([spansOf(asker, 2), spansOf(owner, 3)])
     const [get, rpc] = [named(here, 'groupcache.get'), named(here, 'groupcache.rpc')]
-    const [serve, load, own] = [named(there, 'groupcache.serve'), named(there, 'groupcache.load'), named(there, 'the loader\'s own')]
+    const [serve, load, own] = [
+      named(there, 'groupcache.serve'),
+      named(there, 'groupcache.load'),
+      named(there, "the loader's own")
+    ]
     expect(new Set([get, rpc, serve, load, own].map(({ traceId }) => traceId)).size).to.equal(1)
-    expect([get.parent, rpc.parent, serve.parent, load.parent, own.parent]).to.deep.equal([undefined, get.id, rpc.id, serve.id, load.id])
+    expect([get.parent, rpc.parent, serve.parent, load.parent, own.parent])
+      .to.deep.equal([undefined, get.id, rpc.id, serve.id, load.id])
     expect([rpc.kind, serve.kind]).to.deep.equal(['CLIENT', 'SERVER'])
-    expect(get.attributes).to.deep.equal({ 'groupcache.group': 'group', 'groupcache.key': key, 'groupcache.from': 'begun' })
-    expect(load.attributes).to.deep.equal({ 'groupcache.group': 'group', 'groupcache.key': key, 'groupcache.owner': true })
+    expect(get.attributes)
+      .to.deep.equal({ 'groupcache.group': 'group', 'groupcache.key': key, 'groupcache.from': 'begun' })
+    expect(load.attributes)
+      .to.deep.equal({ 'groupcache.group': 'group', 'groupcache.key': key, 'groupcache.owner': true })
   })
 })
 
@@ -35,7 +47,11 @@ async function keyOf (owner: WorkerProcess, asker: WorkerProcess): Promise<strin
 
 async function spansOf (worker: WorkerProcess, count: number): Promise<SpanRecord[]> {
   let spans: SpanRecord[] = []
-  await until(async () => (spans = (await worker.call('spans')).filter(({ attributes }) => attributes['groupcache.ask'] !== 'moved 3')).length >= count)
+  await until(
+    async () =>
+      (spans = (await worker.call('spans')).filter(({ attributes }) => attributes['groupcache.ask'] !== 'moved 3'))
+        .length >= count
+  )
   return spans
 }
 

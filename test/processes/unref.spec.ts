@@ -13,7 +13,8 @@ describe('a process whose cache was unref()ed', () => {
   afterEach(stopNodes)
 
   const script = argumentsOf(new URL('../support/unref-script.ts', import.meta.url))
-  const run = async (...args: string[]): Promise<string> => (await promisify(execFile)(process.execPath, [...script, ...args], { timeout: 25_000 })).stdout
+  const run = async (...args: string[]): Promise<string> =>
+    (await promisify(execFile)(process.execPath, [...script, ...args], { timeout: 25_000 })).stdout
 
   it('finishes its gets, and then exits by itself', async () => {
     const cluster = `unref-${process.pid}`

@@ -1,4 +1,5 @@
-// In virtual time: a claim that waits when a stream breaks, or the ring changes, holds up nobody, and is nobody's twice.
+// In virtual time: a claim that waits when a stream breaks, or the ring changes, holds up nobody, and is nobody's
+// twice.
 
 import { expect } from 'chai'
 import { CalmCluster } from '../support/sim/calm-cluster.js'

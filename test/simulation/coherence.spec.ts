@@ -19,7 +19,8 @@ async function expectPass (seed: number, options: SimulateOptions = {}): Promise
 describe('simulated clusters under random faults', () => {
   it('produce the same run for the same seed', async () => {
     const [once, again, traced] = [await simulate(1), await simulate(1), await simulate(1, { isTraced: true })]
-    expect({ hash: again.hash, events: again.events, counts: again.counts, sum: again.sum }).to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts, sum: once.sum })
+    expect({ hash: again.hash, events: again.events, counts: again.counts, sum: again.sum })
+      .to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts, sum: once.sum })
     expect(traced.hash, 'with the trace switched on').to.equal(once.hash)
     expect((await simulate(2)).hash).to.not.equal(once.hash)
   })

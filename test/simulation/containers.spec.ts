@@ -1,4 +1,5 @@
-// In virtual time: containers are replaced while all kinds of calls are made. A container's address goes with it, so a member that dials it waits for seconds.
+// In virtual time: containers are replaced while all kinds of calls are made. A container's address goes with it, so a
+// member that dials it waits for seconds.
 
 import { expect } from 'chai'
 import { pause } from '../../src/util/clock.js'
@@ -8,13 +9,24 @@ import type { SimNode, SimNodeInit } from '../support/sim/sim-node.js'
 
 const SEEDS = (process.env['SEED'] ?? '2').split(',').map(Number)
 const MEMBERS = 4
-/** Milliseconds that no call may take: a load, some round trips, and the pause between two questions to a former owner about removals. */
+/**
+ * Milliseconds that no call may take: a load, some round trips, and the pause between two questions to a former owner
+ * about removals.
+ */
 const MOMENT = 500
 /** Milliseconds between two steps of a deploy, and between two calls. */
 const STEP = 1_500
 const PACE = 5
 
-interface Deploy { name: string, isUnnamed: boolean, options?: SimNodeInit['options'], makers?: SimNodeInit['makers'], isKilled?: boolean, atOnce?: number, stopsFirst?: boolean }
+interface Deploy {
+  name: string
+  isUnnamed: boolean
+  options?: SimNodeInit['options']
+  makers?: SimNodeInit['makers']
+  isKilled?: boolean
+  atOnce?: number
+  stopsFirst?: boolean
+}
 
 const DEPLOYS: readonly Deploy[] = [
   { name: 'one at a time', isUnnamed: true },
@@ -32,14 +44,20 @@ const DEPLOYS: readonly Deploy[] = [
 const CALLS: ReadonlyArray<readonly [string, (node: SimNode, key: string) => Promise<unknown>]> = [
   ['get', ({ group }, key) => group.get(key)],
   ['getMany', ({ group }, key) => group.getMany(KEYS.slice(KEYS.indexOf(key)).slice(0, 12))],
-  ['getOrSet', ({ group, clock }, key) => group.getOrSet(key, () => pause(clock, 20).then(() => ({ key, version: 0, source: 0 })))],
+  [
+    'getOrSet',
+    ({ group, clock }, key) => group.getOrSet(key, () => pause(clock, 20).then(() => ({ key, version: 0, source: 0 })))
+  ],
   ['remove', ({ group }, key) => group.remove(key)],
   ['removeByTag', ({ group }, key) => group.removeByTag(key)],
   ['set', ({ group }, key) => group.set(key, { key, version: 0, source: 0 })]
 ]
 
 /** @returns the calls that failed or took long */
-async function deploy (seed: number, { isUnnamed, options, makers = 'load', isKilled = false, atOnce = 1, stopsFirst = false }: Deploy): Promise<string[]> {
+async function deploy (
+  seed: number,
+  { isUnnamed, options, makers = 'load', isKilled = false, atOnce = 1, stopsFirst = false }: Deploy
+): Promise<string[]> {
   const random = seeded(seed)
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)] as T
   const cluster = new CalmCluster(seed, options, makers, isUnnamed, Array.from({ length: 2 * MEMBERS }, () => ({})))
@@ -55,8 +73,16 @@ async function deploy (seed: number, { isUnnamed, options, makers = 'load', isKi
   const serve = async (ms: number, isOver = (): boolean => true): Promise<void> => {
     for (const end = cluster.now + ms; cluster.now < end || !isOver(); await cluster.run(PACE)) {
       const [node, [name, call], begin] = [pick([...serving]), pick(CALLS), cluster.now]
-      const complain = (what: unknown): void => { complaints.push(`${name} at ${node.name}, at ${Math.round(begin)} ms: ${String(what)}`) }
-      const done: Promise<void> = call(node, pick(KEYS)).then(() => { if (cluster.now - begin > MOMENT) complain(`${Math.round(cluster.now - begin)} ms`) }, complain).finally(() => { open.delete(done) })
+      const complain = (what: unknown): void => {
+        complaints.push(`${name} at ${node.name}, at ${Math.round(begin)} ms: ${String(what)}`)
+      }
+      const done: Promise<void> = call(node, pick(KEYS))
+        .then(() => {
+          if (cluster.now - begin > MOMENT) complain(`${Math.round(cluster.now - begin)} ms`)
+        }, complain)
+        .finally(() => {
+          open.delete(done)
+        })
       open.set(done, node)
     }
   }

@@ -21,7 +21,10 @@ function makeBusy (node: SimNode): void {
   })
 }
 
-/** Milliseconds that a removal takes right after a partition, where one begins every 50 ms all the while, and both members are busy. */
+/**
+ * Milliseconds that a removal takes right after a partition, where one begins every 50 ms all the while, and both
+ * members are busy.
+ */
 async function removalAfterPartition (seed: number): Promise<number> {
   const cluster = new CalmCluster(seed)
   const [owner, other, third] = cluster.nodes
@@ -46,7 +49,9 @@ describe('a healthy member that was cut off', function () {
   // time is virtual, and what the processor takes for it depends on who else needs it
   this.timeout(600_000)
   it('acknowledges removals again when it is back, even under a constant stream of them', async () => {
-    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) expect(await removalAfterPartition(seed), `seed ${seed}`).to.be.lessThan(MAX_STANDSTILL)
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+      expect(await removalAfterPartition(seed), `seed ${seed}`).to.be.lessThan(MAX_STANDSTILL)
+    }
   })
 
   it('serves no removed value if the owner dies before notifying it, and the remover takes over', async () => {
@@ -54,7 +59,8 @@ describe('a healthy member that was cut off', function () {
     const [owner, remover, other] = cluster.nodes
     cluster.start(owner, remover, other)
     await cluster.run(WARM_UP)
-    const key = KEYS.find(key => owner.core.view.ringOf('g').owners(key, 2).join() === [owner.id, remover.id].join()) ?? ''
+    const key =
+      KEYS.find(key => owner.core.view.ringOf('g').owners(key, 2).join() === [owner.id, remover.id].join()) ?? ''
     // a copy is kept of what is asked for again
     for (let i = 0; i < 3; i++) await cluster.done(other.group.get(key))
     cluster.cut([owner], [other])
@@ -90,7 +96,9 @@ describe('a healthy member that was cut off', function () {
     const [well, mistaken, ...others] = cluster.nodes
     cluster.start(...cluster.nodes)
     await cluster.run(WARM_UP)
-    for (const node of [mistaken, ...others]) node.core.network.peer(peerIdOf(well.id)).avoid(new Error('a removal was not confirmed'))
+    for (const node of [mistaken, ...others]) {
+      node.core.network.peer(peerIdOf(well.id)).avoid(new Error('a removal was not confirmed'))
+    }
     const { membership: { self } } = well
     for (const node of others) node.membership.hear(mistaken.id, { ...self, state: 'dead' })
     await cluster.run(1_000)

@@ -1,4 +1,5 @@
-// In virtual time: no removal waits for a member that has stopped, and a member that stops answers with nothing that was removed.
+// In virtual time: no removal waits for a member that has stopped, and a member that stops answers with nothing that
+// was removed.
 
 import { expect } from 'chai'
 import { LEASE } from '../../src/util/time-windows.js'
@@ -21,9 +22,15 @@ async function start (timing?: 'wan'): Promise<Story> {
   return { cluster, owner, third, going, key }
 }
 
-/** Once its connections have closed, its address answers nothing any more, as that of a container which was taken away. */
+/**
+ * Once its connections have closed, its address answers nothing any more, as that of a container which was taken away.
+ */
 async function vanish ({ cluster, owner, third, going }: Story): Promise<void> {
-  await cluster.run(SETTLED, () => [owner, third].every(({ core, transport }) => !core.view.has(going.id) && transport.connectionTo(going.id) === undefined))
+  await cluster.run(SETTLED, () =>
+    [owner, third].every(
+      ({ core, transport }) => !core.view.has(going.id) && transport.connectionTo(going.id) === undefined
+    )
+  )
   cluster.cut([owner, third], [going])
 }
 
@@ -58,7 +65,8 @@ describe('a removal', () => {
     expect(await timeOf(story, removing)).to.be.below(MOMENT)
   })
 
-  it('does not wait out the lease of a former member whose address has vanished behind a firewall, with wan timing', async () => {
+  it('does not wait out the lease of a former member whose address has vanished behind a firewall, ' +
+    'with wan timing', async () => {
     const story = await start('wan')
     const { cluster, owner, third, going, key } = story
     owner.network.separate(owner.id, going.id, 'refuses')
@@ -83,7 +91,8 @@ describe('a removal', () => {
     expect(going.group.peek(key)).to.equal(undefined)
   })
 
-  it('holds at a member that has restarted at its address behind a firewall, of which only a third one saw the goodbye', async () => {
+  it('holds at a member that has restarted at its address behind a firewall, ' +
+    'of which only a third one saw the goodbye', async () => {
     const { cluster, owner, third, going, key } = await start()
     const { network } = owner
     network.separate(owner.id, going.id, 'refuses')

@@ -1,5 +1,5 @@
-// In virtual time: what waits for an owner that is frozen goes on when that one is given up, not when a dial to it has timed out, and is
-// mostly loaded once. What waits for a killed owner goes on at once.
+// In virtual time: what waits for an owner that is frozen goes on when that one is given up, not when a dial to it has
+// timed out, and is mostly loaded once. What waits for a killed owner goes on at once.
 
 import { expect } from 'chai'
 import { LEASE, MAX_STANDSTILL, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW } from '../../src/util/time-windows.js'
@@ -13,7 +13,10 @@ const MOMENT = 600 + 100
 const FIRST_SEED = 20_261
 const FEW_SEEDS = 2
 const MANY_SEEDS = 20
-/** Loads for a key. Members that give the owner up more than a moment apart may each load in its place: one case in eight. */
+/**
+ * Loads for a key. Members that give the owner up more than a moment apart may each load in its place: one case in
+ * eight.
+ */
 const MOST_LOADS = 1.3
 
 interface Outcome {
@@ -24,7 +27,11 @@ interface Outcome {
 }
 
 /** Some begin to wait for a key of an owner that is frozen. */
-async function besideFrozenOwner (seed: number, begin: (node: SimNode, key: string) => Promise<unknown>, after: number): Promise<Outcome> {
+async function besideFrozenOwner (
+  seed: number,
+  begin: (node: SimNode, key: string) => Promise<unknown>,
+  after: number
+): Promise<Outcome> {
   const cluster = new CalmCluster(seed, { hot: false })
   const [frozen, ...asking] = cluster.nodes
   cluster.start(...cluster.nodes)
@@ -35,15 +42,24 @@ async function besideFrozenOwner (seed: number, begin: (node: SimNode, key: stri
   await cluster.run(after)
   await cluster.done(Promise.all(asking.map(node => begin(node, key))))
   const over = cluster.now
-  return { givenUp: Math.max(...asking.map(node => node.lostAt.get(frozen.id) ?? Infinity)), over, loads: cluster.origin.loads.filter(load => load.key === key).length }
+  return {
+    givenUp: Math.max(...asking.map(node => node.lostAt.get(frozen.id) ?? Infinity)),
+    over,
+    loads: cluster.origin.loads.filter(load => load.key === key).length
+  }
 }
 
 /**
- * Milliseconds that 50 sets of other members take, begun when one has just frozen; of the keys that it owns, or of all others.
+ * Milliseconds that 50 sets of other members take, begun when one has just frozen; of the keys that it owns, or of all
+ * others.
  *
  * @returns with those until the last one has given it up
  */
-async function setsBesideFrozen (seed: number, isOwner: boolean, wait: 'all' | 'owner'): Promise<{ took: number, givenUpAfter: number }> {
+async function setsBesideFrozen (
+  seed: number,
+  isOwner: boolean,
+  wait: 'all' | 'owner'
+): Promise<{ took: number, givenUpAfter: number }> {
   const cluster = new CalmCluster(seed)
   const [frozen, ...others] = cluster.nodes
   cluster.start(...cluster.nodes)
@@ -53,8 +69,17 @@ async function setsBesideFrozen (seed: number, isOwner: boolean, wait: 'all' | '
   await cluster.done(Promise.all(cluster.nodes.map(({ group }) => group.getMany(keys))))
   frozen.freeze()
   const begin = cluster.now
-  await cluster.done(Promise.all(keys.map((key, i) => (others[i % others.length] as SimNode).group.set(key, { key, version: 0, source: 0 }, { wait }))))
-  return { took: cluster.now - begin, givenUpAfter: Math.max(...others.map(node => node.lostAt.get(frozen.id) ?? Infinity)) - begin }
+  await cluster.done(
+    Promise.all(
+      keys.map((key, i) =>
+        (others[i % others.length] as SimNode).group.set(key, { key, version: 0, source: 0 }, { wait })
+      )
+    )
+  )
+  return {
+    took: cluster.now - begin,
+    givenUpAfter: Math.max(...others.map(node => node.lostAt.get(frozen.id) ?? Infinity)) - begin
+  }
 }
 
 const CASES: Array<[what: string, begin: (node: SimNode, key: string) => Promise<unknown>]> = [
@@ -90,12 +115,18 @@ describe('while the owner is frozen,', () => {
     await cluster.done(Promise.all(keys.map(key => setter.group.set(key, { key, version: 0, source: 0 }))))
     frozen.thaw('as it came')
     await cluster.run(20_000)
-    for (const node of [frozen, other]) expect((await cluster.done(node.group.getMany(keys))).filter(value => value === undefined), node.name).to.have.length(0)
+    for (const node of [frozen, other]) {
+      expect(
+        (await cluster.done(node.group.getMany(keys))).filter(value => value === undefined),
+        node.name
+      ).to.have.length(0)
+    }
   })
 })
 
 for (const seeds of [FEW_SEEDS, MANY_SEEDS]) {
-  describe(`${seeds === MANY_SEEDS ? '[long] ' : ''}in virtual time, with ${seeds} seeds from ${FIRST_SEED} on,`, function () {
+  describe(`${seeds === MANY_SEEDS ? '[long] ' : ''}in virtual time, ` +
+    `with ${seeds} seeds from ${FIRST_SEED} on,`, function () {
     // time is virtual, and what the processor takes for it depends on who else needs it
     this.timeout(600_000)
     for (const [what, begin] of CASES) {
@@ -110,17 +141,21 @@ for (const seeds of [FEW_SEEDS, MANY_SEEDS]) {
           }
         }
         // a few seeds say nothing about the mean
-        if (seeds === MANY_SEEDS) expect(counts.reduce((sum, count) => sum + count, 0) / counts.length).to.be.at.most(MOST_LOADS)
+        if (seeds === MANY_SEEDS) {
+          expect(counts.reduce((sum, count) => sum + count, 0) / counts.length).to.be.at.most(MOST_LOADS)
+        }
       })
     }
 
     it('a frozen member delays a set by about one lease, and hardly at all with wait: \'owner\'', async () => {
       for (let seed = FIRST_SEED; seed < FIRST_SEED + seeds; seed++) {
         const ofOthers = await setsBesideFrozen(seed, false, 'all')
-        // 1. the owner of a key has waited for the lease, and given the frozen one up; 2. the member that sets it has not yet, which may take longer
+        // 1. the owner of a key has waited for the lease, and given the frozen one up; 2. the member that sets it has
+        //    not yet, which may take longer
         // than a lease: whom the owner did not reach it tells itself, and waits for that during a standstill
         const toldAgain = ofOthers.givenUpAfter > LEASE ? MAX_STANDSTILL : 0
-        expect(ofOthers.took, `seed ${seed}, given up after ${Math.round(ofOthers.givenUpAfter)} ms`).to.be.at.most(LEASE + toldAgain + MOMENT)
+        expect(ofOthers.took, `seed ${seed}, given up after ${Math.round(ofOthers.givenUpAfter)} ms`)
+          .to.be.at.most(LEASE + toldAgain + MOMENT)
         // these start again at the new owner, which gives the frozen member a standstill to acknowledge them
         const { took, givenUpAfter } = await setsBesideFrozen(seed, true, 'all')
         expect(givenUpAfter, `seed ${seed}`).to.be.below(LEASE + 1_000)

@@ -1,4 +1,5 @@
-// In virtual time: serverless functions, which only ask and are frozen between two calls, beside one store. Whatever they do, the store keeps its values.
+// In virtual time: serverless functions, which only ask and are frozen between two calls, beside one store. Whatever
+// they do, the store keeps its values.
 
 import { expect } from 'chai'
 import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
@@ -11,7 +12,9 @@ import type { SimNode } from '../support/sim/sim-node.js'
 
 const LONG = 3 * REMOVALS_KEPT_FOR
 
-async function filled (count: 1 | 2): Promise<{ cluster: CalmCluster, store: SimNode, first: SimNode, second: SimNode }> {
+async function filled (
+  count: 1 | 2
+): Promise<{ cluster: CalmCluster, store: SimNode, first: SimNode, second: SimNode }> {
   const cluster = new CalmCluster(1, {}, 'others')
   const [store, first, , second] = cluster.nodes
   cluster.start(store, ...[first, second].slice(0, count))
@@ -53,12 +56,17 @@ describe('a store keeps its values when a frozen serverless function resumes', (
       await cluster.done(store.group.removeMany(absent('meanwhile', count)))
       await cluster.run(SETTLED)
       first.thaw('timers first')
-      await cluster.run(SETTLED, () => first.core.coherence.heardOf().removals.some(({ removal }) => removal.kind === 'keys' && removal.keys.includes(`meanwhile${count - 1}`)))
+      await cluster.run(SETTLED, () =>
+        first.core.coherence
+          .heardOf()
+          .removals.some(({ removal }) => removal.kind === 'keys' && removal.keys.includes(`meanwhile${count - 1}`))
+      )
       // the store asks with each new stream: this time certainly after the function has learnt them
       first.core.network.peer(store.id).endStreams(new ConnectionLostError('the cable was cut'))
       await cluster.done(first.core.network.peer(store.id).connect())
       await cluster.run(2 * SETTLED)
-      expect([store.sees(), first.core.coherence.catchUp.emptiedAt, store.group.stats().items]).to.deep.equal([first.sees(), -Infinity, KEYS.length])
+      expect([store.sees(), first.core.coherence.catchUp.emptiedAt, store.group.stats().items])
+        .to.deep.equal([first.sees(), -Infinity, KEYS.length])
     })
   }
 
@@ -72,7 +80,8 @@ describe('a store keeps its values when a frozen serverless function resumes', (
       isTakenIn ||= store.core.view.has(second.id)
       return false
     })
-    expect([store.core.view.has(first.id), isTakenIn, store.group.stats().items]).to.deep.equal([true, false, KEYS.length])
+    expect([store.core.view.has(first.id), isTakenIn, store.group.stats().items])
+      .to.deep.equal([true, false, KEYS.length])
   })
 
   it('and is frozen again as it becomes a member; gets wait for it only for a moment', async () => {

@@ -1,4 +1,5 @@
-// In virtual time: what was removed is heard of late, by members that were apart, started meanwhile, or were frozen, and reaches all of them in the end.
+// In virtual time: what was removed is heard of late, by members that were apart, started meanwhile, or were frozen,
+// and reaches all of them in the end.
 
 import { expect } from 'chai'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
@@ -147,7 +148,9 @@ describe('a set that was aborted', () => {
       const key = KEYS.find(key => owner.core.view.owner(key) === owner.id) ?? ''
       owner.freeze()
       const caller = new AbortController()
-      const set = setter.group.set(key, { key, version: origin.update(key), source: 0 }, { signal: caller.signal }).catch(() => 'aborted')
+      const set = setter.group
+        .set(key, { key, version: origin.update(key), source: 0 }, { signal: caller.signal })
+        .catch(() => 'aborted')
       await story.run(1_000)
       caller.abort()
       expect(await story.done(set)).to.equal('aborted')
@@ -157,7 +160,9 @@ describe('a set that was aborted', () => {
       await story.run(2_000)
       owner.thaw('as it came')
       await story.run(30_000)
-      for (const node of [owner, setter, other]) expect((await story.done(node.group.get(key))).version).to.equal(version)
+      for (const node of [owner, setter, other]) {
+        expect((await story.done(node.group.get(key))).version).to.equal(version)
+      }
     })
   }
 })

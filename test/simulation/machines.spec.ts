@@ -1,4 +1,5 @@
-// In virtual time: three machines of four processes each, with replicas and callers everywhere. One machine dies whole, and next to nothing that its processes had is loaded again.
+// In virtual time: three machines of four processes each, with replicas and callers everywhere. One machine dies whole,
+// and next to nothing that its processes had is loaded again.
 
 import { expect } from 'chai'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
@@ -37,8 +38,14 @@ class Machines extends CalmCluster {
     await this.run(COPIED)
   }
 
-  /** @param onTick - is told the milliseconds since the callers began @returns how many values were loaded, and what the slowest get took */
-  async callers (live: readonly SimNode[], onTick = (_elapsed: number): void => {}): Promise<{ loads: number, slowest: number }> {
+  /**
+   * @param onTick - is told the milliseconds since the callers began
+   * @returns how many values were loaded, and what the slowest get took
+   */
+  async callers (
+    live: readonly SimNode[],
+    onTick = (_elapsed: number): void => {}
+  ): Promise<{ loads: number, slowest: number }> {
     const before = this.origin.loads.length
     const gets: Array<Promise<number>> = []
     const get = async (node: SimNode): Promise<number> => {
@@ -86,7 +93,8 @@ describe('with replicas, all that a machine or zone had', function () {
   }
 
   for (const busyAt of [3_000, 3_400]) {
-    it(`is answered by a member that is too busy to answer for a moment, ${busyAt} ms after a machine was cut off`, async () => {
+    it('is answered by a member that is too busy to answer for a moment, ' +
+      `${busyAt} ms after a machine was cut off`, async () => {
       const cluster = new Machines(1, THREE_MACHINES)
       await cluster.fill()
       const [busy] = cluster.nodes

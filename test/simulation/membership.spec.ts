@@ -14,14 +14,16 @@ async function expectWell (seed: number): Promise<void> {
     `SEED=${seed} ${failure}`,
     JSON.stringify(plan),
     ...trace.filter(line => !line.includes(' pings ')).slice(-SHOWN),
-    `again: SEED=${seed} npx mocha test/simulation/membership.spec.ts, or node --import tsx test/simulation/membership-run.ts --seed ${seed} --lines 5000`
+    `again: SEED=${seed} npx mocha test/simulation/membership.spec.ts, ` +
+      `or node --import tsx test/simulation/membership-run.ts --seed ${seed} --lines 5000`
   ].join('\n'))
 }
 
 describe('the membership simulation', () => {
   it('produces the same run for the same seed', async () => {
     const [once, again, traced] = [await simulate(1), await simulate(1), await simulate(1, { isTraced: true })]
-    expect({ hash: again.hash, events: again.events, counts: again.counts }).to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts })
+    expect({ hash: again.hash, events: again.events, counts: again.counts })
+      .to.deep.equal({ hash: once.hash, events: once.events, counts: once.counts })
     expect(traced.hash, 'with the trace switched on').to.equal(once.hash)
     expect((await simulate(2)).hash).to.not.equal(once.hash)
   })

@@ -1,4 +1,5 @@
-// In virtual time: what was set, or loaded after a removal, a moment before members come and go is there afterwards, and loaded by nobody.
+// In virtual time: what was set, or loaded after a removal, a moment before members come and go is there afterwards,
+// and loaded by nobody.
 
 import { expect } from 'chai'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
@@ -45,7 +46,9 @@ class Deploy {
 
   /** Keys that some member answers with anything else than what was written last. */
   async lost (): Promise<string[]> {
-    const read = this.live.map(async ({ group }) => (await group.getMany(KEYS)).filter(({ key, source }) => source !== this.#last.get(key)).map(({ key }) => key))
+    const read = this.live.map(async ({ group }) =>
+      (await group.getMany(KEYS)).filter(({ key, source }) => source !== this.#last.get(key)).map(({ key }) => key)
+    )
     return [...new Set((await this.cluster.done(Promise.all(read))).flat())]
   }
 }
@@ -103,7 +106,8 @@ describe('values that are set while the ring changes', () => {
   })
 
   for (const isUnnamed of [true, false]) {
-    it(`are all there after a deploy of ${isUnnamed ? 'replacements' : 'named members'} at 500 sets a second`, async () => {
+    it(`are all there after a deploy of ${isUnnamed ? 'replacements' : 'named members'} at 500 sets ` +
+      'a second', async () => {
       const deploy = new Deploy(1, isUnnamed)
       const { cluster, live } = deploy
       await cluster.run(12_000)

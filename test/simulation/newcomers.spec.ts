@@ -37,7 +37,9 @@ describe('a set at a member that has just joined', () => {
   it('is undone by a removal that was called after it', async () => {
     const { cluster, values, reloads } = await join()
     const { group } = cluster.nodes[3]
-    await cluster.done(Promise.all([...KEYS.map((key, i) => group.set(key, values[i] as Versioned)), group.removeMany(KEYS)]))
+    await cluster.done(
+      Promise.all([...KEYS.map((key, i) => group.set(key, values[i] as Versioned)), group.removeMany(KEYS)])
+    )
     expect(await reloads()).to.equal(KEYS.length)
   })
 })
@@ -53,7 +55,9 @@ describe('a holder that has just joined, and waits for a frozen member', () => {
     await cluster.run(SETTLED, () => holder.core.view.has(frozen.id))
     frozen.freeze()
     await cluster.run(100)
-    const key = KEYS.find(key => owner.group.owner(key).self && owner.core.view.ringOf('g').successor(key) === holder.id) as string
+    const key = KEYS.find(
+      key => owner.group.owner(key).self && owner.core.view.ringOf('g').successor(key) === holder.id
+    ) as string
     void owner.group.set(key, values[KEYS.indexOf(key)] as Versioned)
     await cluster.run(100)
     owner.crash()
@@ -80,7 +84,10 @@ describe('where logs of removals are full', () => {
     await cluster.run(1_000)
     heal()
     await cluster.run(15_000)
-    expect(Math.max(...[first, second].map(({ core }) => core.coherence.catchUp.emptiedAt)), 'they cannot know that their own values are good').to.be.above(0)
+    expect(
+      Math.max(...[first, second].map(({ core }) => core.coherence.catchUp.emptiedAt)),
+      'they cannot know that their own values are good'
+    ).to.be.above(0)
     for (const old of [a, b, c]) await cluster.done(old.leave())
     const loads = (): number => first.group.stats().loads + second.group.stats().loads
     const before = loads()

@@ -174,20 +174,24 @@ describe('when faults overlap', () => {
     await owner.expectCurrent([last])
   })
 
-  guarantee('a new owner keeps asking for a value while notifications of its key put each answer in doubt', async world => {
-    const [previous] = await world.cluster(1)
-    const next = world.process()
-    await previous.set(world.keys)
-    previous.delay(OFFER, next, SETTLED)
-    next.start(previous)
-    await world.wait(5 * MOMENT)
-    const reading = next.expectCached(next.ownKeys)
-    for (let ms = 0; ms < MOMENT / 2; ms++) {
-      void previous.repeatNotifications(next)
-      await world.wait(1)
-    }
-    await reading
-  }, { options: {} })
+  guarantee(
+    'a new owner keeps asking for a value while notifications of its key put each answer in doubt',
+    async world => {
+      const [previous] = await world.cluster(1)
+      const next = world.process()
+      await previous.set(world.keys)
+      previous.delay(OFFER, next, SETTLED)
+      next.start(previous)
+      await world.wait(5 * MOMENT)
+      const reading = next.expectCached(next.ownKeys)
+      for (let ms = 0; ms < MOMENT / 2; ms++) {
+        void previous.repeatNotifications(next)
+        await world.wait(1)
+      }
+      await reading
+    },
+    { options: {} }
+  )
 
   guarantee('values that were set survive a join during a freeze in which the logs overflow', async world => {
     const [frozen, a, b] = await world.cluster(3)
@@ -324,21 +328,24 @@ describe('when faults overlap', () => {
   })
 
   for (const isHeard of [true, false]) {
-    guarantee(`a retried set stays behind a delayed removal, if ${isHeard ? 'others' : 'none'} heard of it`, async world => {
-      const [owner, writer, reader] = await world.cluster(3)
-      const keys = owner.ownKeys
-      await writer.set(keys)
-      const releases = [writer, ...isHeard ? [] : [reader]].map(other => world.hold(owner, other))
-      const set = writer.set(keys)
-      await world.wait(MOMENT)
-      await owner.expectCached(keys)
-      releases.push(world.hold(owner, reader))
-      const removal = owner.remove(keys)
-      await world.wait(SETTLED).then(owner.freeze())
-      for (const release of releases) release()
-      await Promise.all([set, removal, world.wait(SETTLED)])
-      await reader.expectCurrent(keys)
-    })
+    guarantee(
+      `a retried set stays behind a delayed removal, if ${isHeard ? 'others' : 'none'} heard of it`,
+      async world => {
+        const [owner, writer, reader] = await world.cluster(3)
+        const keys = owner.ownKeys
+        await writer.set(keys)
+        const releases = [writer, ...isHeard ? [] : [reader]].map(other => world.hold(owner, other))
+        const set = writer.set(keys)
+        await world.wait(MOMENT)
+        await owner.expectCached(keys)
+        releases.push(world.hold(owner, reader))
+        const removal = owner.remove(keys)
+        await world.wait(SETTLED).then(owner.freeze())
+        for (const release of releases) release()
+        await Promise.all([set, removal, world.wait(SETTLED)])
+        await reader.expectCurrent(keys)
+      }
+    )
   }
 
   guarantee('the ttl of a replica runs while its holder waits for a notification', async world => {
@@ -375,22 +382,26 @@ describe('when faults overlap', () => {
   })
 
   for (const isWanted of [false, true]) {
-    guarantee(`a ${isWanted ? 'fetched' : 'transferred'} value keeps ageing on its way, and expires in time`, async world => {
-      const [previous] = await world.cluster(1)
-      const next = world.process()
-      await previous.get(world.keys)
-      const { scheduler } = world.network
-      const [loadedAt, expiry] = [scheduler.now, world.wait(SETTLED)]
-      if (isWanted) previous.delay(OFFER, next, SETTLED)
-      world.network.weather = { ...world.network.weather, latency: 2 * MOMENT }
-      next.start(previous)
-      await world.wait(SETTLED / 2)
-      await next.expectCached(next.ownKeys)
-      expect(await next.ageOf(next.ownKeys[0] as string)).to.be.at.least(scheduler.now - loadedAt)
-      await expiry
-      world.database.update(world.keys)
-      await next.expectCurrent(next.ownKeys)
-    }, { options: { ttl: SETTLED } })
+    guarantee(
+      `a ${isWanted ? 'fetched' : 'transferred'} value keeps ageing on its way, and expires in time`,
+      async world => {
+        const [previous] = await world.cluster(1)
+        const next = world.process()
+        await previous.get(world.keys)
+        const { scheduler } = world.network
+        const [loadedAt, expiry] = [scheduler.now, world.wait(SETTLED)]
+        if (isWanted) previous.delay(OFFER, next, SETTLED)
+        world.network.weather = { ...world.network.weather, latency: 2 * MOMENT }
+        next.start(previous)
+        await world.wait(SETTLED / 2)
+        await next.expectCached(next.ownKeys)
+        expect(await next.ageOf(next.ownKeys[0] as string)).to.be.at.least(scheduler.now - loadedAt)
+        await expiry
+        world.database.update(world.keys)
+        await next.expectCurrent(next.ownKeys)
+      },
+      { options: { ttl: SETTLED } }
+    )
   }
 
   guarantee('nothing is stale if a member restarts while writes wait at a frozen one', async world => {

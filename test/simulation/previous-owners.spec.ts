@@ -1,4 +1,5 @@
-// In virtual time: a member that stops is asked for its values for as long as it answers, and no get waits for it after its goodbye.
+// In virtual time: a member that stops is asked for its values for as long as it answers, and no get waits for it after
+// its goodbye.
 
 import { expect } from 'chai'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'

@@ -14,7 +14,10 @@ const SETTLED = 2_000
 const ownersOf = ({ core: { view } }: SimNode): string[] => KEYS.map(key => view.owner(key) as string)
 const count = (owners: readonly string[], { id }: SimNode): number => owners.filter(owner => owner === id).length
 
-async function start (seed: number, ms: number): Promise<{ cluster: CalmCluster, old: SimNode[], fresh: SimNode, spare: SimNode }> {
+async function start (
+  seed: number,
+  ms: number
+): Promise<{ cluster: CalmCluster, old: SimNode[], fresh: SimNode, spare: SimNode }> {
   const cluster = new CalmCluster(seed, {}, 'load', true)
   const [a, b, c, fresh, spare] = cluster.nodes
   cluster.start(a, b, c)
@@ -36,7 +39,9 @@ describe('a process that starts', () => {
       const loads = cluster.origin.loads.length
       await cluster.done(leaving.leave())
       await cluster.run(SETTLED)
-      for (const node of [...others, fresh]) expect(ownersOf(node)).to.deep.equal(before.map(owner => owner === leaving.id ? fresh.id : owner))
+      for (const node of [...others, fresh]) {
+        expect(ownersOf(node)).to.deep.equal(before.map(owner => owner === leaving.id ? fresh.id : owner))
+      }
       expect((await cluster.done(fresh.group.getMany(KEYS))).map(({ key }) => key)).to.deep.equal(KEYS)
       expect(cluster.origin.loads).to.have.length(loads)
     })
@@ -49,7 +54,10 @@ describe('a process that starts', () => {
     const value = await cluster.done(leaving.group.get(key))
     void leaving.leave()
     await cluster.run(SETTLED, () => fresh.group.owner(key).self)
-    Object.defineProperties(fresh.core.coherence.catchUp, { hasJustJoined: { value: true }, isComplete: { value: false } })
+    Object.defineProperties(fresh.core.coherence.catchUp, {
+      hasJustJoined: { value: true },
+      isComplete: { value: false }
+    })
     const before = fresh.core.coherence.log.position
     void leaving.group.set(key, { ...value, version: 7 })
     await cluster.run(SETTLED, () => fresh.core.coherence.log.position > before)
@@ -104,7 +112,8 @@ describe('a process that starts', () => {
   })
 
   for (const [when, ms] of [['lately', A_WHILE], ['long ago', TAKE_OVER_WINDOW + A_WHILE]] as const) {
-    it(`holds up no load of a member that got its keys ${when}, however slow it is once it has its position`, async () => {
+    it(`holds up no load of a member that got its keys ${when}, ` +
+      'however slow it is once it has its position', async () => {
       const { cluster, old, fresh } = await start(7, ms)
       const [leaving, staying] = old as [SimNode, SimNode]
       await cluster.done(leaving.leave())
@@ -131,7 +140,8 @@ describe('a process that starts', () => {
     await cluster.done(Promise.all([a.leave(), b.leave()]))
     await cluster.run(SETTLED)
     const owners = ownersOf(c)
-    expect([count(owners, c) > 0, count(owners, fresh) > 0, count(owners, c) + count(owners, fresh)]).to.deep.equal([true, true, KEYS.length])
+    expect([count(owners, c) > 0, count(owners, fresh) > 0, count(owners, c) + count(owners, fresh)])
+      .to.deep.equal([true, true, KEYS.length])
     expect(ownersOf(fresh)).to.deep.equal(owners)
   })
 })

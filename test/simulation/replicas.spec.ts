@@ -1,4 +1,5 @@
-// In virtual time: with replicas, what a process had that is killed is answered by the next in line, and loaded by nobody.
+// In virtual time: with replicas, what a process had that is killed is answered by the next in line, and loaded by
+// nobody.
 
 import { expect } from 'chai'
 import { REPLICA_DELAY, REPLICA_PATIENCE } from '../../src/util/constants.js'
@@ -30,7 +31,13 @@ class Cluster extends CalmCluster {
     const [node] = this.live as [SimNode]
     await this.done(Promise.all(KEYS.map(async (key, i) => {
       if (i % 2 === 0) await node.group.get(key)
-      else await node.group.set(key, { key, version: this.origin.update(key), source: this.origin.newSource({ key, version: 1, born: 0 }) })
+      else {
+        await node.group.set(key, {
+          key,
+          version: this.origin.update(key),
+          source: this.origin.newSource({ key, version: 1, born: 0 })
+        })
+      }
     })))
   }
 
@@ -107,7 +114,9 @@ describe('with replicas, the values of a failed process', () => {
   it('exclude those removed while the successor was out of contact', () => each(async (cluster, what) => {
     await cluster.run(COPIED)
     const [caller, owner, successor] = cluster.nodes
-    const removed = KEYS.filter(key => caller.core.view.ringOf('g').owners(key, 2).join() === [owner.id, successor.id].join())
+    const removed = KEYS.filter(
+      key => caller.core.view.ringOf('g').owners(key, 2).join() === [owner.id, successor.id].join()
+    )
     expect(removed, what).to.not.have.length(0)
     cluster.cut([owner, caller], [successor])
     for (const key of removed) cluster.origin.update(key)
@@ -117,7 +126,8 @@ describe('with replicas, the values of a failed process', () => {
     await cluster.run(SETTLED)
     for (const { group, name } of cluster.live) {
       const found = await cluster.done(group.getMany(removed))
-      expect(found.map(({ version }) => version), `${what}, ${name}`).to.deep.equal(removed.map(key => cluster.origin.version(key)))
+      expect(found.map(({ version }) => version), `${what}, ${name}`)
+        .to.deep.equal(removed.map(key => cluster.origin.version(key)))
     }
   }))
 
@@ -148,7 +158,12 @@ describe('with replicas, the values of a failed process', () => {
   it('are lost only if the holder of their replica is killed at the same time', () => each(async (cluster, what) => {
     await cluster.run(COPIED)
     const victims = cluster.nodes.slice(1, 3)
-    const lost = KEYS.filter(key => cluster.nodes[0].core.view.ringOf('g').owners(key, 2).every(id => victims.some(victim => victim.id === id)))
+    const lost = KEYS.filter(key =>
+      cluster.nodes[0].core.view
+        .ringOf('g')
+        .owners(key, 2)
+        .every(id => victims.some(victim => victim.id === id))
+    )
     cluster.kill(...victims)
     await cluster.run(SETTLED)
     expect((await cluster.loads()).sort(), what).to.deep.equal(lost.sort())
@@ -156,7 +171,8 @@ describe('with replicas, the values of a failed process', () => {
 })
 
 describe('a replica', () => {
-  const missingAt = ({ nodes: [owner, holder] }: Cluster): number => owner.group.stats().items - holder.group.stats().replicaItems
+  const missingAt = ({ nodes: [owner, holder] }: Cluster): number =>
+    owner.group.stats().items - holder.group.stats().replicaItems
 
   it('is sent again when its holder has dropped everything', async () => {
     const cluster = new Cluster(1, 2)

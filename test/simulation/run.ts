@@ -1,7 +1,8 @@
 // Many runs from the command line: npm run simulate -- coherence --from 0 --count 100000
 // One of them, with its trace: npm run simulate -- coherence --seed 17
-// With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, faults, deploys, crashes, restarts, firewalls or islands, those faults occur.
-// With --quorum, all clusters have a quorum, and no read may be stale during their partitions either.
+// With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, faults,
+// deploys, crashes, restarts, firewalls or islands, those faults occur. With --quorum, all clusters have a quorum, and
+// no read may be stale during their partitions either.
 
 import { parseArgs } from 'node:util'
 import { checkLossBudget } from '../support/sim/loss-budget.js'
@@ -9,7 +10,16 @@ import { simulate } from '../support/sim/simulate.js'
 import type { Makers, PlanKind } from '../support/sim/plan.js'
 
 const { values } = parseArgs({
-  options: { from: { type: 'string', default: '0' }, count: { type: 'string', default: '1000' }, seed: { type: 'string' }, lines: { type: 'string', default: '60' }, failures: { type: 'string', default: '1' }, makers: { type: 'string' }, kind: { type: 'string' }, quorum: { type: 'boolean' } }
+  options: {
+    from: { type: 'string', default: '0' },
+    count: { type: 'string', default: '1000' },
+    seed: { type: 'string' },
+    lines: { type: 'string', default: '60' },
+    failures: { type: 'string', default: '1' },
+    makers: { type: 'string' },
+    kind: { type: 'string' },
+    quorum: { type: 'boolean' }
+  }
 })
 const options = {
   ...values.quorum === true && { quorum: true },
@@ -32,13 +42,20 @@ async function runMany (from: number, count: number, most: number): Promise<void
   for (let seed = from; seed < from + count && failed.length < most; seed++) {
     const outcome = await simulate(seed, options)
     events += outcome.events
-    for (const [name, value] of Object.entries({ ...outcome.counts, ...outcome.sum })) sums[name] = name.startsWith('slowest') ? Math.max(sums[name] ?? 0, value) : (sums[name] ?? 0) + value
+    for (const [name, value] of Object.entries({ ...outcome.counts, ...outcome.sum })) {
+      sums[name] = name.startsWith('slowest') ? Math.max(sums[name] ?? 0, value) : (sums[name] ?? 0) + value
+    }
     if (outcome.failure !== undefined) {
       failed.push(seed)
       console.log(`SEED=${seed} ${outcome.failure}`)
     }
     const done = seed - from + 1
-    if (done % 100 === 0) console.log(`${done} runs, ${failed.length} failed, ${((performance.now() - begin) / done).toFixed(2)} ms each, ${Math.round(events / done)} events each`)
+    if (done % 100 === 0) {
+      console.log(
+        `${done} runs, ${failed.length} failed, ${((performance.now() - begin) / done).toFixed(2)} ms each, ` +
+          `${Math.round(events / done)} events each`
+      )
+    }
   }
   console.log(JSON.stringify(sums))
   console.log(`${((performance.now() - begin) / 1_000).toFixed(1)} s, ${failed.length} failed`)

@@ -22,7 +22,11 @@ describe('next to a new owner that has not answered yet', () => {
     await cluster.run(1)
     const moved = KEYS.filter(key => a.core.view.owner(key) === newcomer.id)
     expect(moved.length).to.be.above(10)
-    return { cluster, moved, served: () => [a, b].map(({ group }) => moved.filter(key => group.peek(key) !== undefined).length) }
+    return {
+      cluster,
+      moved,
+      served: () => [a, b].map(({ group }) => moved.filter(key => group.peek(key) !== undefined).length)
+    }
   }
 
   it('previous owners and holders of local copies answer from memory only briefly', async () => {
@@ -51,7 +55,8 @@ describe('next to a new owner that has not answered yet', () => {
     other.freeze()
     alone.membership.hear(other.id, other.membership.self)
     await cluster.run(1)
-    expect(new Set(KEYS.filter(key => alone.core.view.owner(key) === other.id).map(key => alone.group.peek(key)))).to.deep.equal(new Set([undefined]))
+    expect(new Set(KEYS.filter(key => alone.core.view.owner(key) === other.id).map(key => alone.group.peek(key))))
+      .to.deep.equal(new Set([undefined]))
   })
 
   it('no member serves a value whose removal has resolved', async () => {
@@ -78,10 +83,18 @@ describe('a member that stops', () => {
 
 describe('a member that is joined by another', () => {
   /** @returns the shares of the moved values and of the replicas that the newcomer has after `ms` */
-  async function join ({ groups = 1, values = 8_000, length = 10, copies = 1 as 1 | 2, ms = 2_000, latency = 1 }): Promise<number[]> {
+  async function join ({
+    groups = 1,
+    values = 8_000,
+    length = 10,
+    copies = 1 as 1 | 2,
+    ms = 2_000,
+    latency = 1
+  }): Promise<number[]> {
     const cluster = new CalmCluster(1)
     const [first, newcomer] = cluster.nodes
-    const groupsAt = (node: SimNode): Array<Group<string>> => keysUpTo(groups).map(name => node.addGroup(name, { copies, maxBytes: 1e9, load: () => 'x'.repeat(length) }))
+    const groupsAt = (node: SimNode): Array<Group<string>> =>
+      keysUpTo(groups).map(name => node.addGroup(name, { copies, maxBytes: 1e9, load: () => 'x'.repeat(length) }))
     const [given, taken] = [groupsAt(first), groupsAt(newcomer)]
     first.start([])
     await cluster.run(SETTLED)
@@ -103,13 +116,22 @@ describe('a member that is joined by another', () => {
     expect(await join({ copies: 2, values: 600, length: 30_000, latency: 60, ms: 15_000 })).to.deep.equal([1, 1])
   })
 
-  /** Starts the first member with 10,000 values. `loadedAgain` lets a third member join, and counts the values that are lost. */
-  async function filled (): Promise<{ cluster: CalmCluster, arrived: () => number, loadedAgain: () => Promise<number> }> {
+  /**
+   * Starts the first member with 10,000 values. `loadedAgain` lets a third member join, and counts the values that are
+   * lost.
+   */
+  async function filled (): Promise<{
+    cluster: CalmCluster
+    arrived: () => number
+    loadedAgain: () => Promise<number>
+  }> {
     const cluster = new CalmCluster(1)
     const [first, , next] = cluster.nodes
     const keys = keysUpTo(10_000)
     let loads = 0
-    const [group, taken] = cluster.nodes.map(node => node.addGroup('large', { maxBytes: 1e9, load: () => ++loads })) as [Group<number>, Group<number>]
+    const [group, taken] = cluster.nodes.map(node =>
+      node.addGroup('large', { maxBytes: 1e9, load: () => ++loads })
+    ) as [Group<number>, Group<number>]
     first.start([])
     await cluster.run(SETTLED)
     await cluster.done(group.getMany(keys))
@@ -146,10 +168,13 @@ describe('a member that is joined by another', () => {
     expect(await loadedAgain()).to.equal(0)
   })
 
-  it('reports the fresh values as offered, and not as taken, if the next change of the ring ends the hand-over', async () => {
+  it('reports the fresh values as offered, and not as taken, ' +
+    'if the next change of the ring ends the hand-over', async () => {
     const cluster = new CalmCluster(1)
     const [first, newcomer, next] = cluster.nodes
-    const [group] = cluster.nodes.map(node => node.addGroup('brief', { ttl: 20_000, load: key => key })) as [Group<string>]
+    const [group] = cluster.nodes.map(node => node.addGroup('brief', { ttl: 20_000, load: key => key })) as [
+      Group<string>
+    ]
     first.start([])
     await cluster.run(SETTLED)
     const expired = keysUpTo(800)

@@ -17,7 +17,9 @@ const WRITES: Record<string, Write> = {
   set: (writer, keys) => writer.set(keys)
 }
 
-/** Depending on when a frozen member wakes, it and the remover may notify everybody once more: in up to three rounds. */
+/**
+ * Depending on when a frozen member wakes, it and the remover may notify everybody once more: in up to three rounds.
+ */
 const EXTRA_ROUNDS = 3
 
 /** For each kind of write, the requests for each other member. */

@@ -32,7 +32,13 @@ export interface AnsweringEnd {
 }
 
 /** Answers one key of a GET. @param caller - aborts when the key is cancelled */
-export type KeyHandler = (peer: string, group: string, key: string, ask: Ask, caller: Abortable) => Value | undefined | Promise<Value | undefined>
+export type KeyHandler = (
+  peer: string,
+  group: string,
+  key: string,
+  ask: Ask,
+  caller: Abortable
+) => Value | undefined | Promise<Value | undefined>
 
 export function perKey (handle: KeyHandler): GetHandler {
   return request => {
@@ -87,7 +93,15 @@ export function reportOf (missed: Report['missed']): Report {
 }
 
 /** Of a peer called 'far'. */
-export function startAnsweringEnd (handler: Partial<Handlers> | Answerers = {}, { stream = new FakeStream(), clock = new FakeClock(), ready, turns = new FairTurns() }: { stream?: FakeStream, clock?: FakeClock, ready?: Promise<void>, turns?: FairTurns } = {}): AnsweringEnd {
+export function startAnsweringEnd (
+  handler: Partial<Handlers> | Answerers = {},
+  {
+    stream = new FakeStream(),
+    clock = new FakeClock(),
+    ready,
+    turns = new FairTurns()
+  }: { stream?: FakeStream, clock?: FakeClock, ready?: Promise<void>, turns?: FairTurns } = {}
+): AnsweringEnd {
   const log = fakeLog()
   let closed = 0
   const answers = handler instanceof Answerers ? handler : answersOf(handler)

@@ -24,7 +24,21 @@ export function startAskingEnd (timeout = TIMEOUT, stream = new FakeStream(), ch
   const clock = new FakeClock()
   const closed: Error[] = []
   const silences: number[] = []
-  const requester = new Requester({ stream: stream.stream, peer: peerIdFromString(PEER), onClose: err => { closed.push(err) }, onSilence: checksSilence ? () => { silences.push(clock.now()) } : undefined }, { clock, timeout })
+  const requester = new Requester(
+    {
+      stream: stream.stream,
+      peer: peerIdFromString(PEER),
+      onClose: err => {
+        closed.push(err)
+      },
+      onSilence: checksSilence
+        ? () => {
+            silences.push(clock.now())
+          }
+        : undefined
+    },
+    { clock, timeout }
+  )
   return { stream, clock, requester, closed, silences }
 }
 

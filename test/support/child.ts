@@ -4,7 +4,9 @@ import { fork } from 'node:child_process'
 import { program } from './program.js'
 import type { ChildProcess } from 'node:child_process'
 
-/** What a process answers, by name. Arguments and results travel as V8 copies them: bytes, undefined and NaN included. */
+/**
+ * What a process answers, by name. Arguments and results travel as V8 copies them: bytes, undefined and NaN included.
+ */
 export type Answers<C> = { [K in keyof C]: C[K] extends (...args: infer A) => infer R ? (...args: A) => R : never }
 type Args<F> = F extends (...args: infer A) => unknown ? A : never
 type Result<F> = F extends (...args: never[]) => infer R ? Awaited<R> : never
@@ -38,7 +40,11 @@ export class Child<C> {
   constructor ({ name, script, args = [], flags = [], onTold }: ChildInit) {
     this.name = name
     const started = program(script)
-    this.#child = fork(started.file, args, { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], execArgv: [...flags, ...started.flags], serialization: 'advanced' })
+    this.#child = fork(started.file, args, {
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      execArgv: [...flags, ...started.flags],
+      serialization: 'advanced'
+    })
     this.#child.stderr?.on('data', chunk => { this.#stderr = (this.#stderr + String(chunk)).slice(-4_000) })
     this.#child.on('message', message => {
       if ('told' in (message as Message)) onTold?.((message as { told: unknown }).told)
@@ -46,7 +52,9 @@ export class Child<C> {
     })
     this.#exited = new Promise(resolve => {
       this.#child.once('exit', (code, signal) => {
-        for (const { reject } of this.#open.values()) reject(new Error(`${name} has ended with ${signal ?? code}\n${this.#stderr}`))
+        for (const { reject } of this.#open.values()) {
+          reject(new Error(`${name} has ended with ${signal ?? code}\n${this.#stderr}`))
+        }
         this.#open.clear()
         resolve(signal ?? code)
       })

@@ -15,7 +15,10 @@ export interface Outcome { code: number, out: string, err: string }
 
 /** Nothing of this process's environment that is meant for the program. */
 function environment (env: Record<string, string>): NodeJS.ProcessEnv {
-  return { ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('GROUPCACHE_'))), ...env }
+  return {
+    ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('GROUPCACHE_'))),
+    ...env
+  }
 }
 
 /** A command in this process, which takes a hundredth of the time. */
@@ -38,9 +41,14 @@ export async function command (
 
 export function cli (args: readonly string[], env: Record<string, string> = {}): Promise<Outcome> {
   return new Promise(resolve => {
-    execFile(process.execPath, [...MAIN, ...args], { env: environment(env), timeout: 60_000, killSignal: 'SIGKILL' }, (err, out, stderr) => {
-      resolve({ code: err === null ? 0 : typeof err.code === 'number' ? err.code : -1, out, err: stderr })
-    })
+    execFile(
+      process.execPath,
+      [...MAIN, ...args],
+      { env: environment(env), timeout: 60_000, killSignal: 'SIGKILL' },
+      (err, out, stderr) => {
+        resolve({ code: err === null ? 0 : typeof err.code === 'number' ? err.code : -1, out, err: stderr })
+      }
+    )
   })
 }
 
@@ -55,10 +63,36 @@ export interface Served {
   kill (signal?: NodeJS.Signals): Promise<number | null>
 }
 
-/** `groupcache serve` on loopback, with any port. @param seeds - addresses of other members @param verb - the command */
-export async function serve (name: string, seeds: readonly string[], args: readonly string[] = [], env: Record<string, string> = {}, verb: 'serve' | 'store' = 'serve'): Promise<Served> {
+/**
+ * `groupcache serve` on loopback, with any port.
+ *
+ * @param seeds - addresses of other members
+ * @param verb - the command
+ */
+export async function serve (
+  name: string,
+  seeds: readonly string[],
+  args: readonly string[] = [],
+  env: Record<string, string> = {},
+  verb: 'serve' | 'store' = 'serve'
+): Promise<Served> {
   const discovery = seeds.length === 0 ? ['none'] : seeds
-  const child = spawn(process.execPath, [...MAIN, verb, '--name', name, '--listen', '/ip4/127.0.0.1/tcp/0', '--http-port', '0', ...discovery.flatMap(each => ['--discovery', each]), ...args], { env: environment(env), stdio: ['ignore', 'pipe', 'pipe'] })
+  const child = spawn(
+    process.execPath,
+    [
+      ...MAIN,
+      verb,
+      '--name',
+      name,
+      '--listen',
+      '/ip4/127.0.0.1/tcp/0',
+      '--http-port',
+      '0',
+      ...discovery.flatMap(each => ['--discovery', each]),
+      ...args
+    ],
+    { env: environment(env), stdio: ['ignore', 'pipe', 'pipe'] }
+  )
   running.add(child)
   const exited = once(child, 'exit')
   let errors = ''

@@ -14,15 +14,26 @@ import type { AskingEnd } from './asking-end.js'
 /** As by default, the peer may be silent for longer than a lease. */
 export const startPatiently = (timeout = 2 * LEASE): AskingEnd => startAskingEnd(timeout)
 /** The peer answers its nth request, a get, with a miss. */
-export const miss = (end: AskingEnd, nth: number): void => { end.stream.receive(written(frames => { frames.frame(FrameType.miss, end.stream.idOf(nth)) })) }
+export const miss = (end: AskingEnd, nth: number): void => {
+  end.stream.receive(
+    written(frames => {
+      frames.frame(FrameType.miss, end.stream.idOf(nth))
+    })
+  )
+}
 /** The ids of the pings that were sent. */
-export const pings = ({ stream }: AskingEnd): number[] => stream.frames.filter(({ type }) => type === PING.type).map(({ id }) => id)
+export const pings = ({ stream }: AskingEnd): number[] =>
+  stream.frames.filter(({ type }) => type === PING.type).map(({ id }) => id)
 
 /** A get that was answered as soon as it was asked. */
 export async function answered (end: AskingEnd, nth: number): Promise<Value> {
   const answer = getOn(end.requester, 'g', 'k', 'get')
   await settled()
-  end.stream.receive(written(frames => { frames.value(end.stream.idOf(nth), { ...plain(Uint8Array.of(1)), mayKeep: true }) }))
+  end.stream.receive(
+    written(frames => {
+      frames.value(end.stream.idOf(nth), { ...plain(Uint8Array.of(1)), mayKeep: true })
+    })
+  )
   return await answer as Value
 }
 

@@ -14,9 +14,14 @@ const RCODES = { NOERROR: 0, SERVFAIL: 2, NXDOMAIN: 3, REFUSED: 5 } as const
 export interface DnsServer {
   /** What there is; anything else does not exist. */
   records: Answer[]
-  /** What every question is answered with, whatever there is; 'silence' = nothing, 'garbage' = bytes that are no DNS. */
+  /**
+   * What every question is answered with, whatever there is; 'silence' = nothing, 'garbage' = bytes that are no DNS.
+   */
   failure: keyof typeof RCODES | 'silence' | 'garbage' | undefined
-  /** Over UDP an answer has so many records at the most, each time others, and does not say that there are more: as Consul's. Over TCP it has all. */
+  /**
+   * Over UDP an answer has so many records at the most, each time others, and does not say that there are more: as
+   * Consul's. Over TCP it has all.
+   */
   mostOverUdp: number
   /** Questions so far. */
   questions: number
@@ -80,7 +85,11 @@ function answerOn (connection: Socket, answerTo: (question: Packet) => Uint8Arra
   connection.on('error', () => { /* whoever asked has gone */ })
 }
 
-function answerOf ({ records, failure, questions: asked }: DnsServer, { id, questions = [] }: Packet, most = Infinity): Uint8Array | undefined {
+function answerOf (
+  { records, failure, questions: asked }: DnsServer,
+  { id, questions = [] }: Packet,
+  most = Infinity
+): Uint8Array | undefined {
   if (failure === 'silence') return undefined
   if (failure === 'garbage') return Buffer.from('this is no DNS')
   const question = questions[0]

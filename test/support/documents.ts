@@ -17,7 +17,12 @@ export interface CodeBlock {
 
 /** Paths below the root of the project. */
 export function documents (): string[] {
-  return [...readdirSync(ROOT).filter(name => name.endsWith('.md')), ...below('docs'), ...below('examples'), ...below('bench')].sort()
+  return [
+    ...readdirSync(ROOT).filter(name => name.endsWith('.md')),
+    ...below('docs'),
+    ...below('examples'),
+    ...below('bench')
+  ].sort()
 }
 
 /** Does not look into what comes and goes while an example is tested: its packages, and what it has built. */
@@ -59,7 +64,12 @@ export function prose (markdown: string): string {
 export function anchors (markdown: string): string[] {
   const seen = new Map<string, number>()
   return [...markdown.replace(/^```[^]*?^```/gm, '').matchAll(/^#+ +(.*)$/gm)].map(([, heading = '']) => {
-    const anchor = heading.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1').trim().toLowerCase().replace(/[^\p{L}\p{N}\p{M} _-]/gu, '').replaceAll(' ', '-')
+    const anchor = heading
+      .replace(/\[([^\]]*)\]\([^)]*\)/g, '$1')
+      .trim()
+      .toLowerCase()
+      .replace(/[^\p{L}\p{N}\p{M} _-]/gu, '')
+      .replaceAll(' ', '-')
     const times = seen.get(anchor) ?? 0
     seen.set(anchor, times + 1)
     return times === 0 ? anchor : `${anchor}-${times}`

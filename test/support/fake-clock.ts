@@ -62,7 +62,10 @@ export class FakeClock implements Clock {
   #next (end: number): FakeTimer | undefined {
     let next: FakeTimer | undefined
     for (const timer of this.#timers) {
-      if (timer.at <= end && (next === undefined || timer.at < next.at || (timer.at === next.at && timer.order < next.order))) next = timer
+      if (
+        timer.at <= end &&
+        (next === undefined || timer.at < next.at || (timer.at === next.at && timer.order < next.order))
+      ) { next = timer }
     }
     return next
   }

@@ -18,7 +18,10 @@ export interface FakeContext {
   log: ReturnType<typeof fakeLog>
 }
 
-const peers = ['12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', '12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5'].map(id => peerIdFromString(id))
+const peers = [
+  '12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg',
+  '12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5'
+].map(id => peerIdFromString(id))
 
 /** @param connect - how a dial ends */
 export function fakeContext (connect: (address: string) => void | Promise<void> = () => {}): FakeContext {

@@ -7,7 +7,10 @@ import { FrameWriter } from '../../src/rpc/wire/frame-writer.js'
 import { FrameType, HEAD_BYTES, idOf, readGet } from '../../src/rpc/wire/frames.js'
 import type { MessageStreamEvents, Stream } from '@libp2p/interface'
 
-type Used = Pick<Stream, 'protocol' | 'status' | 'send' | 'abort' | 'addEventListener' | 'writeBufferLength' | 'pause' | 'resume'>
+type Used = Pick<
+  Stream,
+  'protocol' | 'status' | 'send' | 'abort' | 'addEventListener' | 'writeBufferLength' | 'pause' | 'resume'
+>
 
 export interface SeenFrame { type: number, id: number, rest: Buffer }
 
@@ -106,7 +109,9 @@ export class FakeStream extends TypedEventEmitter<MessageStreamEvents> implement
 /** The frames in some bytes, copied. */
 export function framesIn (...chunks: readonly Uint8Array[]): SeenFrame[] {
   const frames: SeenFrame[] = []
-  const reader = new FrameSink(frame => { frames.push({ type: frame.readUInt8(0), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
+  const reader = new FrameSink(frame => {
+    frames.push({ type: frame.readUInt8(0), id: idOf(frame), rest: Buffer.from(restOf(frame)) })
+  })
   for (const chunk of chunks) reader.push(chunk)
   return frames
 }

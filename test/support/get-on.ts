@@ -7,9 +7,25 @@ import type { Ask, Value } from '../../src/rpc/wire/ask.js'
 import type { Requester } from '../../src/rpc/requester.js'
 
 /** @param caller - when it aborts, the request is cancelled */
-export function getOn (requester: Requester, group: string, key: string, ask: Ask = 'get', caller?: Abortable, waits?: GetReceiver['waits']): Promise<Value | undefined> {
+export function getOn (
+  requester: Requester,
+  group: string,
+  key: string,
+  ask: Ask = 'get',
+  caller?: Abortable,
+  waits?: GetReceiver['waits']
+): Promise<Value | undefined> {
   return new Promise((resolve, reject) => {
-    const request = new PendingGet('peer', group, [key], ask, { answered: (_index, value) => { resolve(value) }, failed: (_index, err) => { reject(err) }, flush: () => {}, waits })
+    const request = new PendingGet('peer', group, [key], ask, {
+      answered: (_index, value) => {
+        resolve(value)
+      },
+      failed: (_index, err) => {
+        reject(err)
+      },
+      flush: () => {},
+      waits
+    })
     caller?.whenAborted(reason => { request.fail(reason) })
     requester.send(request)
   })

@@ -54,7 +54,11 @@ export function now (): number {
  *
  * @param binds - whether the update is one that this read had to know of
  */
-export function staleReads (reads: readonly Read[], updates: readonly Update[], binds: (update: Update, read: Read) => boolean = () => true): StaleRead[] {
+export function staleReads (
+  reads: readonly Read[],
+  updates: readonly Update[],
+  binds: (update: Update, read: Read) => boolean = () => true
+): StaleRead[] {
   const sets = new Map(updates.filter(({ kind }) => kind === 'set').map(set => [set.version, set]))
   const byKey = new Map<string, Update[]>()
   for (const update of updates) {
@@ -62,7 +66,12 @@ export function staleReads (reads: readonly Read[], updates: readonly Update[], 
     for (const key of update.keys) byKey.set(key, [...byKey.get(key) ?? [], update])
   }
   return reads.flatMap(read => {
-    const update = byKey.get(read.key)?.find(update => update.version > read.version && update.end < read.begin && isAfter(update, read, sets) && binds(update, read))
+    const update = byKey
+      .get(read.key)
+      ?.find(
+        update =>
+          update.version > read.version && update.end < read.begin && isAfter(update, read, sets) && binds(update, read)
+      )
     return update === undefined ? [] : [{ read, update }]
   })
 }
@@ -86,6 +95,9 @@ export function slowest (made: ReadonlyArray<Pick<Update, 'begin' | 'end'>>): nu
 /** A stale read in a line. @param from - the moment that its times are counted from, in milliseconds */
 export function tell ({ read, update }: StaleRead, from = 0): string {
   const ms = (at: number): string => ((at - from) / 1e6).toFixed(1)
-  return `${read.node} read ${read.isSet ? 'set' : 'loaded'} version ${read.version} of ${read.key} at ${ms(read.begin)}..${ms(read.end)} ms; ` +
+  return (
+    `${read.node} read ${read.isSet ? 'set' : 'loaded'} version ${read.version} of ${read.key} at ` +
+      `${ms(read.begin)}..${ms(read.end)} ms; ` +
     `${update.kind} of version ${update.version} at ${update.node}, ${ms(update.begin)}..${ms(update.end)} ms`
+  )
 }

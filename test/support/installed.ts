@@ -12,8 +12,20 @@ import { leaveOut } from './leave-out.js'
 export const execute = promisify(execFile)
 /** Milliseconds. With a full cache it takes some seconds, without one a minute. */
 const PATIENCE = 240_000
-/** pnpm lays the packages out as npm does, in a tenth of the time once it has them. install.spec.ts and the examples install with npm. */
-const INSTALL = ['--yes', 'pnpm@12', 'add', '--ignore-scripts', '--prefer-offline', '--config.node-linker=hoisted', '--store-dir', join(ROOT, 'node_modules/.cache/pnpm')]
+/**
+ * pnpm lays the packages out as npm does, in a tenth of the time once it has them. install.spec.ts and the examples
+ * install with npm.
+ */
+const INSTALL = [
+  '--yes',
+  'pnpm@12',
+  'add',
+  '--ignore-scripts',
+  '--prefer-offline',
+  '--config.node-linker=hoisted',
+  '--store-dir',
+  join(ROOT, 'node_modules/.cache/pnpm')
+]
 
 /** A process packs the project once. */
 let tarball: Promise<Buffer> | undefined
@@ -26,7 +38,12 @@ async function pack (folder: string): Promise<Buffer> {
 
 /** Whether npm has a registry to ask. */
 export async function hasRegistry (): Promise<boolean> {
-  return execute('npm', ['view', 'keyv', 'version', '--fetch-retries', '0', '--fetch-timeout', '10000'], { timeout: 20_000 }).then(() => true, () => false)
+  return execute('npm', ['view', 'keyv', 'version', '--fetch-retries', '0', '--fetch-timeout', '10000'], {
+    timeout: 20_000
+  }).then(
+    () => true,
+    () => false
+  )
 }
 
 export class Folder {

@@ -37,10 +37,15 @@ export class IpcCalls {
 
 /** In the child: does what it is asked to. */
 export function answerCalls (calls: object): void {
-  process.on('message', message => { void answer(calls as Record<string, (...args: unknown[]) => unknown>, message as Parameters<typeof answer>[1]) })
+  process.on('message', message => {
+    void answer(calls as Record<string, (...args: unknown[]) => unknown>, message as Parameters<typeof answer>[1])
+  })
 }
 
-async function answer (calls: Record<string, (...args: unknown[]) => unknown>, { id, call, args }: { id: number, call: string, args: unknown[] }): Promise<void> {
+async function answer (
+  calls: Record<string, (...args: unknown[]) => unknown>,
+  { id, call, args }: { id: number, call: string, args: unknown[] }
+): Promise<void> {
   try {
     process.send?.({ id, value: await calls[call]?.(...args) })
   } catch (err) {

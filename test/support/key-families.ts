@@ -26,5 +26,6 @@ export function keyFamilies (seed: number): Record<string, Family> {
 export const memberNames: Record<string, Family> = {
   pod: i => `web-${i}`,
   address: i => `10.0.${i >>> 8}.${i & 255}:7000`,
-  'peer id': i => `12D3KooW${(Math.imul(i + 1, 0x9e3779b1) >>> 0).toString(36)}${(Math.imul(i + 7, 0x85ebca6b) >>> 0).toString(36)}`
+  'peer id': i =>
+    `12D3KooW${(Math.imul(i + 1, 0x9e3779b1) >>> 0).toString(36)}${(Math.imul(i + 7, 0x85ebca6b) >>> 0).toString(36)}`
 }

@@ -13,6 +13,8 @@ export function leaveOut (context: Mocha.Context, reason: string): never {
 
 /** Skips as {@link leaveOut} does, unless all these programs are on the PATH. */
 export function needPrograms (context: Mocha.Context, ...names: string[]): void {
-  const missing = names.filter(name => !(process.env.PATH ?? '').split(delimiter).some(folder => existsSync(join(folder, name))))
+  const missing = names.filter(
+    name => !(process.env.PATH ?? '').split(delimiter).some(folder => existsSync(join(folder, name)))
+  )
   if (missing.length > 0) leaveOut(context, `not installed: ${missing.join(', ')}`)
 }

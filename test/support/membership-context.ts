@@ -6,6 +6,10 @@ import type { MembershipContext, MembershipTransport } from '../../src/membershi
 import type { Clock } from '../../src/util/clock.js'
 
 /** @param transport - the methods that the part calls */
-export function contextOf (clock: Clock, random: () => number, transport: Partial<MembershipTransport>): MembershipContext {
+export function contextOf (
+  clock: Clock,
+  random: () => number,
+  transport: Partial<MembershipTransport>
+): MembershipContext {
   return { clock, random, timers: new Timers(clock), timing: TIMINGS.lan, transport: transport as MembershipTransport }
 }

@@ -40,7 +40,10 @@ export class Lan {
   readonly #prefix: string
   #hosts = 0
 
-  /** @param prefix - the first three numbers of its addresses; or, with a colon at its end, what those of an IPv6 network begin with */
+  /**
+   * @param prefix - the first three numbers of its addresses; or, with a colon at its end, what those of an IPv6
+   * network begin with
+   */
   constructor (prefix: string) {
     this.#prefix = prefix
   }
@@ -62,12 +65,23 @@ export class Lan {
 
   addHost (atSwitch: number): Host {
     const number = ++this.#hosts
-    const host = { namespace: this.#namespace(`h${number}`), address: `${this.#prefix}${this.#isIPv6 ? '' : '.'}${number}` }
+    const host = {
+      namespace: this.#namespace(`h${number}`),
+      address: `${this.#prefix}${this.#isIPv6 ? '' : '.'}${number}`
+    }
     const bridge = this.#switches[atSwitch] as string
     ip('-n', bridge, 'link', 'add', `port${number}`, 'type', 'veth', 'peer', 'name', 'eth0', 'netns', host.namespace)
     ip('-n', bridge, 'link', 'set', `port${number}`, 'master', 'br0', 'up')
     ip('-n', host.namespace, 'link', 'set', 'lo', 'up')
-    ip('-n', host.namespace, 'address', 'add', ...this.#isIPv6 ? [`${host.address}/64`, 'nodad'] : [`${host.address}/24`], 'dev', 'eth0')
+    ip(
+      '-n',
+      host.namespace,
+      'address',
+      'add',
+      ...this.#isIPv6 ? [`${host.address}/64`, 'nodad'] : [`${host.address}/24`],
+      'dev',
+      'eth0'
+    )
     ip('-n', host.namespace, 'link', 'set', 'eth0', 'up')
     if (!this.#isIPv6) ip('-n', host.namespace, 'route', 'add', '224.0.0.0/4', 'dev', 'eth0')
     return host
@@ -80,15 +94,23 @@ export class Lan {
   /** Two hosts do not take connections of each other any more. @param verdict - in nftables' words */
   separate (one: Host, other: Host, port: number, verdict: string): void {
     for (const [at, from] of [[one, other], [other, one]] as const) {
-      const rules = `table ip t {\n chain i {\n type filter hook input priority 0;\n ip saddr ${from.address} tcp dport ${port} ${verdict}\n }\n}\n`
-      execFileSync('ip', ['netns', 'exec', at.namespace, 'nft', '-f', '-'], { input: rules, stdio: ['pipe', 'pipe', 'pipe'] })
+      const rules = 'table ip t {\n chain i {\n type filter hook input priority 0;\n' +
+        ` ip saddr ${from.address} tcp dport ${port} ${verdict}\n }\n}\n`
+      execFileSync('ip', ['netns', 'exec', at.namespace, 'nft', '-f', '-'], {
+        input: rules,
+        stdio: ['pipe', 'pipe', 'pipe']
+      })
     }
   }
 
   /** From now on all that two hosts send each other vanishes, on connections there are as well. */
   separateWholly (one: Host, other: Host): void {
-    const rules = `table ip t {\n chain i {\n type filter hook input priority 0;\n ip saddr ${other.address} drop\n }\n chain o {\n type filter hook output priority 0;\n ip daddr ${other.address} drop\n }\n}\n`
-    execFileSync('ip', ['netns', 'exec', one.namespace, 'nft', '-f', '-'], { input: rules, stdio: ['pipe', 'pipe', 'pipe'] })
+    const rules = `table ip t {\n chain i {\n type filter hook input priority 0;\n ip saddr ${other.address} drop\n` +
+      ` }\n chain o {\n type filter hook output priority 0;\n ip daddr ${other.address} drop\n }\n}\n`
+    execFileSync('ip', ['netns', 'exec', one.namespace, 'nft', '-f', '-'], {
+      input: rules,
+      stdio: ['pipe', 'pipe', 'pipe']
+    })
   }
 
   /**
@@ -110,30 +132,57 @@ export class Lan {
   }
 
   /**
-   * From now on packets of more than so many bytes are lost on the way from and to a host, and nobody is told: as behind an overlay whose MTU is set too large.
+   * From now on packets of more than so many bytes are lost on the way from and to a host, and nobody is told: as
+   * behind an overlay whose MTU is set too large.
    *
    * @param other - the only one that it concerns. @default all
    */
   loseLarge (host: Host, bytes: number, other?: Host): void {
     // as they are on a wire, and not several as one
-    for (const name of this.#namespaces.filter(name => !this.#switches.includes(name))) ip('-n', name, 'link', 'set', 'eth0', 'gso_max_segs', '1')
-    const rules = ['input', 'output'].map(hook => `table ip ${hook} {\n chain c {\n type filter hook ${hook} priority 0;\n ${hook === 'input' ? 'iifname' : 'oifname'} "eth0" ${other === undefined ? '' : `ip ${hook === 'input' ? 'saddr' : 'daddr'} ${other.address} `}meta length > ${bytes} drop\n }\n}\n`).join('')
-    execFileSync('ip', ['netns', 'exec', host.namespace, 'nft', '-f', '-'], { input: rules, stdio: ['pipe', 'pipe', 'pipe'] })
+    for (const name of this.#namespaces.filter(name => !this.#switches.includes(name))) {
+      ip('-n', name, 'link', 'set', 'eth0', 'gso_max_segs', '1')
+    }
+    const rules = ['input', 'output']
+      .map(
+        hook =>
+          `table ip ${hook} {\n chain c {\n type filter hook ${hook} priority 0;\n` +
+            ` ${hook === 'input' ? 'iifname' : 'oifname'} "eth0" ` +
+            `${other === undefined ? '' : `ip ${hook === 'input' ? 'saddr' : 'daddr'} ${other.address} `}meta length ` +
+            `> ${bytes} drop\n }\n}\n`
+      )
+      .join('')
+    execFileSync('ip', ['netns', 'exec', host.namespace, 'nft', '-f', '-'], {
+      input: rules,
+      stdio: ['pipe', 'pipe', 'pipe']
+    })
   }
 
-  /** A firewall before a host forgets the connections there are, as one does with those that are idle: what is sent on them vanishes. New ones work. */
+  /**
+   * A firewall before a host forgets the connections there are, as one does with those that are idle: what is sent on
+   * them vanishes. New ones work.
+   */
   forgetConnections (host: Host): void {
-    const run = (command: string[], input = ''): void => { execFileSync('ip', ['netns', 'exec', host.namespace, ...command], { input, stdio: ['pipe', 'pipe', 'pipe'] }) }
+    const run = (command: string[], input = ''): void => {
+      execFileSync('ip', ['netns', 'exec', host.namespace, ...command], { input, stdio: ['pipe', 'pipe', 'pipe'] })
+    }
     // else what comes in the middle of a connection passes for a new one
     run(['sh', '-c', 'echo 0 > /proc/sys/net/netfilter/nf_conntrack_tcp_loose'])
-    const chains = ['input', 'output'].map(hook => `chain ${hook} {\n type filter hook ${hook} priority 0;\n ct state invalid drop\n }\n`)
+    const chains = ['input', 'output'].map(
+      hook => `chain ${hook} {\n type filter hook ${hook} priority 0;\n ct state invalid drop\n }\n`
+    )
     run(['nft', '-f', '-'], `table ip state {\n ${chains.join(' ')}}\n`)
   }
 
   /** The TCP connections that a host takes for open, by their addresses and ports. */
   connections (host: Host): string[] {
-    const sockets = execFileSync('ip', ['netns', 'exec', host.namespace, 'cat', '/proc/net/tcp'], { stdio: 'pipe' }).toString().split('\n').slice(1)
-    return sockets.map(line => line.trim().split(/\s+/)).filter(([, , , state]) => state === '01').map(([, local, remote]) => `${local} ${remote}`)
+    const sockets = execFileSync('ip', ['netns', 'exec', host.namespace, 'cat', '/proc/net/tcp'], { stdio: 'pipe' })
+      .toString()
+      .split('\n')
+      .slice(1)
+    return sockets
+      .map(line => line.trim().split(/\s+/))
+      .filter(([, , , state]) => state === '01')
+      .map(([, local, remote]) => `${local} ${remote}`)
   }
 
   /** Pulls the cable between a switch and the one before it: what is sent is lost, and nobody is told. */

@@ -4,8 +4,14 @@ import { onExit } from 'signal-exit'
 import { startMember } from '../../src/integrations/next/index.js'
 
 // with 'once', a listener that cleans up and sends the signal again
-if (process.argv[2] === 'once') process.once('SIGTERM', () => { setImmediate(() => { process.stdout.write('cleaned up'); process.kill(process.pid, 'SIGTERM') }) })
-else if (process.argv[2] === undefined) process.on('SIGTERM', end)
+if (process.argv[2] === 'once') {
+  process.once('SIGTERM', () => {
+    setImmediate(() => {
+      process.stdout.write('cleaned up')
+      process.kill(process.pid, 'SIGTERM')
+    })
+  })
+} else if (process.argv[2] === undefined) process.on('SIGTERM', end)
 
 function end (): void {
   group?.get('k').then(() => 'still a member', (err: unknown) => (err as Error).name).then(state => {

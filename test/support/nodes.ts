@@ -19,7 +19,9 @@ export async function startNode (options: GroupcacheOptions = {}): Promise<Stand
 export async function startCluster (count: number, options: GroupcacheOptions = {}): Promise<StandaloneGroupcache[]> {
   const first = await startNode({ name: 'n0', ...options })
   const discovery: Discovery[] = [bootstrap([addressOf(first)])]
-  const others = await Promise.all(Array.from({ length: count - 1 }, (_, i) => startNode({ name: `n${i + 1}`, discovery, ...options })))
+  const others = await Promise.all(
+    Array.from({ length: count - 1 }, (_, i) => startNode({ name: `n${i + 1}`, discovery, ...options }))
+  )
   const nodes = [first, ...others]
   await Promise.all(nodes.map(node => node.ready({ members: count, signal: AbortSignal.timeout(10_000) })))
   return nodes
@@ -27,7 +29,9 @@ export async function startCluster (count: number, options: GroupcacheOptions = 
 
 /** `count` nodes in manual mode, each told of all others. */
 export async function startManual (count: number, options: GroupcacheOptions = {}): Promise<StandaloneGroupcache[]> {
-  const nodes = await Promise.all(Array.from({ length: count }, (_, i) => startNode({ name: `n${i}`, membership: 'manual', ...options })))
+  const nodes = await Promise.all(
+    Array.from({ length: count }, (_, i) => startNode({ name: `n${i}`, membership: 'manual', ...options }))
+  )
   for (const node of nodes) await node.setPeers(nodes.filter(other => other !== node).map(addressOf))
   return nodes
 }

@@ -24,9 +24,19 @@ export interface OneMembership {
   outcome: { next: Awaited<ReturnType<MembershipTransport['connect']>> | 'never' }
 }
 
-export function startMembership ({ addresses = ['/m'], isStarted = true, timing = {} }: { addresses?: string[], isStarted?: boolean, timing?: Partial<Timing> } = {}): OneMembership {
+export function startMembership ({
+  addresses = ['/m'],
+  isStarted = true,
+  timing = {}
+}: { addresses?: string[], isStarted?: boolean, timing?: Partial<Timing> } = {}): OneMembership {
   const clock = new FakeClock()
-  const [published, changes, dialled, exchanged, pinged]: [MemberRecord[], string[], string[], string[], string[]] = [[], [], [], [], []]
+  const [published, changes, dialled, exchanged, pinged]: [MemberRecord[], string[], string[], string[], string[]] = [
+    [],
+    [],
+    [],
+    [],
+    []
+  ]
   const [connected, silent] = [new Set<string>(), new Set<string>()]
   const outcome: OneMembership['outcome'] = { next: 'connected' }
   const answer = async (ms: number, isHeard: boolean): Promise<boolean> => {
@@ -54,7 +64,10 @@ export function startMembership ({ addresses = ['/m'], isStarted = true, timing 
         pinged.push(id)
         return answer(timeout, !silent.has(id))
       },
-      pingBy: async (via, id, timeout) => silent.has(via) ? answer(timeout, false).then(() => 'unheard' as const) : answer(timeout / 2, !silent.has(id)).then(isHeard => isHeard ? 'answers' as const : 'silent' as const)
+      pingBy: async (via, id, timeout) =>
+        silent.has(via)
+          ? answer(timeout, false).then(() => 'unheard' as const)
+          : answer(timeout / 2, !silent.has(id)).then(isHeard => isHeard ? ('answers' as const) : ('silent' as const))
     }
   })
   if (isStarted) membership.start(addresses)
@@ -62,7 +75,10 @@ export function startMembership ({ addresses = ['/m'], isStarted = true, timing 
 }
 
 /** With these members, all connected and well, and nothing recorded yet. */
-export async function startWith (ids: readonly string[], options: Parameters<typeof startMembership>[0] = {}): Promise<OneMembership> {
+export async function startWith (
+  ids: readonly string[],
+  options: Parameters<typeof startMembership>[0] = {}
+): Promise<OneMembership> {
   const started = startMembership(options)
   const { membership, clock, connected, published, changes, dialled, exchanged, pinged } = started
   for (const id of ids) {

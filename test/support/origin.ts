@@ -20,7 +20,11 @@ export function tagOf (key: string): string {
 interface Request { id: number, bump: boolean, keys: string[], reader?: string }
 interface Response { id: number, version: number, error?: string }
 
-/** A load has read a version; what it is told may have to wait, or to fail. @returns undefined = it is answered at once */
+/**
+ * A load has read a version; what it is told may have to wait, or to fail.
+ *
+ * @returns undefined = it is answered at once
+ */
 export type OnRead = (key: string, version: number, reader: string) => Promise<void> | undefined
 
 export class Origin {
@@ -66,7 +70,9 @@ export class Origin {
     socket.on('close', () => { this.#sockets.delete(socket) })
     onLine(socket, line => {
       const { id, bump, keys, reader = '' } = JSON.parse(line) as Request
-      const answer = (response: Response): void => { if (!socket.destroyed) socket.write(`${JSON.stringify(response)}\n`) }
+      const answer = (response: Response): void => {
+        if (!socket.destroyed) socket.write(`${JSON.stringify(response)}\n`)
+      }
       if (bump) {
         this.#newest++
         for (const key of keys) {
@@ -80,7 +86,16 @@ export class Origin {
       const version = this.version(key)
       const held = this.#onRead(key, version, reader)
       if (held === undefined) answer({ id, version })
-      else held.then(() => { answer({ id, version }) }, (err: unknown) => { answer({ id, version, error: (err as Error).message }) })
+      else {
+        held.then(
+          () => {
+            answer({ id, version })
+          },
+          (err: unknown) => {
+            answer({ id, version, error: (err as Error).message })
+          }
+        )
+      }
     })
   }
 }

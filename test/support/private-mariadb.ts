@@ -1,4 +1,5 @@
-// A MariaDB server for as long as a test needs it: in a temporary folder, behind a socket there, no port; from the binary that is installed.
+// A MariaDB server for as long as a test needs it: in a temporary folder, behind a socket there, no port; from the
+// binary that is installed.
 
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
@@ -18,7 +19,18 @@ export async function startPrivateMariadb (): Promise<PrivateMariadb | undefined
   if (spawnSync('mariadbd', ['--version'], { env }).status !== 0) return undefined
   const folder = mkdtempSync(join(tmpdir(), 'mariadb-'))
   const socketPath = join(folder, 'socket')
-  const server = spawn('mariadbd', ['--no-defaults', `--datadir=${folder}`, `--socket=${socketPath}`, '--skip-networking', '--skip-grant-tables', `--user=${userInfo().username}`], { env, stdio: 'ignore' })
+  const server = spawn(
+    'mariadbd',
+    [
+      '--no-defaults',
+      `--datadir=${folder}`,
+      `--socket=${socketPath}`,
+      '--skip-networking',
+      '--skip-grant-tables',
+      `--user=${userInfo().username}`
+    ],
+    { env, stdio: 'ignore' }
+  )
   const exit = once(server, 'exit')
   const stop = async (): Promise<void> => {
     server.kill()

@@ -1,4 +1,5 @@
-// How a test starts a program of the project's: compiled where the tests are, which takes a third of the time; else by tsx.
+// How a test starts a program of the project's: compiled where the tests are, which takes a third of the time; else by
+// tsx.
 
 import { relative } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -1,4 +1,5 @@
-// The released versions of this package, built from the project's own history, so that their members and today's can meet in a test.
+// The released versions of this package, built from the project's own history, so that their members and today's can
+// meet in a test.
 
 import { build } from 'esbuild'
 import { execFileSync } from 'node:child_process'
@@ -16,7 +17,10 @@ const RELEASED = '7643954b'
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
 function git (...args: string[]): Buffer {
-  return execFileSync('git', ['-C', ROOT, ...args], { maxBuffer: 64 * 1024 * 1024, stdio: ['ignore', 'pipe', 'ignore'] })
+  return execFileSync('git', ['-C', ROOT, ...args], {
+    maxBuffer: 64 * 1024 * 1024,
+    stdio: ['ignore', 'pipe', 'ignore']
+  })
 }
 
 /** Whether the history is here: a shallow clone or a tarball has none. */
@@ -29,7 +33,11 @@ export function hasReleased (): boolean {
   }
 }
 
-/** Builds a commit where it finds the dependencies of this project, unless that was done before. @returns the folder, as a file URL, with `dist/` in it */
+/**
+ * Builds a commit where it finds the dependencies of this project, unless that was done before.
+ *
+ * @returns the folder, as a file URL, with `dist/` in it
+ */
 export async function buildReleased (commit: string = RELEASED): Promise<URL> {
   const cache = join(ROOT, 'node_modules/.cache')
   const folder = join(cache, `groupcache-release-${commit}`)
@@ -38,7 +46,13 @@ export async function buildReleased (commit: string = RELEASED): Promise<URL> {
     const made = mkdtempSync(`${folder}-`)
     // the live page includes a page of the manual
     execFileSync('tar', ['-x', '-C', made], { input: git('archive', commit, 'src', 'docs', 'package.json') })
-    await build({ entryPoints: [join(made, 'src/**/*.ts')], outdir: join(made, 'dist'), format: 'esm', target: 'node20', logLevel: 'error' })
+    await build({
+      entryPoints: [join(made, 'src/**/*.ts')],
+      outdir: join(made, 'dist'),
+      format: 'esm',
+      target: 'node20',
+      logLevel: 'error'
+    })
     cpSync(join(made, 'src'), join(made, 'dist'), { recursive: true, filter: path => !path.endsWith('.ts') })
     try {
       renameSync(made, folder)
@@ -53,7 +67,9 @@ export async function buildReleased (commit: string = RELEASED): Promise<URL> {
 /** A commit's main entry, in this very process, whose members all go by one clock. */
 export async function importReleased (commit: string = RELEASED): Promise<typeof today> {
   const folder = await buildReleased(commit)
-  const released = await import(new URL(commit === '34048f29' ? 'dist/clock.js' : 'dist/util/clock.js', folder).href) as { systemClock: Clock }
+  const released = await import(
+    new URL(commit === '34048f29' ? 'dist/clock.js' : 'dist/util/clock.js', folder).href
+  ) as { systemClock: Clock }
   steadyTime()
   Object.assign(released.systemClock, systemClock)
   return await import(new URL('dist/index.js', folder).href) as typeof today

@@ -41,7 +41,12 @@ export interface RpcPairInit {
 }
 
 /** Two of them, started. */
-export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000, protocol = '/test/rpc/1.5.0' }: RpcPairInit = {}): Promise<RpcPair> {
+export async function startRpcPair ({
+  near = {},
+  far = {},
+  timeout = 10_000,
+  protocol = '/test/rpc/1.5.0'
+}: RpcPairInit = {}): Promise<RpcPair> {
   const clock = new FakeClock()
   const ends: RpcEnd[] = []
   const end = (self: PeerId, handler: Partial<Handlers>, other: () => RpcEnd): RpcEnd => {
@@ -94,7 +99,13 @@ export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Networ
   return new Network({
     protocols: ['/test/rpc/1.5.0'],
     timeout: 10_000,
-    dialler: { openStream: () => Promise.reject(new Error('nobody is there')), abort: () => {}, isConnected: () => false, tryConnect: async () => 'failed', isCrowded: false },
+    dialler: {
+      openStream: () => Promise.reject(new Error('nobody is there')),
+      abort: () => {},
+      isConnected: () => false,
+      tryConnect: async () => 'failed',
+      isCrowded: false
+    },
     ...NO_OTHERS,
     registrar: { handle: async () => {}, unhandle: async () => {} },
     answers: answersOf(),

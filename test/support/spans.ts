@@ -25,7 +25,9 @@ export class Spans {
   readonly #end: () => void
 
   constructor (options: { keys?: boolean } = {}) {
-    trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(this.#exporter)] }))
+    trace.setGlobalTracerProvider(
+      new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(this.#exporter)] })
+    )
     context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
     propagation.setGlobalPropagator(new W3CTraceContextPropagator())
     this.#end = traceGroupcache(options)

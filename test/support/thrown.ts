@@ -34,7 +34,15 @@ export const ODD_THROWS: ReadonlyArray<[string, () => unknown]> = [
   ['an error whose message is a symbol', () => Object.assign(new Error(), { message: Symbol('odd') })],
   ['an error whose message is an object', () => Object.assign(new Error(), { message: { code: 1 } })],
   ['an error whose message is undefined', () => Object.assign(new Error(), { message: undefined })],
-  ['an error whose message throws', () => Object.defineProperty(new Error('x'), 'message', { get () { throw new Error('no message') } })],
+  [
+    'an error whose message throws',
+    () =>
+      Object.defineProperty(new Error('x'), 'message', {
+        get () {
+          throw new Error('no message')
+        }
+      })
+  ],
   ['a frozen error', () => Object.freeze(new Error('frozen'))],
   ['an error of a megabyte', () => new Error('m'.repeat(1024 * 1024))]
 ]

@@ -8,7 +8,11 @@ const SHORT = 50
 const RUNNER = 'resetTimeout'
 
 export class TimerWatch {
-  readonly #timers = new Map<number, { timer: NodeJS.Timeout & { _idleTimeout?: number, _destroyed?: boolean }, stack: string }>()
+  readonly #timers = new Map<
+    number,
+    { timer: NodeJS.Timeout & { _idleTimeout?: number, _destroyed?: boolean }, stack: string }
+  >()
+
   readonly #hook = createHook({
     init: (id, type, _trigger, resource) => {
       if (type !== 'Timeout') return
@@ -32,8 +36,17 @@ export class TimerWatch {
 
   /** Where those were set that wait at this moment, for longer than so many milliseconds in all. */
   now (longerThan = 0): string[] {
-    const left = [...this.#timers.values()].filter(({ timer }) => timer.hasRef() && timer._destroyed !== true && (timer._idleTimeout ?? 0) > longerThan)
-    return left.map(({ stack }) => stack.split('\n').slice(2).filter(line => !line.includes('node:internal')).slice(0, 4).join('\n'))
+    const left = [...this.#timers.values()].filter(
+      ({ timer }) => timer.hasRef() && timer._destroyed !== true && (timer._idleTimeout ?? 0) > longerThan
+    )
+    return left.map(({ stack }) =>
+      stack
+        .split('\n')
+        .slice(2)
+        .filter(line => !line.includes('node:internal'))
+        .slice(0, 4)
+        .join('\n')
+    )
   }
 
   end (): void {
@@ -41,7 +54,10 @@ export class TimerWatch {
   }
 }
 
-/** Every timer made by setTimeout and setInterval from now on that waits, those that would not keep the process alive included, of which Node tells nothing. Costs next to nothing. */
+/**
+ * Every timer made by setTimeout and setInterval from now on that waits, those that would not keep the process alive
+ * included, of which Node tells nothing. Costs next to nothing.
+ */
 export class WaitingTimers {
   readonly #tasks = new Map<unknown, { task: (...args: never[]) => void, ms: number | undefined }>()
 
@@ -65,7 +81,12 @@ export class WaitingTimers {
       tasks.delete(timer)
       clear(timer)
     }
-    Object.assign(globalThis, { setTimeout: Object.assign(setTimeout, set), setInterval, clearTimeout, clearInterval: clearTimeout })
+    Object.assign(globalThis, {
+      setTimeout: Object.assign(setTimeout, set),
+      setInterval,
+      clearTimeout,
+      clearInterval: clearTimeout
+    })
   }
 
   get size (): number {

@@ -66,7 +66,14 @@ export class Traffic {
 
   /** Begins reads at a constant rate, whether the earlier ones have been answered or not. */
   start (): void {
-    this.#timers = [setInterval(() => { this.#lot() }, this.#init.tick ?? TICK), setInterval(() => { this.#report() }, REPORT_INTERVAL)]
+    this.#timers = [
+      setInterval(() => {
+        this.#lot()
+      }, this.#init.tick ?? TICK),
+      setInterval(() => {
+        this.#report()
+      }, REPORT_INTERVAL)
+    ]
   }
 
   /** Resolves when all that was begun has been answered, and told. */
@@ -123,7 +130,9 @@ export class Traffic {
     if (this.#open.size >= MAX_OPEN) return
     const count = Math.round(this.#init.perSecond * (this.#init.tick ?? TICK) / 1_000)
     // all at once, in its first tick: what was removed meanwhile must not be answered by any of them
-    const keys = hasJustWoken && this.#init.isZipf !== true ? this.#keys : Array.from({ length: count }, () => this.#keys[this.#next()] as string)
+    const keys = hasJustWoken && this.#init.isZipf !== true
+      ? this.#keys
+      : Array.from({ length: count }, () => this.#keys[this.#next()] as string)
     // memory alone, first: what it would answer must not be old either
     for (const key of keys) this.#peek(key)
     if (this.#lots++ % MANY_EVERY === 0) this.#hold(keys, this.#getMany(keys))
@@ -164,11 +173,27 @@ export class Traffic {
   #note (key: string, value: string | undefined, begin: number): void {
     const [of, version, by] = value?.split(' ') ?? []
     if (of !== key) this.#fail(key, new Error(`answered ${String(value)}`), begin)
-    else this.#noted.reads.push({ key, version: Number(version), isSet: by === 'set', begin, end: now(), node: this.#init.node })
+    else {
+      this.#noted.reads.push({
+        key,
+        version: Number(version),
+        isSet: by === 'set',
+        begin,
+        end: now(),
+        node: this.#init.node
+      })
+    }
   }
 
   #fail (key: string, err: unknown, begin: number): void {
-    this.#noted.failures.push({ key, error: String(err), causes: causesOf(err), begin, end: now(), node: this.#init.node })
+    this.#noted.failures.push({
+      key,
+      error: String(err),
+      causes: causesOf(err),
+      begin,
+      end: now(),
+      node: this.#init.node
+    })
   }
 
   #report (): void {
@@ -180,7 +205,9 @@ export class Traffic {
 /** Names and messages, the outermost first. */
 function causesOf (err: unknown): string[] {
   const causes: string[] = []
-  for (let cause = err; cause instanceof Error && causes.length < 8; cause = cause.cause) causes.push(`${cause.name}: ${cause.message}`)
+  for (let cause = err; cause instanceof Error && causes.length < 8; cause = cause.cause) {
+    causes.push(`${cause.name}: ${cause.message}`)
+  }
   return causes
 }
 

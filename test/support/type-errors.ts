@@ -9,7 +9,10 @@ export interface TypeError {
   message: string
 }
 
-/** @param sources - by their paths, from which they resolve what they import. @param beside - files on disk that are compiled with them */
+/**
+ * @param sources - by their paths, from which they resolve what they import.
+ * @param beside - files on disk that are compiled with them
+ */
 export function typeErrors (sources: ReadonlyMap<string, string>, beside: readonly string[] = []): TypeError[] {
   // as strict as what `tsc --init` writes
   const options: ts.CompilerOptions = {
@@ -30,7 +33,9 @@ export function typeErrors (sources: ReadonlyMap<string, string>, beside: readon
     fileExists: name => sources.has(name) || disk.fileExists(name),
     getSourceFile: (name, version, ...rest) => {
       const source = sources.get(name)
-      return source === undefined ? disk.getSourceFile(name, version, ...rest) : ts.createSourceFile(name, source, version)
+      return source === undefined
+        ? disk.getSourceFile(name, version, ...rest)
+        : ts.createSourceFile(name, source, version)
     }
   }
   const program = ts.createProgram([...beside, ...sources.keys()], options, host)

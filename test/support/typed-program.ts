@@ -44,10 +44,14 @@ export const noTypes: unknown = await rates.get('1')
 export const withUnits: GroupOptions<User> = { ttl: '5m', maxBytes: '200MB', hot: { ttl: '30s' } }
 export const ttlLeft: number | undefined = (await loaded.getEntry('1', { timeout: '1s' })).ttl
 
-const quote = cache.memoize('quote', async (id: number, count: number, currency?: string) => ({ id, count, currency }), {
-  tags: (value, id) => [`product:${id.toFixed()}`, `count:${value.count.toFixed()}`],
-  staleIfError: value => value.count
-})
+const quote = cache.memoize(
+  'quote',
+  async (id: number, count: number, currency?: string) => ({ id, count, currency }),
+  {
+    tags: (value, id) => [`product:${id.toFixed()}`, `count:${value.count.toFixed()}`],
+    staleIfError: value => value.count
+  }
+)
 export const count: number = (await quote(7, 3, 'USD')).count
 export const peeked: number | undefined = quote.group.peek(quote.key(7, 3))?.count
 // @ts-expect-error -- the id is a number

@@ -1,5 +1,5 @@
-// A script that asks another process for values, and is done. Run with tsx: cluster; 'mdns', 'host' or the address of the other process; an address of its own;
-// and 'stop' to stop the node at the end.
+// A script that asks another process for values, and is done. Run with tsx: cluster; 'mdns', 'host' or the address of
+// the other process; an address of its own; and 'stop' to stop the node at the end.
 
 import { bootstrap, createGroupcache, host, mdns } from '../../src/index.js'
 

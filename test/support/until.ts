@@ -6,11 +6,17 @@ export interface UntilOptions {
   what?: string
 }
 
-/** Milliseconds that one look at a condition, and the pause after it, count at the most: a machine may stand still for seconds. */
+/**
+ * Milliseconds that one look at a condition, and the pause after it, count at the most: a machine may stand still for
+ * seconds.
+ */
 const LONGEST_LOOK = 500
 
 /** Polls `condition` until it holds; rejects, naming `what` and the last error, when it does not in time. */
-export async function until (condition: () => boolean | Promise<boolean>, { timeout = 30_000, what = 'the condition' }: UntilOptions = {}): Promise<void> {
+export async function until (
+  condition: () => boolean | Promise<boolean>,
+  { timeout = 30_000, what = 'the condition' }: UntilOptions = {}
+): Promise<void> {
   let left = timeout
   let last: unknown
   for (let begin = performance.now(), end; ; begin = end) {

@@ -14,8 +14,9 @@ export class UnwiredSockets {
     const { socket } = message as { socket: Socket }
     const bind = (...args: unknown[]): Socket => {
       const then = args.at(-1)
-      if (this.isPortTaken) process.nextTick(() => socket.emit('error', Object.assign(new Error('port in use'), { code: 'EADDRINUSE' })))
-      else if (typeof then === 'function') (then as () => void)()
+      if (this.isPortTaken) {
+        process.nextTick(() => socket.emit('error', Object.assign(new Error('port in use'), { code: 'EADDRINUSE' })))
+      } else if (typeof then === 'function') (then as () => void)()
       return socket
     }
     this.#sockets.push(Object.assign(socket, { bind, send: (bytes: Uint8Array) => { this.sent.push(bytes) } }))

@@ -4,7 +4,13 @@ import { TAGS, tagOf } from './origin.js'
 import type { UpdateKind } from './history.js'
 
 /** Which part of the updates is of which kind. */
-const SHARES: ReadonlyArray<[UpdateKind, number]> = [['remove', 0.45], ['set', 0.25], ['removeMany', 0.15], ['removeByTag', 0.1], ['clear', 0.05]]
+const SHARES: ReadonlyArray<[UpdateKind, number]> = [
+  ['remove', 0.45],
+  ['set', 0.25],
+  ['removeMany', 0.15],
+  ['removeByTag', 0.1],
+  ['clear', 0.05]
+]
 const KEYS_OF_MANY = 5
 /** These leave other keys alone. */
 const OF_KEYS: readonly UpdateKind[] = ['remove', 'set', 'removeMany']

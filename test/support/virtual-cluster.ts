@@ -24,7 +24,9 @@ import type { MemoryHost, MemorySocket } from '../../src/integrations/testing/me
 
 export type MemberOptions = GroupcacheInit & Pick<GroupcacheOptions, 'metrics'> & { listen?: [] }
 /** With `load: undefined` the group has no loader. */
-export type TestGroupOptions<V = string> = Omit<GroupOptions<V>, 'load'> & { load?: GroupOptions<V>['load'] | undefined }
+export type TestGroupOptions<V = string> = Omit<GroupOptions<V>, 'load'> & {
+  load?: GroupOptions<V>['load'] | undefined
+}
 /** The same options for all members, or a function of the member's name. */
 type PerMember<Options, Name> = Options | ((member: Name) => Options)
 
@@ -88,7 +90,10 @@ export async function sharedCluster<Name extends string> (...names: Name[]): Pro
  * New members for this test alone, who all know each other. With `membership: 'manual'` a member stays on the others'
  * rings when it is killed or cut off, and {@link VirtualCluster.setRing} gives members different rings.
  */
-export async function startCluster<Name extends string> (names: Name[], options: PerMember<MemberOptions, NoInfer<Name>> = {}): Promise<VirtualCluster<Name>> {
+export async function startCluster<Name extends string> (
+  names: Name[],
+  options: PerMember<MemberOptions, NoInfer<Name>> = {}
+): Promise<VirtualCluster<Name>> {
   await endCluster()
   const cluster = new VirtualCluster<Name>(options)
   current = cluster as unknown as VirtualCluster<string>
@@ -105,7 +110,9 @@ async function endCluster (): Promise<void> {
   await Promise.all(cluster.names.map(name => cluster.kill(name)))
 }
 
-/** The calls that a failed test left pending reject now. That would fail the hook, and mocha would skip the other tests. */
+/**
+ * The calls that a failed test left pending reject now. That would fail the hook, and mocha would skip the other tests.
+ */
 async function endClusterAfterFailure (): Promise<void> {
   const listeners = process.listeners('unhandledRejection')
   process.removeAllListeners('unhandledRejection').on('unhandledRejection', () => {})
@@ -183,7 +190,9 @@ export class VirtualCluster<Name extends string> {
    *
    * @param options - a function may return undefined for a member that lacks the group
    */
-  async group<V = string> (options: PerMember<TestGroupOptions<V> | undefined, Name> = {}): Promise<Record<Name, Group<V>>> {
+  async group<V = string>(
+    options: PerMember<TestGroupOptions<V> | undefined, Name> = {}
+  ): Promise<Record<Name, Group<V>>> {
     const optionsOf = (member: Name): GroupOptions<unknown> | undefined => {
       const own = (typeof options === 'function' ? options(member) : options) as GroupOptions<unknown> | undefined
       if (own === undefined || 'load' in own || 'loadMany' in own) return own
@@ -196,7 +205,9 @@ export class VirtualCluster<Name extends string> {
     return group.handles as Record<Name, Group<V>>
   }
 
-  /** A key that the first member owns. The others follow in this order as its successors. They need not have joined yet. */
+  /**
+   * A key that the first member owns. The others follow in this order as its successors. They need not have joined yet.
+   */
   key (...order: Name[]): string {
     return this.keys(1, ...order)[0] as string
   }
@@ -213,16 +224,23 @@ export class VirtualCluster<Name extends string> {
   /** Starts a member with this test's groups. Resolves as soon as it and the running members see each other. */
   async add (name: Name, options: MemberOptions = {}): Promise<void> {
     this.#checkUnshared()
-    const { metrics, listen, ...init } = { ...typeof this.#options === 'function' ? this.#options(name) : this.#options, ...options }
+    const { metrics, listen, ...init } = {
+      ...(typeof this.#options === 'function' ? this.#options(name) : this.#options),
+      ...options
+    }
     const host = this.#network.addHost(0)
     const seed = createHash('sha256').update(`${name} ${this.#starts++}`).digest()
-    const cache = await virtualClock().pausedDuring(generateKeyPairFromSeed('Ed25519', seed).then(privateKey => buildStandalone({
-      init: { cluster: 'test', name, log: SILENT, discovery: [], ...init },
-      addresses: { listen: listen ?? [host.address], announce: [] },
-      transport: networkTransport(this.#network, host),
-      privateKey,
-      metrics
-    })))
+    const cache = await virtualClock().pausedDuring(
+      generateKeyPairFromSeed('Ed25519', seed).then(privateKey =>
+        buildStandalone({
+          init: { cluster: 'test', name, log: SILENT, discovery: [], ...init },
+          addresses: { listen: listen ?? [host.address], announce: [] },
+          transport: networkTransport(this.#network, host),
+          privateKey,
+          metrics
+        })
+      )
+    )
     const others = [...this.#members.values()].filter(other => other.host.side === 0).map(other => other.cache)
     this.#members.set(name, { cache, host })
     this.#createGroups(name, this.#groups)
@@ -255,7 +273,9 @@ export class VirtualCluster<Name extends string> {
   async setRing (ring: Name[], ...members: Name[]): Promise<void> {
     this.#checkUnshared()
     for (const name of members) {
-      await this.member(name).setPeers(ring.filter(other => other !== name).map(other => String(this.member(other).multiaddrs[0])))
+      await this.member(name).setPeers(
+        ring.filter(other => other !== name).map(other => String(this.member(other).multiaddrs[0]))
+      )
     }
   }
 

@@ -63,12 +63,19 @@ export class VirtualClock {
     // eslint-disable-next-line @typescript-eslint/unbound-method -- it does not use `this`
     const clearOnClock = clear(systemClock.clearTimeout)
     this.#replace(systemClock, { now: () => this.now, setTimeout: set(false), clearTimeout: clearOnClock })
-    this.#replace(globalThis, { setTimeout: set(false), setInterval: set(true), clearTimeout: clear(clearTimeout), clearInterval: clear(clearInterval) })
+    this.#replace(globalThis, {
+      setTimeout: set(false),
+      setInterval: set(true),
+      clearTimeout: clear(clearTimeout),
+      clearInterval: clear(clearInterval)
+    })
     this.#replace(Date, { now: () => Math.floor(epoch + this.now) })
     this.#replace(AbortSignal, {
       timeout: (ms: number) => {
         const controller = new AbortController()
-        setTimeout(() => { controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError')) }, ms)
+        setTimeout(() => {
+          controller.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'))
+        }, ms)
         return controller.signal
       }
     })
@@ -110,7 +117,8 @@ export class VirtualClock {
   /** Runs the next timer, unless a message is on its way or a file is being read. */
   #step (): void {
     this.#next = undefined
-    const isBusy = this.#pauses > 0 || process.getActiveResourcesInfo().some(type => /^(Immediate|FSReq|CloseReq)/.test(type))
+    const isBusy =
+      this.#pauses > 0 || process.getActiveResourcesInfo().some(type => /^(Immediate|FSReq|CloseReq)/.test(type))
     this.#schedule()
     if (isBusy) return
     let next: VirtualTimer | undefined

@@ -2,10 +2,15 @@
 
 import { settled } from './fake-clock.js'
 
-/** @param kind - the code of the warnings that are meant, or their name: others may come from elsewhere meanwhile @returns what was said while `work` ran */
+/**
+ * @param kind - the code of the warnings that are meant, or their name: others may come from elsewhere meanwhile
+ * @returns what was said while `work` ran
+ */
 export async function warningsOf (kind: string, work: () => unknown): Promise<string[]> {
   const said: string[] = []
-  const listen = ({ name, code, message }: Error & { code?: string }): void => { if (name === kind || code === kind) said.push(message) }
+  const listen = ({ name, code, message }: Error & { code?: string }): void => {
+    if (name === kind || code === kind) said.push(message)
+  }
   process.on('warning', listen)
   try {
     await work()

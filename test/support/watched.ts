@@ -1,11 +1,18 @@
-// An application that a developer has running: it asks for many values, and says how many it had to load. EXPECTED of them are to be taken up from FOLDER before that.
+// An application that a developer has running: it asks for many values, and says how many it had to load. EXPECTED of
+// them are to be taken up from FOLDER before that.
 
 import { setTimeout as delay } from 'node:timers/promises'
 import { createGroupcache, host, stopOnSignals } from '../../src/index.js'
 
 const { FOLDER: folder = '', KEYS, EXPECTED } = process.env
 let loads = 0
-const cache = await createGroupcache({ cluster: folder, folder, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [host()], handOver: { timeout: 60_000 } })
+const cache = await createGroupcache({
+  cluster: folder,
+  folder,
+  listen: ['/ip4/127.0.0.1/tcp/0'],
+  discovery: [host()],
+  handOver: { timeout: 60_000 }
+})
 stopOnSignals(cache)
 const load = (key: string): string => {
   loads++

@@ -22,7 +22,10 @@ export interface WorkerOptions extends Omit<GroupcacheOptions, 'discovery' | 'pr
   padding?: number
   /** The group has no loader: its values are those that are set. */
   isWithoutLoader?: boolean
-  /** The process takes no notice of it when it stands still: for tests in which no single one does, but all at once, on a busy machine. */
+  /**
+   * The process takes no notice of it when it stands still: for tests in which no single one does, but all at once, on
+   * a busy machine.
+   */
   isSteady?: boolean
 }
 
@@ -91,15 +94,32 @@ export class WorkerProcess {
 
   /**
    * @param namespace - a network namespace to run in; needs root
-   * @param bootId - a file that stands there for the id of the kernel, so that the namespace passes for a machine of its own
+   * @param bootId - a file that stands there for the id of the kernel, so that the namespace passes for a machine of
+   * its own
    */
   constructor (name: string, namespace?: string, bootId?: string) {
     this.name = name
-    const stdio: Array<'ignore' | 'inherit' | 'pipe' | 'ipc'> = ['ignore', 'ignore', process.env.WORKER_STDERR === 'inherit' ? 'inherit' : 'pipe', 'ipc']
+    const stdio: Array<'ignore' | 'inherit' | 'pipe' | 'ipc'> = [
+      'ignore',
+      'ignore',
+      process.env.WORKER_STDERR === 'inherit' ? 'inherit' : 'pipe',
+      'ipc'
+    ]
     const { flags, file } = program(WORKER)
     this.#child = namespace === undefined
       ? fork(file, { stdio, execArgv: [...flags] })
-      : spawn('ip', ['netns', 'exec', namespace, ...bootId === undefined ? [] : ['sh', '-c', AS_MACHINE, bootId], process.execPath, ...argumentsOf(WORKER)], { stdio })
+      : spawn(
+        'ip',
+        [
+          'netns',
+          'exec',
+          namespace,
+          ...bootId === undefined ? [] : ['sh', '-c', AS_MACHINE, bootId],
+          process.execPath,
+          ...argumentsOf(WORKER)
+        ],
+        { stdio }
+      )
     this.#calls = new IpcCalls(name, (message, onSent) => this.#child.send(message, onSent))
     this.#exited = new Promise(resolve => { this.#child.once('exit', (code, signal) => { resolve(signal ?? code) }) })
     this.#child.stderr?.on('data', chunk => { this.#stderr = (this.#stderr + String(chunk)).slice(-4_000) })

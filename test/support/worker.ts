@@ -20,8 +20,18 @@ let failures: string[] = []
 let hammered = 0
 const hammering = { isOn: false }
 
-function optionsOf ({ discovery, group: _group, loadDelay: _loadDelay, origin: _origin, isWithoutLoader: _isWithoutLoader, isSteady: _isSteady, padding: _padding, ...options }: WorkerOptions): GroupcacheOptions {
-  const sources = discovery === 'host' ? [host()] : discovery === 'mdns' ? [mdns({ interval: 500 })] : [bootstrap(discovery)]
+function optionsOf ({
+  discovery,
+  group: _group,
+  loadDelay: _loadDelay,
+  origin: _origin,
+  isWithoutLoader: _isWithoutLoader,
+  isSteady: _isSteady,
+  padding: _padding,
+  ...options
+}: WorkerOptions): GroupcacheOptions {
+  const sources =
+    discovery === 'host' ? [host()] : discovery === 'mdns' ? [mdns({ interval: 500 })] : [bootstrap(discovery)]
   return { listen: ['/ip4/127.0.0.1/tcp/0'], ...options, discovery: sources }
 }
 
@@ -53,9 +63,14 @@ const calls: Calls = {
       if (options.loadDelay !== undefined) await new Promise(resolve => { setTimeout(resolve, options.loadDelay) })
       return `${key} from ${created.name}`
     }
-    group = created.group<string>('group', options.isWithoutLoader === true ? options.group : { ...options.group, load })
+    group = created.group<string>(
+      'group',
+      options.isWithoutLoader === true ? options.group : { ...options.group, load }
+    )
     for (const kind of ['join', 'leave', 'fail'] as const) {
-      created.addEventListener(`member:${kind}`, event => { process.send?.({ event: `member:${kind}`, name: event.detail.name }) })
+      created.addEventListener(`member:${kind}`, event => {
+        process.send?.({ event: `member:${kind}`, name: event.detail.name })
+      })
     }
     return created.multiaddrs.map(String)
   },
@@ -82,7 +97,9 @@ const calls: Calls = {
     const { group } = started()
     const located = await Promise.all(keys.map(key => group.locate(key)))
     // who has a copy for its own callers as well says only that
-    return located.every(({ successor, replicaAt, cachedAt }) => [...replicaAt, ...cachedAt.map(({ member }) => member)].some(({ name }) => name === successor?.name))
+    return located.every(({ successor, replicaAt, cachedAt }) =>
+      [...replicaAt, ...cachedAt.map(({ member }) => member)].some(({ name }) => name === successor?.name)
+    )
   },
   async located (keys) {
     const places: Awaited<ReturnType<Calls['located']>> = []

@@ -21,10 +21,21 @@ describe('the peer store\'s records of connected peers', () => {
         if (peer === FAR) throw new Error('no datastore')
       }
     }
-    const links = gossipLinks({ components: { connectionManager: { getConnections: () => connections }, events: new TypedEventEmitter(), peerStore } as never, dialler: {} as never, clock, random: () => 0.5, log: fakeLog() })
+    const links = gossipLinks({
+      components: {
+        connectionManager: { getConnections: () => connections },
+        events: new TypedEventEmitter(),
+        peerStore
+      } as never,
+      dialler: {} as never,
+      clock,
+      random: () => 0.5,
+      log: fakeLog()
+    })
     links.start()
     await clock.advance(24 * HOUR)
-    expect([[...writtenAt.keys()].sort(), longest < 3 * HOUR, clock.now() - Math.min(...writtenAt.values()) < 3 * HOUR]).to.deep.equal([[FAR, NEAR].map(String).sort(), true, true])
+    expect([[...writtenAt.keys()].sort(), longest < 3 * HOUR, clock.now() - Math.min(...writtenAt.values()) < 3 * HOUR])
+      .to.deep.equal([[FAR, NEAR].map(String).sort(), true, true])
     links.stop()
     expect(clock.timers).to.equal(0)
   })

@@ -6,7 +6,14 @@ import { putLast } from '../../src/util/limits.js'
 describe('a leaky bucket', () => {
   it('drains at its rate, down to zero', () => {
     const count = new LeakyCount(4)
-    expect([count.left(0), count.add(3, 1_000), count.left(1_000), count.left(1_250), count.left(1_750), count.left(9_000)]).to.deep.equal([0, true, 3, 2, 0, 0])
+    expect([
+      count.left(0),
+      count.add(3, 1_000),
+      count.left(1_000),
+      count.left(1_250),
+      count.left(1_750),
+      count.left(9_000)
+    ]).to.deep.equal([0, true, 3, 2, 0, 0])
     count.add(1, 9_000)
     expect(count.left(9_000)).to.equal(1)
   })
@@ -19,15 +26,17 @@ describe('a leaky bucket', () => {
   })
 
   it('admits any traffic within its burst and its rate', () => {
-    fc.assert(fc.property(fc.array(fc.tuple(fc.nat(3_000), fc.integer({ min: 1, max: 20 })), { minLength: 1 }), steps => {
-      const count = new LeakyCount(10)
-      let [now, granted] = [0, 0]
-      for (const [pause, amount] of steps) {
-        now += pause
-        if (count.add(amount, now, 50)) granted += amount
-      }
-      expect(granted).to.be.at.most(50 + now / 100 + 1e-6)
-    }))
+    fc.assert(
+      fc.property(fc.array(fc.tuple(fc.nat(3_000), fc.integer({ min: 1, max: 20 })), { minLength: 1 }), steps => {
+        const count = new LeakyCount(10)
+        let [now, granted] = [0, 0]
+        for (const [pause, amount] of steps) {
+          now += pause
+          if (count.add(amount, now, 50)) granted += amount
+        }
+        expect(granted).to.be.at.most(50 + now / 100 + 1e-6)
+      })
+    )
   })
 })
 

@@ -18,7 +18,10 @@ async function withoutKilling (work: (killed: unknown[]) => Promise<void>): Prom
   const killed: unknown[] = []
   const undo = (['kill', 'exit'] as const).map(name => {
     const original = Object.getOwnPropertyDescriptor(process, name)
-    Object.defineProperty(process, name, { configurable: true, value: (...args: unknown[]) => killed.push([name, ...args]) })
+    Object.defineProperty(process, name, {
+      configurable: true,
+      value: (...args: unknown[]) => killed.push([name, ...args])
+    })
     return () => { if (original !== undefined) Object.defineProperty(process, name, original) }
   })
   try {
@@ -31,7 +34,11 @@ async function withoutKilling (work: (killed: unknown[]) => Promise<void>): Prom
 /** @returns the timers that `work` sets: the test says when they are over, so that nothing has to come in time */
 function heldTimers (work: () => void): Array<{ task: () => void, ms: number }> {
   const held: Array<{ task: () => void, ms: number }> = []
-  const restore = patch({ prototype: globalThis }, 'setTimeout', () => ((task: () => void, ms: number) => held.push({ task, ms })) as never)
+  const restore = patch(
+    { prototype: globalThis },
+    'setTimeout',
+    () => ((task: () => void, ms: number) => held.push({ task, ms })) as never
+  )
   try {
     work()
   } finally {
@@ -121,7 +128,10 @@ describe('stopping on a signal', () => {
       void held.promise.then(() => response.end('answered'))
     }).listen(0, '127.0.0.1')
     await once(server, 'listening')
-    const answer = once(request({ agent, host: '127.0.0.1', port: (server.address() as AddressInfo).port }).end(), 'response') as Promise<[IncomingMessage]>
+    const answer = once(
+      request({ agent, host: '127.0.0.1', port: (server.address() as AddressInfo).port }).end(),
+      'response'
+    ) as Promise<[IncomingMessage]>
     await reached.promise
     let isStopped = false
     stopOnSignals({ stop: async () => { isStopped = true } }, { server, signals: ['SIGUSR2'], timeout: 20_000 })
@@ -132,7 +142,8 @@ describe('stopping on a signal', () => {
     const [response] = await answer
     expect((await response.toArray()).join('')).to.equal('answered')
     await until(() => killed.length > 0, { what: 'the process ends' })
-    expect([isStopped, killed[0], process.listenerCount('SIGUSR2')]).to.deep.equal([true, ['kill', process.pid, 'SIGUSR2'], 0])
+    expect([isStopped, killed[0], process.listenerCount('SIGUSR2')])
+      .to.deep.equal([true, ['kill', process.pid, 'SIGUSR2'], 0])
     await until(() => killed.length === 2, { what: 'it ends by itself' })
     agent.destroy()
   }))
@@ -155,7 +166,10 @@ describe('stopping on a signal', () => {
     const server = createServer((_request, response) => { response.end('answered') }).listen(0, '127.0.0.1')
     await once(server, 'listening')
     const ask = async (): Promise<IncomingMessage> => {
-      const [response] = await once(request({ agent, host: '127.0.0.1', port: (server.address() as AddressInfo).port }).end(), 'response') as [IncomingMessage]
+      const [response] = await once(
+        request({ agent, host: '127.0.0.1', port: (server.address() as AddressInfo).port }).end(),
+        'response'
+      ) as [IncomingMessage]
       await response.toArray()
       return response
     }
@@ -169,23 +183,24 @@ describe('stopping on a signal', () => {
     agent.destroy()
   }))
 
-  it('answers a request that has come while the process was busy, and is not read yet', () => withoutKilling(async killed => {
-    const server = createServer((_request, response) => { response.end('answered') }).listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
-    const ask = (): Promise<unknown[]> => {
-      client.write('GET / HTTP/1.1\r\nhost: shop\r\n\r\n')
-      return once(client, 'data')
-    }
-    await ask()
-    stopOnSignals({ stop: async () => {} }, { server, signals: ['SIGUSR2'] })
-    const [pause] = heldTimers(() => { process.emit('SIGUSR2', 'SIGUSR2') })
-    const answer = ask().then(String, String)
-    pause?.task()
-    const said = await answer
-    await until(() => killed.length === 2, { what: 'the process ends' })
-    expect(said).to.match(/^HTTP\/1.1 200 .*answered$/s)
-  }))
+  it('answers a request that has come while the process was busy, and is not read yet', () =>
+    withoutKilling(async killed => {
+      const server = createServer((_request, response) => { response.end('answered') }).listen(0, '127.0.0.1')
+      await once(server, 'listening')
+      const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+      const ask = (): Promise<unknown[]> => {
+        client.write('GET / HTTP/1.1\r\nhost: shop\r\n\r\n')
+        return once(client, 'data')
+      }
+      await ask()
+      stopOnSignals({ stop: async () => {} }, { server, signals: ['SIGUSR2'] })
+      const [pause] = heldTimers(() => { process.emit('SIGUSR2', 'SIGUSR2') })
+      const answer = ask().then(String, String)
+      pause?.task()
+      const said = await answer
+      await until(() => killed.length === 2, { what: 'the process ends' })
+      expect(said).to.match(/^HTTP\/1.1 200 .*answered$/s)
+    }))
 
   it('closes connections whose requests take too long', () => withoutKilling(async killed => {
     const server = createServer(() => {}).listen(0, '127.0.0.1')
@@ -208,7 +223,9 @@ describe('stopping on a signal', () => {
     let isStopped = false
     stopOnSignals({ stop: async () => { isStopped = true } }, { server, signals: ['SIGUSR2'], timeout: 10 })
     process.emit('SIGUSR2', 'SIGUSR2')
-    await until(() => killed.length === 2, { what: 'the process ends' }).finally(() => { for (const each of [client, socket]) each.destroy() })
+    await until(() => killed.length === 2, { what: 'the process ends' }).finally(() => {
+      for (const each of [client, socket]) each.destroy()
+    })
     expect(isStopped).to.equal(true)
   }))
 
@@ -219,15 +236,25 @@ describe('stopping on a signal', () => {
     const [socket] = await once(server, 'connection') as [Socket]
     let isStopped = false
     // Node's types lack its closeIdleConnections
-    stopOnSignals({ stop: async () => { isStopped = true } }, { server: server as never, signals: ['SIGUSR2'], timeout: 10 })
+    stopOnSignals(
+      {
+        stop: async () => {
+          isStopped = true
+        }
+      },
+      { server: server as never, signals: ['SIGUSR2'], timeout: 10 }
+    )
     process.emit('SIGUSR2', 'SIGUSR2')
-    await until(() => killed.length === 2, { what: 'the process ends' }).finally(() => { for (const each of [client, socket]) each.destroy() })
+    await until(() => killed.length === 2, { what: 'the process ends' }).finally(() => {
+      for (const each of [client, socket]) each.destroy()
+    })
     expect(isStopped).to.equal(true)
   }))
 
   it('refuses an object that is not a server, such as an Express app', () => {
     const app = Object.assign(() => {}, { listen: () => {} })
-    expect(() => stopOnSignals({ stop: async () => {} }, { server: app as never })).to.throw('server: expected a web server, as app.listen() returns it, got a function')
+    expect(() => stopOnSignals({ stop: async () => {} }, { server: app as never }))
+      .to.throw('server: expected a web server, as app.listen() returns it, got a function')
   })
 
   it('leaves the exit to other listeners, and can be uninstalled', () => withoutKilling(async killed => {

@@ -26,6 +26,10 @@ describe('stray whitespace or quotes from an environment file', () => {
   }
 
   it('are not reported when they are inside a name', async () => {
-    expect(await warningsOf('GROUPCACHE_ENCODING', () => ['prod', 'my shop', 'Küche', '"a" shop', 'l’été'].map(cluster => settingsOf({ cluster })))).to.deep.equal([])
+    expect(
+      await warningsOf('GROUPCACHE_ENCODING', () =>
+        ['prod', 'my shop', 'Küche', '"a" shop', 'l’été'].map(cluster => settingsOf({ cluster }))
+      )
+    ).to.deep.equal([])
   })
 })

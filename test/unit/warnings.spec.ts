@@ -14,7 +14,10 @@ describe('warnings', () => {
 
   it('about a missing secret concern the addresses that other machines may reach', () => {
     const exposed = ['/ip4/0.0.0.0/tcp/0', '/ip4/10.0.0.7/tcp/4001', '/ip6/::/tcp/0', '/dns4/web-1.internal/tcp/4001']
-    const local = ['/ip4/127.0.0.1/tcp/4001', '/ip4/127.1.2.3/tcp/0', '/ip6/::1/tcp/0', '/dns4/localhost/tcp/0', '/unix/%2Ftmp%2Fsocket']
+    const local = [
+      '/ip4/127.0.0.1/tcp/4001', '/ip4/127.1.2.3/tcp/0', '/ip6/::1/tcp/0', '/dns4/localhost/tcp/0',
+      '/unix/%2Ftmp%2Fsocket'
+    ]
     expect([...exposed, ...local].filter(isExposed)).to.deep.equal(exposed)
   })
 })

@@ -19,12 +19,24 @@ describe('a server of the examples', function () {
   this.timeout(180_000)
 
   // stopOnSignals ends the process by the signal; the worker of node:cluster ends it itself
-  for (const [file, signal, end] of [['kubernetes/server.ts', 'SIGTERM', [null, 'SIGTERM']], ['node-cluster/worker.js', 'SIGTERM', [0, null]], ['pm2/server.js', 'SIGINT', [null, 'SIGINT']]] as const) {
+  for (const [file, signal, end] of [
+    ['kubernetes/server.ts', 'SIGTERM', [null, 'SIGTERM']],
+    ['node-cluster/worker.js', 'SIGTERM', [0, null]],
+    ['pm2/server.js', 'SIGINT', [null, 'SIGINT']]
+  ] as const) {
     it(`${file} finishes its requests when it gets ${signal} twice`, async () => {
       const [port, cachePort] = [await freePort(), await freePort()]
       const server = spawn(process.execPath, ['--import', 'tsx', `${ROOT}examples/${file}`], {
         stdio: ['ignore', 'ignore', 'inherit'],
-        env: { ...process.env, PORT: `${port}`, CACHE_CLUSTER: `ending-${process.pid}`, CACHE_ADDRESS: '127.0.0.1', CACHE_PORT: `${cachePort}`, CACHE_PEERS: `${cachePort}`, CACHE_SECRET: 'a secret for trying it out' }
+        env: {
+          ...process.env,
+          PORT: `${port}`,
+          CACHE_CLUSTER: `ending-${process.pid}`,
+          CACHE_ADDRESS: '127.0.0.1',
+          CACHE_PORT: `${cachePort}`,
+          CACHE_PEERS: `${cachePort}`,
+          CACHE_SECRET: 'a secret for trying it out'
+        }
       })
       try {
         await until(() => isOpen(port), { what: 'the server listens', timeout: 60_000 })

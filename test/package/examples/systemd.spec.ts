@@ -19,7 +19,12 @@ async function complaints (text: string): Promise<string> {
   try {
     // Node.js is elsewhere on some machines
     await writeFile(join(folder, 'shop.service'), text.replace('/usr/bin/node', process.execPath))
-    return await promisify(execFile)('systemd-analyze', ['verify', join(folder, 'shop.service')], { timeout: 50_000 }).then(({ stderr }) => stderr, (err: { stderr: string }) => err.stderr)
+    return await promisify(execFile)('systemd-analyze', ['verify', join(folder, 'shop.service')], {
+      timeout: 50_000
+    }).then(
+      ({ stderr }) => stderr,
+      (err: { stderr: string }) => err.stderr
+    )
   } finally {
     await rm(folder, { recursive: true })
   }

@@ -1,4 +1,5 @@
-// The store for undici of the examples: a cache that fails costs no answer. What its README prints is in examples.spec.ts.
+// The store for undici of the examples: a cache that fails costs no answer. What its README prints is in
+// examples.spec.ts.
 
 import { expect } from 'chai'
 import { once } from 'node:events'
@@ -10,7 +11,9 @@ import type { AddressInfo } from 'node:net'
 
 describe('the store for undici of the examples', () => {
   it('lets the origin answer when the cache has stopped, and leaves no rejection unhandled', async () => {
-    const origin = createServer((_request, response) => { response.setHeader('cache-control', 'max-age=60').end('answer') })
+    const origin = createServer((_request, response) => {
+      response.setHeader('cache-control', 'max-age=60').end('answer')
+    })
     await once(origin.listen(0, '127.0.0.1'), 'listening')
     const url = `http://127.0.0.1:${(origin.address() as AddressInfo).port}`
     const cluster = await createTestCluster(1)

@@ -56,7 +56,9 @@ describe('a CommonJS project', function () {
       const folder = await Folder.with(`jest@${version}`, `@types/jest@${version}`, 'ts-jest@29', 'typescript@5')
       try {
         await folder.write(FILES)
-        const { stderr } = await execute(process.execPath, ['node_modules/jest/bin/jest.js', '-i'], { cwd: folder.path })
+        const { stderr } = await execute(process.execPath, ['node_modules/jest/bin/jest.js', '-i'], {
+          cwd: folder.path
+        })
         expect(stderr).to.include('3 passed, 3 total').and.not.match(/did not exit|torn down|DEPENDENCY_CHANGED/)
       } finally {
         await folder.remove()

@@ -1,4 +1,5 @@
-// Keyv's own test suite for stores, with its own runner, against the installed package. Each instance of Keyv is at another member than the one before.
+// Keyv's own test suite for stores, with its own runner, against the installed package. Each instance of Keyv is at
+// another member than the one before.
 
 import { expect } from 'chai'
 import { Folder, execute, hasRegistry } from '../../support/installed.js'
@@ -31,7 +32,11 @@ for (const [name, Keyv] of Object.entries({ Keyv5, Keyv6 })) {
 }
 `
 
-interface Report { testResults: Array<{ assertionResults: Array<{ ancestorTitles: string[], title: string, status: string, failureMessages: string[] }> }> }
+interface Report {
+  testResults: Array<{
+    assertionResults: Array<{ ancestorTitles: string[], title: string, status: string, failureMessages: string[] }>
+  }>
+}
 
 describe('the test suite of Keyv', function () {
   this.timeout(600_000)
@@ -45,9 +50,20 @@ describe('the test suite of Keyv', function () {
   it('passes for Keyv 5 and Keyv 6, its iterator tests too', async () => {
     await folder?.write({ 'keyv.test.js': SUITE })
     // what fails is in the report
-    const { stdout } = await execute('npx', ['vitest', 'run', '--reporter=json'], { cwd: folder?.path ?? '', maxBuffer: 64 * 1024 * 1024 }).catch((err: unknown) => err as { stdout: string })
-    const results = (JSON.parse(stdout.slice(stdout.indexOf('{'))) as Report).testResults.flatMap(({ assertionResults }) => assertionResults)
-    expect(results.filter(({ status }) => status !== 'passed').map(({ ancestorTitles, title, failureMessages }) => [...ancestorTitles, title, ...failureMessages].join(' '))).to.deep.equal([])
-    for (const name of ['Keyv5', 'Keyv6']) expect(results.filter(({ ancestorTitles }) => ancestorTitles.includes(name)).length, name).to.be.at.least(40)
+    const { stdout } = await execute('npx', ['vitest', 'run', '--reporter=json'], {
+      cwd: folder?.path ?? '',
+      maxBuffer: 64 * 1024 * 1024
+    }).catch((err: unknown) => err as { stdout: string })
+    const results = (JSON.parse(stdout.slice(stdout.indexOf('{'))) as Report).testResults.flatMap(
+      ({ assertionResults }) => assertionResults
+    )
+    expect(
+      results
+        .filter(({ status }) => status !== 'passed')
+        .map(({ ancestorTitles, title, failureMessages }) => [...ancestorTitles, title, ...failureMessages].join(' '))
+    ).to.deep.equal([])
+    for (const name of ['Keyv5', 'Keyv6']) {
+      expect(results.filter(({ ancestorTitles }) => ancestorTitles.includes(name)).length, name).to.be.at.least(40)
+    }
   })
 })

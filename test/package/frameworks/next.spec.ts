@@ -29,7 +29,10 @@ async function build (version: string, isCached: boolean): Promise<NextSite> {
   return site
 }
 
-/** Builds take most of the time. The first one runs beside other specs; with the second, all others run, and end before a test measures time. */
+/**
+ * Builds take most of the time. The first one runs beside other specs; with the second, all others run, and end before
+ * a test measures time.
+ */
 async function built (version: string, isCached: boolean): Promise<NextSite> {
   for (const site of builds.size === 0 ? [[version, isCached] as const] : [...SITES, EARLIER]) {
     if (!builds.has(site.join())) builds.set(site.join(), build(site[0], site[1]))
@@ -47,12 +50,18 @@ async function counted ({ url }: Instance, id: string): Promise<string> {
 /** In Next.js 16.1 each request asks for itself. */
 async function runOnce (site: NextSite, instances: readonly Instance[]): Promise<void> {
   const all = Array.from({ length: 10 }, () => instances).flat()
-  await until(async () => new Set(await Promise.all(instances.map(instance => counted(instance, 'met')))).size === 1, { timeout: 60_000, what: 'the instances have one value' })
+  await until(async () => new Set(await Promise.all(instances.map(instance => counted(instance, 'met')))).size === 1, {
+    timeout: 60_000,
+    what: 'the instances have one value'
+  })
   const begin = performance.now()
   const made = new Set(await Promise.all(all.map(instance => counted(instance, 'once'))))
   expect([...made]).to.have.length(1)
   expect(await site.runs('once')).to.equal(1)
-  await until(async () => (await Promise.all(all.map(instance => counted(instance, 'once')))).some(text => !made.has(text)), { timeout: 30_000 })
+  await until(
+    async () => (await Promise.all(all.map(instance => counted(instance, 'once')))).some(text => !made.has(text)),
+    { timeout: 30_000 }
+  )
   // a busy machine may take so long that the next one is old, too
   const lifetimes = Math.floor((performance.now() - begin) / (1_000 * TIMES.counted))
   expect(await site.runs('once')).to.be.within(2, 1 + lifetimes)
@@ -109,7 +118,9 @@ for (const [version, isCached] of SITES) {
     })
 
     it('send the same Cache-Control, whichever has rendered the page', async () => {
-      const [one, other] = await Promise.all([a, b].map(async ({ url }) => (await fetch(`${url}/thing/1`)).headers.get('cache-control')))
+      const [one, other] = await Promise.all(
+        [a, b].map(async ({ url }) => (await fetch(`${url}/thing/1`)).headers.get('cache-control'))
+      )
       expect(one).to.equal(other)
       if (!isCached) expect(one).to.include('s-maxage=3600')
     })
@@ -133,7 +144,11 @@ for (const [version, isCached] of SITES) {
       expect(await seen(a, 'failing/1')).to.equal(await seen(b, 'failing/1'))
     })
 
-    /** Asks `a` for paths one after the other, and then `b`, which must not take much longer. @returns the status and the text of each answer */
+    /**
+     * Asks `a` for paths one after the other, and then `b`, which must not take much longer.
+     *
+     * @returns the status and the text of each answer
+     */
     async function atBoth (paths: readonly string[]): Promise<Array<[number, string]>> {
       const answers: Array<[number, string]> = []
       const times: number[] = []
@@ -151,7 +166,9 @@ for (const [version, isCached] of SITES) {
 
     if (version === '16' && !isCached) {
       it('do not wait for an image that the other has not found', async () => {
-        for (const [status] of await atBoth(['/_next/image?url=%2Fabsent.png&w=64&q=75'])) expect(status).to.be.within(400, 404)
+        for (const [status] of await atBoth(['/_next/image?url=%2Fabsent.png&w=64&q=75'])) {
+          expect(status).to.be.within(400, 404)
+        }
       })
     }
 
@@ -159,13 +176,17 @@ for (const [version, isCached] of SITES) {
       it('run a cached function once per expiry', async () => { await runOnce(site as NextSite, [a, b]) })
     } else {
       it('do not wait for a fetch that was answered with 404 at the other', async () => {
-        for (const answer of await atBoth(THINGS.map(id => `/status?of=${a.url}/absent/${id}`))) expect(answer).to.deep.equal([200, '404'])
+        for (const answer of await atBoth(THINGS.map(id => `/status?of=${a.url}/absent/${id}`))) {
+          expect(answer).to.deep.equal([200, '404'])
+        }
       })
 
       it('never revert to a stale page if one fails to re-render it after the other succeeded [long]', async () => {
         const old = await seen(a, 'hanging')
         await site?.mark(`hangs for ${a.pid}`, true)
-        await until(async () => await seen(a, 'hanging') === old && await site?.runs('hanging') === 1, { timeout: 30_000 })
+        await until(async () => await seen(a, 'hanging') === old && await site?.runs('hanging') === 1, {
+          timeout: 30_000
+        })
         // after 5 s the other one may as well
         await until(async () => await seen(b, 'hanging') !== old, { timeout: 30_000 })
         const newer = await seen(b, 'hanging')
@@ -197,7 +218,9 @@ for (const [version, isCached] of SITES) {
     it('re-render no page in a rolling restart', async () => {
       const all = async (): Promise<string[]> => {
         const texts: string[] = []
-        for (const path of ['', ...THINGS.map(id => `thing/${id}`)]) texts.push(...await Promise.all([seen(a, path), seen(b, path)]))
+        for (const path of ['', ...THINGS.map(id => `thing/${id}`)]) {
+          texts.push(...(await Promise.all([seen(a, path), seen(b, path)])))
+        }
         return texts
       }
       const before = await all()

@@ -1,4 +1,5 @@
-// The workers of the example for node:cluster under nodemon, which signals each worker, and the primary, which signals them again.
+// The workers of the example for node:cluster under nodemon, which signals each worker, and the primary, which signals
+// them again.
 
 import { expect } from 'chai'
 import { spawn } from 'node:child_process'
@@ -11,7 +12,9 @@ import { until } from '../../support/until.js'
 
 const WORKERS = 3
 /** A process that a signal kills has no `exit` event. */
-const SAY_END = "import cluster from 'node:cluster'; if (cluster.isWorker) process.on('exit', code => { console.log('worker ended with', code) })"
+const SAY_END =
+  "import cluster from 'node:cluster'; if (cluster.isWorker) process.on('exit', " +
+    "code => { console.log('worker ended with', code) })"
 
 describe('the workers of node:cluster under nodemon', function () {
   this.timeout(300_000)
@@ -24,7 +27,14 @@ describe('the workers of node:cluster under nodemon', function () {
       cwd: `${ROOT}examples/node-cluster`,
       // a process group of its own, which can be ended as a whole
       detached: true,
-      env: { ...env, NO_UPDATE_NOTIFIER: '1', WORKERS: `${WORKERS}`, PORT: `${await freePort()}`, CACHE_CLUSTER: `nodemon ${process.pid}`, NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(SAY_END)}` },
+      env: {
+        ...env,
+        NO_UPDATE_NOTIFIER: '1',
+        WORKERS: `${WORKERS}`,
+        PORT: `${await freePort()}`,
+        CACHE_CLUSTER: `nodemon ${process.pid}`,
+        NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(SAY_END)}`
+      },
       stdio: ['pipe', 'pipe', 'ignore']
     })
     let said = ''
@@ -33,7 +43,10 @@ describe('the workers of node:cluster under nodemon', function () {
     try {
       await until(() => /^ready$/m.test(said), { what: 'the workers listen', timeout: 200_000 })
       nodemon.stdin.write('rs\n')
-      await until(() => said.split('starting `node').length > 2, { what: 'nodemon starts the primary again', timeout: 60_000 })
+      await until(() => said.split('starting `node').length > 2, {
+        what: 'nodemon starts the primary again',
+        timeout: 60_000
+      })
       expect(said.match(/worker ended with 0/g) ?? [], said).to.have.length(WORKERS)
     } finally {
       if (nodemon.pid !== undefined) process.kill(-nodemon.pid, 'SIGKILL')

@@ -1,4 +1,5 @@
-// The services in the documents, for Express, Fastify and Hono: two processes of each, and a change that both see at once.
+// The services in the documents, for Express, Fastify and Hono: two processes of each, and a change that both see at
+// once.
 
 import { expect } from 'chai'
 import { spawn } from 'node:child_process'
@@ -9,8 +10,12 @@ import { codeBlocks, readDocument, ROOT } from '../../support/documents.js'
 import { freePort } from '../../../examples/free-ports.js'
 import { until } from '../../support/until.js'
 
-const PROGRAMS = ['getting-started.md', 'with-your-framework.md'].flatMap(page => codeBlocks(readDocument(`docs/${page}`)))
-  .flatMap(({ code }) => ({ name: /^\/\/ (\w+\.js)/.exec(code)?.[1] ?? '', code: code.replace("cluster: 'shop'", `cluster: 'shop ${process.pid}'`) }))
+const PROGRAMS = ['getting-started.md', 'with-your-framework.md']
+  .flatMap(page => codeBlocks(readDocument(`docs/${page}`)))
+  .flatMap(({ code }) => ({
+    name: /^\/\/ (\w+\.js)/.exec(code)?.[1] ?? '',
+    code: code.replace("cluster: 'shop'", `cluster: 'shop ${process.pid}'`)
+  }))
 
 describe('the service in the documents', function () {
   this.timeout(180_000)
@@ -25,11 +30,24 @@ describe('the service in the documents', function () {
   for (const name of ['express.js', 'fastify.js', 'hono.js']) {
     it(`answers with a new price at both processes: ${name}`, async () => {
       const ports = [await freePort(), await freePort()]
-      const children = ports.map(port => spawn(process.execPath, [name], { cwd: folder, env: { ...process.env, PORT: `${port}` }, stdio: 'ignore' }))
+      const children = ports.map(port =>
+        spawn(process.execPath, [name], { cwd: folder, env: { ...process.env, PORT: `${port}` }, stdio: 'ignore' })
+      )
       try {
-        const ask = (process: number, path: string, method = 'GET'): Promise<Response> => fetch(`http://127.0.0.1:${ports[process]}/prices/${path}`, { method, signal: AbortSignal.timeout(40_000) })
-        const prices = async (): Promise<unknown[]> => Promise.all([0, 1].map(async process => (await ask(process, '7')).json()))
-        for (const process of [0, 1]) await until(() => ask(process, '7/100', 'PUT').then(({ status }) => status === 204, () => false), { what: 'it listens', timeout: 60_000 })
+        const ask = (process: number, path: string, method = 'GET'): Promise<Response> =>
+          fetch(`http://127.0.0.1:${ports[process]}/prices/${path}`, { method, signal: AbortSignal.timeout(40_000) })
+        const prices = async (): Promise<unknown[]> =>
+          Promise.all([0, 1].map(async process => (await ask(process, '7')).json()))
+        for (const process of [0, 1]) {
+          await until(
+            () =>
+              ask(process, '7/100', 'PUT').then(
+                ({ status }) => status === 204,
+                () => false
+              ),
+            { what: 'it listens', timeout: 60_000 }
+          )
+        }
         expect(await prices()).to.deep.equal([100, 100])
         let price = 100
         const change = async (): Promise<boolean> => {

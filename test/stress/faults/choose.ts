@@ -20,7 +20,10 @@ function quotas (sources: readonly Source[], count: number): Map<string, number>
   return new Map(exact.map(({ folder, part }, i) => [folder, Math.floor(part) + (i < left ? 1 : 0)]))
 }
 
-/** Faults by chance, but the same ones for the same seed. The folders take turns, so that a run that is cut short is spread as well. */
+/**
+ * Faults by chance, but the same ones for the same seed. The folders take turns, so that a run that is cut short is
+ * spread as well.
+ */
 export function choose (sources: readonly Source[], count: number, random: () => number): Place[] {
   const chosen: Array<{ place: Place, turn: number }> = []
   for (const [folder, quota] of quotas(sources, count)) {

@@ -1,5 +1,5 @@
-// Where a source file can be given a small fault, and what the fault is. A fault is named by its kind, the function or class
-// member it is in, and its text, so that it can be found again after its file has moved.
+// Where a source file can be given a small fault, and what the fault is. A fault is named by its kind, the function or
+// class member it is in, and its text, so that it can be found again after its file has moved.
 
 import ts from 'typescript'
 
@@ -70,8 +70,14 @@ function ownerOf (node: ts.Node, source: ts.SourceFile): string {
   const names: string[] = []
   for (let at: ts.Node | undefined = node.parent; at !== undefined; at = at.parent) {
     if (ts.isConstructorDeclaration(at)) names.unshift('constructor')
-    else if ((ts.isClassElement(at) || ts.isFunctionDeclaration(at) || ts.isClassDeclaration(at)) && at.name !== undefined) names.unshift(at.name.getText(source))
-    else if (ts.isVariableDeclaration(at) && ts.isSourceFile(at.parent.parent.parent)) names.unshift(at.name.getText(source))
+    else if (
+      (ts.isClassElement(at) || ts.isFunctionDeclaration(at) || ts.isClassDeclaration(at)) &&
+      at.name !== undefined
+    ) {
+      names.unshift(at.name.getText(source))
+    } else if (ts.isVariableDeclaration(at) && ts.isSourceFile(at.parent.parent.parent)) {
+      names.unshift(at.name.getText(source))
+    }
   }
   return names.join('.')
 }
@@ -92,7 +98,18 @@ export function placesIn (file: string, content: string): Place[] {
       const name = [kind, owner, text].join('\n')
       const nth = counts.get(name) ?? 0
       counts.set(name, nth + 1)
-      places.push({ kind, owner, text, nth, file, line: source.getLineAndCharacterOfPosition(start).line + 1, start, end: node.getEnd(), replacement, isStatement: ts.isStatement(node) })
+      places.push({
+        kind,
+        owner,
+        text,
+        nth,
+        file,
+        line: source.getLineAndCharacterOfPosition(start).line + 1,
+        start,
+        end: node.getEnd(),
+        replacement,
+        isStatement: ts.isStatement(node)
+      })
     }
     ts.forEachChild(node, visit)
   }
@@ -106,15 +123,23 @@ export function findAgain (fault: Fault, places: readonly Place[]): Place | unde
   const same = alike.filter(({ owner }) => owner === fault.owner)
   const member = fault.owner.split('.').at(-1)
   const sameMember = alike.filter(({ owner }) => owner.split('.').at(-1) === member)
-  return same.find(({ file, nth }) => file === fault.file && nth === fault.nth) ?? same.find(({ nth }) => nth === fault.nth) ??
-    sameMember[0] ?? (alike.length === 1 ? alike[0] : undefined)
+  return (
+    same.find(({ file, nth }) => file === fault.file && nth === fault.nth) ??
+    same.find(({ nth }) => nth === fault.nth) ??
+    sameMember[0] ??
+    (alike.length === 1 ? alike[0] : undefined)
+  )
 }
 
 /** Returns a source file with a call of `faultProbe(number)` in front of each of the numbered places. */
 export function withProbes (content: string, places: ReadonlyArray<[number: number, place: Place]>): string {
   const insertions = places.flatMap(([number, { start, end, isStatement }]) => [
     // where places begin together, the outer one opens first; where they end together, it closes last
-    { at: start, order: -end - Number(isStatement) / 2, text: isStatement ? `{ globalThis.faultProbe?.(${number}); ` : `(globalThis.faultProbe?.(${number}), ` },
+    {
+      at: start,
+      order: -end - Number(isStatement) / 2,
+      text: isStatement ? `{ globalThis.faultProbe?.(${number}); ` : `(globalThis.faultProbe?.(${number}), `
+    },
     { at: end, order: -start + Number(isStatement) / 2, text: isStatement ? ' }' : ')' }
   ])
   return insertions

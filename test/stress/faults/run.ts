@@ -1,6 +1,7 @@
 // Puts one small fault at a time into a copy of src/ and runs the tests that should find it.
 // npm run faults -- --seed 1 --count 150             writes faults.json, and what was found of each folder
-// npm run faults -- --again faults.json --out b.json the same faults once more, in today's code, wherever it has moved to
+// npm run faults -- --again faults.json --out b.json the same faults once more, in today's code, wherever it has moved
+// to
 
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -27,7 +28,10 @@ const USAGE = `npm run faults -- [options]
 Needs git, Linux, and the right to make a network namespace.`
 
 interface Tried extends Fault {
-  /** `found` by `by`; `missed` by all specs; `shaky`: a test failed, but not again, or without the fault as well; `gone`: there is no such code any more. */
+  /**
+   * `found` by `by`; `missed` by all specs; `shaky`: a test failed, but not again, or without the fault as well;
+   * `gone`: there is no such code any more.
+   */
   result: 'found' | 'missed' | 'shaky' | 'gone'
   by?: string
   ms: number
@@ -63,7 +67,9 @@ const { values } = parseArgs({
 })
 
 function sourcesIn (copy: string): Source[] {
-  const files = readdirSync(join(copy, 'src'), { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.ts')).sort()
+  const files = readdirSync(join(copy, 'src'), { recursive: true, encoding: 'utf8' })
+    .filter(file => file.endsWith('.ts'))
+    .sort()
   return files.map(file => {
     const content = readFileSync(join(copy, 'src', file), 'utf8')
     return { file, content, places: placesIn(file, content) }
@@ -87,11 +93,16 @@ function compile (copy: string, file: string, content: string): void {
   writeFileSync(join(copy, file.replace(/\.ts$/, '.js')), code)
 }
 
-/** What is run for a fault, one batch after the other until something fails: first the specs that import its file, which are the likeliest to find it. */
+/**
+ * What is run for a fault, one batch after the other until something fails: first the specs that import its file, which
+ * are the likeliest to find it.
+ */
 function batchesOf (copy: string, { file }: Place): Batch[] {
   const folder = folderOf(file)
   const all = specsOf(copy, /^unit\//)
-  const near = all.filter(spec => readFileSync(join(copy, spec), 'utf8').includes(`src/${file.replace(/\.ts$/, '.js')}`))
+  const near = all.filter(spec =>
+    readFileSync(join(copy, spec), 'utf8').includes(`src/${file.replace(/\.ts$/, '.js')}`)
+  )
   const own = specsOf(copy, folder === '.' ? /^unit\/[^/]+$/ : new RegExp(`^unit/${folder}/`))
   return [
     { specs: near, env: UNIT_ENV },
@@ -102,9 +113,20 @@ function batchesOf (copy: string, { file }: Place): Batch[] {
 }
 
 /** Runs the specs of all batches once, without a fault, and returns for each place the tests that reach it. */
-async function testsReaching (copy: string, sources: readonly Source[], places: readonly Place[]): Promise<Map<Place, TestId[]>> {
+async function testsReaching (
+  copy: string,
+  sources: readonly Source[],
+  places: readonly Place[]
+): Promise<Map<Place, TestId[]>> {
   for (const { file, content } of sources) {
-    compile(copy, join('src', file), withProbes(content, [...places.entries()].filter(([, place]) => place.file === file)))
+    compile(
+      copy,
+      join('src', file),
+      withProbes(
+        content,
+        [...places.entries()].filter(([, place]) => place.file === file)
+      )
+    )
   }
   const batches = places.flatMap(place => batchesOf(copy, place))
   const tests = new Map(places.map(place => [place, [] as TestId[]]))
@@ -117,7 +139,12 @@ async function testsReaching (copy: string, sources: readonly Source[], places: 
   return tests
 }
 
-async function attempt (copy: string, place: Place, content: string, reaching: readonly TestId[]): Promise<Pick<Tried, 'result' | 'by'>> {
+async function attempt (
+  copy: string,
+  place: Place,
+  content: string,
+  reaching: readonly TestId[]
+): Promise<Pick<Tried, 'result' | 'by'>> {
   const file = join('src', place.file)
   const faulty = content.slice(0, place.start) + place.replacement + content.slice(place.end)
   let shaky: string | undefined
@@ -146,7 +173,13 @@ function summary (tried: readonly Tried[]): string {
   const line = (name: string, all: readonly Tried[]): string => {
     const count = (result: Tried['result']): number => all.filter(each => each.result === result).length
     const there = all.length - count('gone')
-    return [name.padEnd(14), `${count('found')} of ${there}`.padStart(10), `${there === 0 ? '-' : Math.round(count('found') / there * 100)} %`.padStart(6), ...count('shaky') > 0 ? [`  ${count('shaky')} shaky`] : [], ...count('gone') > 0 ? [`  ${count('gone')} gone`] : []].join('')
+    return [
+      name.padEnd(14),
+      `${count('found')} of ${there}`.padStart(10),
+      `${there === 0 ? '-' : Math.round((count('found') / there) * 100)} %`.padStart(6),
+      ...count('shaky') > 0 ? [`  ${count('shaky')} shaky`] : [],
+      ...count('gone') > 0 ? [`  ${count('gone')} gone`] : []
+    ].join('')
   }
   const kinds = [...new Set(tried.map(({ kind }) => kind))].sort()
   const ofKind = (name: string): Tried[] => tried.filter(({ kind }) => kind === name)
@@ -165,7 +198,10 @@ function summary (tried: readonly Tried[]): string {
 function triedBefore (commit: string, wanted: readonly Fault[]): Tried[] {
   if (!existsSync(values.out)) return []
   const { commit: before, faults } = JSON.parse(readFileSync(values.out, 'utf8')) as { commit: string, faults: Tried[] }
-  const isSame = before === commit && faults.length < wanted.length && faults.every(({ kind, text }, i) => kind === wanted[i]?.kind && text === wanted[i].text)
+  const isSame =
+    before === commit &&
+    faults.length < wanted.length &&
+    faults.every(({ kind, text }, i) => kind === wanted[i]?.kind && text === wanted[i].text)
   return isSame ? faults : []
 }
 
@@ -173,7 +209,9 @@ async function main (): Promise<void> {
   const copy = mkdtempSync(join(tmpdir(), 'faults-'))
   process.once('exit', () => { rmSync(copy, { recursive: true, force: true }) })
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => { process.exit(1) })
-  const commit = execFileSync('git', ['rev-parse', '--verify', `${values.commit}^{commit}`], { encoding: 'utf8' }).trim()
+  const commit = execFileSync('git', ['rev-parse', '--verify', `${values.commit}^{commit}`], {
+    encoding: 'utf8'
+  }).trim()
   execFileSync('tar', ['-x', '-C', copy], { input: execFileSync('git', ['archive', commit], { maxBuffer: 2 ** 30 }) })
   symlinkSync(resolve('node_modules'), join(copy, 'node_modules'))
 
@@ -181,7 +219,9 @@ async function main (): Promise<void> {
   execFileSync('npm', ['run', 'build'], { cwd: copy, stdio: 'ignore' })
   for (const folder of ['src', 'test', 'bench']) {
     for (const file of readdirSync(join(copy, folder), { recursive: true, encoding: 'utf8' })) {
-      if (file.endsWith('.ts') && !file.endsWith('.d.ts')) compile(copy, join(folder, file), readFileSync(join(copy, folder, file), 'utf8'))
+      if (file.endsWith('.ts') && !file.endsWith('.d.ts')) {
+        compile(copy, join(folder, file), readFileSync(join(copy, folder, file), 'utf8'))
+      }
     }
   }
 
@@ -191,7 +231,11 @@ async function main (): Promise<void> {
     ? choose(chosenSources(sources), Number(values.count), seeded(Number(values.seed)))
     : (JSON.parse(readFileSync(values.again, 'utf8')) as { faults: Fault[] }).faults
   const tried = triedBefore(commit, wanted)
-  const reaching = await testsReaching(copy, sources, wanted.slice(tried.length).flatMap(fault => findAgain(fault, places) ?? []))
+  const reaching = await testsReaching(
+    copy,
+    sources,
+    wanted.slice(tried.length).flatMap(fault => findAgain(fault, places) ?? [])
+  )
   for (const [i, fault] of wanted.entries()) {
     if (i < tried.length) continue
     const begin = performance.now()
@@ -204,8 +248,23 @@ async function main (): Promise<void> {
     }
     const { kind, owner, text, nth, file, line } = place ?? fault
     tried.push({ kind, owner, text, nth, file, line, ...outcome, ms: Math.round(performance.now() - begin) })
-    writeFileSync(values.out, JSON.stringify({ commit, seed: values.again === undefined ? Number(values.seed) : undefined, count: wanted.length, faults: tried }, undefined, 2))
-    console.log(`${i + 1}/${wanted.length} ${outcome.result}: ${file}:${line} ${owner}, ${kind}: ${text.slice(0, 90)}${outcome.by === undefined ? '' : ` | ${outcome.by.slice(0, 120)}`}`)
+    writeFileSync(
+      values.out,
+      JSON.stringify(
+        {
+          commit,
+          seed: values.again === undefined ? Number(values.seed) : undefined,
+          count: wanted.length,
+          faults: tried
+        },
+        undefined,
+        2
+      )
+    )
+    console.log(
+      `${i + 1}/${wanted.length} ${outcome.result}: ${file}:${line} ${owner}, ${kind}: ` +
+        `${text.slice(0, 90)}${outcome.by === undefined ? '' : ` | ${outcome.by.slice(0, 120)}`}`
+    )
   }
   console.log(summary(tried))
 }

@@ -1,5 +1,6 @@
-// Runs specs of a copy of the project, in a network namespace of their own: code with a fault in it may send to where nobody
-// wants it to. The copy is plain JavaScript beside the TypeScript, which takes half the time of compiling it in each run.
+// Runs specs of a copy of the project, in a network namespace of their own: code with a fault in it may send to where
+// nobody wants it to. The copy is plain JavaScript beside the TypeScript, which takes half the time of compiling it in
+// each run.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -33,7 +34,9 @@ export function specsOf (copy: string, pattern: RegExp): string[] {
 /** Runs all tests of the specs, which have to pass, and returns which of them reach which probe. */
 export async function findReach (copy: string, specs: readonly string[], env: Record<string, string>): Promise<Reach> {
   const failure = await run(copy, specs, env, MOST_TIME / 1_000)
-  if (failure !== undefined) throw new Error(`expected the specs to pass without a fault, but this failed: ${failure.title}`)
+  if (failure !== undefined) {
+    throw new Error(`expected the specs to pass without a fault, but this failed: ${failure.title}`)
+  }
   return JSON.parse(readFileSync(join(copy, 'reach.json'), 'utf8')) as Reach
 }
 
@@ -53,24 +56,67 @@ function secondsOf (tests: readonly TestId[]): number {
 }
 
 /** Runs tests until one fails. @param only - the full title of the only one of them that is to run */
-export function findFailure (copy: string, tests: readonly TestId[], env: Record<string, string>, only?: string): Promise<Failure | undefined> {
+export function findFailure (
+  copy: string,
+  tests: readonly TestId[],
+  env: Record<string, string>,
+  only?: string
+): Promise<Failure | undefined> {
   writeFileSync(join(copy, 'only.json'), JSON.stringify(tests))
   const specs = new Set(tests.map(([spec]) => spec))
   const limit = Math.ceil(START_WORK + 3 * secondsOf(tests))
-  return run(copy, [...only === undefined ? [] : ['--fgrep', only], ...specs], { ...env, ONLY_TESTS: 'only.json' }, limit)
+  return run(
+    copy,
+    [...only === undefined ? [] : ['--fgrep', only], ...specs],
+    { ...env, ONLY_TESTS: 'only.json' },
+    limit
+  )
 }
 
-async function run (copy: string, args: readonly string[], env: Record<string, string>, seconds: number): Promise<Failure | undefined> {
+async function run (
+  copy: string,
+  args: readonly string[],
+  env: Record<string, string>,
+  seconds: number
+): Promise<Failure | undefined> {
   const report = join(copy, 'report.json')
   rmSync(report, { force: true })
-  const mocha = ['node_modules/mocha/bin/mocha.js', '--no-config', '--exit', '--bail', '--timeout', '120000', '--require', './test/stress/faults/reach.js', '--reporter', 'json', '--reporter-option', `output=${report}`, ...args]
-  const child = spawn('unshare', [...NAMESPACE, 'sh', '-c', `ulimit -t ${seconds} && ip link set lo up && exec "$@"`, 'sh', process.execPath, '--max-semi-space-size=32', '--single-threaded-gc', ...mocha], {
-    cwd: copy,
-    detached: true,
-    stdio: 'ignore',
-    // no room to grow without end
-    env: { ...process.env, ...env, NODE_OPTIONS: '--max-old-space-size=2048' }
-  })
+  const mocha = [
+    'node_modules/mocha/bin/mocha.js',
+    '--no-config',
+    '--exit',
+    '--bail',
+    '--timeout',
+    '120000',
+    '--require',
+    './test/stress/faults/reach.js',
+    '--reporter',
+    'json',
+    '--reporter-option',
+    `output=${report}`,
+    ...args
+  ]
+  const child = spawn(
+    'unshare',
+    [
+      ...NAMESPACE,
+      'sh',
+      '-c',
+      `ulimit -t ${seconds} && ip link set lo up && exec "$@"`,
+      'sh',
+      process.execPath,
+      '--max-semi-space-size=32',
+      '--single-threaded-gc',
+      ...mocha
+    ],
+    {
+      cwd: copy,
+      detached: true,
+      stdio: 'ignore',
+      // no room to grow without end
+      env: { ...process.env, ...env, NODE_OPTIONS: '--max-old-space-size=2048' }
+    }
+  )
   const stop = (): void => { if (child.pid !== undefined) process.kill(-child.pid, 'SIGKILL') }
   const timer = setTimeout(stop, MOST_TIME)
   process.once('exit', stop)
@@ -78,8 +124,22 @@ async function run (copy: string, args: readonly string[], env: Record<string, s
   clearTimeout(timer)
   process.off('exit', stop)
   if (code === 0) return undefined
-  if (!existsSync(report)) return { file: '', title: `the specs did not ${signal === null ? `run: exit code ${code}` : `end: ${signal}`}`, isLate: false }
-  const { failures: [first] } = JSON.parse(readFileSync(report, 'utf8')) as { failures: Array<{ file?: string, fullTitle: string, err: { message?: string } }> }
+  if (!existsSync(report)) {
+    return {
+      file: '',
+      title: `the specs did not ${signal === null ? `run: exit code ${code}` : `end: ${signal}`}`,
+      isLate: false
+    }
+  }
+  const {
+    failures: [first]
+  } = JSON.parse(readFileSync(report, 'utf8')) as {
+    failures: Array<{ file?: string, fullTitle: string, err: { message?: string } }>
+  }
   if (first?.file === undefined) return { file: '', title: first?.fullTitle ?? `exit code ${code}`, isLate: false }
-  return { file: relative(copy, first.file), title: first.fullTitle, isLate: /time|within/i.test(first.err.message ?? '') }
+  return {
+    file: relative(copy, first.file),
+    title: first.fullTitle,
+    isLate: /time|within/i.test(first.err.message ?? '')
+  }
 }

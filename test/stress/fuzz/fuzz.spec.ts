@@ -38,7 +38,12 @@ describe(`malformed input (seed ${SEED}) causes no crash, hang or leak in`, () =
       this.timeout(600_000)
       const { failures, accepted, cases } = await new Fuzzer(target, { seed: SEED, watchdog }).run(count)
       const [failure] = failures
-      if (failure !== undefined) throw new Error(`npm run fuzz -- --target ${target.name} --seed ${SEED} --case ${failure.index}\n${failure.reason}\ninput, made smaller: ${inputText(failure.input)}`)
+      if (failure !== undefined) {
+        throw new Error(
+          `npm run fuzz -- --target ${target.name} --seed ${SEED} --case ${failure.index}\n${failure.reason}\ninput, ` +
+            `made smaller: ${inputText(failure.input)}`
+        )
+      }
       expect(cases).to.equal(count)
       expect(accepted / cases).to.be.greaterThan(LEAST_ACCEPTED)
     })

@@ -62,7 +62,17 @@ export class Fuzzer {
   /** Cases 0 to `count` − 1. */
   async run (count: number): Promise<Report> {
     const { mostFailures = 1, onProgress } = this.#options
-    const report: Report = { target: this.#target.name, cases: 0, accepted: 0, refused: 0, ms: 0, slowest: 0, growth: NaN, peakRss: residentMemory(), failures: [] }
+    const report: Report = {
+      target: this.#target.name,
+      cases: 0,
+      accepted: 0,
+      refused: 0,
+      ms: 0,
+      slowest: 0,
+      growth: NaN,
+      peakRss: residentMemory(),
+      failures: []
+    }
     const { warmUp = WARM_UP } = this.#target
     await this.#prepared(async () => {
       const { user } = process.cpuUsage()
@@ -78,7 +88,14 @@ export class Fuzzer {
       report.ms = (process.cpuUsage().user - user) / 1_000
       if (before === undefined || report.failures.length > 0) return
       report.growth = await heldMemory() - before
-      if (report.growth > MAX_GROWTH) report.failures.push(this.#failure(count - 1, new InvariantError(`${report.growth.toFixed(1)} MiB are held after ${count} cases that were not before`)))
+      if (report.growth > MAX_GROWTH) {
+        report.failures.push(
+          this.#failure(
+            count - 1,
+            new InvariantError(`${report.growth.toFixed(1)} MiB are held after ${count} cases that were not before`)
+          )
+        )
+      }
     })
     return report
   }
@@ -136,7 +153,14 @@ export class Fuzzer {
         return
       }
     }
-    report.failures.push(this.#failure(from, new InvariantError(`somewhere in the ${to - from} cases from this one an error was not caught, and not in any of them alone`)))
+    report.failures.push(
+      this.#failure(
+        from,
+        new InvariantError(
+          `somewhere in the ${to - from} cases from this one an error was not caught, and not in any of them alone`
+        )
+      )
+    )
   }
 
   /** With a turn of its own after it, so that what nobody catches is its own. */
@@ -147,7 +171,9 @@ export class Fuzzer {
       await turn()
       await turn()
       const [uncaught] = this.#uncaught.take()
-      return uncaught === undefined ? verdict : { error: new InvariantError(`nobody catches ${describe(uncaught)}`, { cause: uncaught }) }
+      return uncaught === undefined
+        ? verdict
+        : { error: new InvariantError(`nobody catches ${describe(uncaught)}`, { cause: uncaught }) }
     } catch (error) {
       return { error }
     }
@@ -166,7 +192,11 @@ export class Fuzzer {
   async #inTime (running: Verdict | Promise<Verdict>): Promise<Verdict> {
     const { never = NEVER } = this.#options
     let timer: NodeJS.Timeout | undefined
-    const late = new Promise<never>((_resolve, reject) => { timer = setTimeout(() => { reject(new InvariantError(`it did not end within ${never} ms`)) }, never) })
+    const late = new Promise<never>((_resolve, reject) => {
+      timer = setTimeout(() => {
+        reject(new InvariantError(`it did not end within ${never} ms`))
+      }, never)
+    })
     try {
       return await Promise.race([running, late])
     } finally {
@@ -193,7 +223,13 @@ export class Fuzzer {
   }
 
   #failure (index: number, error: unknown): Failure {
-    return { target: this.#target.name, seed: this.#options.seed, index, reason: describe(error), input: this.#input(index) }
+    return {
+      target: this.#target.name,
+      seed: this.#options.seed,
+      index,
+      reason: describe(error),
+      input: this.#input(index)
+    }
   }
 
   #input (index: number): unknown {
@@ -211,7 +247,9 @@ async function turn (): Promise<void> {
 
 /** Two failures of one kind have one cause, as a rule: what is between, numbers above all, may differ. */
 function kindOf (error: unknown): string {
-  return error instanceof Error ? `${error.name} ${error.message.replaceAll(/\d+(\.\d+)?/g, '#').slice(0, 60)}` : typeof error
+  return error instanceof Error
+    ? `${error.name} ${error.message.replaceAll(/\d+(\.\d+)?/g, '#').slice(0, 60)}`
+    : typeof error
 }
 
 function describe (error: unknown): string {

@@ -35,7 +35,12 @@ export function allocatedBy (work: () => void): { bytes: number, thrown: unknown
   const before = WAYS.map(way => [way, Reflect.get(Buffer, way) as Allocate] as const)
   let bytes = 0
   let thrown: unknown
-  for (const [way, allocate] of before) Buffer[way] = ((size: number) => { bytes += size; return allocate.call(Buffer, size) }) as never
+  for (const [way, allocate] of before) {
+    Buffer[way] = ((size: number) => {
+      bytes += size
+      return allocate.call(Buffer, size)
+    }) as never
+  }
   try {
     work()
   } catch (err) {

@@ -1,4 +1,5 @@
-// Makes the input of a failure as small as it can be and still fail: bytes, lists, texts and objects lose what is not needed.
+// Makes the input of a failure as small as it can be and still fail: bytes, lists, texts and objects lose what is not
+// needed.
 
 import { performance } from 'node:perf_hooks'
 
@@ -33,7 +34,9 @@ function * smallerThan (input: unknown): Generator<unknown> {
     for (const [from, to] of gaps(list.length)) yield [...list.slice(0, from), ...list.slice(to)]
     for (const [index, item] of list.entries()) for (const smaller of smallerThan(item)) yield list.with(index, smaller)
   } else if (input !== null && typeof input === 'object' && Object.getPrototypeOf(input) === Object.prototype) {
-    for (const [name, part] of Object.entries(input)) for (const smaller of smallerThan(part)) yield { ...input, [name]: smaller }
+    for (const [name, part] of Object.entries(input)) {
+      for (const smaller of smallerThan(part)) yield { ...input, [name]: smaller }
+    }
   }
 }
 

@@ -1,4 +1,5 @@
-// What becomes of good bytes on their way to a parser: what a fault on the line, or somebody who means harm, makes of them.
+// What becomes of good bytes on their way to a parser: what a fault on the line, or somebody who means harm, makes of
+// them.
 
 import type { Random } from './random.js'
 
@@ -9,9 +10,16 @@ type Mutation = (bytes: Buffer, random: Random, other: Uint8Array) => Buffer
 
 const MUTATIONS: readonly Mutation[] = [
   // a bit
-  (bytes, random) => { const at = random.int(bytes.length); bytes[at] = (bytes[at] as number) ^ (1 << random.int(8)); return bytes },
+  (bytes, random) => {
+    const at = random.int(bytes.length)
+    bytes[at] = (bytes[at] as number) ^ (1 << random.int(8))
+    return bytes
+  },
   // a byte
-  (bytes, random) => { bytes[random.int(bytes.length)] = random.pick([0, 1, 0x7f, 0x80, 0xff, random.u8()]); return bytes },
+  (bytes, random) => {
+    bytes[random.int(bytes.length)] = random.pick([0, 1, 0x7f, 0x80, 0xff, random.u8()])
+    return bytes
+  },
   // the end
   (bytes, random) => bytes.subarray(0, random.int(bytes.length)),
   // the beginning
@@ -25,8 +33,14 @@ const MUTATIONS: readonly Mutation[] = [
     return bytes
   },
   // a piece is gone, there twice, or elsewhere
-  (bytes, random) => { const [a, b] = range(bytes, random); return Buffer.concat([bytes.subarray(0, a), bytes.subarray(b)]) },
-  (bytes, random) => { const [a, b] = range(bytes, random); return Buffer.concat([bytes.subarray(0, b), bytes.subarray(a)]) },
+  (bytes, random) => {
+    const [a, b] = range(bytes, random)
+    return Buffer.concat([bytes.subarray(0, a), bytes.subarray(b)])
+  },
+  (bytes, random) => {
+    const [a, b] = range(bytes, random)
+    return Buffer.concat([bytes.subarray(0, b), bytes.subarray(a)])
+  },
   (bytes, random) => {
     const [a, b] = range(bytes, random)
     const rest = Buffer.concat([bytes.subarray(0, a), bytes.subarray(b)])
@@ -34,9 +48,13 @@ const MUTATIONS: readonly Mutation[] = [
     return Buffer.concat([rest.subarray(0, at), bytes.subarray(a, b), rest.subarray(at)])
   },
   // noise between
-  (bytes, random) => { const at = random.int(bytes.length + 1); return Buffer.concat([bytes.subarray(0, at), random.bytes(1 + random.int(8)), bytes.subarray(at)]) },
+  (bytes, random) => {
+    const at = random.int(bytes.length + 1)
+    return Buffer.concat([bytes.subarray(0, at), random.bytes(1 + random.int(8)), bytes.subarray(at)])
+  },
   // the beginning of one and the end of another one
-  (bytes, random, other) => Buffer.concat([bytes.subarray(0, random.int(bytes.length + 1)), other.subarray(random.int(other.length + 1))])
+  (bytes, random, other) =>
+    Buffer.concat([bytes.subarray(0, random.int(bytes.length + 1)), other.subarray(random.int(other.length + 1))])
 ]
 
 function range (bytes: Buffer, random: Random): [number, number] {

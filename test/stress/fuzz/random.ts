@@ -3,8 +3,27 @@
 import { seeded } from '../../support/seeds.js'
 
 /** Where lengths and numbers go wrong, if anywhere. */
-const EDGES = [0, 1, 2, 127, 128, 255, 256, 32_767, 32_768, 65_535, 65_536, 2 ** 31 - 1, 2 ** 31, 2 ** 32 - 2, 2 ** 32 - 1]
-const ODD_TEXTS = ['', '__proto__', 'constructor', 'prototype', 'toString', 'hasOwnProperty', '\0', '\ufffd', '\ufeff', 'ü', '日本', '😀', ' ', '/', '%', '..', '\r\n', 'null', '-0', '1e999']
+const EDGES = [
+  0,
+  1,
+  2,
+  127,
+  128,
+  255,
+  256,
+  32_767,
+  32_768,
+  65_535,
+  65_536,
+  2 ** 31 - 1,
+  2 ** 31,
+  2 ** 32 - 2,
+  2 ** 32 - 1
+]
+const ODD_TEXTS = [
+  '', '__proto__', 'constructor', 'prototype', 'toString', 'hasOwnProperty', '\0', '\ufffd', '\ufeff', 'ü', '日本', '😀',
+  ' ', '/', '%', '..', '\r\n', 'null', '-0', '1e999'
+]
 const LETTERS = 'abcdefghijklmnopqrstuvwxyz0123456789-_:/.%"\\ =,;é😀\u2028'
 
 export class Random {

@@ -1,4 +1,5 @@
-// One end of a stream of libp2p's own making, whose other end is the case: what comes in is given, what goes out is kept.
+// One end of a stream of libp2p's own making, whose other end is the case: what comes in is given, what goes out is
+// kept.
 
 import { AbstractStream } from '@libp2p/utils'
 import { Uint8ArrayList } from 'uint8arraylist'

@@ -12,7 +12,9 @@ export function casesOf (targets: readonly Target[], all: number): Map<string, n
   let left = all
   let weights = targets.reduce((sum, { weight }) => sum + weight, 0)
   // those that are limited first
-  for (const { name, weight, most = Infinity } of [...targets].sort((a, b) => (a.most ?? Infinity) - (b.most ?? Infinity))) {
+  for (const { name, weight, most = Infinity } of [...targets].sort(
+    (a, b) => (a.most ?? Infinity) - (b.most ?? Infinity)
+  )) {
     const own = Math.min(most, Math.round(left * weight / weights))
     cases.set(name, own)
     left -= own
@@ -27,7 +29,16 @@ export function heading (): string {
 
 export function row ({ target, cases, accepted, ms, slowest, growth, peakRss, failures }: Report): string {
   const percent = cases === 0 ? '-' : `${Math.round(accepted / cases * 100)} %`
-  return line([target, String(cases), String(Math.round(cases / ms * 1_000)), percent, `${slowest.toFixed(1)} ms`, Number.isNaN(growth) ? '-' : `${growth.toFixed(1)} MiB`, `${peakRss.toFixed(0)} MiB`, String(failures.length)])
+  return line([
+    target,
+    String(cases),
+    String(Math.round((cases / ms) * 1_000)),
+    percent,
+    `${slowest.toFixed(1)} ms`,
+    Number.isNaN(growth) ? '-' : `${growth.toFixed(1)} MiB`,
+    `${peakRss.toFixed(0)} MiB`,
+    String(failures.length)
+  ])
 }
 
 function line ([first = '', ...others]: readonly string[]): string {
@@ -42,5 +53,7 @@ export function inputText (input: unknown): string {
     if (original instanceof Uint8Array) return { hex: Buffer.from(original).toString('hex') }
     return typeof original === 'bigint' ? `${original}n` : value
   }) ?? String(input)
-  return text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}… of ${text.length} characters; replay it to have it whole` : text
+  return text.length > MAX_SHOWN
+    ? `${text.slice(0, MAX_SHOWN)}… of ${text.length} characters; replay it to have it whole`
+    : text
 }

@@ -9,11 +9,19 @@ import { TARGETS } from './targets.js'
 import { Watchdog } from './watchdog.js'
 
 const { values } = parseArgs({
-  options: { cases: { type: 'string', default: '100000' }, seed: { type: 'string' }, target: { type: 'string', multiple: true }, case: { type: 'string' }, failures: { type: 'string', default: '1' } }
+  options: {
+    cases: { type: 'string', default: '100000' },
+    seed: { type: 'string' },
+    target: { type: 'string', multiple: true },
+    case: { type: 'string' },
+    failures: { type: 'string', default: '1' }
+  }
 })
 const seed = values.seed === undefined ? Math.floor(Math.random() * 2 ** 31) : Number(values.seed)
 const targets = values.target === undefined ? TARGETS : TARGETS.filter(({ name }) => values.target?.includes(name))
-if (targets.length === 0) throw new Error(`no target ${values.target?.join()}; there are ${TARGETS.map(({ name }) => name).join(', ')}`)
+if (targets.length === 0) {
+  throw new Error(`no target ${values.target?.join()}; there are ${TARGETS.map(({ name }) => name).join(', ')}`)
+}
 // most of what is thrown is meant to be
 if (values.case === undefined) Error.stackTraceLimit = 0
 const watchdog = new Watchdog()
@@ -28,21 +36,33 @@ async function runAll (): Promise<void> {
   const begin = performance.now()
   let [done, failed] = [0, 0]
   for (const target of targets) {
-    const report = await new Fuzzer(target, { seed, watchdog, mostFailures: Number(values.failures) }).run(cases.get(target.name) ?? 0)
+    const report = await new Fuzzer(target, { seed, watchdog, mostFailures: Number(values.failures) }).run(
+      cases.get(target.name) ?? 0
+    )
     done += report.cases
     failed += report.failures.length
     console.log(row(report))
-    for (const { reason, index, input } of report.failures) console.log(`FAILED --target ${target.name} --seed ${seed} --case ${index}\n${reason}\ninput, made smaller: ${inputText(input)}`)
+    for (const { reason, index, input } of report.failures) {
+      console.log(
+        `FAILED --target ${target.name} --seed ${seed} --case ${index}\n${reason}\ninput, made smaller: ` +
+          `${inputText(input)}`
+      )
+    }
   }
   const seconds = (performance.now() - begin) / 1_000
-  console.log(`${done} cases in ${seconds.toFixed(0)} s, ${Math.round(done / seconds)} a second, ${failed} failed; seed ${seed}`)
+  console.log(
+    `${done} cases in ${seconds.toFixed(0)} s, ${Math.round(done / seconds)} a second, ${failed} failed; seed ${seed}`
+  )
   if (failed > 0) process.exitCode = 1
 }
 
 async function replay (index: number): Promise<void> {
   for (const target of targets) {
     const outcome = await new Fuzzer(target, { seed, watchdog }).replay(index)
-    console.log(`--target ${target.name} --seed ${seed} --case ${index}: ${typeof outcome === 'string' ? outcome : `FAILED ${outcome.reason}\ninput: ${inputText(outcome.input)}`}`)
+    console.log(
+      `--target ${target.name} --seed ${seed} --case ${index}: ` +
+        `${typeof outcome === 'string' ? outcome : `FAILED ${outcome.reason}\ninput: ${inputText(outcome.input)}`}`
+    )
     if (typeof outcome !== 'string') process.exitCode = 1
   }
 }

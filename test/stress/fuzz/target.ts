@@ -13,13 +13,18 @@ export interface Target<I = unknown> {
   readonly weight: number
   /** Not more than so many cases in a run: what takes sockets. */
   readonly most?: number
-  /** Cases until what it may hold at the most is there, where they are more than for the others: a log that is bounded. */
+  /**
+   * Cases until what it may hold at the most is there, where they are more than for the others: a log that is bounded.
+   */
   readonly warmUp?: number
   /** Milliseconds that a case may take, where it is more than of the others: sockets wait for the machine. */
   readonly slow?: number
   /** Follows from the random source alone. */
   generate (random: Random): I
-  /** Throws what is wrong: anything at all, because whatever is expected is caught in here. What it was given stays as it is. */
+  /**
+   * Throws what is wrong: anything at all, because whatever is expected is caught in here. What it was given stays as
+   * it is.
+   */
   run (input: I): Verdict | Promise<Verdict>
   /** Before the first case, and after the last one. */
   start? (): Promise<void>
@@ -52,7 +57,10 @@ export function tried<T> (refusals: readonly string[], work: () => T): { value: 
 }
 
 /** As {@link tried}. */
-export async function triedLater<T> (refusals: readonly string[], work: () => Promise<T>): Promise<{ value: T } | undefined> {
+export async function triedLater<T> (
+  refusals: readonly string[],
+  work: () => Promise<T>
+): Promise<{ value: T } | undefined> {
   try {
     return { value: await work() }
   } catch (err) {

@@ -15,4 +15,23 @@ import { http } from './targets/http-server.js'
 import { socket } from './targets/socket.js'
 import type { Target } from './target.js'
 
-export const TARGETS: readonly Target[] = [frames, parts, fields, responder, requester, records, news, tables, decoding, jsonDecoding, encoding, cacheControl, http, names, lists, packets, options, socket]
+export const TARGETS: readonly Target[] = [
+  frames,
+  parts,
+  fields,
+  responder,
+  requester,
+  records,
+  news,
+  tables,
+  decoding,
+  jsonDecoding,
+  encoding,
+  cacheControl,
+  http,
+  names,
+  lists,
+  packets,
+  options,
+  socket
+]

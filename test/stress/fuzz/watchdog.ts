@@ -4,7 +4,10 @@ import { Worker } from 'node:worker_threads'
 
 /** Milliseconds. Longer than any pause of a busy machine. */
 const PATIENCE = 60_000
-/** The shared memory: a count that goes on with each case, its seed, its number, whether it is under way; then its target. */
+/**
+ * The shared memory: a count that goes on with each case, its seed, its number, whether it is under way; then its
+ * target.
+ */
 const NAME_BYTES = 64
 
 export class Watchdog {

@@ -1,5 +1,5 @@
-// A victim and an honest member, each a process of its own, and a third process that attacks the victim: what each attack
-// costs the victim's memory and the honest member's gets, and what becomes of the attacker.
+// A victim and an honest member, each a process of its own, and a third process that attacks the victim: what each
+// attack costs the victim's memory and the honest member's gets, and what becomes of the attacker.
 
 import { until } from '../../support/until.js'
 import { Remote, killAll } from './remote.js'
@@ -45,11 +45,16 @@ export interface Course {
   readonly rate?: number | undefined
 }
 
-/** MiB. With more, V8 lets that much garbage lie before it looks for any, and what grows would tell little of what is held. */
+/**
+ * MiB. With more, V8 lets that much garbage lie before it looks for any, and what grows would tell little of what is
+ * held.
+ */
 const VICTIM_HEAP = 192
 /** Gets a second that a victim answers that has nothing else to do. */
 const CALM_RATE = 2_000
-/** Milliseconds that an attack has for being noticed, on a machine that is busy with other things; and a moment of it. */
+/**
+ * Milliseconds that an attack has for being noticed, on a machine that is busy with other things; and a moment of it.
+ */
 const MAX_MEETING = 100_000
 const MOMENT = 500
 
@@ -61,7 +66,12 @@ export class Arena {
   #count = 0
 
   private constructor () {
-    this.#victim = new Remote<MemberCalls>('victim', './member.ts', { DEBUG: 'groupcache*:error,groupcache:security' }, [`--max-old-space-size=${VICTIM_HEAP}`])
+    this.#victim = new Remote<MemberCalls>(
+      'victim',
+      './member.ts',
+      { DEBUG: 'groupcache*:error,groupcache:security' },
+      [`--max-old-space-size=${VICTIM_HEAP}`]
+    )
     this.#honest = new Remote<MemberCalls>('honest', './member.ts')
     this.#attacker = new Remote<AttackerCalls>('attacker', './attacker.ts')
   }
@@ -80,7 +90,8 @@ export class Arena {
     const [victim, honest, attacker] = [this.#victim, this.#honest, this.#attacker]
     const id = await this.#join()
     await this.#aim()
-    const isCalm = async (): Promise<boolean> => (await honest.call('measure', 200, CALM_RATE)).perSecond > 0.9 * CALM_RATE
+    const isCalm = async (): Promise<boolean> =>
+      (await honest.call('measure', 200, CALM_RATE)).perSecond > 0.9 * CALM_RATE
     await until(isCalm, { timeout: 60_000, what: 'what an earlier attack has left is worked through' })
     const { rss: before } = await victim.call('settle')
     const seen = victim.lines.length
@@ -89,8 +100,13 @@ export class Arena {
     let failure: string | undefined
     for (let i = 0; i < windows; i++) {
       const length = attack.ms ?? ms
-      const asked = attack.victimAsks === true ? victim.call('ask', `attacker-${this.#count}`, length) : Promise.resolve([])
-      const [fought, window, unanswered] = await Promise.all([attacker.call('attack', attack.name, length), this.#watch(length, rate, wrong), asked])
+      const asked =
+        attack.victimAsks === true ? victim.call('ask', `attacker-${this.#count}`, length) : Promise.resolve([])
+      const [fought, window, unanswered] = await Promise.all([
+        attacker.call('attack', attack.name, length),
+        this.#watch(length, rate, wrong),
+        asked
+      ])
       during.push(window)
       wrong.push(...unanswered)
       busy.push(fought.cpu)
@@ -106,9 +122,11 @@ export class Arena {
   }
 
   /**
-   * Makes an attack until what has to happen has happened, or for a moment where nothing has to. Nothing is measured against time.
+   * Makes an attack until what has to happen has happened, or for a moment where nothing has to. Nothing is measured
+   * against time.
    *
-   * @returns by how many bytes the victim's memory grew, the honest member's gets that failed meanwhile, and what the log says
+   * @returns by how many bytes the victim's memory grew, the honest member's gets that failed meanwhile, and what the
+   * log says
    */
   async meet (attack: Attack): Promise<{ grown: number, wrong: readonly string[], lines: readonly string[] }> {
     const [victim, honest, attacker] = [this.#victim, this.#honest, this.#attacker]
@@ -119,12 +137,15 @@ export class Arena {
     const wrong: string[] = []
     const fought = attacker.call('attack', attack.name, MAX_MEETING)
     try {
-      const asked = attack.victimAsks === true ? victim.call('ask', `attacker-${this.#count}`, MOMENT) : Promise.resolve([])
+      const asked =
+        attack.victimAsks === true ? victim.call('ask', `attacker-${this.#count}`, MOMENT) : Promise.resolve([])
       const isAsExpected = async (): Promise<boolean> => {
         wrong.push(...(await honest.call('measure', MOMENT / 5)).wrong)
         const isCutOff = attack.isCutOff ?? attack.isLogged !== undefined
         if (isCutOff && await attacker.call('cutOffAfter') === undefined) return false
-        return attack.isLogged === undefined || victim.lines.slice(seen).some(line => attack.isLogged?.test(line) === true)
+        return (
+          attack.isLogged === undefined || victim.lines.slice(seen).some(line => attack.isLogged?.test(line) === true)
+        )
       }
       await until(isAsExpected, { timeout: MAX_MEETING - 10_000, what: `${attack.name}: it is cut off and in the log` })
       if (attack.isLogged === undefined) wrong.push(...(await honest.call('measure', MOMENT)).wrong)
@@ -144,13 +165,18 @@ export class Arena {
   /** The attacker becomes a member of all: keys that are the victim's for one of them are so for the others. */
   async #join (): Promise<string> {
     const id = await this.#attacker.call('join', `attacker-${++this.#count}`, this.#address)
-    for (const member of [this.#victim, this.#honest]) await until(() => member.call('isMember', id), { timeout: 90_000, what: 'the attacker is a member' })
+    for (const member of [this.#victim, this.#honest]) {
+      await until(() => member.call('isMember', id), { timeout: 90_000, what: 'the attacker is a member' })
+    }
     return id
   }
 
   /** The gets of the honest member are for keys of the victim. */
   async #aim (): Promise<void> {
-    await until(async () => (await this.#honest.call('members')).includes('victim'), { timeout: 90_000, what: 'the victim is a member' })
+    await until(async () => (await this.#honest.call('members')).includes('victim'), {
+      timeout: 90_000,
+      what: 'the victim is a member'
+    })
     await this.#honest.call('aim', 'victim')
   }
 
@@ -158,7 +184,11 @@ export class Arena {
     const before = await this.#victim.call('busy')
     const speed = await this.#honest.call('measure', ms, rate)
     wrong.push(...speed.wrong)
-    return { perSecond: speed.perSecond, p99: speed.p99, cost: (await this.#victim.call('busy') - before) / speed.count }
+    return {
+      perSecond: speed.perSecond,
+      p99: speed.p99,
+      cost: (await this.#victim.call('busy') - before) / speed.count
+    }
   }
 
   /** The victim is well, and answers somebody new. */

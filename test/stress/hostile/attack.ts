@@ -1,4 +1,5 @@
-// What an attack is, and what it has to work with. Each is a file in attacks/, run in a process of its own by attacker.ts.
+// What an attack is, and what it has to work with. Each is a file in attacks/, run in a process of its own by
+// attacker.ts.
 
 import type { Group, StandaloneGroupcache } from '../../../src/index.js'
 import type { Connection, Stream } from '@libp2p/interface'
@@ -32,7 +33,10 @@ export interface Target {
   readonly isOver: boolean
   /** Resolves at the end of the attack. */
   readonly over: Promise<void>
-  /** A connection to the victim: the one there is, or a new one. Waits while it is refused; rejects when the attack is over. */
+  /**
+   * A connection to the victim: the one there is, or a new one. Waits while it is refused; rejects when the attack is
+   * over.
+   */
   connect (): Promise<Connection>
   /** A new stream to the victim. As {@link connect}. */
   open (name: 'rpc' | 'members'): Promise<Stream>

@@ -63,7 +63,10 @@ class Victim implements Target {
     while (!this.isOver) {
       const connection = await this.connect()
       try {
-        const stream = await connection.newStream(this.protocol(name), { signal: AbortSignal.timeout(2_000), maxOutboundStreams: Infinity })
+        const stream = await connection.newStream(this.protocol(name), {
+          signal: AbortSignal.timeout(2_000),
+          maxOutboundStreams: Infinity
+        })
         stream.addEventListener('close', () => { this.wasCutOff() }, { once: true })
         return stream
       } catch {
@@ -99,7 +102,13 @@ const calls = {
   /** A fresh member. */
   async join (name: string, victim: string): Promise<string> {
     address = victim
-    node = await createGroupcache({ cluster: CLUSTER, name, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([victim])], handOver: { timeout: 0 } })
+    node = await createGroupcache({
+      cluster: CLUSTER,
+      name,
+      listen: ['/ip4/127.0.0.1/tcp/0'],
+      discovery: [bootstrap([victim])],
+      handOver: { timeout: 0 }
+    })
     group = node.group<string>(GROUP, { load: loads, hot: false })
     await node.ready({ members: 3, signal: AbortSignal.timeout(90_000) })
     return node.peerId.toString()

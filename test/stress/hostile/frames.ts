@@ -16,7 +16,12 @@ export function bytesOf (write: (frames: FrameWriter) => void): Uint8Array {
 }
 
 /** A frame of any type whose length may be a lie. */
-export function rawFrame (type: number, id: number, rest: Uint8Array = new Uint8Array(0), length = 5 + rest.length): Uint8Array {
+export function rawFrame (
+  type: number,
+  id: number,
+  rest: Uint8Array = new Uint8Array(0),
+  length = 5 + rest.length
+): Uint8Array {
   const head = Buffer.alloc(9)
   head.writeUInt32BE(length, 0)
   head.writeUInt8(type, 4)

@@ -19,7 +19,12 @@ const LOOPS = 16
 const MAX_UNDER_WAY = 2_000
 
 /** @param rate - gets a second; undefined = as many as it can */
-export async function getFor (ms: number, group: Group<string>, keys: readonly string[], rate?: number): Promise<Speed> {
+export async function getFor (
+  ms: number,
+  group: Group<string>,
+  keys: readonly string[],
+  rate?: number
+): Promise<Speed> {
   const run = new Run(group, keys)
   const begin = performance.now()
   await (rate === undefined ? run.flatOut(ms) : run.paced(ms, rate))
@@ -68,7 +73,12 @@ class Run {
   speed (ms: number): Speed {
     const sorted = this.#latencies.sort((a, b) => a - b)
     const count = sorted.length
-    return { count, perSecond: count / ms * 1_000, p99: sorted[Math.floor(count * 0.99)] ?? Infinity, wrong: this.#wrong }
+    return {
+      count,
+      perSecond: (count / ms) * 1_000,
+      p99: sorted[Math.floor(count * 0.99)] ?? Infinity,
+      wrong: this.#wrong
+    }
   }
 
   /** @param dueAt - when it was to be made */
@@ -77,7 +87,10 @@ class Run {
     let wrong: string | undefined
     try {
       const value = await this.#group.get(key)
-      if (value !== `value of ${key}`) wrong = `${key}, of ${this.#group.owner(key).name}, gave ${inspect(value, { maxArrayLength: 8, maxStringLength: 80 })}`
+      if (value !== `value of ${key}`) {
+        wrong = `${key}, of ${this.#group.owner(key).name}, ` +
+          `gave ${inspect(value, { maxArrayLength: 8, maxStringLength: 80 })}`
+      }
     } catch (err) {
       wrong = `${key}: ${String(err)}`
     }

@@ -26,7 +26,12 @@ function started (): { node: StandaloneGroupcache, group: Group<string> } {
 
 const calls = {
   async start (name: string, seeds: string[]): Promise<string> {
-    node = await createGroupcache({ cluster: CLUSTER, name, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: seeds.length === 0 ? [] : [bootstrap(seeds)] })
+    node = await createGroupcache({
+      cluster: CLUSTER,
+      name,
+      listen: ['/ip4/127.0.0.1/tcp/0'],
+      discovery: seeds.length === 0 ? [] : [bootstrap(seeds)]
+    })
     group = node.group<string>(GROUP, { load: loads, hot: false, maxBytes: 64 * 1024 * 1024, maxValueBytes: LARGE * 2 })
     setInterval(() => { peak = Math.max(peak, process.memoryUsage.rss()) }, 20).unref()
     return node.multiaddrs.map(String)[0] as string
@@ -37,8 +42,8 @@ const calls = {
   members: () => started().node.members.map(({ name }) => name).sort(),
   isMember: (id: string) => started().node.members.some(({ peerId }) => peerId.toString() === id),
   /**
-   * Gets of keys of the member `name` from now on, and only of those for which this member is next in line. If `name` stalls, as on a busy machine, the next in line
-   * answers in its place, and an attacker is a member like any other.
+   * Gets of keys of the member `name` from now on, and only of those for which this member is next in line. If `name`
+   * stalls, as on a busy machine, the next in line answers in its place, and an attacker is a member like any other.
    */
   aim (name: string): void {
     const { group } = started()
@@ -53,7 +58,9 @@ const calls = {
   /** Gets keys of the member `name` for a while. @returns those that failed */
   async ask (name: string, ms: number): Promise<string[]> {
     const { group } = started()
-    const owned = Array.from({ length: 5_000 }, (_, i) => `asked-${i}`).filter(key => group.owner(key).name === name).slice(0, KEYS)
+    const owned = Array.from({ length: 5_000 }, (_, i) => `asked-${i}`)
+      .filter(key => group.owner(key).name === name)
+      .slice(0, KEYS)
     const failed: string[] = []
     const end = performance.now() + ms
     const loop = async (from: number): Promise<void> => {
@@ -75,7 +82,10 @@ const calls = {
   },
   /** One more member asks on a stream of its own that has been there all along. */
   get: (key: string) => started().group.get(key),
-  /** What is held now that nobody needs is let go first, so that growth is what is really held, and no load of an earlier attacker's is in the way. */
+  /**
+   * What is held now that nobody needs is let go first, so that growth is what is really held, and no load of an
+   * earlier attacker's is in the way.
+   */
   async settle (): Promise<Memory> {
     await until(() => hangingLoads() === 0, { timeout: 60_000, what: 'no load hangs' })
     global.gc?.()

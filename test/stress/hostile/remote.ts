@@ -42,7 +42,9 @@ export class Remote<C extends Methods<C>> {
     })
     this.#exited = new Promise(resolve => {
       this.#child.once('exit', (code, signal) => {
-        for (const { reject } of this.#open.values()) reject(new Error(`${name} ended with ${code ?? signal}\n${this.lines.slice(-20).join('\n')}`))
+        for (const { reject } of this.#open.values()) {
+          reject(new Error(`${name} ended with ${code ?? signal}\n${this.lines.slice(-20).join('\n')}`))
+        }
         this.#open.clear()
         running.delete(this)
         resolve()

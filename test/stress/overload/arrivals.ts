@@ -25,14 +25,28 @@ export interface ArrivalsInit {
   call: (i: number) => Promise<string | undefined>
 }
 
-/** Milliseconds between two lots; of one lot no more than this part of a second is begun, or the process would never do anything else. */
+/**
+ * Milliseconds between two lots; of one lot no more than this part of a second is begun, or the process would never do
+ * anything else.
+ */
 const TICK = 5
 const MAX_LOT = 0.05
 /** Of each kind of time no more than this many are kept. */
 const MAX_TIMES = 50_000
 
 export class Arrivals {
-  readonly tally: Tally = { offered: 0, begun: 0, answered: 0, rejected: 0, faults: 0, fault: undefined, mostOpen: 0, toAnswer: [], toRejection: [] }
+  readonly tally: Tally = {
+    offered: 0,
+    begun: 0,
+    answered: 0,
+    rejected: 0,
+    faults: 0,
+    fault: undefined,
+    mostOpen: 0,
+    toAnswer: [],
+    toRejection: []
+  }
+
   readonly #init: ArrivalsInit
   #timer: NodeJS.Timeout | undefined
   #open = 0

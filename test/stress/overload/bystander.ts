@@ -22,7 +22,16 @@ const KEYS = 100
 export class Bystander {
   readonly #node: StandaloneGroupcache
   readonly #group: Group<string>
-  readonly #report: BystanderReport = { gets: 0, removals: 0, toAnswer: [], toRemove: [], faults: [], leastMembers: Infinity, lost: [] }
+  readonly #report: BystanderReport = {
+    gets: 0,
+    removals: 0,
+    toAnswer: [],
+    toRemove: [],
+    faults: [],
+    leastMembers: Infinity,
+    lost: []
+  }
+
   readonly #open = new Set<Promise<void>>()
   readonly #timers: NodeJS.Timeout[]
   #count = 0
@@ -32,7 +41,14 @@ export class Bystander {
     this.#group = group
     node.addEventListener('member:fail', this.#onLost)
     node.addEventListener('member:leave', this.#onLost)
-    this.#timers = [setInterval(() => { this.#hold(this.#get()) }, GET_EVERY), setInterval(() => { this.#hold(this.#remove()) }, REMOVE_EVERY)]
+    this.#timers = [
+      setInterval(() => {
+        this.#hold(this.#get())
+      }, GET_EVERY),
+      setInterval(() => {
+        this.#hold(this.#remove())
+      }, REMOVE_EVERY)
+    ]
   }
 
   async end (): Promise<BystanderReport> {

@@ -6,7 +6,10 @@ import type { BystanderReport } from './bystander.js'
 export type ScenarioName = 'gets' | 'slow loader' | 'hot key' | 'huge values'
 
 export interface Recovery {
-  /** Milliseconds after the end of the overload at which a get was begun that was answered in time, as all after it; ∞ = none was. */
+  /**
+   * Milliseconds after the end of the overload at which a get was begun that was answered in time, as all after it; ∞ =
+   * none was.
+   */
   after: number
   /** Of the gets made to find that out, those that were rejected or failed. */
   failed: number

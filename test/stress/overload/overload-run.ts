@@ -55,7 +55,16 @@ export interface Outcome {
   /** Of the event loop, the worst member's, in ms. */
   delay: [p99: number, max: number]
   faults: string[]
-  bystander: { gets: number, p50: number, p99: number, removals: number, removalMax: number, faults: string[], lost: string[], leastMembers: number }
+  bystander: {
+    gets: number
+    p50: number
+    p99: number
+    removals: number
+    removalMax: number
+    faults: string[]
+    lost: string[]
+    leastMembers: number
+  }
   loads: number
 }
 
@@ -70,7 +79,10 @@ export class OverloadRun {
 
   static async start (): Promise<OverloadRun> {
     const cluster = randomUUID()
-    const workers = Array.from({ length: MEMBERS }, (_, i): Worker => new Child<OverloadCalls>({ name: `m${i}`, script: WORKER }))
+    const workers = Array.from(
+      { length: MEMBERS },
+      (_, i): Worker => new Child<OverloadCalls>({ name: `m${i}`, script: WORKER })
+    )
     const [first, ...others] = workers as [Worker, ...Worker[]]
     const seeds = await first.call('start', { name: first.name, cluster, seeds: [] })
     await Promise.all(others.map(worker => worker.call('start', { name: worker.name, cluster, seeds })))
@@ -112,8 +124,18 @@ export class OverloadRun {
       offered: total(tallies, 'offered') / seconds,
       answered: total(tallies, 'answered') / (seconds + drained / 1_000),
       rejected: total(tallies, 'rejected') / seconds,
-      toRejection: [0.5, 0.99].map(part => quantile(tallies.flatMap(({ toRejection }) => toRejection), part)) as [number, number],
-      toAnswer: [0.5, 0.99, 1].map(part => quantile(tallies.flatMap(({ toAnswer }) => toAnswer), part)) as [number, number, number],
+      toRejection: [0.5, 0.99].map(part =>
+        quantile(
+          tallies.flatMap(({ toRejection }) => toRejection),
+          part
+        )
+      ) as [number, number],
+      toAnswer: [0.5, 0.99, 1].map(part =>
+        quantile(
+          tallies.flatMap(({ toAnswer }) => toAnswer),
+          part
+        )
+      ) as [number, number, number],
       drained,
       peakRss: Math.max(...usage.map(({ peakRss }) => peakRss)),
       restRss: Math.max(...rest.map(({ rss }) => rss)),
@@ -126,8 +148,13 @@ export class OverloadRun {
     }
   }
 
-  #all<K extends keyof OverloadCalls> (call: K, ...args: Parameters<OverloadCalls[K]>): Promise<Array<Awaited<ReturnType<OverloadCalls[K]>>>> {
-    return Promise.all(this.#workers.map(worker => worker.call(call, ...args as never))) as Promise<Array<Awaited<ReturnType<OverloadCalls[K]>>>>
+  #all<K extends keyof OverloadCalls>(
+    call: K,
+    ...args: Parameters<OverloadCalls[K]>
+  ): Promise<Array<Awaited<ReturnType<OverloadCalls[K]>>>> {
+    return Promise.all(this.#workers.map(worker => worker.call(call, ...(args as never)))) as Promise<
+      Array<Awaited<ReturnType<OverloadCalls[K]>>>
+    >
   }
 }
 

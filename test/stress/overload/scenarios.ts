@@ -38,9 +38,19 @@ export function scenario (name: ScenarioName, node: StandaloneGroupcache): Scena
   }
 }
 
-function counted<V> (node: StandaloneGroupcache, name: ScenarioName, options: GroupOptions<V> & Required<Pick<GroupOptions<V>, 'load'>>): { get: (key: string) => Promise<V>, loads: () => number } {
+function counted<V> (
+  node: StandaloneGroupcache,
+  name: ScenarioName,
+  options: GroupOptions<V> & Required<Pick<GroupOptions<V>, 'load'>>
+): { get: (key: string) => Promise<V>, loads: () => number } {
   let loads = 0
-  const group = node.group<V>(name, { ...options, load: (key, context) => { loads++; return options.load(key, context) } })
+  const group = node.group<V>(name, {
+    ...options,
+    load: (key, context) => {
+      loads++
+      return options.load(key, context)
+    }
+  })
   return { get: key => group.get(key), loads: () => loads }
 }
 
@@ -115,7 +125,9 @@ function hugeValues (node: StandaloneGroupcache): Scenario {
       const { buffer, byteOffset, byteLength } = await get(key)
       const value = Buffer.from(buffer, byteOffset, byteLength)
       const marks = [0, HUGE_BYTES - MARK].map(at => value.toString('latin1', at, at + MARK))
-      return byteLength === HUGE_BYTES && marks.every(mark => mark === key.padEnd(MARK)) ? undefined : `wrong value of ${key}`
+      return byteLength === HUGE_BYTES && marks.every(mark => mark === key.padEnd(MARK))
+        ? undefined
+        : `wrong value of ${key}`
     }
   }
 }

@@ -61,7 +61,9 @@ serve<OverloadCalls>({
   async start ({ name, cluster, seeds }) {
     node = await createGroupcache({ name, cluster, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap(seeds)] })
     other = node.group<string>('other', { hot: false, load: key => `value of ${key}` })
-    for (const name of ['gets', 'slow loader', 'hot key', 'huge values'] as const) scenarios.set(name, scenario(name, node))
+    for (const name of ['gets', 'slow loader', 'hot key', 'huge values'] as const) {
+      scenarios.set(name, scenario(name, node))
+    }
     setInterval(() => { peakRss = Math.max(peakRss, process.memoryUsage.rss()) }, SAMPLE_EVERY)
     return node.multiaddrs.map(String)
   },
@@ -101,7 +103,12 @@ serve<OverloadCalls>({
     if (bystander === undefined) throw new Error('nobody stands by')
     return bystander.end()
   },
-  usage: () => ({ rss: process.memoryUsage.rss() / MIB, peakRss: peakRss / MIB, delayP99: eventLoop.percentile(99) / 1e6, delayMax: eventLoop.max / 1e6 }),
+  usage: () => ({
+    rss: process.memoryUsage.rss() / MIB,
+    peakRss: peakRss / MIB,
+    delayP99: eventLoop.percentile(99) / 1e6,
+    delayMax: eventLoop.max / 1e6
+  }),
   loads: name => of(name).loads(),
   async stop () {
     await node.stop()

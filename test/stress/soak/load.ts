@@ -111,7 +111,13 @@ export class SoakLoad {
     const key = this.#smallKey()
     const floor = this.#floors.get(key)
     const options = this.#random() < 0.2 ? { signal: this.#init.signal } : undefined
-    await this.#expectValue(key, () => this.#init.groups.values.get(key, options), value => { this.#check(key, value, floor) })
+    await this.#expectValue(
+      key,
+      () => this.#init.groups.values.get(key, options),
+      value => {
+        this.#check(key, value, floor)
+      }
+    )
   }
 
   async #getLarge (): Promise<void> {
@@ -141,19 +147,35 @@ export class SoakLoad {
     const isLarge = this.#random() < 0.1
     const { values, blobs } = this.#init.groups
     const key = isLarge ? large(this.#rank(LARGE_KEYS)) : this.#smallKey()
-    await this.#expectFailure(isLarge ? blobs.get(key, controller) : values.get(key, controller), 'aborted', err => err === reason)
+    await this.#expectFailure(
+      isLarge ? blobs.get(key, controller) : values.get(key, controller),
+      'aborted',
+      err => err === reason
+    )
   }
 
   async #getLate (): Promise<void> {
-    await this.#expectFailure(this.#init.groups.faulty.get(`slow ${this.#rank(500)}`, { timeout: PATIENCE }), 'timedOut', err => nameOf(err) === 'TimeoutError')
+    await this.#expectFailure(
+      this.#init.groups.faulty.get(`slow ${this.#rank(500)}`, { timeout: PATIENCE }),
+      'timedOut',
+      err => nameOf(err) === 'TimeoutError'
+    )
   }
 
   async #getFailing (): Promise<void> {
-    await this.#expectFailure(this.#init.groups.faulty.get(`throws ${this.#rank(500)}`), 'loadErrors', err => nameOf(err) === 'LoadError')
+    await this.#expectFailure(
+      this.#init.groups.faulty.get(`throws ${this.#rank(500)}`),
+      'loadErrors',
+      err => nameOf(err) === 'LoadError'
+    )
   }
 
   async #getHanging (): Promise<void> {
-    await this.#expectFailure(this.#init.groups.faulty.get(`hangs ${this.#rank(50)}`), 'loadErrors', err => nameOf(err) === 'LoadError')
+    await this.#expectFailure(
+      this.#init.groups.faulty.get(`hangs ${this.#rank(50)}`),
+      'loadErrors',
+      err => nameOf(err) === 'LoadError'
+    )
   }
 
   #remove (): Promise<void> {
@@ -193,7 +215,9 @@ export class SoakLoad {
   async #set (): Promise<void> {
     const key = this.#smallKey()
     const tags = [tagOf(key)]
-    return this.#change([key], version => this.#init.groups.values.set(key, valueOf(key, version, 'set'), { tags, ttl: 20_000 }))
+    return this.#change([key], version =>
+      this.#init.groups.values.set(key, valueOf(key, version, 'set'), { tags, ttl: 20_000 })
+    )
   }
 
   /** The new version is at the origin before the cluster is told. */
@@ -219,7 +243,11 @@ export class SoakLoad {
     }
   }
 
-  async #expectFailure (get: Promise<unknown>, as: 'aborted' | 'timedOut' | 'loadErrors', isMeant: (err: unknown) => boolean): Promise<void> {
+  async #expectFailure (
+    get: Promise<unknown>,
+    as: 'aborted' | 'timedOut' | 'loadErrors',
+    isMeant: (err: unknown) => boolean
+  ): Promise<void> {
     this.tally.gets++
     try {
       await get

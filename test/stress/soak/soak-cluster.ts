@@ -15,7 +15,14 @@ export const PASSING: readonly string[] = ['passes 1', 'passes 2']
  * Flags of the processes that are measured. Under a light load V8 goes on optimising functions for hours, and that code
  * and its type feedback would look like a leak, in the heap and in the resident set. So these processes only interpret.
  */
-const MEASURED = ['--expose-gc', '--no-opt', '--no-maglev', '--no-sparkplug', '--no-lazy-feedback-allocation', '--no-flush-bytecode']
+const MEASURED = [
+  '--expose-gc',
+  '--no-opt',
+  '--no-maglev',
+  '--no-sparkplug',
+  '--no-lazy-feedback-allocation',
+  '--no-flush-bytecode'
+]
 
 /** How a process that stays was at a moment. */
 export interface Sample extends Vitals { seconds: number, name: string }
@@ -75,10 +82,20 @@ export class SoakCluster {
 
   /** Resolves when all have seen it. */
   async join (name: string): Promise<void> {
-    const worker: Worker = new Child<SoakCalls>({ name, script: WORKER, flags: STAYING.includes(name) ? MEASURED : [], onTold: told => { this.#onTold(name, told as Told) } })
+    const worker: Worker = new Child<SoakCalls>({
+      name,
+      script: WORKER,
+      flags: STAYING.includes(name) ? MEASURED : [],
+      onTold: told => {
+        this.#onTold(name, told as Told)
+      }
+    })
     const seeds = STAYING.flatMap(each => this.#addresses.get(each) ?? [])
     const leak = name === STAYING[0] ? this.#init.leak : 0
-    this.#addresses.set(name, await worker.call('start', { name, cluster: this.#name, seeds, origin: this.#origin.path, leak }))
+    this.#addresses.set(
+      name,
+      await worker.call('start', { name, cluster: this.#name, seeds, origin: this.#origin.path, leak })
+    )
     this.#workers.set(name, worker)
     await Promise.all([...this.#workers.values()].map(each => each.call('ready', this.#workers.size)))
     if (this.#isLoaded) await this.#startLoad(worker)

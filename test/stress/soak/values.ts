@@ -20,7 +20,10 @@ export function keysWith (tag: string): string[] {
   return Array.from({ length: Math.ceil((SMALL_KEYS - first) / TAGS) }, (_, i) => small(first + i * TAGS))
 }
 
-/** 10 B to 32 KiB for small keys, 32 KiB to 4 MiB for large ones, evenly by orders of magnitude and mixed up over the ranks. */
+/**
+ * 10 B to 32 KiB for small keys, 32 KiB to 4 MiB for large ones, evenly by orders of magnitude and mixed up over the
+ * ranks.
+ */
 function sizeOf (key: string): number {
   const part = (Math.imul(rankOf(key) + 1, 0x9e3779b1) >>> 0) / 2 ** 32
   const [least, most] = key.startsWith('blob') ? [32 * 1024, 4 * 1024 * 1024] : [10, 32 * 1024]
@@ -35,7 +38,11 @@ export function valueOf (key: string, version: number, by: Value['by']): Value {
 export function faultOf (key: string, { key: of, version, text }: Value): string | undefined {
   if (of !== key) return `the value of ${of}`
   const letter = letterOf(key, version)
-  const isWhole = text.length === sizeOf(key) && text.at(0) === letter && text.at(-1) === letter && text.at(text.length >> 1) === letter
+  const isWhole =
+    text.length === sizeOf(key) &&
+    text.at(0) === letter &&
+    text.at(-1) === letter &&
+    text.at(text.length >> 1) === letter
   return isWhole ? undefined : `${text.length} letters of ${sizeOf(key)}`
 }
 
@@ -52,7 +59,10 @@ export function versionOf (key: string, blob: Uint8Array): number | string {
   const head = bytes.toString('latin1', 0, HEAD_LENGTH)
   const version = Number(/ version (\d+)/.exec(head)?.[1])
   const letter = letterOf(key, version)
-  const isWhole = head === headOf(key, version) && bytes.length === sizeOf(key) && [bytes.at(-1), bytes.at(bytes.length >> 1)].every(code => String.fromCharCode(code ?? 0) === letter)
+  const isWhole =
+    head === headOf(key, version) &&
+    bytes.length === sizeOf(key) &&
+    [bytes.at(-1), bytes.at(bytes.length >> 1)].every(code => String.fromCharCode(code ?? 0) === letter)
   return isWhole ? version : `${bytes.length} bytes of ${sizeOf(key)} that begin with ${JSON.stringify(head)}`
 }
 

@@ -20,7 +20,10 @@ interface Watched {
   least: number
 }
 
-/** Two percent an hour would double a process in a day and a half; what fragmentation costs a young process is below that. */
+/**
+ * Two percent an hour would double a process in a day and a half; what fragmentation costs a young process is below
+ * that.
+ */
 const MEMORY = { unit: 'MiB', share: 0.02, least: 0, isOfMembers: false } as const
 /**
  * 1.4 MiB an hour. Up to half of that is expected, and bounded: a member remembers the last thousand peers that it has
@@ -64,13 +67,16 @@ export function findings (samples: readonly Sample[], warmUp: number, seed: numb
 }
 
 /**
- * Standard errors that the slope has to be away from none. Seven quantities of two processes are judged in one run, and the
- * errors come out too small; of 200 hours of noise alone 3 in 100 are beyond 2.5 of them, and 1 beyond 3.5.
+ * Standard errors that the slope has to be away from none. Seven quantities of two processes are judged in one run, and
+ * the errors come out too small; of 200 hours of noise alone 3 in 100 are beyond 2.5 of them, and 1 beyond 3.5.
  */
 const CERTAIN = 4
 
 /** Growth is what the noise does not explain, and what is of any size. */
-function isGrowth ({ theilSen, error, level, hours }: Trend, { share, least }: { share: number, least: number }): boolean {
+function isGrowth (
+  { theilSen, error, level, hours }: Trend,
+  { share, least }: { share: number, least: number }
+): boolean {
   return theilSen > CERTAIN * error && theilSen > share * level && theilSen * hours >= least
 }
 

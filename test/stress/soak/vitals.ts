@@ -33,16 +33,24 @@ export interface Vitals {
   loads: number
 }
 
-export const VITALS: ReadonlyArray<keyof Vitals> = ['rss', 'heap', 'external', 'buffers', 'handles', 'sockets', 'timers', 'listeners', 'streams', 'connections', 'members', 'delayP99', 'delayMax', 'items', 'bytes', 'gets', 'loads']
+export const VITALS: ReadonlyArray<keyof Vitals> = [
+  'rss', 'heap', 'external', 'buffers', 'handles', 'sockets', 'timers', 'listeners', 'streams', 'connections',
+  'members', 'delayP99', 'delayMax', 'items', 'bytes', 'gets', 'loads'
+]
 
 /** Something that says how many listeners it has for an event, as everything of libp2p does. */
 interface Listened { listenerCount (event: string): number }
 
-const NODE_EVENTS = ['peer:connect', 'peer:disconnect', 'peer:discovery', 'peer:identify', 'peer:update', 'connection:open', 'connection:close', 'transport:listening', 'self:peer:update', 'start', 'stop']
+const NODE_EVENTS = [
+  'peer:connect', 'peer:disconnect', 'peer:discovery', 'peer:identify', 'peer:update', 'connection:open',
+  'connection:close', 'transport:listening', 'self:peer:update', 'start', 'stop'
+]
 const SERVICE_EVENTS = ['member:join', 'member:leave', 'member:fail', 'ring:change', 'handover:progress']
 const CONNECTION_EVENTS = ['close', 'message', 'drain', 'remoteClose', 'stream', 'idle', 'closed']
 const STREAM_EVENTS = ['message', 'drain', 'close', 'remoteCloseWrite', 'remoteCloseRead', 'idle']
-const PUBSUB_EVENTS = ['message', 'subscription-change', 'gossipsub:message', 'gossipsub:heartbeat', 'gossipsub:graft', 'gossipsub:prune']
+const PUBSUB_EVENTS = [
+  'message', 'subscription-change', 'gossipsub:message', 'gossipsub:heartbeat', 'gossipsub:graft', 'gossipsub:prune'
+]
 
 const LOOKS_PER_COLLECTION = 5
 

@@ -14,7 +14,8 @@ import type { SoakCalls, Told } from './calls.js'
 import type { Groups } from './load.js'
 import type { Value } from './values.js'
 
-// the map of each file that an error's stack leads through is parsed, and kept for ever: that grows for an hour, and no user has it
+// the map of each file that an error's stack leads through is parsed, and kept for ever: that grows for an hour, and no
+// user has it
 process.setSourceMapsEnabled(false)
 
 const MIB = 1024 * 1024
@@ -74,7 +75,12 @@ function groupsOf (node: StandaloneGroupcache, origin: OriginClient): Groups {
 serve<SoakCalls>({
   async start ({ name, cluster, seeds, origin: path, leak }) {
     const origin = await OriginClient.connect(path)
-    const node = await createGroupcache({ name, cluster, listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap(seeds)] })
+    const node = await createGroupcache({
+      name,
+      cluster,
+      listen: ['/ip4/127.0.0.1/tcp/0'],
+      discovery: [bootstrap(seeds)]
+    })
     running = { node, origin, groups: groupsOf(node, origin), signs: new VitalSigns(node, everybody.signal, timers) }
     // small objects in the heap, as a forgotten table has them
     if (leak > 0) setInterval(() => { leaked.push(Array.from({ length: leak / 10 / 8 }, (_, i) => i + 0.5)) }, 100)

@@ -48,10 +48,16 @@ export class Checker {
       this.#views.set(process, view)
     }
     const isOut = kind === 'leave' || kind === 'fail'
-    if (member.id !== process.id && view.has(member.id) === (kind === 'join')) this.fail(`${process.name} tells ${kind} of ${member.id}, which it ${kind === 'join' ? 'sees already' : 'does not see'}`)
+    if (member.id !== process.id && view.has(member.id) === (kind === 'join')) {
+      this.fail(
+        `${process.name} tells ${kind} of ${member.id}, which it ${kind === 'join' ? 'sees already' : 'does not see'}`
+      )
+    }
     if (member.id === process.id && kind !== 'update') this.fail(`${process.name} tells ${kind} of itself`)
     const expected = kind === 'fail' ? ['dead'] : kind === 'leave' ? ['left'] : ['alive', 'suspect']
-    if (!expected.includes(member.state)) this.fail(`${process.name} tells ${kind} of ${member.id}, which is ${member.state}`)
+    if (!expected.includes(member.state)) {
+      this.fail(`${process.name} tells ${kind} of ${member.id}, which is ${member.state}`)
+    }
     if (isOut) view.delete(member.id)
     else view.set(member.id, member)
     if (kind === 'fail') this.#onFail(network, process, member)
@@ -70,7 +76,12 @@ export class Checker {
       if (seen.length === present.length) this.fail(`${name} does not see itself`)
       for (const record of seen) {
         const told = view?.get(record.id)
-        if (told === undefined || told !== record) this.fail(`${name} sees ${lineOf(record)} ${record.state} and has told ${told === undefined ? 'nothing' : `${lineOf(told)} ${told.state}`}`)
+        if (told === undefined || told !== record) {
+          this.fail(
+            `${name} sees ${lineOf(record)} ${record.state} and has told ` +
+              `${told === undefined ? 'nothing' : `${lineOf(told)} ${told.state}`}`
+          )
+        }
       }
       const told = [...view?.keys() ?? []].filter(id => id !== process.id).length
       if (told !== seen.length) this.fail(`${name} sees ${seen.length} others and has told of ${told}`)
@@ -87,7 +98,12 @@ export class Checker {
       const present = membership.all().filter(isPresent)
       const suspect = present.find(({ state }) => state === 'suspect')
       if (suspect !== undefined) return `${name} suspects ${suspect.id}`
-      if (present.length !== expected.length) return `${name} sees ${present.length} of ${expected.length}: ${present.map(({ id }) => id).sort().join()}`
+      if (present.length !== expected.length) {
+        return `${name} sees ${present.length} of ${expected.length}: ${present
+          .map(({ id }) => id)
+          .sort()
+          .join()}`
+      }
       const lines = present.map(lineOf).sort()
       const other = lines.findIndex((line, i) => line !== expected[i])
       if (other !== -1) return `${name} sees ${lines[other]} and not ${expected[other]}`
@@ -108,11 +124,11 @@ export class Checker {
   }
 
   /**
-   * Somebody holds a member dead. That is wrong of one that runs, unless within the time that such news may take the two have been
-   * cut from each other, one of them lost messages beyond the weather, or the one that is held dead was paused for suspicionMin
-   * or longer, spoken ill of by mistake, or newly started (then it was its previous life that was meant). Nor of two that are left
-   * alone: with nobody else to ask, a segment that TCP has to send five times is the same as silence. That whoever says so was
-   * paused itself, or that others were cut off, is no excuse.
+   * Somebody holds a member dead. That is wrong of one that runs, unless within the time that such news may take the
+   * two have been cut from each other, one of them lost messages beyond the weather, or the one that is held dead was
+   * paused for suspicionMin or longer, spoken ill of by mistake, or newly started (then it was its previous life that
+   * was meant). Nor of two that are left alone: with nobody else to ask, a segment that TCP has to send five times is
+   * the same as silence. That whoever says so was paused itself, or that others were cut off, is no excuse.
    */
   #onFail (network: Network, process: SimProcess, { id }: MemberRecord): void {
     const victim = network.processes.find(other => other.id === id)
@@ -121,7 +137,12 @@ export class Checker {
     const { now } = network.scheduler
     const { probeTimeout, suspicionMax } = this.#timing
     const horizon = now - 2 * (probeTimeout + suspicionMax) - 5_000
-    if (victim.excusedAt >= horizon || process.isolation > 0 || process.isolatedAt >= horizon || network.weathers.wasCut(process.host, victim.host, horizon)) return
+    if (
+      victim.excusedAt >= horizon ||
+      process.isolation > 0 ||
+      process.isolatedAt >= horizon ||
+      network.weathers.wasCut(process.host, victim.host, horizon)
+    ) { return }
     this.falsePositives++
     this.firstFalsePositive ??= `${process.name} holds ${victim.name} dead at ${now.toFixed(0)}`
     network.trace.add('FALSE POSITIVE:', process.name, 'holds', victim.name, 'dead')

@@ -91,7 +91,8 @@ export class Faults {
     const { probeTimeout, suspicionMin } = network.timing
     const detection = probeTimeout + suspicionMin
     // from a hiccup to far longer than it takes to be given up; and around that
-    const ms = random() < 0.4 ? 50 + random() * 2_000 : random() < 0.5 ? detection * (0.7 + random()) : random() * 5 * detection
+    const ms =
+      random() < 0.4 ? 50 + random() * 2_000 : random() < 0.5 ? detection * (0.7 + random()) : random() * 5 * detection
     network.trace.add(process.name, kind, `for ${ms.toFixed(0)} ms`)
     process[kind]()
     const wake = (): void => {
@@ -118,7 +119,18 @@ export class Faults {
     const share = random() < 0.3 ? 1 / nodes.length : 0.4
     const side = nodes.filter(() => random() < share)
     const others = nodes.filter(node => !side.includes(node))
-    this.#cut(side.flatMap(a => others.flatMap(b => [[a, b], [b, a]] as Array<[SimProcess, SimProcess]>)), `${side.map(({ name }) => name).join()} | ${others.map(({ name }) => name).join()}`)
+    this.#cut(
+      side.flatMap(a =>
+        others.flatMap(
+          b =>
+            [
+              [a, b],
+              [b, a]
+            ] as Array<[SimProcess, SimProcess]>
+        )
+      ),
+      `${side.map(({ name }) => name).join()} | ${others.map(({ name }) => name).join()}`
+    )
   }
 
   #oneWay (): void {
@@ -127,7 +139,9 @@ export class Faults {
     const others = network.processes.filter(node => node !== to)
     const from = random() < 0.5 ? others : others.slice(0, 1)
     if (to === undefined) return
-    const pairs = from.map((node): [SimProcess, SimProcess] => random() < 0.5 || from.length > 1 ? [node, to] : [to, node])
+    const pairs = from.map((node): [SimProcess, SimProcess] =>
+      random() < 0.5 || from.length > 1 ? [node, to] : [to, node]
+    )
     this.#cut(pairs, `nothing gets ${pairs.map(([a, b]) => `${a.name}>${b.name}`).join()}`)
   }
 
@@ -182,7 +196,10 @@ export class Faults {
     this.#init.network.connections.close(end)
   }
 
-  #crash (what: 'process' | 'host', process = this.#pick(this.#init.network.processes.filter(({ isUp }) => isUp))): SimProcess | undefined {
+  #crash (
+    what: 'process' | 'host',
+    process = this.#pick(this.#init.network.processes.filter(({ isUp }) => isUp))
+  ): SimProcess | undefined {
     const { network } = this.#init
     if (process === undefined || this.#running().length < 3) return undefined
     network.trace.add(process.name, process.id, what === 'process' ? 'crashes' : 'is switched off')

@@ -57,7 +57,11 @@ export class Gossip {
     const message: Message = { author: author.id, news, seen: new Set([author]) }
     author.recent.push({ message, at: this.#init.scheduler.now })
     const isFlood = author.ends.size <= FLOOD_UP_TO
-    const to = isFlood ? [...author.ends.values()].filter(end => this.#carries(end.since)).map(({ there }) => there) : author.mesh.size > 0 ? author.mesh : this.#some(author, DEGREE)
+    const to = isFlood
+      ? [...author.ends.values()].filter(end => this.#carries(end.since)).map(({ there }) => there)
+      : author.mesh.size > 0
+        ? author.mesh
+        : this.#some(author, DEGREE)
     for (const peer of to) this.#send(author, peer, message)
   }
 
@@ -119,7 +123,15 @@ export class Gossip {
     process.recent.push({ message, at: scheduler.now })
     for (const peer of process.mesh) if (peer !== from && peer.id !== message.author) this.#send(process, peer, message)
     process.membership.hear(message.author, message.news)
-    if (weathers.isDuplicated()) scheduler.after(random() * MOST_LATE, () => { process.membership.hear(message.author, message.news) }, process)
+    if (weathers.isDuplicated()) {
+      scheduler.after(
+        random() * MOST_LATE,
+        () => {
+          process.membership.hear(message.author, message.news)
+        },
+        process
+      )
+    }
   }
 
   #carries (since: number): boolean {
@@ -138,7 +150,9 @@ export class Gossip {
     // few are listed; of many, any is likely to do
     if (process.ends.size <= 20) {
       const all = [...process.ends.values()].map(({ there }) => there).filter(will)
-      while (found.size < count && all.length > 0) found.add(all.splice(Math.floor(random() * all.length), 1)[0] as SimProcess)
+      while (found.size < count && all.length > 0) {
+        found.add(all.splice(Math.floor(random() * all.length), 1)[0] as SimProcess)
+      }
     } else {
       for (let tries = count * TRIES; tries > 0 && found.size < count; tries--) {
         const peer = process.network.anyone()

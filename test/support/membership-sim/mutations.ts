@@ -20,7 +20,9 @@ export interface Mutation {
 }
 
 /** Changes what members hear of somebody they know already, or drops it. */
-function hearing (alter: (record: MemberRecord, known: MemberRecord, isOwn: boolean) => MemberRecord | undefined): () => void {
+function hearing (
+  alter: (record: MemberRecord, known: MemberRecord, isOwn: boolean) => MemberRecord | undefined
+): () => void {
   const heard = (membership: Membership, record: MemberRecord): MemberRecord | undefined => {
     const known = membership.get(record.id)
     return known === undefined ? record : alter(record, known, record.id === membership.self.id)

@@ -47,7 +47,9 @@ export class Network {
 
   constructor (init: NetworkInit) {
     this.#init = init
-    const [forNetwork, forRules, forWeather] = Array.from({ length: 3 }, (_, i) => seeded(Math.imul(init.seed + 1, 0x9e3779b1) + i * 0x85ebca6b)) as [() => number, () => number, () => number]
+    const [forNetwork, forRules, forWeather] = Array.from({ length: 3 }, (_, i) =>
+      seeded(Math.imul(init.seed + 1, 0x9e3779b1) + i * 0x85ebca6b)
+    ) as [() => number, () => number, () => number]
     this.random = forNetwork
     this.forRules = forRules
     this.trace = new Trace(init.isTraced ?? false, () => this.scheduler.now)
@@ -73,7 +75,12 @@ export class Network {
 
   create (init: Pick<SimProcessInit, 'id' | 'name' | 'host' | 'weight'>): SimProcess {
     const { timing, lateness = 0 } = this.#init
-    const process = new SimProcess({ ...init, network: this, timing, skew: lateness === 0 ? () => 0 : () => this.random() * lateness })
+    const process = new SimProcess({
+      ...init,
+      network: this,
+      timing,
+      skew: lateness === 0 ? () => 0 : () => this.random() * lateness
+    })
     this.connections.switchOn(process.host)
     this.listening.set(process.address, process)
     this.#all = undefined
@@ -81,7 +88,10 @@ export class Network {
     return process
   }
 
-  /** A process is gone. Its host closes its connections; unless the host is gone as well, which is told by silence alone. */
+  /**
+   * A process is gone. Its host closes its connections; unless the host is gone as well, which is told by silence
+   * alone.
+   */
   vanish (process: SimProcess, what: 'process' | 'host'): void {
     process.isGone = true
     process.forgetHeld()
@@ -91,7 +101,15 @@ export class Network {
       this.connections.switchOff(process.host)
       for (const other of this.processes) {
         const end = other.ends.get(process.id)
-        if (end?.there === process) this.scheduler.after(SILENT_FOR * (1 + this.random()), () => { this.connections.close(end) }, other)
+        if (end?.there === process) {
+          this.scheduler.after(
+            SILENT_FOR * (1 + this.random()),
+            () => {
+              this.connections.close(end)
+            },
+            other
+          )
+        }
       }
     }
     for (const end of [...process.ends.values()]) this.connections.close(end)
@@ -113,7 +131,17 @@ export class Network {
   // ---- what the members do ----
 
   onChange (process: SimProcess, change: MemberChange): void {
-    if (this.trace.isOn) this.trace.add(process.name, 'sees', change.kind, 'of', change.member.id, change.member.state, `@${change.member.incarnation}`)
+    if (this.trace.isOn) {
+      this.trace.add(
+        process.name,
+        'sees',
+        change.kind,
+        'of',
+        change.member.id,
+        change.member.state,
+        `@${change.member.incarnation}`
+      )
+    }
     this.#init.onChange?.(process, change)
   }
 

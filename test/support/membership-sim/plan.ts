@@ -5,8 +5,24 @@ import type { Timing } from '../../../src/base/types/groupcache.js'
 import type { Weather } from './weather.js'
 
 export type FaultKind =
-  'pause' | 'suspend' | 'jump' | 'partition' | 'one way' | 'flaky' | 'deaf' | 'break' | 'crash' | 'switch off' | 'restart' |
-  'join' | 'leave' | 'move' | 'slander' | 'mass join' | 'mass leave' | 'mass crash'
+  | 'pause'
+  | 'suspend'
+  | 'jump'
+  | 'partition'
+  | 'one way'
+  | 'flaky'
+  | 'deaf'
+  | 'break'
+  | 'crash'
+  | 'switch off'
+  | 'restart'
+  | 'join'
+  | 'leave'
+  | 'move'
+  | 'slander'
+  | 'mass join'
+  | 'mass leave'
+  | 'mass crash'
 
 export interface Plan {
   members: number
@@ -21,8 +37,9 @@ export interface Plan {
 }
 
 const KINDS: readonly FaultKind[] = [
-  'pause', 'pause', 'pause', 'suspend', 'jump', 'partition', 'partition', 'one way', 'flaky', 'deaf', 'deaf', 'break', 'crash', 'crash', 'switch off',
-  'restart', 'restart', 'join', 'leave', 'move', 'slander', 'mass join', 'mass leave', 'mass crash'
+  'pause', 'pause', 'pause', 'suspend', 'jump', 'partition', 'partition', 'one way', 'flaky', 'deaf', 'deaf', 'break',
+  'crash', 'crash', 'switch off', 'restart', 'restart', 'join', 'leave', 'move', 'slander', 'mass join', 'mass leave',
+  'mass crash'
 ]
 /** One run in so many is of a larger cluster. */
 const LARGE_EVERY = 40

@@ -27,7 +27,11 @@ export class ProcessTransport implements MembershipTransport {
   constructor (process: SimProcess) {
     this.#process = process
     this.#network = process.network
-    const others = (): string[] => process.membership.all().filter(isPresent).flatMap(({ id }) => id === process.id ? [] : id)
+    const others = (): string[] =>
+      process.membership
+        .all()
+        .filter(isPresent)
+        .flatMap(({ id }) => id === process.id ? [] : id)
     this.#reach = new Reachability({ clock: process.wire, random: process.network.forRules, others, transport: this })
   }
 
@@ -77,7 +81,13 @@ export class ProcessTransport implements MembershipTransport {
   }
 
   /** Has `ask` send a request over a connection to a member, once there is one; whatever happens first settles it. */
-  #ask<T> (id: string, timeout: number, inVain: T, whenLost: T, ask: (end: End, answer: (value: T) => void) => void): Promise<T> {
+  #ask<T>(
+    id: string,
+    timeout: number,
+    inVain: T,
+    whenLost: T,
+    ask: (end: End, answer: (value: T) => void) => void
+  ): Promise<T> {
     const { ends, wire } = this.#process
     return new Promise<T>(resolve => {
       let end: End | undefined
@@ -111,19 +121,27 @@ export class ProcessTransport implements MembershipTransport {
   async exchange (id: string): Promise<void> {
     const { membership } = this.#process
     const { connections } = this.#network
-    if (!this.isConnected(id) && await this.connect(id) !== 'connected') throw new Error(`${this.#process.name} does not reach ${id}`)
-    const theirs = await this.#ask<readonly MemberRecord[] | undefined>(id, EXCHANGE_TIMEOUT, undefined, undefined, (end, answer) => {
-      const mine = membership.records()
-      connections.send(end, true, () => {
-        const { there } = end
-        there.membership.learn(this.#process.id, mine)
-        // a process that ends answers no more
-        if (there.isGone) return
-        const table = there.membership.records()
-        const back = there.ends.get(this.#process.id)
-        if (back?.there === this.#process) connections.send(back, true, () => { answer(table) })
-      })
-    })
+    if (!this.isConnected(id) && await this.connect(id) !== 'connected') {
+      throw new Error(`${this.#process.name} does not reach ${id}`)
+    }
+    const theirs = await this.#ask<readonly MemberRecord[] | undefined>(
+      id,
+      EXCHANGE_TIMEOUT,
+      undefined,
+      undefined,
+      (end, answer) => {
+        const mine = membership.records()
+        connections.send(end, true, () => {
+          const { there } = end
+          there.membership.learn(this.#process.id, mine)
+          // a process that ends answers no more
+          if (there.isGone) return
+          const table = there.membership.records()
+          const back = there.ends.get(this.#process.id)
+          if (back?.there === this.#process) connections.send(back, true, () => { answer(table) })
+        })
+      }
+    )
     if (theirs === undefined) throw new Error(`${id} did not answer ${this.#process.name} with its table`)
     if (!this.#process.isGone) membership.learn(id, theirs)
   }
@@ -168,7 +186,15 @@ export class ProcessTransport implements MembershipTransport {
       }
       const there = listening.get(address)
       if (there === undefined) {
-        if (connections.isReachable(process.host, host)) scheduler.after(2 * weathers.delay(), () => { settle('refused') }, process)
+        if (connections.isReachable(process.host, host)) {
+          scheduler.after(
+            2 * weathers.delay(),
+            () => {
+              settle('refused')
+            },
+            process
+          )
+        }
         return
       }
       pass(process.host, host, there, () => {
@@ -201,7 +227,9 @@ export class ProcessTransport implements MembershipTransport {
   #tell (there: SimProcess): void {
     const { scheduler, weathers } = this.#network
     scheduler.after(2 * weathers.delay(), () => {
-      if (this.#process.isUp && this.#process.ends.get(there.id)?.there === there) this.#process.membership.exchange(there.id)
+      if (this.#process.isUp && this.#process.ends.get(there.id)?.there === there) {
+        this.#process.membership.exchange(there.id)
+      }
     }, this.#process)
   }
 }

@@ -52,7 +52,12 @@ export class Scenario {
   }
 
   /** Starts one process, which knows the address of the first. */
-  start ({ id, name, host = this.#hosts++, weight = 1 }: { id?: string, name?: string, host?: number, weight?: number } = {}): SimProcess {
+  start ({
+    id,
+    name,
+    host = this.#hosts++,
+    weight = 1
+  }: { id?: string, name?: string, host?: number, weight?: number } = {}): SimProcess {
     const text = `n${String(host).padStart(3, '0')}`
     const process = this.network.create({ id: id ?? text, name: name ?? text, host, weight })
     process.start(() => [addressOf(0)])
@@ -77,7 +82,12 @@ export class Scenario {
     const { scheduler } = this.network
     const begin = scheduler.now
     while (!condition()) {
-      if (scheduler.now - begin >= limit) throw new Error(`${what} did not hold within ${limit} virtual ms\n${this.members.map(member => `${member.name}: ${view(member).replaceAll('\n', ' | ')}`).join('\n')}`)
+      if (scheduler.now - begin >= limit) {
+        throw new Error(
+          `${what} did not hold within ${limit} virtual ` +
+            `ms\n${this.members.map(member => `${member.name}: ${view(member).replaceAll('\n', ' | ')}`).join('\n')}`
+        )
+      }
       await this.run(25)
     }
     return scheduler.now - begin
@@ -109,5 +119,13 @@ function view ({ membership }: SimProcess): string {
 /** Whether these see exactly those. */
 export function allSee (processes: readonly SimProcess[], members: readonly SimProcess[]): boolean {
   const expected = members.map(({ id }) => id).sort().join()
-  return processes.every(({ membership }) => membership.all().filter(isPresent).map(({ id }) => id).sort().join() === expected)
+  return processes.every(
+    ({ membership }) =>
+      membership
+        .all()
+        .filter(isPresent)
+        .map(({ id }) => id)
+        .sort()
+        .join() === expected
+  )
 }

@@ -146,7 +146,9 @@ export class SimProcess implements Host {
     const held = this.#held
     this.#held = []
     const first: Cause = order === 'timers first' ? 'timer' : 'io'
-    const ordered = order === 'as it came' ? held : [...held.filter(({ cause }) => cause === first), ...held.filter(({ cause }) => cause !== first)]
+    const ordered = order === 'as it came'
+      ? held
+      : [...held.filter(({ cause }) => cause === first), ...held.filter(({ cause }) => cause !== first)]
     for (const { task, cause } of ordered) this.network.scheduler.after(0, task, this, cause)
   }
 

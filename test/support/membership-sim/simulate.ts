@@ -42,7 +42,10 @@ export interface SimulateOptions {
   areClosingsTold?: boolean
 }
 
-export async function simulate (seed: number, { isTraced = false, areClosingsTold = true }: SimulateOptions = {}): Promise<Outcome> {
+export async function simulate (
+  seed: number,
+  { isTraced = false, areClosingsTold = true }: SimulateOptions = {}
+): Promise<Outcome> {
   const run = new Run(seed, isTraced, areClosingsTold)
   await withoutStacks(isTraced, () => run.go())
   return run.outcome()
@@ -63,7 +66,9 @@ class Run {
 
   constructor (seed: number, isTraced: boolean, areClosingsTold: boolean) {
     // a stream of its own for each concern: the schedule does not change with what the code makes of it
-    const [forPlan, forFaults, forStarts] = Array.from({ length: 3 }, (_, i) => seeded(Math.imul(seed + 1, 0x85ebca6b) + i * 0x9e3779b1)) as [() => number, () => number, () => number]
+    const [forPlan, forFaults, forStarts] = Array.from({ length: 3 }, (_, i) =>
+      seeded(Math.imul(seed + 1, 0x85ebca6b) + i * 0x9e3779b1)
+    ) as [() => number, () => number, () => number]
     this.#seed = seed
     this.#random = forStarts
     const plan = this.#plan = planOf(forPlan)
@@ -95,12 +100,27 @@ class Run {
   outcome (): Outcome {
     const { scheduler, trace } = this.#network
     const { failure, falsePositives, counts } = this.#checker
-    return { seed: this.#seed, failure, trace: trace.lines, hash: scheduler.hash, events: scheduler.count, plan: this.#plan, falsePositives, counts, settled: this.#settled, bound: this.#bound }
+    return {
+      seed: this.#seed,
+      failure,
+      trace: trace.lines,
+      hash: scheduler.hash,
+      events: scheduler.count,
+      plan: this.#plan,
+      falsePositives,
+      counts,
+      settled: this.#settled,
+      bound: this.#bound
+    }
   }
 
   async #run (): Promise<void> {
     const { members, duration } = this.#plan
-    for (let left = members; left > 0; left--) this.#network.scheduler.after(this.#random() * 500, () => { this.#start() })
+    for (let left = members; left > 0; left--) {
+      this.#network.scheduler.after(this.#random() * 500, () => {
+        this.#start()
+      })
+    }
     // some faults come while they are still joining
     await this.#runFor(this.#random() < 0.3 ? 1_000 : 8_000)
     this.#faults.begin()
@@ -112,7 +132,9 @@ class Run {
     this.#checker.checkOwners(this.#network)
     await this.#loseOne()
     await this.#stopAll()
-    if (isFair(this.#plan) && this.#checker.falsePositives > 0) this.#checker.fail(`the network was fair, and ${this.#checker.firstFalsePositive}`)
+    if (isFair(this.#plan) && this.#checker.falsePositives > 0) {
+      this.#checker.fail(`the network was fair, and ${this.#checker.firstFalsePositive}`)
+    }
   }
 
   #start (again?: Rebirth): void {
@@ -121,7 +143,11 @@ class Run {
     if (network.listening.has(addressOf(host)) || (again !== undefined && !again.of.isGone)) return
     if (again?.hasSameId === true && network.processes.some(({ id }) => id === again.of.id)) return
     // random, for the order of ids decides who dials
-    const id = again?.hasSameId === true ? again.of.id : `${Math.floor(this.#random() * 46_656).toString(36).padStart(3, '0')}-${this.#ids++}`
+    const id = again?.hasSameId === true
+      ? again.of.id
+      : `${Math.floor(this.#random() * 46_656)
+            .toString(36)
+            .padStart(3, '0')}-${this.#ids++}`
     const name = again?.of.name ?? `n${host}`
     network.trace.add(name, id, 'starts')
     const process = network.create({ id, name, host })
@@ -163,9 +189,9 @@ class Run {
 
   /**
    * Virtual milliseconds within which members that nothing is done to any more are one again: what is still under way
-   * arrives; the last one to fall silent is probed by a node as slow as it may be, and its suspicion runs out; each of the d dead
-   * there ever were is redialled, one of them at a time, at random, d · (ln d + 2) redials; and the tables have been compared
-   * often enough for all to have it, log₂ n + 2 exchanges.
+   * arrives; the last one to fall silent is probed by a node as slow as it may be, and its suspicion runs out; each of
+   * the d dead there ever were is redialled, one of them at a time, at random, d · (ln d + 2) redials; and the tables
+   * have been compared often enough for all to have it, log₂ n + 2 exchanges.
    */
   #settlesWithin (): number {
     const { probeInterval, probeTimeout, suspicionMax, redialInterval, exchangeInterval } = this.#network.timing
@@ -192,6 +218,8 @@ class Run {
     const last = [...processes]
     for (const process of last) process.membership.stop()
     await scheduler.run(scheduler.now + LONGEST_TIMER)
-    for (const { name, clock } of last) if (clock.timers > 0) this.#checker.fail(`${name} is stopped and has ${clock.timers} timers`)
+    for (const { name, clock } of last) {
+      if (clock.timers > 0) this.#checker.fail(`${name} is stopped and has ${clock.timers} timers`)
+    }
   }
 }

@@ -16,7 +16,17 @@ export class AllBars {
   }
 
   /** @param isApart - the network kept the process from whoever removed the key */
-  cover (process: SimNode, key: string, bar: number, { isWhole, isApart, owner, covered }: { isWhole: boolean, isApart: boolean, owner: SimNode | undefined, covered: ReadonlySet<SimNode> }): void {
+  cover (
+    process: SimNode,
+    key: string,
+    bar: number,
+    {
+      isWhole,
+      isApart,
+      owner,
+      covered
+    }: { isWhole: boolean, isApart: boolean, owner: SimNode | undefined, covered: ReadonlySet<SimNode> }
+  ): void {
     if (isWhole) this.gets.raise(process, key, bar)
     if (!isApart) this.#memory.set(process, key, bar, covered)
     else if (owner !== undefined && owner !== process) this.#copies.set(process, key, bar, owner)
@@ -81,8 +91,8 @@ class CopyBars {
 }
 
 /**
- * For what a node has in memory, of whomever: in force while it takes one for the owner that is among `covered`. The values
- * of one that the remover has lost, and who is back for this node already, are old until those two have met.
+ * For what a node has in memory, of whomever: in force while it takes one for the owner that is among `covered`. The
+ * values of one that the remover has lost, and who is back for this node already, are old until those two have met.
  */
 class MemoryBars {
   readonly #bars = new Map<SimNode, Map<string, Array<{ bar: number, covered: ReadonlySet<SimNode> }>>>()
@@ -90,7 +100,10 @@ class MemoryBars {
   at (node: SimNode, key: string): number {
     const owner = node.network.processes.get(node.core.view.owner(key) ?? '')
     const known = this.#bars.get(node)?.get(key) ?? []
-    return Math.max(0, ...known.filter(({ covered }) => owner !== undefined && covered.has(owner)).map(({ bar }) => bar))
+    return Math.max(
+      0,
+      ...known.filter(({ covered }) => owner !== undefined && covered.has(owner)).map(({ bar }) => bar)
+    )
   }
 
   set (node: SimNode, key: string, bar: number, covered: ReadonlySet<SimNode>): void {

@@ -36,15 +36,55 @@ export class CalmCluster {
   readonly #newNode: (id: string, i: number) => SimNode
   readonly #unusedIds: string[]
 
-  constructor (seed: number, options: SimNodeInit['options'] = {}, makers?: SimNodeInit['makers'], isUnnamed = false, places: readonly Place[] = IDS.map(() => ({})), hasFolder = false, timing: keyof typeof TIMINGS = 'lan') {
+  constructor (
+    seed: number,
+    options: SimNodeInit['options'] = {},
+    makers?: SimNodeInit['makers'],
+    isUnnamed = false,
+    places: readonly Place[] = IDS.map(() => ({})),
+    hasFolder = false,
+    timing: keyof typeof TIMINGS = 'lan'
+  ) {
     const scheduler = this.#scheduler
     const random = seeded(seed)
-    const network = this.#network = new SimNetwork(scheduler, random, { latency: 1, jitter: 1, spikes: 0, spike: 0, loss: 0 })
+    const network = (this.#network = new SimNetwork(scheduler, random, {
+      latency: 1,
+      jitter: 1,
+      spikes: 0,
+      spike: 0,
+      loss: 0
+    }))
     let last = 0
     const trace = new Trace(false, () => scheduler.now)
-    const origin = this.origin = new Origin({ random, stamp: () => ++last, now: () => scheduler.now, failing: 0, slow: 0, hanging: 0, trace, onLoad: () => {}, onPrevious: () => {} })
+    const origin = (this.origin = new Origin({
+      random,
+      stamp: () => ++last,
+      now: () => scheduler.now,
+      failing: 0,
+      slow: 0,
+      hanging: 0,
+      trace,
+      onLoad: () => {},
+      onPrevious: () => {}
+    }))
     const machine = hasFolder ? new SimMachine(() => scheduler.now) : undefined
-    this.#newNode = (id, i) => new SimNode({ network, id, name: `n${i}`, origin, options, ...makers === undefined ? {} : { makers }, isUnnamed, rpcTimeout: 10_000, timing: TIMINGS[timing], random, skew: () => 0, trace, place: places[i] ?? {}, machine })
+    this.#newNode = (id, i) =>
+      new SimNode({
+        network,
+        id,
+        name: `n${i}`,
+        origin,
+        options,
+        ...(makers === undefined ? {} : { makers }),
+        isUnnamed,
+        rpcTimeout: 10_000,
+        timing: TIMINGS[timing],
+        random,
+        skew: () => 0,
+        trace,
+        place: places[i] ?? {},
+        machine
+      })
     this.nodes = ALL_IDS.slice(0, places.length).map(this.#newNode) as unknown as CalmCluster['nodes']
     this.#unusedIds = ALL_IDS.slice(places.length)
   }

@@ -8,8 +8,9 @@
 // A node is covered that the remover, or the owner, holds alive both when the removal is called and when
 // it resolves, and one that was frozen all the while.
 // - All that run are covered, and nothing is between them: a get anywhere, from whomever its answer comes.
-// - Else what a covered node has in its own memory. A get may be answered by one that is not covered, and what such a one
-//   answers may be kept by a node that takes it for the owner, being back there, until it has met those who removed.
+// - Else what a covered node has in its own memory. A get may be answered by one that is not covered, and what such a
+//   one answers may be kept by a node that takes it for the owner, being back there, until it has met those who
+//   removed.
 // - What a node has that the network kept from the remover: that may have taken the key for its own, but
 //   where it still takes the owner for the owner, its copies are covered.
 // - When all has been well again for a while: everything everywhere, if one of those who knew of it is left.
@@ -38,7 +39,10 @@ const LONGEST_REMOVAL = 75_000
 const MOST_GAINED = 15_000
 /** A removal that its caller does not wait for any more goes on for so long. */
 const LONGEST_ECHO = 35_000
-export interface CheckerInit extends Pick<LoadCheckerInit, 'hasFailures' | 'goOn' | 'queues' | 'hasSpikes' | 'keys' | 'origin'> {
+export interface CheckerInit extends Pick<
+  LoadCheckerInit,
+  'hasFailures' | 'goOn' | 'queues' | 'hasSpikes' | 'keys' | 'origin'
+> {
   /** Members that have the loader come and go, apart from those that own keys. */
   loadersGo: boolean
   quorum?: number | undefined
@@ -58,7 +62,18 @@ export class Checker {
   failure: string | undefined
   readonly gets = new Set<Get>()
   readonly changes = new Set<Change>()
-  readonly counts = { gets: 0, answered: 0, left: 0, failedLoads: 0, changes: 0, resolved: 0, unresolved: 0, slowestGet: 0, slowestChange: 0 }
+  readonly counts = {
+    gets: 0,
+    answered: 0,
+    left: 0,
+    failedLoads: 0,
+    changes: 0,
+    resolved: 0,
+    unresolved: 0,
+    slowestGet: 0,
+    slowestChange: 0
+  }
+
   readonly loads: LoadChecker
   readonly #gone = new AllBars()
   readonly #old = new AllBars()
@@ -68,7 +83,14 @@ export class Checker {
   constructor (init: CheckerInit) {
     this.#init = init
     this.#coverage = new Coverage(init.network)
-    this.loads = new LoadChecker({ ...init, now: () => this.now, isCalmSince: at => this.isCalmSince(at), fail: what => { this.fail(what) } })
+    this.loads = new LoadChecker({
+      ...init,
+      now: () => this.now,
+      isCalmSince: at => this.isCalmSince(at),
+      fail: what => {
+        this.fail(what)
+      }
+    })
   }
 
   get now (): number {
@@ -103,7 +125,14 @@ export class Checker {
   // ---- gets ----
 
   begin (node: SimNode, key: string, mayLeave: boolean): Get {
-    const get: Get = { node, key, bar: this.#gone.gets.at(node, key), freshBar: this.#old.gets.at(node, key), beganAt: this.now, mayLeave }
+    const get: Get = {
+      node,
+      key,
+      bar: this.#gone.gets.at(node, key),
+      freshBar: this.#old.gets.at(node, key),
+      beganAt: this.now,
+      mayLeave
+    }
     this.gets.add(get)
     this.counts.gets++
     this.loads.getBegins(key)
@@ -114,23 +143,43 @@ export class Checker {
   got (get: Get, value: Versioned | undefined, isFresh = false): void {
     if (!this.#end(get)) return
     this.counts.answered++
-    this.#init.trace.add(get.node.name, `get ${get.key} → ${value === undefined ? 'nothing' : `v${value.version}, source ${value.source}`}`)
+    this.#init.trace.add(
+      get.node.name,
+      `get ${get.key} → ${value === undefined ? 'nothing' : `v${value.version}, source ${value.source}`}`
+    )
     if (value !== undefined) this.#checkAge(value, get)
-    if (value !== undefined) this.#check(value, get.key, isFresh || !this.#init.answersOld ? Math.max(get.bar, get.freshBar) : get.bar, `get of ${get.key} at ${get.node.name}, begun at ${get.beganAt.toFixed(2)},`)
+    if (value !== undefined) {
+      this.#check(
+        value,
+        get.key,
+        isFresh || !this.#init.answersOld ? Math.max(get.bar, get.freshBar) : get.bar,
+        `get of ${get.key} at ${get.node.name}, begun at ${get.beganAt.toFixed(2)},`
+      )
+    }
   }
 
   /** A ttl goes on while nobody runs. */
   #checkAge ({ source }: Versioned, { node, key, beganAt }: Get): void {
     const { origin, ttl, answersOld, knowsTime } = this.#init
     const age = beganAt - (origin.sources.get(source)?.madeAt ?? Infinity)
-    if (ttl !== undefined && !answersOld && age > ttl + MOST_GAINED && knowsTime()) this.fail(`get of ${key} at ${node.name}, begun at ${beganAt.toFixed(2)}, was answered with source ${source}, which is ${age.toFixed(0)} ms old and had a ttl of ${ttl}`)
+    if (ttl !== undefined && !answersOld && age > ttl + MOST_GAINED && knowsTime()) {
+      this.fail(
+        `get of ${key} at ${node.name}, begun at ${beganAt.toFixed(2)}, was answered with source ${source}, ` +
+          `which is ${age.toFixed(0)} ms old and had a ttl of ${ttl}`
+      )
+    }
   }
 
   /** A loader was told of a value that it renews. */
   renews (node: SimNode, key: string, previous: Versioned): void {
     // no removal waits for this member, so the load may be one that the owner has asked for before, and will not store
     if (node.membership.self.lease === 'none') return
-    this.#check(previous, key, this.#gone.inMemory(node, key), `a load of ${key} at ${node.name}, begun at ${this.now.toFixed(2)},`)
+    this.#check(
+      previous,
+      key,
+      this.#gone.inMemory(node, key),
+      `a load of ${key} at ${node.name}, begun at ${this.now.toFixed(2)},`
+    )
   }
 
   getFailed (get: Get, err: Error): void {
@@ -142,18 +191,29 @@ export class Checker {
       return
     }
     const cause = String((err.cause as Error | undefined)?.message ?? '')
-    if (err.name === 'LoadError' && this.#init.hasFailures && (cause.includes(INJECTED) || cause.includes('did not settle within'))) {
+    if (
+      err.name === 'LoadError' &&
+      this.#init.hasFailures &&
+      (cause.includes(INJECTED) || cause.includes('did not settle within'))
+    ) {
       this.counts.failedLoads++
       return
     }
     // where loads wait for their turn, one that would wait for too long is refused: that is overload, and said to be
     // it has no loader, and those that have one are dead, or cut off
-    if (['PeerUnreachableError', 'OwnerUnreachableError'].includes(err.name) && this.#init.loadersGo && !get.node.cacheGroup.terms.hasLoader) return
+    if (
+      ['PeerUnreachableError', 'OwnerUnreachableError'].includes(err.name) &&
+      this.#init.loadersGo &&
+      !get.node.cacheGroup.terms.hasLoader
+    ) { return }
     if (err.name === 'OverloadedError' && this.#init.queues && err.message.includes('loads are running')) {
       this.counts.failedLoads++
       return
     }
-    this.fail(`G2: get of ${get.key} at ${get.node.name}, begun at ${get.beganAt.toFixed(2)}, failed with ${err.name}: ${err.message}`)
+    this.fail(
+      `G2: get of ${get.key} at ${get.node.name}, begun at ${get.beganAt.toFixed(2)}, failed with ${err.name}: ` +
+        `${err.message}`
+    )
   }
 
   #end (get: Get): boolean {
@@ -191,7 +251,10 @@ export class Checker {
       isExpiry,
       mayLeave
     }
-    this.#init.trace.add(node.name, `calls ${what} of ${keys.join()}, owned by ${owners.map(owner => owner?.name ?? '?').join()}`)
+    this.#init.trace.add(
+      node.name,
+      `calls ${what} of ${keys.join()}, owned by ${owners.map(owner => owner?.name ?? '?').join()}`
+    )
     this.changes.add(change)
     this.loads.removalBegins(what, keys)
     this.counts.changes++
@@ -209,34 +272,62 @@ export class Checker {
       if (this.#init.quorum !== undefined) return bars.coverAll(network.processes.values(), key, called)
       const covered = this.#coverage.of(change, i)
       const owner = this.#coverage.ownerOf(key, node)
-      const isApart = (process: SimNode): boolean => [node, owner].some(other => other !== undefined && network.wasCut(process, other, change.calledAt))
+      const isApart = (process: SimNode): boolean =>
+        [node, owner].some(other => other !== undefined && network.wasCut(process, other, change.calledAt))
       const isWhole = [...network.processes.values()].every(process => covered.has(process) && !isApart(process))
       bars.lasting.add(key, called, isWhole ? undefined : covered)
-      for (const process of covered) bars.cover(process, key, called, { isWhole, isApart: isApart(process), owner, covered })
+      for (const process of covered) {
+        bars.cover(process, key, called, { isWhole, isApart: isApart(process), owner, covered })
+      }
     })
-    if (this.now - change.calledAt > longestBesideFrozen(change, network) && hasOnlyFrozen(change, network, this.#init.calmAfter)) {
-      this.fail(`${change.what} of ${keys.join()} at ${node.name} took ${Math.round(this.now - change.calledAt)} ms with nothing worse than another member frozen`)
+    if (
+      this.now - change.calledAt > longestBesideFrozen(change, network) &&
+      hasOnlyFrozen(change, network, this.#init.calmAfter)
+    ) {
+      this.fail(
+        `${change.what} of ${keys.join()} at ${node.name} took ${Math.round(this.now - change.calledAt)} ms with ` +
+          'nothing worse than another member frozen'
+      )
     }
     this.audit(keys)
   }
 
-  /** The owner has a new value, and the others are being notified. Until they know, they may answer with the one before; but what is removed later is gone. */
+  /**
+   * The owner has a new value, and the others are being notified. Until they know, they may answer with the one before;
+   * but what is removed later is gone.
+   */
   stored (change: Change): void {
     if (!this.#over(change, LONGEST_ECHO)) return
     this.counts.resolved++
-    this.#init.trace.add(change.node.name, `${change.what} of ${change.keys.join()} called at ${change.calledAt.toFixed(2)} is stored`)
+    this.#init.trace.add(
+      change.node.name,
+      `${change.what} of ${change.keys.join()} called at ${change.calledAt.toFixed(2)} is stored`
+    )
   }
 
   unresolved (change: Change, err: Error): void {
     if (!this.#over(change, LONGEST_ECHO)) return
     this.counts.unresolved++
-    this.#init.trace.add(change.node.name, `${change.what} of ${change.keys.join()} failed: ${err.name}: ${err.message}`)
+    this.#init.trace.add(
+      change.node.name,
+      `${change.what} of ${change.keys.join()} failed: ${err.name}: ${err.message}`
+    )
     if (change.node.isStopped || (change.mayLeave && err.name === 'AbortError')) return
     if (err.message.includes('did not reach a quorum') && !this.isCalmSince(change.calledAt)) return
     // a client-only member has no store in reach
     if (this.#init.loadersGo && (err as { members?: unknown[] }).members?.length === 0) return
-    if (this.#init.network.hasOnlyFirewalls(change.calledAt - this.#init.calmAfter)) this.fail(`a removal failed though others reach whomever it did not: ${change.what} of ${change.keys.join()} at ${change.node.name}: ${err.name}: ${err.message}`)
-    if (this.isCalmSince(change.calledAt)) this.fail(`a removal failed though nothing was wrong: ${change.what} of ${change.keys.join()} at ${change.node.name}: ${err.name}: ${err.message}`)
+    if (this.#init.network.hasOnlyFirewalls(change.calledAt - this.#init.calmAfter)) {
+      this.fail(
+        'a removal failed though others reach whomever it did not: ' +
+          `${change.what} of ${change.keys.join()} at ${change.node.name}: ${err.name}: ${err.message}`
+      )
+    }
+    if (this.isCalmSince(change.calledAt)) {
+      this.fail(
+        `a removal failed though nothing was wrong: ${change.what} of ${change.keys.join()} at ${change.node.name}: ` +
+          `${err.name}: ${err.message}`
+      )
+    }
   }
 
   #over (change: Change, echo = 0): boolean {
@@ -259,13 +350,17 @@ export class Checker {
 
   /** All is well again: what was removed anywhere is stale everywhere. */
   settled (): void {
-    for (const process of this.#init.network.processes.values()) for (const bars of [this.#gone, this.#old]) bars.settle(process)
+    for (const process of this.#init.network.processes.values()) {
+      for (const bars of [this.#gone, this.#old]) bars.settle(process)
+    }
     this.audit()
   }
 
   /** From now on what has expired is as good as removed. */
   renewed (): void {
-    for (const process of this.#init.network.processes.values()) for (const key of this.#old.lasting.keys()) this.#gone.gets.raise(process, key, this.#old.lasting.at(key))
+    for (const process of this.#init.network.processes.values()) {
+      for (const key of this.#old.lasting.keys()) this.#gone.gets.raise(process, key, this.#old.lasting.at(key))
+    }
   }
 
   // ---- now and then ----
@@ -281,7 +376,12 @@ export class Checker {
         if (value === undefined) continue
         // a copy of another member's is never old
         const isFresh = ageOfOwned(process.cacheGroup, key)?.ttl !== 0
-        this.#check(value, key, isFresh ? Math.max(bar, freshBar) : bar, `peek at ${key} at ${process.name} at ${this.now.toFixed(2)}`)
+        this.#check(
+          value,
+          key,
+          isFresh ? Math.max(bar, freshBar) : bar,
+          `peek at ${key} at ${process.name} at ${this.now.toFixed(2)}`
+        )
       }
     }
   }
@@ -289,14 +389,22 @@ export class Checker {
   /** Everything comes to an end, and nobody works in vain. */
   tick (): void {
     const { now } = this
-    const isLate = (node: SimNode, began: number, most: number): boolean => !node.isFrozen && now - Math.max(began, node.frozenAt) > most
+    const isLate = (node: SimNode, began: number, most: number): boolean =>
+      !node.isFrozen && now - Math.max(began, node.frozenAt) > most
     for (const get of this.gets) {
       if (get.node.isGone) this.#end(get)
-      else if (isLate(get.node, get.beganAt, LONGEST_GET)) this.fail(`get of ${get.key} at ${get.node.name}, begun at ${get.beganAt.toFixed(2)}, does not settle`)
+      else if (isLate(get.node, get.beganAt, LONGEST_GET)) {
+        this.fail(`get of ${get.key} at ${get.node.name}, begun at ${get.beganAt.toFixed(2)}, does not settle`)
+      }
     }
     for (const change of this.changes) {
       if (change.node.isGone) this.#over(change)
-      else if (isLate(change.node, change.calledAt, LONGEST_REMOVAL)) this.fail(`${change.what} of ${change.keys.join()} at ${change.node.name}, called at ${change.calledAt.toFixed(2)}, does not settle`)
+      else if (isLate(change.node, change.calledAt, LONGEST_REMOVAL)) {
+        this.fail(
+          `${change.what} of ${change.keys.join()} at ${change.node.name}, called at ${change.calledAt.toFixed(2)}, ` +
+            'does not settle'
+        )
+      }
     }
     this.loads.tick()
     for (const { group } of this.#init.network.processes.values()) {

@@ -48,15 +48,30 @@ export class Coverage {
     const { node, keys, owners, held, calledAt } = change
     const covered = new Set([node])
     // one that was lost meanwhile and is back is told when the two have met
-    const wasLost = (viewer: SimNode, process: SimNode): boolean => (viewer.lostAt.get(process.id) ?? -Infinity) >= calledAt
+    const wasLost = (viewer: SimNode, process: SimNode): boolean =>
+      (viewer.lostAt.get(process.id) ?? -Infinity) >= calledAt
     // a firewall refuses, and nobody else reaches it: it is on another side, and held dead before it is off the ring
-    const isBeyond = (viewer: SimNode, process: SimNode): boolean => process !== viewer && viewer.core.network.peer(process.id).isGone && this.#network.wasCut(viewer, process, calledAt)
+    const isBeyond = (viewer: SimNode, process: SimNode): boolean =>
+      process !== viewer &&
+      viewer.core.network.peer(process.id).isGone &&
+      this.#network.wasCut(viewer, process, calledAt)
     const owner = this.ownerOf(keys[index] as string, node)
     const wasAsked = owner !== undefined && owner === owners[index] && !wasLost(node, owner) && !isBeyond(node, owner)
     // the owner has found that out, after asking the remover, which a firewall still keeps from it as well
-    const isBeyondOwner = (viewer: SimNode, process: SimNode): boolean => wasAsked && isBeyond(owner, process) && this.#network.isApart(viewer.id, process.id) && viewer.transport.connectionTo(process.id) === undefined
+    const isBeyondOwner = (viewer: SimNode, process: SimNode): boolean =>
+      wasAsked &&
+      isBeyond(owner, process) &&
+      this.#network.isApart(viewer.id, process.id) &&
+      viewer.transport.connectionTo(process.id) === undefined
     const add = (viewer: SimNode, before: Set<SimNode> | undefined): void => {
-      for (const process of this.view(viewer)) if (before?.has(process) === true && !wasLost(viewer, process) && !isBeyond(viewer, process) && !isBeyondOwner(viewer, process)) covered.add(process)
+      for (const process of this.view(viewer)) {
+        if (
+          before?.has(process) === true &&
+          !wasLost(viewer, process) &&
+          !isBeyond(viewer, process) &&
+          !isBeyondOwner(viewer, process)
+        ) { covered.add(process) }
+      }
     }
     add(node, held[0])
     if (wasAsked) add(owner, held[index + 1])
@@ -66,15 +81,21 @@ export class Coverage {
 
   /**
    * Processes that stood still while it was removed, with nothing between anybody, and nobody awake who is not
-   * covered: of such a one a process that wakes may take what it has. Who has given the others up asks nobody; and one that
-   * the remover had given up before it stood still, being cut off, may do so as it wakes.
+   * covered: of such a one a process that wakes may take what it has. Who has given the others up asks nobody; and one
+   * that the remover had given up before it stood still, being cut off, may do so as it wakes.
    */
   #frozenMeanwhile ({ node, calledAt, wasWhole }: Change, covered: ReadonlySet<SimNode>): SimNode[] {
     const { processes, scheduler, cutAt, isWhole } = this.#network
     if (!wasWhole || cutAt >= calledAt || !isWhole) return []
     const all = [...processes.values()]
     if (!all.every(process => process.isFrozen || covered.has(process))) return []
-    return all.filter(process => process.isFrozen && process.frozenAt < scheduler.now - STANDSTILL && know(node, process) && (node.lostAt.get(process.id) ?? Infinity) >= process.frozenAt)
+    return all.filter(
+      process =>
+        process.isFrozen &&
+        process.frozenAt < scheduler.now - STANDSTILL &&
+        know(node, process) &&
+        (node.lostAt.get(process.id) ?? Infinity) >= process.frozenAt
+    )
   }
 }
 
@@ -107,15 +128,26 @@ const EACH_FURTHER = LEASE + MAX_STANDSTILL
 export function longestBesideFrozen ({ calledAt }: Change, network: SimNetwork): number {
   const frozen = [...network.processes.values()].filter(({ isFrozen, wokenAt }) => isFrozen || wokenAt > calledAt)
   // that a connection has gone silent behind a new firewall is found out first
-  return BESIDE_ONE + (network.hadNewFirewalls(calledAt - FOUND_OUT_AFTER) ? LEASE : 0) + EACH_FURTHER * Math.max(0, frozen.length - 1)
+  return (
+    BESIDE_ONE +
+    (network.hadNewFirewalls(calledAt - FOUND_OUT_AFTER) ? LEASE : 0) +
+    EACH_FURTHER * Math.max(0, frozen.length - 1)
+  )
 }
 
-/** Nothing else has happened to the cluster, and neither the remover nor an owner was frozen, or cut off from the other. */
-export function hasOnlyFrozen ({ node, what, owners, calledAt }: Change, network: SimNetwork, calmAfter: number): boolean {
+/**
+ * Nothing else has happened to the cluster, and neither the remover nor an owner was frozen, or cut off from the other.
+ */
+export function hasOnlyFrozen (
+  { node, what, owners, calledAt }: Change,
+  network: SimNetwork,
+  calmAfter: number
+): boolean {
   // everybody is an owner of what a tag has, and of all
   if (what.endsWith('ByTag') || what === 'clear') return false
   // the remover asks such an owner again and again, as docs/coherence.md says
   if (owners.some(owner => owner !== undefined && network.wasCut(node, owner, calledAt))) return false
-  const wasAwake = (process: SimNode | undefined): boolean => process?.isUp === true && !process.isFrozen && process.wokenAt < calledAt - calmAfter
+  const wasAwake = (process: SimNode | undefined): boolean =>
+    process?.isUp === true && !process.isFrozen && process.wokenAt < calledAt - calmAfter
   return network.weather.spikes === 0 && network.upsetAt < calledAt - calmAfter && [node, ...owners].every(wasAwake)
 }

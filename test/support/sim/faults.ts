@@ -40,8 +40,16 @@ export class Faults {
   begin (): void {
     const { plan: { faults, firewalls, islands, duration }, network: { scheduler }, random, forFirewalls } = this.#init
     for (const kind of faults) scheduler.after(random() * duration, () => { this.#strike(kind) })
-    for (let left = firewalls; left > 0; left--) scheduler.after(forFirewalls() * duration * 0.6, () => { this.#separate() })
-    for (let left = islands; left > 0; left--) scheduler.after(forFirewalls() * duration * 0.6, () => { this.#isolate() })
+    for (let left = firewalls; left > 0; left--) {
+      scheduler.after(forFirewalls() * duration * 0.6, () => {
+        this.#separate()
+      })
+    }
+    for (let left = islands; left > 0; left--) {
+      scheduler.after(forFirewalls() * duration * 0.6, () => {
+        this.#isolate()
+      })
+    }
   }
 
   /** Ends all that lasts. */
@@ -103,7 +111,10 @@ export class Faults {
     if (side.length === 0 || side.length === nodes.length) return
     const others = nodes.filter(node => !side.includes(node))
     const ms = 1_000 + random() ** 2 * 20_000
-    trace.add(`partition of ${side.map(({ name }) => name).join()} from ${others.map(({ name }) => name).join()} for ${ms.toFixed(0)} ms`)
+    trace.add(
+      `partition of ${side.map(({ name }) => name).join()} from ${others.map(({ name }) => name).join()} for ` +
+        `${ms.toFixed(0)} ms`
+    )
     const pairs = side.flatMap(a => others.flatMap(b => [[a, b], [b, a]] as Array<[SimNode, SimNode]>))
     this.#cut(pairs, ms)
   }
@@ -123,17 +134,25 @@ export class Faults {
   #separate (): void {
     const { forFirewalls: random } = this.#init
     const nodes = this.#nodes()
-    const [a, b] = nodes.map(node => ({ node, place: random() })).sort((one, other) => one.place - other.place).map(({ node }) => node)
+    const [a, b] = nodes
+      .map(node => ({ node, place: random() }))
+      .sort((one, other) => one.place - other.place)
+      .map(({ node }) => node)
     if (a !== undefined && b !== undefined && nodes.length > 2) this.#keepApart(a, b, () => 2_000 + random() * 25_000)
   }
 
-  /** Firewalls come between one process and all others, until these have given each other up. Callers are busy when one of them goes. */
+  /**
+   * Firewalls come between one process and all others, until these have given each other up. Callers are busy when one
+   * of them goes.
+   */
   #isolate (): void {
     const { forFirewalls: random, onRing } = this.#init
     const nodes = this.#nodes()
     const one = nodes[Math.floor(random() * nodes.length)]
     const ms = 6_000 + random() * 6_000
-    for (const other of nodes) if (one !== undefined && other !== one) this.#keepApart(one, other, () => ms + random() ** 2 * 10_000, onRing)
+    for (const other of nodes) {
+      if (one !== undefined && other !== one) this.#keepApart(one, other, () => ms + random() ** 2 * 10_000, onRing)
+    }
   }
 
   /** Firewalls come between two sides, and go one after the other. Callers are busy at each of these moments. */
@@ -238,8 +257,8 @@ export class Faults {
   }
 
   /**
-   * All stop, or all but one that lives on for a while: gracefully, or killed. Time passes, clocks are set, and machines are rebooted. Then as many processes start again; sometimes
-   * one alone comes and goes before that.
+   * All stop, or all but one that lives on for a while: gracefully, or killed. Time passes, clocks are set, and
+   * machines are rebooted. Then as many processes start again; sometimes one alone comes and goes before that.
    */
   async #outage (): Promise<void> {
     if (this.isOut) return
@@ -291,7 +310,9 @@ export class Faults {
     if (!node.isUp) return
     const { trace, onCrash, random } = this.#init
     trace.add(node.name, isKilled ? 'is killed' : 'stops')
-    const stopping = isKilled ? this.#pause(random() < 0.5 ? 0 : random() * 300) : Promise.race([node.leave(), node.crashed])
+    const stopping = isKilled
+      ? this.#pause(random() < 0.5 ? 0 : random() * 300)
+      : Promise.race([node.leave(), node.crashed])
     await stopping
     if (!isKilled || node.isGone) return
     node.crash()
@@ -306,7 +327,9 @@ export class Faults {
       const isRebooted = processes.size === 0 && random() < 0.3
       if (by !== 0) machine.setClock(by)
       if (isRebooted) machine.reboot()
-      if (by !== 0 || isRebooted) trace.add(`a clock is set by ${by.toFixed(0)} ms${isRebooted ? ', and its machine rebooted' : ''}`)
+      if (by !== 0 || isRebooted) {
+        trace.add(`a clock is set by ${by.toFixed(0)} ms${isRebooted ? ', and its machine rebooted' : ''}`)
+      }
     }
     await this.#pause(ms)
   }

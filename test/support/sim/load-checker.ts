@@ -18,7 +18,9 @@ export interface LoadCheckerInit {
   hasFailures: boolean
   /** Loads go on when nobody waits any more: an old value was answered, or others may want what a caller makes. */
   goOn: boolean
-  /** Loads wait for their turn, or for claims that are long on their way, so one may begin when its flight is long over. */
+  /**
+   * Loads wait for their turn, or for claims that are long on their way, so one may begin when its flight is long over.
+   */
   queues: boolean
   /** Messages may take so long that a member is silent though nothing is wrong: then a get goes on elsewhere. */
   hasSpikes: boolean
@@ -45,7 +47,9 @@ export class LoadChecker {
   getEnds (key: string): void {
     add(this.#waiting, key, -1)
     // nobody may join it any more, and it goes on for the other keys of its call
-    if (this.#waiting.get(key) === 0) for (const load of this.#init.origin.running) if (load.key === key && load.with.length > 1) load.isLeft = true
+    if (this.#waiting.get(key) === 0) {
+      for (const load of this.#init.origin.running) if (load.key === key && load.with.length > 1) load.isLeft = true
+    }
   }
 
   removalBegins (what: string, keys: readonly string[]): void {
@@ -67,14 +71,21 @@ export class LoadChecker {
       if (other === load || other.key !== load.key || other.isLeft) continue
       this.overlaps++
       if (hasFailures || queues || !isCalmSince(other.beganAt)) continue
-      const isRemoved = (this.#removing.get(load.key) ?? 0) > 0 || (this.#removedAt.get(load.key) ?? -Infinity) >= other.beganAt - LONGEST_MOVE
+      const isRemoved =
+        (this.#removing.get(load.key) ?? 0) > 0 ||
+        (this.#removedAt.get(load.key) ?? -Infinity) >= other.beganAt - LONGEST_MOVE
       // a peer that makes contact reports removals that are long over, and they are done once more
-      const isNotified = load.node.contactedAt >= other.beganAt - LONGEST_CATCH_UP || other.node.invalidatedAt(load.key) >= other.beganAt
+      const isNotified =
+        load.node.contactedAt >= other.beganAt - LONGEST_CATCH_UP || other.node.invalidatedAt(load.key) >= other.beganAt
       const isTurnedAway = hasSpikes && load.node.turnedAwayAt >= other.beganAt
       // a hedge loads at another member, while the request that it has overtaken may still reach the owner
       const isHedged = hasSpikes && load.node !== other.node && [...load.node.network.processes.values()]
         .some(({ stallSeenAt }) => stallSeenAt >= other.beganAt - LONGEST_SPIKE)
-      if (!isRemoved && !isNotified && !isTurnedAway && !isHedged) fail(`G1: ${load.node.name} loads ${load.key}, which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`)
+      if (!isRemoved && !isNotified && !isTurnedAway && !isHedged) {
+        fail(
+          `G1: ${load.node.name} loads ${load.key}, which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`
+        )
+      }
     }
   }
 
@@ -83,10 +94,14 @@ export class LoadChecker {
     const { origin, now, goOn, isCalmSince, fail } = this.#init
     if (goOn) return
     for (const load of origin.running) {
-      if (load.with.some(key => (this.#waiting.get(key) ?? 0) > 0) || !isCalmSince(load.beganAt)) load.unwantedSince = undefined
-      else load.unwantedSince ??= now()
+      if (load.with.some(key => (this.#waiting.get(key) ?? 0) > 0) || !isCalmSince(load.beganAt)) {
+        load.unwantedSince = undefined
+      } else load.unwantedSince ??= now()
       if (load.unwantedSince !== undefined && now() - load.unwantedSince > LONGEST_UNWANTED) {
-        fail(`G6: nobody waits for the load of ${load.key} at ${load.node.name} begun at ${load.beganAt.toFixed(2)}, and it goes on`)
+        fail(
+          `G6: nobody waits for the load of ${load.key} at ${load.node.name} begun at ${load.beganAt.toFixed(2)}, ` +
+            'and it goes on'
+        )
       }
     }
   }

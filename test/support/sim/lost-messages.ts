@@ -46,5 +46,12 @@ export function loseClaimMessages (owner: SimNode, claimant: SimNode, losses: Pa
 
 /** Makes every member ignore the records that `node` sends about itself. @returns what undoes it */
 export function loseRecordsOf (node: SimNode): () => void {
-  return patch(MemberStates, 'applyOwn', applyOwn => function (this: MemberStates, record) { return record.id !== node.id && applyOwn.call(this, record) })
+  return patch(
+    MemberStates,
+    'applyOwn',
+    applyOwn =>
+      function (this: MemberStates, record) {
+        return record.id !== node.id && applyOwn.call(this, record)
+      }
+  )
 }

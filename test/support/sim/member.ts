@@ -1,4 +1,5 @@
-// Assembles a member from the product's parts as src/api/groupcache-service.ts does, with the simulated network in place of libp2p.
+// Assembles a member from the product's parts as src/api/groupcache-service.ts does, with the simulated network in
+// place of libp2p.
 
 import { DEFAULT_FORMAT } from '../../../src/util/constants.js'
 import { CacheGroup } from '../../../src/group/cache-group.js'
@@ -41,7 +42,11 @@ export interface Member {
   readonly core: RingCore
   readonly membership: Membership
   readonly folder: SavedValues | undefined
-  addGroup: <V>(name: string, options: GroupOptions<V>, memoized?: MemoizedFunction<V>) => { cacheGroup: CacheGroup<V>, group: GroupHandle<V> }
+  addGroup: <V>(
+    name: string,
+    options: GroupOptions<V>,
+    memoized?: MemoizedFunction<V>
+  ) => { cacheGroup: CacheGroup<V>, group: GroupHandle<V> }
 }
 
 /** Builds the member that runs in a simulated process. It has no groups yet, and has not started. */

@@ -96,7 +96,18 @@ export class Origin {
     // a promise may settle in a process that has crashed
     if (node.isGone) return new Promise(() => {})
     const { random, stamp, now, failing, slow, hanging, onLoad, onPrevious, trace } = this.#init
-    const load: Load = { node, key, beganAt: now(), began: stamp(), endedAt: undefined, failed: false, signal, unwantedSince: undefined, with: context.with ?? [key], isLeft: false }
+    const load: Load = {
+      node,
+      key,
+      beganAt: now(),
+      began: stamp(),
+      endedAt: undefined,
+      failed: false,
+      signal,
+      unwantedSince: undefined,
+      with: context.with ?? [key],
+      isLeft: false
+    }
     const source = this.newSource({ key, version: this.version(key), born: load.began })
     trace.add(node.name, `loads ${key}, source ${source}`)
     this.loads.push(load)
@@ -120,7 +131,8 @@ export class Origin {
       return { key, version, source }
     }
     if (chance < 0.05) return finish()
-    const takes = chance < 0.05 + hanging ? Infinity : chance < 0.05 + hanging + slow ? 200 + random() * 4_000 : random() * 60
+    const takes =
+      chance < 0.05 + hanging ? Infinity : chance < 0.05 + hanging + slow ? 200 + random() * 4_000 : random() * 60
     return new Promise<Versioned>((resolve, reject) => {
       if (minds) signal.addEventListener('abort', () => { reject(signal.reason as Error) })
       if (takes === Infinity) return
@@ -137,7 +149,17 @@ export class Origin {
   /** One call for several keys, each of which may fail alone. */
   async loadMany (node: SimNode, keys: readonly string[], { signal, setTags }: ManyContext): Promise<Many<Versioned>> {
     setMaxListeners(0, signal)
-    const loads = await Promise.allSettled(keys.map(async key => this.load(node, key, { signal, with: keys, setTags: tags => { setTags(key, tags) } })))
+    const loads = await Promise.allSettled(
+      keys.map(async key =>
+        this.load(node, key, {
+          signal,
+          with: keys,
+          setTags: tags => {
+            setTags(key, tags)
+          }
+        })
+      )
+    )
     const values = loads.map(load => load.status === 'fulfilled' ? load.value : load.reason as Error)
     return keys.length % 2 === 0 ? values : new Map(keys.map((key, i) => [key, values[i] as Versioned | Error]))
   }

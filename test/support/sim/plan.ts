@@ -36,20 +36,27 @@ export interface Plan {
   changes: number
 }
 
-const KINDS: FaultKind[] = ['freeze', 'freeze', 'freeze', 'freeze', 'partition', 'partition', 'one way', 'break', 'crash', 'join', 'join', 'leave']
+const KINDS: FaultKind[] = [
+  'freeze', 'freeze', 'freeze', 'freeze', 'partition', 'partition', 'one way', 'break', 'crash', 'join', 'join', 'leave'
+]
 /** What the ring changes by, more than by other faults. */
 const DEPLOYS: FaultKind[] = ['restart', 'restart', 'restart', 'join', 'leave']
 
-/** Who makes the values: a loader for a key, one for many, or callers, of a group that has no loader. 'others': every other member has the loader, and owns no keys. */
+/**
+ * Who makes the values: a loader for a key, one for many, or callers, of a group that has no loader. 'others': every
+ * other member has the loader, and owns no keys.
+ */
 export type Makers = 'load' | 'loadMany' | 'callers' | 'others'
 
 /** What replicas are for. */
 const CRASHES: FaultKind[] = ['crash', 'crash', 'crash', 'restart']
 
 /**
- * 'faults': anything may happen, to few. 'deploys': processes come and go, one after the other, with callers busy around it and other faults besides. 'crashes': the
- * same with groups that have replicas, and processes that die, sometimes two at once. 'restarts': all stop, and start again, with a folder for what they had. 'firewalls': pairs
- * that cannot reach each other, and nothing else. Of the other runs two in five have some, too. 'islands': firewalls between one process and all others, with callers busy as these go.
+ * 'faults': anything may happen, to few. 'deploys': processes come and go, one after the other, with callers busy
+ * around it and other faults besides. 'crashes': the same with groups that have replicas, and processes that die,
+ * sometimes two at once. 'restarts': all stop, and start again, with a folder for what they had. 'firewalls': pairs
+ * that cannot reach each other, and nothing else. Of the other runs two in five have some, too. 'islands': firewalls
+ * between one process and all others, with callers busy as these go.
  */
 export type PlanKind = 'faults' | 'deploys' | 'crashes' | 'restarts' | 'firewalls' | 'islands'
 
@@ -87,13 +94,29 @@ export function planOf (kind: PlanKind, random: () => number): Plan {
   if (kind === 'firewalls') return { ...plan, faults: [] }
   if (kind === 'islands') return { ...plan, faults: [], islands: pick([1, 2, 3]), flurry: pick([10, 20, 40]) }
   if (kind === 'faults') return plan
-  const faults = Array.from({ length: between(3, 9) }, () => pick([...kind === 'crashes' ? CRASHES : DEPLOYS, pick(KINDS)]))
+  const faults = Array.from({ length: between(3, 9) }, () =>
+    pick([...kind === 'crashes' ? CRASHES : DEPLOYS, pick(KINDS)])
+  )
   const flurry = pick([10, 20, 40])
-  if (kind === 'restarts') return { ...plan, flurry, faults: [...Array.from({ length: between(1, 3) }, () => 'outage' as const), ...faults.slice(0, pick([0, 0, 1, 2]))] }
-  return kind === 'crashes' ? { ...plan, faults, flurry, options: { ...plan.options, copies: 2 } } : { ...plan, faults, flurry }
+  if (kind === 'restarts') {
+    return {
+      ...plan,
+      flurry,
+      faults: [
+        ...Array.from({ length: between(1, 3) }, () => 'outage' as const),
+        ...faults.slice(0, pick([0, 0, 1, 2]))
+      ]
+    }
+  }
+  return kind === 'crashes'
+    ? { ...plan, faults, flurry, options: { ...plan.options, copies: 2 } }
+    : { ...plan, faults, flurry }
 }
 
-/** As {@link planOf}, with what other groups have than those with a loader for a key: most of what is old is renewed behind its answer. */
+/**
+ * As {@link planOf}, with what other groups have than those with a loader for a key: most of what is old is renewed
+ * behind its answer.
+ */
 export function withMakers (plan: Plan, makers: Makers, random: () => number): Plan {
   if (makers === 'load') return plan
   const options = { ...plan.options }
@@ -116,12 +139,19 @@ export function withQuorum (plan: Plan, random: () => number): Plan {
   return { ...plan, quorum: Math.floor(plan.nodes / 2) + 1, faults: [...plan.faults, ...partitions] }
 }
 
-/** Where processes run: in most clusters on two or three machines, in some of these in two zones. Some say nothing of it, as those of earlier versions. */
+/**
+ * Where processes run: in most clusters on two or three machines, in some of these in two zones. Some say nothing of
+ * it, as those of earlier versions.
+ */
 export function placesOf (count: number, random: () => number): Place[] {
   const machines = Math.floor(random() * 4)
   const hasZones = random() < 0.3
   const silent = random() < 0.3 ? 0.3 : 0
-  return Array.from({ length: count }, (_, i) => machines === 0 || random() < silent ? {} : { machine: `m${i % machines}`, ...hasZones ? { zone: `z${i % machines % 2}` } : {} })
+  return Array.from({ length: count }, (_, i) =>
+    machines === 0 || random() < silent
+      ? {}
+      : { machine: `m${i % machines}`, ...(hasZones ? { zone: `z${(i % machines) % 2}` } : {}) }
+  )
 }
 
 function optionsOf (chance: (part: number) => boolean, pick: <T>(from: readonly T[]) => T): Plan['options'] {

@@ -324,7 +324,9 @@ export class Process {
     return this.#call('get', () => Promise.all(keys.map(async key => {
       const current = this.#world.database.version(key)
       const { version } = await this.#get(key)
-      if (version < current) throw new Violation('stale read', `${this.#name} got v${version} of ${key}, not v${current}`)
+      if (version < current) {
+        throw new Violation('stale read', `${this.#name} got v${version} of ${key}, not v${current}`)
+      }
     })))
   }
 

@@ -36,7 +36,10 @@ export class ConnectionEnd {
 
   /** @returns the ends of a connection that neither process knows of yet */
   static pair (network: SimNetwork, from: SimNode, to: SimNode): [ConnectionEnd, ConnectionEnd] {
-    const ends: [ConnectionEnd, ConnectionEnd] = [new ConnectionEnd(network, from, true), new ConnectionEnd(network, to, false)]
+    const ends: [ConnectionEnd, ConnectionEnd] = [
+      new ConnectionEnd(network, from, true),
+      new ConnectionEnd(network, to, false)
+    ]
     ends[0].#other = ends[1]
     ends[1].#other = ends[0]
     return ends
@@ -121,7 +124,14 @@ export class ConnectionEnd {
     }
     const task = pipe.queue.shift() as () => void
     // its kernel answers that there is no such connection
-    if (peer.isGone) this.#network.scheduler.after(this.#network.delay(), () => { if (!this.#network.isBlocked(peer, this.process)) this.closed() }, this.process)
-    else peer.run(task)
+    if (peer.isGone) {
+      this.#network.scheduler.after(
+        this.#network.delay(),
+        () => {
+          if (!this.#network.isBlocked(peer, this.process)) this.closed()
+        },
+        this.process
+      )
+    } else peer.run(task)
   }
 }

@@ -1,4 +1,5 @@
-// What outlives the processes of a simulated machine: the files in a folder, and two clocks, of which one may be set and the other restarts with the machine.
+// What outlives the processes of a simulated machine: the files in a folder, and two clocks, of which one may be set
+// and the other restarts with the machine.
 
 import { pause } from '../../../src/util/clock.js'
 import { MemoryStorage } from '../memory-storage.js'

@@ -81,7 +81,10 @@ export class SimNetwork {
   }
 
   isBlocked (from: SimNode, to: SimNode): boolean {
-    return (this.#cuts.size > 0 && this.#cuts.has(`${from.id}>${to.id}`)) || (this.#apart.size > 0 && this.#apart.has(pairOf(from.id, to.id)))
+    return (
+      (this.#cuts.size > 0 && this.#cuts.has(`${from.id}>${to.id}`)) ||
+      (this.#apart.size > 0 && this.#apart.has(pairOf(from.id, to.id)))
+    )
   }
 
   isCut (a: SimNode, b: SimNode): boolean {
@@ -113,7 +116,9 @@ export class SimNetwork {
   }
 
   #wasParted (a: SimNode, b: SimNode, since: number): boolean {
-    return (this.#cuts.size > 0 && this.isCutBetween(a.id, b.id)) || (this.#cutAt.get(pairOf(a.id, b.id)) ?? -1) >= since
+    return (
+      (this.#cuts.size > 0 && this.isCutBetween(a.id, b.id)) || (this.#cutAt.get(pairOf(a.id, b.id)) ?? -1) >= since
+    )
   }
 
   #noteCut (from: string, to: string): void {
@@ -157,20 +162,39 @@ export class SimNetwork {
 
   /** Whether a third process reached both all the while. */
   #wasBridged (a: SimNode, b: SimNode, since: number): boolean {
-    const isFree = (one: SimNode, other: SimNode): boolean => !this.#wasParted(one, other, since - SETTLED_AFTER) && !this.#wasApart(one, other, since - SETTLED_AFTER)
-    return [...this.processes.values()].some(third => third !== a && third !== b && third.isUp && !third.isFrozen && Math.max(third.wokenAt, third.startedAt) < since - SETTLED_AFTER && isFree(third, a) && isFree(third, b))
+    const isFree = (one: SimNode, other: SimNode): boolean =>
+      !this.#wasParted(one, other, since - SETTLED_AFTER) && !this.#wasApart(one, other, since - SETTLED_AFTER)
+    return [...this.processes.values()].some(
+      third =>
+        third !== a &&
+        third !== b &&
+        third.isUp &&
+        !third.isFrozen &&
+        Math.max(third.wokenAt, third.startedAt) < since - SETTLED_AFTER &&
+        isFree(third, a) &&
+        isFree(third, b)
+    )
   }
 
-  /** Whether nothing else was wrong since then but that firewalls keep some pairs apart, each of which a third process reaches. */
+  /**
+   * Whether nothing else was wrong since then but that firewalls keep some pairs apart, each of which a third process
+   * reaches.
+   */
   hasOnlyFirewalls (since: number): boolean {
     const all = [...this.processes.values()]
-    if (this.weather.spikes > 0 || this.upsetAt >= since || all.some(({ isFrozen, wokenAt }) => isFrozen || wokenAt >= since)) return false
+    if (
+      this.weather.spikes > 0 ||
+      this.upsetAt >= since ||
+      all.some(({ isFrozen, wokenAt }) => isFrozen || wokenAt >= since)
+    ) { return false }
     return all.every(a => all.every(b => a === b || !this.#wasApart(a, b, since) || this.#wasBridged(a, b, since)))
   }
 
   /** The ends at which a process that is there holds a connection for open. */
   endsBetween (a: string, b: string): ConnectionEnd[] {
-    return [...this.#connections].filter(end => end.process.id === a && end.peer.id === b && end.isOpen && !end.process.isGone)
+    return [...this.#connections].filter(
+      end => end.process.id === a && end.peer.id === b && end.isOpen && !end.process.isGone
+    )
   }
 
   /** A new connection. @throws as a dial does: refused by the host, or no answer in time */
@@ -191,11 +215,22 @@ export class SimNetwork {
     this.scheduler.after(this.delay(), () => {
       const there = this.processes.get(id)
       const firewall = this.#apart.get(pairOf(from.id, id))
-      // a dial that is lost is not sent again, so the cut keeps the two apart until it times out, even if it heals before
+      // a dial that is lost is not sent again, so the cut keeps the two apart until it times out, even if it heals
+      // before
       if (this.isCutBetween(from.id, id)) this.#partUntil(from.id, id, timesOutAt)
-      if (this.isCutBetween(from.id, id) || firewall === 'drops' || (there === undefined && this.doAddressesVanish)) return
+      if (this.isCutBetween(from.id, id) || firewall === 'drops' || (there === undefined && this.doAddressesVanish)) {
+        return
+      }
       if (there === undefined || firewall === 'refuses') {
-        this.scheduler.after(this.delay(), () => { settle(() => { reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' })) }) }, from)
+        this.scheduler.after(
+          this.delay(),
+          () => {
+            settle(() => {
+              reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
+            })
+          },
+          from
+        )
         return
       }
       there.run(() => {

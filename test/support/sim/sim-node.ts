@@ -82,7 +82,10 @@ export class SimNode implements Host {
   readonly lostAt = new Map<string, number>()
   /** It does not take part any more. */
   isStopped = false
-  /** It stopped before it knew what it had missed, and left nothing in its folder: to the others there it is as one that was killed. */
+  /**
+   * It stopped before it knew what it had missed, and left nothing in its folder: to the others there it is as one that
+   * was killed.
+   */
   hasLeftNothing = false
   startedAt = 0
   endedAt = Infinity
@@ -107,7 +110,25 @@ export class SimNode implements Host {
   #hasLooked = false
   #held: Array<{ task: () => void, cause: Cause }> = []
 
-  constructor ({ network, id, name, origin, options, otherGroups, makers = 'load', isClient = false, isUnnamed = false, quorum, rpcTimeout, timing, place, machine, random, skew, trace }: SimNodeInit) {
+  constructor ({
+    network,
+    id,
+    name,
+    origin,
+    options,
+    otherGroups,
+    makers = 'load',
+    isClient = false,
+    isUnnamed = false,
+    quorum,
+    rpcTimeout,
+    timing,
+    place,
+    machine,
+    random,
+    skew,
+    trace
+  }: SimNodeInit) {
     this.network = network
     this.id = id
     this.name = name
@@ -126,7 +147,19 @@ export class SimNode implements Host {
     const announces = makers === 'others' || otherGroups !== undefined
     const groups = announces ? { groups: announceGroups({ g: groupOptions, ...otherGroups }) } : {}
     const member = createMember(this, {
-      self: { id, name: isUnnamed ? id : name, weight: onlyAsks ? 0 : 0.1, state: 'alive', incarnation: 0, since: Math.floor(network.scheduler.now), addresses: [], lease: 'held', protocol: '1.5.0', ...place, ...groups },
+      self: {
+        id,
+        name: isUnnamed ? id : name,
+        weight: onlyAsks ? 0 : 0.1,
+        state: 'alive',
+        incarnation: 0,
+        since: Math.floor(network.scheduler.now),
+        addresses: [],
+        lease: 'held',
+        protocol: '1.5.0',
+        ...place,
+        ...groups
+      },
       mayReplace: isUnnamed && !onlyAsks,
       quorum,
       rpcTimeout,
@@ -154,7 +187,9 @@ export class SimNode implements Host {
     this.cacheGroup = cacheGroup
     this.group = group
     cacheGroup.invalidate = removal => {
-      for (const key of removal.kind === 'keys' ? removal.keys : ['']) this.#invalidatedAt.set(key, network.scheduler.now)
+      for (const key of removal.kind === 'keys' ? removal.keys : ['']) {
+        this.#invalidatedAt.set(key, network.scheduler.now)
+      }
       // as it is now: a mutation may have taken its place
       CacheGroup.prototype.invalidate.call(cacheGroup, removal)
     }
@@ -166,7 +201,11 @@ export class SimNode implements Host {
   }
 
   /** Does what `cache.memoize` does. Call it before the node starts. */
-  memoize<A, V> (name: string, fn: (arg: A) => Promise<V>, options: MemoizeOptions<unknown[], V>): (arg: A) => Promise<V> {
+  memoize<A, V>(
+    name: string,
+    fn: (arg: A) => Promise<V>,
+    options: MemoizeOptions<unknown[], V>
+  ): (arg: A) => Promise<V> {
     const open = (...args: Parameters<Member['addGroup']>): unknown => this.addCacheGroup(...args).group
     const writes = new WriteScopes(removal => this.core.coherence.remover.remove(removal), () => {})
     return memoize({ open } as never, writes, name, arg => fn(arg as A), options)
@@ -296,7 +335,9 @@ export class SimNode implements Host {
     const held = this.#held
     this.#held = []
     const first: Cause = order === 'timers first' ? 'timer' : 'io'
-    const ordered = order === 'as it came' ? held : [...held.filter(({ cause }) => cause === first), ...held.filter(({ cause }) => cause !== first)]
+    const ordered = order === 'as it came'
+      ? held
+      : [...held.filter(({ cause }) => cause === first), ...held.filter(({ cause }) => cause !== first)]
     for (const { task, cause } of ordered) this.network.scheduler.after(0, task, this, cause)
   }
 

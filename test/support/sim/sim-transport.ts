@@ -30,7 +30,11 @@ export class SimTransport {
 
   // ---- as a dialler and a registrar ----
 
-  async openStream (peer: PeerId, protocols: string | string[], { timeout = STREAM_TIMEOUT }: { timeout?: number } = {}): Promise<Stream> {
+  async openStream (
+    peer: PeerId,
+    protocols: string | string[],
+    { timeout = STREAM_TIMEOUT }: { timeout?: number } = {}
+  ): Promise<Stream> {
     const id = peer.toString()
     const protocol = [protocols].flat()[0] as string
     const end = await this.#connect(id)
@@ -92,7 +96,15 @@ export class SimTransport {
     const other = this.connectionTo(id)
     this.#ends.add(end)
     // both have dialled: one of the two may be closed
-    if (other !== undefined && random() < 0.5) network.scheduler.after(random() * 1_000, () => { (random() < 0.5 ? end : other).abort() }, this.#node)
+    if (other !== undefined && random() < 0.5) {
+      network.scheduler.after(
+        random() * 1_000,
+        () => {
+          ;(random() < 0.5 ? end : other).abort()
+        },
+        this.#node
+      )
+    }
     // once each has been told what the other speaks
     network.scheduler.after(2 * network.delay(), () => {
       if (!end.isOpen || this.#node.isStopped) return
@@ -177,12 +189,25 @@ export class SimTransport {
     for (const [at, delay] of reached) {
       if (at.isFrozen) continue
       for (const end of at.transport.#ends) {
-        if (reached.has(end.peer) || end.age < GOSSIP_LINK_AFTER || network.isBlocked(at, end.peer) || network.random() < network.weather.loss) continue
+        if (
+          reached.has(end.peer) ||
+          end.age < GOSSIP_LINK_AFTER ||
+          network.isBlocked(at, end.peer) ||
+          network.random() < network.weather.loss
+        ) { continue }
         reached.set(end.peer, delay + network.delay())
       }
     }
     reached.delete(this.#node)
-    for (const [node, delay] of reached) network.scheduler.after(delay, () => { node.membership.hear(id, copy(news)) }, node)
+    for (const [node, delay] of reached) {
+      network.scheduler.after(
+        delay,
+        () => {
+          node.membership.hear(id, copy(news))
+        },
+        node
+      )
+    }
   }
 
   /** A swap of tables. Who does not answer is cut off. */

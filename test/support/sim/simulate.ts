@@ -117,7 +117,18 @@ class Run {
   constructor (seed: number, isTraced: boolean, timing: TimingPreset, kind: PlanKind, makers: Makers, quorum: boolean) {
     this.#makers = makers
     // a stream of its own for each concern: the schedule does not change with what the code makes of it
-    const [forPlan, forNetwork, forOrigin, forWorkload, forFaults, forNodes, forMakers, forFirewalls, forPlaces] = Array.from({ length: 9 }, (_, i) => seeded(Math.imul(seed, 0x9e3779b1) + i * 0x85ebca6b)) as [() => number, () => number, () => number, () => number, () => number, () => number, () => number, () => number, () => number]
+    const [forPlan, forNetwork, forOrigin, forWorkload, forFaults, forNodes, forMakers, forFirewalls, forPlaces] =
+      Array.from({ length: 9 }, (_, i) => seeded(Math.imul(seed, 0x9e3779b1) + i * 0x85ebca6b)) as [
+        () => number,
+        () => number,
+        () => number,
+        () => number,
+        () => number,
+        () => number,
+        () => number,
+        () => number,
+        () => number
+      ]
     this.#seed = seed
     this.#timing = timing
     this.#random = forNodes
@@ -129,16 +140,71 @@ class Run {
     const now = (): number => this.#scheduler.now
     // most clusters with a folder are those of one machine
     this.#spread = seed % 5 === 0 ? 3 : 1
-    const machines = this.#machines = kind === 'restarts' ? Array.from({ length: this.#spread === 1 ? 1 : 2 }, () => new SimMachine(now)) : []
+    const machines = (this.#machines =
+      kind === 'restarts' ? Array.from({ length: this.#spread === 1 ? 1 : 2 }, () => new SimMachine(now)) : [])
     const stamp = (): number => ++this.#stamp
     const trace = this.#trace = new Trace(isTraced, now)
     const network = this.#network = new SimNetwork(this.#scheduler, forNetwork, plan.weather)
     const { failing, slow, hanging, options } = plan
-    const origin = this.#origin = new Origin({ random: forOrigin, stamp, now, failing, slow, hanging, trace, onLoad: load => { this.#checker.loads.begins(load) }, onPrevious: (...renewal) => { this.#checker.renews(...renewal) } })
+    const origin = (this.#origin = new Origin({
+      random: forOrigin,
+      stamp,
+      now,
+      failing,
+      slow,
+      hanging,
+      trace,
+      onLoad: load => {
+        this.#checker.loads.begins(load)
+      },
+      onPrevious: (...renewal) => {
+        this.#checker.renews(...renewal)
+      }
+    }))
     const hasFailures = failing > 0 || hanging > 0
-    const checker = this.#checker = new Checker({ network, origin, stamp, keys: plan.keys, quorum: plan.quorum, calmAfter: plan.rpcTimeout + 6_000, hasFailures, ttl: plan.options.ttl, knowsTime: () => machines.every(({ knowsTime }) => knowsTime), loadersGo: makers === 'others', goOn: makers === 'callers' || 'loadAt' in options || options.staleWhileRevalidate !== undefined, answersOld: (options.staleWhileRevalidate ?? options.staleIfError) !== undefined, hasSpikes: plan.weather.spikes > 0, queues: options.maxConcurrentLoads !== undefined || (makers === 'callers' && plan.weather.spikes > 0), trace })
-    this.#workload = new Workload({ plan, network, origin, checker, random: forWorkload, stamp, makers, extra: forMakers })
-    this.#faults = new Faults({ plan, network, checker, random: forFaults, forFirewalls, start: again => this.#start(again), machines, onCrash: node => { origin.lost(node) }, onRing: () => { this.#workload.flurry() }, trace })
+    const checker = (this.#checker = new Checker({
+      network,
+      origin,
+      stamp,
+      keys: plan.keys,
+      quorum: plan.quorum,
+      calmAfter: plan.rpcTimeout + 6_000,
+      hasFailures,
+      ttl: plan.options.ttl,
+      knowsTime: () => machines.every(({ knowsTime }) => knowsTime),
+      loadersGo: makers === 'others',
+      goOn: makers === 'callers' || 'loadAt' in options || options.staleWhileRevalidate !== undefined,
+      answersOld: (options.staleWhileRevalidate ?? options.staleIfError) !== undefined,
+      hasSpikes: plan.weather.spikes > 0,
+      queues: options.maxConcurrentLoads !== undefined || (makers === 'callers' && plan.weather.spikes > 0),
+      trace
+    }))
+    this.#workload = new Workload({
+      plan,
+      network,
+      origin,
+      checker,
+      random: forWorkload,
+      stamp,
+      makers,
+      extra: forMakers
+    })
+    this.#faults = new Faults({
+      plan,
+      network,
+      checker,
+      random: forFaults,
+      forFirewalls,
+      start: again => this.#start(again),
+      machines,
+      onCrash: node => {
+        origin.lost(node)
+      },
+      onRing: () => {
+        this.#workload.flurry()
+      },
+      trace
+    })
     if (seed % 5 !== 2 || kind === 'restarts' || makers === 'others') return
     this.#pages = new Pages({
       network,
@@ -208,7 +274,23 @@ class Run {
     this.#trace.name(id, name)
     this.#trace.add(name, 'starts')
     const { options, rpcTimeout, lateness } = this.#plan
-    const node = new SimNode({ network: this.#network, id, name, origin: this.#origin, quorum, options, makers: this.#makers, isUnnamed: (this.#seed >> 2) % 2 === 1, rpcTimeout, timing: TIMINGS[this.#timing], place: this.#places[index] ?? {}, machine: this.#machineOf(index), random: this.#random, skew: lateness === 0 ? () => 0 : () => this.#random() * lateness, trace: this.#trace })
+    const node = new SimNode({
+      network: this.#network,
+      id,
+      name,
+      origin: this.#origin,
+      quorum,
+      options,
+      makers: this.#makers,
+      isUnnamed: (this.#seed >> 2) % 2 === 1,
+      rpcTimeout,
+      timing: TIMINGS[this.#timing],
+      place: this.#places[index] ?? {},
+      machine: this.#machineOf(index),
+      random: this.#random,
+      skew: lateness === 0 ? () => 0 : () => this.#random() * lateness,
+      trace: this.#trace
+    })
     this.#pages?.add(node)
     this.#nodes.push(node)
     this.#checker.starts(node)
@@ -232,7 +314,9 @@ class Run {
   }
 
   #isOver (): boolean {
-    if (this.#scheduler.count > MOST_EVENTS) this.#checker.fail(`more than ${MOST_EVENTS} events: members keep each other busy`)
+    if (this.#scheduler.count > MOST_EVENTS) {
+      this.#checker.fail(`more than ${MOST_EVENTS} events: members keep each other busy`)
+    }
     return this.#checker.failure !== undefined
   }
 
@@ -244,15 +328,20 @@ class Run {
       const isOver = this.#checker.gets.size === 0 && this.#checker.changes.size === 0 && this.#pages?.isBusy !== true
       if (isOver && this.#scheduler.now - this.#network.disturbedAt > QUIET && this.#checker.isOneView()) return
       if (this.#scheduler.now - begin > HEALED_WITHIN) {
-        this.#checker.fail(`not one again ${HEALED_WITHIN} ms after all faults have ended: ${[...this.#network.processes.values()].map(node => `${node.name} sees ${node.core.view.ids.map(id => this.#trace.nameOf(id)).join()}`).join('; ')}`)
+        this.#checker.fail(
+          `not one again ${HEALED_WITHIN} ms after all faults have ended: ` +
+            `${[...this.#network.processes.values()]
+              .map(node => `${node.name} sees ${node.core.view.ids.map(id => this.#trace.nameOf(id)).join()}`)
+              .join('; ')}`
+        )
         return
       }
     }
   }
 
   /**
-   * One dies when all is healthy: what the others have of it is as good as it was there. But for what the member with its replicas alone was made to invalidate, by a removal that had
-   * failed, or that it heard of late from others.
+   * One dies when all is healthy: what the others have of it is as good as it was there. But for what the member with
+   * its replicas alone was made to invalidate, by a removal that had failed, or that it heard of late from others.
    */
   async #loseOne (): Promise<void> {
     this.#network.calm()
@@ -263,7 +352,13 @@ class Run {
       // there is none where all others still wait for a place
       const [owner, second] = placement(victim.core.view.ringOf(victim.cacheGroup.name).current, hash32(key), 2)
       const age = ageOfOwned(victim.cacheGroup, key)?.age
-      return owner === victim.id && second !== undefined && age !== undefined && (this.#network.processes.get(second)?.invalidatedAt(key) ?? -Infinity) < this.#scheduler.now - age + REPLICA_DELAY
+      return (
+        owner === victim.id &&
+        second !== undefined &&
+        age !== undefined &&
+        (this.#network.processes.get(second)?.invalidatedAt(key) ?? -Infinity) <
+          this.#scheduler.now - age + REPLICA_DELAY
+      )
     })
     const before = this.#origin.loads.length
     this.#trace.add(victim.name, 'crashes')
@@ -271,10 +366,16 @@ class Run {
     this.#origin.lost(victim)
     const again = await this.#readAgain(had, before)
     const { ttl, maxBytes } = this.#plan.options
-    if (ttl === undefined && maxBytes === undefined && again.size > 0) this.#checker.fail(`${[...again].join()}, which ${victim.name} had when it died, had no replica`)
+    if (ttl === undefined && maxBytes === undefined && again.size > 0) {
+      this.#checker.fail(`${[...again].join()}, which ${victim.name} had when it died, had no replica`)
+    }
   }
 
-  /** @param had - keys that had values @param before - how many loads there had been @returns those of the keys that had to be loaded again */
+  /**
+   * @param had - keys that had values
+   * @param before - how many loads there had been
+   * @returns those of the keys that had to be loaded again
+   */
   async #readAgain (had: readonly string[], before: number): Promise<ReadonlySet<string>> {
     this.#workload.readAll()
     await this.#runFor(10_000)
@@ -288,15 +389,29 @@ class Run {
   async #restartAll (): Promise<void> {
     const { faults, firewalls } = this.#plan
     // who was killed, or was lost for a while, may have removed something
-    if (this.#spread > 1 || this.#nodes.some(({ isGone, hasLeftNothing }) => isGone || hasLeftNothing) || firewalls > 0 || !faults.every(kind => ['outage', 'join', 'leave', 'restart'].includes(kind))) return
+    if (
+      this.#spread > 1 ||
+      this.#nodes.some(({ isGone, hasLeftNothing }) => isGone || hasLeftNothing) ||
+      firewalls > 0 ||
+      !faults.every(kind => ['outage', 'join', 'leave', 'restart'].includes(kind))
+    ) { return }
     this.#network.calm()
     await this.#runFor(COPIED)
     const nodes = [...this.#network.processes.values()]
-    const had = this.#plan.keys.filter(key => nodes.some(node => node.core.view.owner(key) === node.id && node.group.peek(key) !== undefined && ageOfOwned(node.cacheGroup, key)?.ttl !== 0))
+    const had = this.#plan.keys.filter(key =>
+      nodes.some(
+        node =>
+          node.core.view.owner(key) === node.id &&
+          node.group.peek(key) !== undefined &&
+          ageOfOwned(node.cacheGroup, key)?.ttl !== 0
+      )
+    )
     // a removal from before the owner began may cost a newer value, so only keys without one have to come back
     const logs = nodes.map(node => node.core.coherence.heardOf().removals)
     const unshared = logs.flat().filter(({ ticket }) => logs.some(log => log.every(known => known.ticket !== ticket)))
-    const due = had.filter(key => unshared.every(({ removal }) => removal.kind === 'keys' && !removal.keys.includes(key)))
+    const due = had.filter(key =>
+      unshared.every(({ removal }) => removal.kind === 'keys' && !removal.keys.includes(key))
+    )
     this.#trace.add('all stop at once')
     for (const node of nodes) void node.leave()
     await this.#runFor(HAND_OVER)
@@ -305,7 +420,9 @@ class Run {
     await this.#runFor(WARM_UP + FOLDER_PATIENCE)
     const again = await this.#readAgain(had, before)
     const { ttl, maxBytes } = this.#plan.options
-    if (ttl === undefined && maxBytes === undefined && due.length > 0 && due.every(key => again.has(key))) this.#checker.fail('everything had to be loaded again after all had stopped in order')
+    if (ttl === undefined && maxBytes === undefined && due.length > 0 && due.every(key => again.has(key))) {
+      this.#checker.fail('everything had to be loaded again after all had stopped in order')
+    }
   }
 
   /** What had expired was answered once more, and has been loaded again since, where any get sees to that. */
@@ -326,7 +443,12 @@ class Run {
       const flights = stats.gets - stats.mainHits - stats.hotHits - stats.joined
       asked += stats.peerGets
       served += stats.serverGets
-      if (flights < stats.peerHits + stats.loaded + stats.misses || stats.loadErrors > stats.loads || stats.peerErrors > stats.peerGets || stats.bytes + stats.hotBytes + stats.replicaBytes > maxBytes) {
+      if (
+        flights < stats.peerHits + stats.loaded + stats.misses ||
+        stats.loadErrors > stats.loads ||
+        stats.peerErrors > stats.peerGets ||
+        stats.bytes + stats.hotBytes + stats.replicaBytes > maxBytes
+      ) {
         this.#checker.fail(`the counts of ${name} do not add up: ${JSON.stringify(stats)}`)
       }
     }
@@ -338,7 +460,9 @@ class Run {
     for (const node of this.#network.processes.values()) node.stop()
     await this.#scheduler.run(this.#scheduler.now + (this.#machines.length === 0 ? LONGEST_TIMER : LONGEST_WITH_FOLDER))
     for (const node of this.#nodes) {
-      if (!node.isGone && node.clock.timers > 0) this.#checker.fail(`${node.name} is stopped and has ${node.clock.timers} timers`)
+      if (!node.isGone && node.clock.timers > 0) {
+        this.#checker.fail(`${node.name} is stopped and has ${node.clock.timers} timers`)
+      }
     }
     for (const load of this.#origin.running) this.#checker.fail(`${load.node.name} is stopped and loads ${load.key}`)
   }

@@ -19,7 +19,10 @@ export interface WorkloadInit {
   random: () => number
   stamp: () => number
   makers: Makers
-  /** For what only groups without a loader for a key are asked, so that the others' schedules are as they would be alone. */
+  /**
+   * For what only groups without a loader for a key are asked, so that the others' schedules are as they would be
+   * alone.
+   */
   extra: () => number
 }
 
@@ -100,7 +103,11 @@ export class Workload {
     const key = this.#key()
     for (let left = 5; left > 0; left--) {
       const node = this.#node()
-      this.#init.network.scheduler.after(this.#random() * 10, () => { this.#at(node, node => { this.#get(node, key, this.#random() < 0.2) }) })
+      this.#init.network.scheduler.after(this.#random() * 10, () => {
+        this.#at(node, node => {
+          this.#get(node, key, this.#random() < 0.2)
+        })
+      })
     }
   }
 
@@ -110,10 +117,22 @@ export class Workload {
     const options = mayLeave ? this.#leaving(node) : undefined
     const kind = makers === 'load' ? 1 : extra()
     let got: Promise<void>
-    if (kind < 0.2) got = node.group.getEntry(key, options).then(({ value, ttl }) => { checker.got(get, value, ttl !== 0) })
-    else if (makers !== 'callers' || kind < 0.3) got = node.group.get(key, options).then(value => { checker.got(get, value) })
-    else if (kind < 0.5) got = this.#claim(node, get, options)
-    else got = node.group.getOrSet(key, context => origin.load(node, key, context), options).then(value => { checker.got(get, value) })
+    if (kind < 0.2) {
+      got = node.group.getEntry(key, options).then(({ value, ttl }) => {
+        checker.got(get, value, ttl !== 0)
+      })
+    } else if (makers !== 'callers' || kind < 0.3) {
+      got = node.group.get(key, options).then(value => {
+        checker.got(get, value)
+      })
+    } else if (kind < 0.5) got = this.#claim(node, get, options)
+    else {
+      got = node.group
+        .getOrSet(key, context => origin.load(node, key, context), options)
+        .then(value => {
+          checker.got(get, value)
+        })
+    }
     got.catch((err: unknown) => { checker.getFailed(get, err as Error) })
   }
 
@@ -173,8 +192,11 @@ export class Workload {
     const what = random()
     const key = this.#key()
     const expires = this.#init.makers !== 'load' && this.#init.extra() < 0.5
-    if (what < 0.45) this.#remove(node, expires ? 'expire' : 'remove', [key], signal => group[expires ? 'expire' : 'remove'](key, { signal }))
-    else if (what < 0.65) this.#set(node, key)
+    if (what < 0.45) {
+      this.#remove(node, expires ? 'expire' : 'remove', [key], signal =>
+        group[expires ? 'expire' : 'remove'](key, { signal })
+      )
+    } else if (what < 0.65) this.#set(node, key)
     else if (what < 0.78) {
       const some = [...new Set([key, this.#key(), this.#key()])]
       this.#remove(node, 'removeMany', some, signal => node.group.removeMany(some, { signal }))
@@ -226,7 +248,11 @@ export class Workload {
     for (let left = Math.floor(random() * 4); left > 0; left--) {
       const key = keys[Math.floor(random() * keys.length)] as string
       const node = this.#node()
-      this.#init.network.scheduler.after(random() < 0.5 && within === CURIOUS ? 0 : random() ** 2 * within, () => { this.#at(node, node => { this.#get(node, key) }) })
+      this.#init.network.scheduler.after(random() < 0.5 && within === CURIOUS ? 0 : random() ** 2 * within, () => {
+        this.#at(node, node => {
+          this.#get(node, key)
+        })
+      })
     }
   }
 }

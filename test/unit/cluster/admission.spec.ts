@@ -6,9 +6,19 @@ import { A, B, C, record, rosterOf } from './view-fixture.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-interface Start { admission: Admission, connecting: PromiseWithResolvers<void>, admitted: string[], expelled: string[], ports: string[], connected: Set<string> }
+interface Start {
+  admission: Admission
+  connecting: PromiseWithResolvers<void>
+  admitted: string[]
+  expelled: string[]
+  ports: string[]
+  connected: Set<string>
+}
 
-/** The port of an address says who is there. The members are A, this node, and those that were admitted and not expelled. */
+/**
+ * The port of an address says who is there. The members are A, this node, and those that were admitted and not
+ * expelled.
+ */
 function start (): Start {
   const roster = rosterOf()
   const { view } = roster
@@ -29,11 +39,21 @@ function start (): Start {
     settings: { membership: 'manual' },
     components: { addressManager: { getAddresses: () => [] } },
     membership: () => ({ get }),
-    dialler: { connect: async (address: Multiaddr) => ({ remotePeer: peerIdFromString(idAt(address)), remoteAddr: address }), isConnected: (peer: PeerId) => connected.has(peer.toString()) },
+    dialler: {
+      connect: async (address: Multiaddr) => ({ remotePeer: peerIdFromString(idAt(address)), remoteAddr: address }),
+      isConnected: (peer: PeerId) => connected.has(peer.toString())
+    },
     network: { peer: (id: string) => ({ connect: () => connecting.promise, endStreams: () => expelled.push(id) }) }
   }
   const exchange = { swap: async (peer: PeerId) => record(peer.toString(), { lease: 'held', protocol: '1.5.0' }) }
-  return { admission: new Admission(node as never, exchange as never), connecting, admitted, expelled, ports, connected }
+  return {
+    admission: new Admission(node as never, exchange as never),
+    connecting,
+    admitted,
+    expelled,
+    ports,
+    connected
+  }
 }
 const TO_B = '/ip4/127.0.0.1/tcp/1'
 const TO_C = '/ip4/127.0.0.1/tcp/2'

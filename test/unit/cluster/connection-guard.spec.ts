@@ -26,8 +26,21 @@ function guardOf (...connections: Connection[]): { guard: ConnectionGuard, event
 
 describe('a connection guard', () => {
   it('that starts again does not patch an open connection twice', () => {
-    const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => {}, streams: [], decoder: { buffer: new Uint8Array(0) } }
-    const { guard } = guardOf({ remotePeer: PEER, status: 'open', maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection)
+    const muxer = {
+      maConn: {},
+      send: () => true,
+      onData: () => {},
+      _newStream: () => {},
+      streams: [],
+      decoder: { buffer: new Uint8Array(0) }
+    }
+    const { guard } = guardOf({
+      remotePeer: PEER,
+      status: 'open',
+      maConn: {},
+      muxer,
+      addEventListener: () => {}
+    } as unknown as Connection)
     const sends = new Set([muxer.send])
     for (let i = 0; i < 3; i++) {
       guard.start()
@@ -40,9 +53,32 @@ describe('a connection guard', () => {
   for (const [when, opened] of [['that opens', 1], ['that was there before it', 0]] as const) {
     it(`checks ${opened === 1 ? 'what streams begin with' : 'no stream'} on a connection ${when}`, () => {
       // of which libp2p has chosen the protocol, or has yet to do so
-      const stream = { protocol: '', direction: 'inbound', onData: () => {}, send: () => true, readBuffer: new Uint8ArrayList(new Uint8Array(8).fill(0xff)), aborted: 0, abort: () => { stream.aborted++ } }
-      const muxer = { maConn: {}, send: () => true, onData: () => {}, _newStream: () => stream, streams: [stream], decoder: { buffer: new Uint8Array(0) } }
-      const connection = { remotePeer: PEER, status: 'open', maConn: {}, muxer, addEventListener: () => {} } as unknown as Connection
+      const stream = {
+        protocol: '',
+        direction: 'inbound',
+        onData: () => {},
+        send: () => true,
+        readBuffer: new Uint8ArrayList(new Uint8Array(8).fill(0xff)),
+        aborted: 0,
+        abort: () => {
+          stream.aborted++
+        }
+      }
+      const muxer = {
+        maConn: {},
+        send: () => true,
+        onData: () => {},
+        _newStream: () => stream,
+        streams: [stream],
+        decoder: { buffer: new Uint8Array(0) }
+      }
+      const connection = {
+        remotePeer: PEER,
+        status: 'open',
+        maConn: {},
+        muxer,
+        addEventListener: () => {}
+      } as unknown as Connection
       const { guard, events } = guardOf(...(opened === 1 ? [] : [connection]))
       guard.start()
       if (opened === 1) events.safeDispatchEvent('connection:open', { detail: connection })
@@ -58,7 +94,14 @@ describe('a connection guard', () => {
     const [maConn] = multiaddrConnectionPair()
     maConn.abort(new Error('gone'))
     const muxer = yamux()().createStreamMuxer(maConn)
-    const connection = { remotePeer: PEER, status: maConn.status, abort: (err: Error) => { muxer.abort(err) }, log: maConn.log } as unknown as Connection
+    const connection = {
+      remotePeer: PEER,
+      status: maConn.status,
+      abort: (err: Error) => {
+        muxer.abort(err)
+      },
+      log: maConn.log
+    } as unknown as Connection
     events.safeDispatchEvent('connection:open', { detail: connection })
     guard.stop()
     const left = await timers.left()

@@ -12,7 +12,11 @@ const ownersIn = (view: View): Set<string | undefined> => new Set(KEYS.map(key =
 
 describe('members with the same name', () => {
   it('share one ring position, which the oldest holds, in whatever order they are seen', () => {
-    const claims = [record(A, { name: 'n', since: 3 }), record(B, { name: 'n', since: 1 }), record(C, { name: 'n', since: 2 })]
+    const claims = [
+      record(A, { name: 'n', since: 3 }),
+      record(B, { name: 'n', since: 1 }),
+      record(C, { name: 'n', since: 2 })
+    ]
     for (const order of [[0, 1, 2], [2, 1, 0], [1, 0, 2]]) {
       const view = viewOf('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
       for (const i of order) view.put(claims[i] as typeof claims[0])
@@ -48,7 +52,14 @@ describe('members with the same name', () => {
   })
 })
 
-interface Checked { clock: FakeClock, view: View, check: NameCheck, pinged: string[], answers: Array<string | undefined>, answer: PromiseWithResolvers<void> }
+interface Checked {
+  clock: FakeClock
+  view: View
+  check: NameCheck
+  pinged: string[]
+  answers: Array<string | undefined>
+  answer: PromiseWithResolvers<void>
+}
 
 /** B, that came later than A under the name. */
 function later (): Checked {
@@ -79,7 +90,8 @@ describe('a node whose name another member has', () => {
     expect([check.isPending, check.taken, pinged]).to.deep.equal([true, undefined, [A]])
     answer.resolve()
     await settled()
-    expect([check.isPending, check.taken?.name, check.taken?.peerId.toString(), check.taken?.taken]).to.deep.equal([false, 'NameTakenError', A, 'n'])
+    expect([check.isPending, check.taken?.name, check.taken?.peerId.toString(), check.taken?.taken])
+      .to.deep.equal([false, 'NameTakenError', A, 'n'])
     check.check()
     expect([pinged, answers.length]).to.deep.equal([[A], 1])
   })

@@ -32,7 +32,10 @@ describe('the addresses of this node', () => {
     const clock = new FakeClock()
     const changes: string[][] = []
     let address = '/ip4/10.0.0.7/tcp/1'
-    const components = { addressManager: { getAddresses: () => [multiaddr(address)] }, events: new EventTarget() } as never
+    const components = {
+      addressManager: { getAddresses: () => [multiaddr(address)] },
+      events: new EventTarget()
+    } as never
     const addresses = new OwnAddresses(components, fakeLog())
     addresses.watch(clock, current => { changes.push(current) })
     address = '/ip4/10.0.0.8/tcp/1'

@@ -69,7 +69,18 @@ describe('the search for other members', () => {
   it('is over when its timer fires, even if that is a moment early', async () => {
     const clock = new FakeClock()
     const told: boolean[] = []
-    const search: Search = new Search({ now: () => clock.now(), setTimeout: (task, ms) => clock.setTimeout(task, ms - 1), clearTimeout: timer => { clock.clearTimeout(timer) } }, () => { told.push(search.isOver) })
+    const search: Search = new Search(
+      {
+        now: () => clock.now(),
+        setTimeout: (task, ms) => clock.setTimeout(task, ms - 1),
+        clearTimeout: timer => {
+          clock.clearTimeout(timer)
+        }
+      },
+      () => {
+        told.push(search.isOver)
+      }
+    )
     search.begin(true)
     expect(search.isOver).to.equal(false)
     await clock.advance(10_000)
@@ -80,7 +91,11 @@ describe('the search for other members', () => {
     const search = new Search(new FakeClock(), () => {})
     const refused = new HandshakeRefusedError('/ip4/10.0.0.7/tcp/4001', 'check this')
     const seen: unknown[] = []
-    for (const err of [new Error('no answer'), new AggregateError([new Error('no answer'), refused]), new Error('no answer')]) {
+    for (const err of [
+      new Error('no answer'),
+      new AggregateError([new Error('no answer'), refused]),
+      new Error('no answer')
+    ]) {
       await rejection(search.follow(Promise.reject(err)))
       seen.push(search.refusal)
     }

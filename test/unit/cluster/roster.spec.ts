@@ -5,7 +5,9 @@ import { A, B, C, record, rosterOf } from './view-fixture.js'
 describe('the roster of a node', () => {
   it('includes the node itself, even if its `allow` list does not', () => {
     const roster = rosterOf({ mayJoin: id => id === B })
-    for (const id of [A, B, C]) roster.apply({ kind: 'update', member: record(id, { weight: id === A ? 0 : 1, incarnation: 1 }) })
+    for (const id of [A, B, C]) {
+      roster.apply({ kind: 'update', member: record(id, { weight: id === A ? 0 : 1, incarnation: 1 }) })
+    }
     expect([roster.view.get(A)?.weight, roster.view.ids]).to.deep.equal([0, [A, B]])
   })
 

@@ -9,7 +9,10 @@ const ADDRESS = multiaddr('/ip4/10.0.0.1/tcp/4001')
 const PEER = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
 
 /** @param answers - who answers at the address, one after the other; the last one forever */
-function start (answers: string[], members = new Set(['a', 'b', 'self'])): { clock: FakeClock, shared: SharedAddresses, dials: number[], told: string[] } {
+function start (
+  answers: string[],
+  members = new Set(['a', 'b', 'self'])
+): { clock: FakeClock, shared: SharedAddresses, dials: number[], told: string[] } {
   const clock = new FakeClock()
   const [dials, told]: [number[], string[]] = [[], []]
   const shared: SharedAddresses = new SharedAddresses({

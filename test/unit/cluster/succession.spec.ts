@@ -10,13 +10,24 @@ import type { RingPosition } from '../../../src/transfer/succession.js'
 import type { View } from '../../../src/cluster/view.js'
 import type { ClusterAge } from '../../../src/rpc/messages/transfer.js'
 
-interface Fixture { succession: Succession, clock: FakeClock, view: View, taken: RingPosition[], peers: { standstill: number } }
+interface Fixture {
+  succession: Succession
+  clock: FakeClock
+  view: View
+  taken: RingPosition[]
+  peers: { standstill: number }
+}
 
 /** Of a member that nobody has named. */
-const unnamed = (id: string, rest: Partial<MemberRecord> = {}): MemberRecord => record(id, { name: id, app: 'shop', ...rest })
+const unnamed = (id: string, rest: Partial<MemberRecord> = {}): MemberRecord =>
+  record(id, { name: id, app: 'shop', ...rest })
 
 /** Node A, whose peers answer with `answer`, and to whether there is an old cluster with `age`. */
-function start (answer: (question: string) => boolean, mayReplace = true, age = (_id: string): ClusterAge => answer('established') ? 'old' : 'new'): Fixture {
+function start (
+  answer: (question: string) => boolean,
+  mayReplace = true,
+  age = (_id: string): ClusterAge => answer('established') ? 'old' : 'new'
+): Fixture {
   const clock = new FakeClock()
   const view = viewOf(A)
   const taken: RingPosition[] = []
@@ -24,7 +35,11 @@ function start (answer: (question: string) => boolean, mayReplace = true, age = 
   const peers = { standstill: 0 }
   const peer = (id: string): object => ({
     call: async ({ name }: { name: string }, _question: unknown, { timeout }: { timeout: number }) => {
-      if (peers.standstill > 0) await within(clock, timeout, pause(clock, peers.standstill), () => { throw new Error('too late') })
+      if (peers.standstill > 0) {
+        await within(clock, timeout, pause(clock, peers.standstill), () => {
+          throw new Error('too late')
+        })
+      }
       return name === 'established' ? age(id) : answer(name)
     }
   })
@@ -78,7 +93,8 @@ describe('succession:', () => {
     expect([taken, succession.mayBeAnnounced]).to.deep.equal([[], false])
     await Promise.all([succession.meet(B), succession.meet(C)])
     expect([taken, succession.mayBeAnnounced]).to.deep.equal([[NONE], true])
-    expect(['shop', 'admin', ''].map(application => succession.ageFor(application))).to.deep.equal(['old', 'other', 'old'])
+    expect(['shop', 'admin', ''].map(application => succession.ageFor(application)))
+      .to.deep.equal(['old', 'other', 'old'])
   })
 
   it('a new process takes the first offered position that has its own weight', async () => {
@@ -180,13 +196,15 @@ describe('succession:', () => {
     const { succession, view, taken } = start(() => true)
     await succession.meet(B)
     for (const id of [B, C]) view.put(unnamed(id, { since: 1 }))
-    expect([succession.nominate(B, 2), succession.nominate(B, 1), succession.nominate(C, 1)]).to.deep.equal([false, true, false])
+    expect([succession.nominate(B, 2), succession.nominate(B, 1), succession.nominate(C, 1)])
+      .to.deep.equal([false, true, false])
     expect([succession.isPredecessor(B), succession.isPredecessor(C)]).to.deep.equal([true, false])
     expect(await succession.succeed(C, { name: C, weight: 1 })).to.equal(false)
     view.remove(B)
     succession.membersChanged('leave')
     expect(succession.isPredecessor(B)).to.equal(false)
-    expect([succession.nominate(C, 1), await succession.succeed(C, { name: C, weight: 1 }), taken.at(-1)]).to.deep.equal([true, true, { name: C, weight: 1 }])
+    expect([succession.nominate(C, 1), await succession.succeed(C, { name: C, weight: 1 }), taken.at(-1)])
+      .to.deep.equal([true, true, { name: C, weight: 1 }])
   })
 
   it('a new process keeps waiting for a position if the member that it asks stalls briefly', async () => {

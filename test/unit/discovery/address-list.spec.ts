@@ -26,10 +26,20 @@ interface Setup {
 }
 
 /** @param answer - who answers at an address; may throw, or take its time */
-function setUp (answer: (address: string, peers: readonly PeerId[]) => PeerId | Promise<PeerId> = (_address, peers) => peers[0] as PeerId, random = () => 0.5, every?: number): Setup {
+function setUp (
+  answer: (address: string, peers: readonly PeerId[]) => PeerId | Promise<PeerId> = (_address, peers) =>
+    peers[0] as PeerId,
+  random = () => 0.5,
+  every?: number
+): Setup {
   const clock = new FakeClock()
   const { log, peers } = fakeContext()
-  const [dialled, members, known, signals]: [string[], Set<string>, Map<string, Whose>, AbortSignal[]] = [[], new Set(), new Map<string, Whose>(), []]
+  const [dialled, members, known, signals]: [string[], Set<string>, Map<string, Whose>, AbortSignal[]] = [
+    [],
+    new Set(),
+    new Map<string, Whose>(),
+    []
+  ]
   const list = new AddressList({
     connect: async (address, { signal }) => {
       dialled.push(address.toString())
@@ -111,7 +121,8 @@ describe('a list of addresses', () => {
       list.set([A])
       await clock.advance(60_000)
     }
-    expect(log.lines.map(line => /refused|no route|answers again/.exec(line)?.[0])).to.deep.equal(['refused', 'no route', 'answers again'])
+    expect(log.lines.map(line => /refused|no route|answers again/.exec(line)?.[0]))
+      .to.deep.equal(['refused', 'no route', 'answers again'])
   })
 
   it('stops dialling an IP address that leads to this node, but retries such a DNS name', async () => {

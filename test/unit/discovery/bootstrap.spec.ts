@@ -8,15 +8,26 @@ const SEED = '/ip4/10.0.0.7/tcp/4001'
 
 describe('bootstrap()', () => {
   it('refuses unknown options', () => {
-    for (const wrong of [null, 5, { interval: 1_000 }]) expect(() => bootstrap([SEED], wrong as never)).to.throw(InvalidParametersError, 'bootstrap options: expected')
+    for (const wrong of [null, 5, { interval: 1_000 }]) {
+      expect(() => bootstrap([SEED], wrong as never)).to.throw(InvalidParametersError, 'bootstrap options: expected')
+    }
   })
 
-  const start = (connect?: (address: string) => void | Promise<void>, addresses = [SEED], found: string[] = []): ReturnType<typeof fakeContext> & { clock: FakeClock, source: ReturnType<ReturnType<typeof bootstrap>> } => {
+  const start = (
+    connect?: (address: string) => void | Promise<void>,
+    addresses = [SEED],
+    found: string[] = []
+  ): ReturnType<typeof fakeContext> & { clock: FakeClock, source: ReturnType<ReturnType<typeof bootstrap>> } => {
     const clock = new FakeClock()
     const fake = fakeContext(connect)
-    const lookup = async (hostname: string, { family }: { family: number }): Promise<Array<{ address: string, family: number }>> => {
+    const lookup = async (
+      hostname: string,
+      { family }: { family: number }
+    ): Promise<Array<{ address: string, family: number }>> => {
       if (found.length === 0) throw new Error(`${hostname} is not known`)
-      return found.map(address => ({ address, family: address.includes(':') ? 6 : 4 })).filter(each => family === 0 || each.family === family)
+      return found
+        .map(address => ({ address, family: address.includes(':') ? 6 : 4 }))
+        .filter(each => family === 0 || each.family === family)
     }
     const source = bootstrap(addresses, { clock, random: () => 1, lookup })(fake.context)
     void source.start()
@@ -40,7 +51,9 @@ describe('bootstrap()', () => {
 
   it('redials a DNS name that led to this node, and logs that once', async () => {
     let isOwn = true
-    const { dialled, clock, log } = start(() => { if (isOwn) throw new InvalidParametersError('own') }, ['/dns4/cache/tcp/4001'])
+    const { dialled, clock, log } = start(() => {
+      if (isOwn) throw new InvalidParametersError('own')
+    }, ['/dns4/cache/tcp/4001'])
     await clock.advance(60_000)
     expect(dialled.length).to.be.within(8, 15)
     isOwn = false
@@ -52,17 +65,33 @@ describe('bootstrap()', () => {
     expect(log.lines.filter(line => line.includes('leads to this node itself'))).to.have.lengthOf(1)
   })
 
-  it('dials all addresses of a name that leads to several members, whichever of them it reached, this node included', async () => {
+  it('dials all addresses of a name that leads to several members, whichever of them it reached, ' +
+    'this node included', async () => {
     const found = ['10.0.0.1', '10.0.0.2', 'fd00::3']
     const both = ['/ip4/10.0.0.1/tcp/4001', '/ip4/10.0.0.2/tcp/4001']
     const reached = start(undefined, ['/dns4/app/tcp/4001'], found)
     reached.context.connected = () => false
     await settled()
     expect(reached.dialled).to.deep.equal(['/dns4/app/tcp/4001', ...both])
-    const own = start(address => { if (address !== both[1]) throw new InvalidParametersError('own') }, ['/dns4/app/tcp/4001'], found)
+    const own = start(
+      address => {
+        if (address !== both[1]) throw new InvalidParametersError('own')
+      },
+      ['/dns4/app/tcp/4001'],
+      found
+    )
     await own.clock.advance(60_000)
-    expect(own.dialled.filter(address => address === both[1]), 'who is connected is not dialled again').to.have.length(1)
-    const any = start(undefined, ['/dns/app/tcp/4001', '/ip4/10.0.0.9/tcp/1', '/dns4/one/tcp/1/p2p/12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg'], found)
+    expect(own.dialled.filter(address => address === both[1]), 'who is connected is not dialled again')
+      .to.have.length(1)
+    const any = start(
+      undefined,
+      [
+        '/dns/app/tcp/4001',
+        '/ip4/10.0.0.9/tcp/1',
+        '/dns4/one/tcp/1/p2p/12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg'
+      ],
+      found
+    )
     await settled()
     expect(any.dialled.slice(3)).to.deep.equal([...both, '/ip6/fd00::3/tcp/4001'])
     const alone = start(undefined, ['/dns4/app/tcp/4001'], ['10.0.0.1'])
@@ -151,15 +180,22 @@ describe('bootstrap()', () => {
 
   for (const wrong of ['nonsense', '', 5, null, {}, '10.0.0.7']) {
     it(`throws at once for the address ${JSON.stringify(wrong)}`, () => {
-      expect(() => bootstrap([wrong as string])).to.throw(InvalidParametersError, /expected a multiaddr such as .+, got /)
+      expect(() => bootstrap([wrong as string]))
+        .to.throw(InvalidParametersError, /expected a multiaddr such as .+, got /)
     })
   }
 
   it('refuses an array with a hole', () => {
-    expect(() => bootstrap(new Array(1))).to.throw(InvalidParametersError, /expected a multiaddr such as .+, got undefined/)
+    expect(() => bootstrap(new Array(1)))
+      .to.throw(InvalidParametersError, /expected a multiaddr such as .+, got undefined/)
   })
 
   it('refuses what is not an array', () => {
-    for (const wrong of [SEED, undefined, null, {}, new Set([SEED])]) expect(() => bootstrap(wrong as string[])).to.throw(InvalidParametersError, /expected an array of multiaddrs or of host:port, got /)
+    for (const wrong of [SEED, undefined, null, {}, new Set([SEED])]) {
+      expect(() => bootstrap(wrong as string[])).to.throw(
+        InvalidParametersError,
+        /expected an array of multiaddrs or of host:port, got /
+      )
+    }
   })
 })

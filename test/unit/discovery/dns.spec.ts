@@ -43,7 +43,14 @@ function start (zone: Zone, init: Partial<DnsInit> = {}): Setup {
   const clock = new FakeClock()
   const fake = fakeContext()
   const resolver = fakeResolver(zone)
-  const source = dns({ hostname: NAME, ...(init.hostname?.startsWith('_') === true ? {} : { port: 4001 }), resolver, clock, random: () => 0.5, ...init })(fake.context)
+  const source = dns({
+    hostname: NAME,
+    ...(init.hostname?.startsWith('_') === true ? {} : { port: 4001 }),
+    resolver,
+    clock,
+    random: () => 0.5,
+    ...init
+  })(fake.context)
   void source.start()
   return { ...fake, clock, source, zone, resolver }
 }
@@ -57,17 +64,27 @@ describe('dns()', () => {
 
   it('finds a member at every SRV record, each at its own port', async () => {
     const { replaced, clock } = start({
-      [`SRV ${SERVICE}`]: [{ name: `b.${NAME}`, port: 2, priority: 1, weight: 1 }, { name: `a.${NAME}`, port: 1, priority: 0, weight: 0 }, { name: `a.${NAME}`, port: 3 }, { name: '10.0.0.7', port: 4 }],
+      [`SRV ${SERVICE}`]: [
+        { name: `b.${NAME}`, port: 2, priority: 1, weight: 1 },
+        { name: `a.${NAME}`, port: 1, priority: 0, weight: 0 },
+        { name: `a.${NAME}`, port: 3 },
+        { name: '10.0.0.7', port: 4 }
+      ],
       [`A a.${NAME}`]: ['10.0.0.1'],
       [`A b.${NAME}`]: ['10.0.0.2'],
       [`AAAA b.${NAME}`]: ['fd00::2']
     }, { hostname: SERVICE })
     await clock.advance(0)
-    expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.1/tcp/3', '/ip4/10.0.0.2/tcp/2', '/ip4/10.0.0.7/tcp/4', '/ip6/fd00::2/tcp/2']])
+    expect(replaced).to.deep.equal([
+      ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.1/tcp/3', '/ip4/10.0.0.2/tcp/2', '/ip4/10.0.0.7/tcp/4', '/ip6/fd00::2/tcp/2']
+    ])
   })
 
   it('prefers the configured port to that of an SRV record', async () => {
-    const { replaced, clock } = start({ [`SRV ${SERVICE}`]: [{ name: 'a', port: 80 }], 'A a': ['10.0.0.1'] }, { hostname: SERVICE, port: 4001 })
+    const { replaced, clock } = start(
+      { [`SRV ${SERVICE}`]: [{ name: 'a', port: 80 }], 'A a': ['10.0.0.1'] },
+      { hostname: SERVICE, port: 4001 }
+    )
     await clock.advance(0)
     expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/4001']])
   })
@@ -80,7 +97,14 @@ describe('dns()', () => {
 
   it('falls back to the system resolver if the name servers fail or do not know the name', async () => {
     for (const failure of ['ENOTFOUND', 'ENODATA', 'ESERVFAIL', 'ECONNREFUSED', 'ETIMEOUT']) {
-      const { replaced, clock, log } = start({ [`A ${NAME}`]: failure, [`AAAA ${NAME}`]: failure, [`lookup ${NAME}`]: [{ address: '10.0.0.1', family: 4 }, { address: 'fd00::1', family: 6 }] })
+      const { replaced, clock, log } = start({
+        [`A ${NAME}`]: failure,
+        [`AAAA ${NAME}`]: failure,
+        [`lookup ${NAME}`]: [
+          { address: '10.0.0.1', family: 4 },
+          { address: 'fd00::1', family: 6 }
+        ]
+      })
       await clock.advance(0)
       expect(replaced, failure).to.deep.equal([['/ip4/10.0.0.1/tcp/4001', '/ip6/fd00::1/tcp/4001']])
       expect(log.errors, failure).to.deep.equal([])
@@ -135,7 +159,10 @@ describe('dns()', () => {
     })
 
     it(`tries again soon, then less often, when the resolver has only ever answered ${what}`, async () => {
-      const { replaced, clock, resolver, log, zone } = start({ [`A ${NAME}`]: answer, [`AAAA ${NAME}`]: answer === 'ENODATA' ? 'ENODATA' : undefined })
+      const { replaced, clock, resolver, log, zone } = start({
+        [`A ${NAME}`]: answer,
+        [`AAAA ${NAME}`]: answer === 'ENODATA' ? 'ENODATA' : undefined
+      })
       await clock.advance(1_500)
       expect(resolver.asked.filter(question => question === `A ${NAME}`).length).to.be.within(3, 5)
       await clock.advance(600_000)
@@ -153,7 +180,10 @@ describe('dns()', () => {
     zone[`AAAA ${NAME}`] = 'ESERVFAIL'
     zone[`A ${NAME}`] = ['10.0.0.2']
     await clock.advance(20_000)
-    expect(replaced.slice(1)).to.deep.equal([['/ip4/10.0.0.2/tcp/4001', '/ip6/fd00::1/tcp/4001'], ['/ip4/10.0.0.2/tcp/4001', '/ip6/fd00::1/tcp/4001']])
+    expect(replaced.slice(1)).to.deep.equal([
+      ['/ip4/10.0.0.2/tcp/4001', '/ip6/fd00::1/tcp/4001'],
+      ['/ip4/10.0.0.2/tcp/4001', '/ip6/fd00::1/tcp/4001']
+    ])
     // that there are none is an answer
     zone[`AAAA ${NAME}`] = 'ENODATA'
     await clock.advance(10_000)
@@ -161,7 +191,14 @@ describe('dns()', () => {
   })
 
   it('keeps the known SRV targets if the SRV query or an address query fails', async () => {
-    const zone: Zone = { [`SRV ${SERVICE}`]: [{ name: 'a', port: 1 }, { name: 'b', port: 1 }], 'A a': ['10.0.0.1'], 'A b': ['10.0.0.2'] }
+    const zone: Zone = {
+      [`SRV ${SERVICE}`]: [
+        { name: 'a', port: 1 },
+        { name: 'b', port: 1 }
+      ],
+      'A a': ['10.0.0.1'],
+      'A b': ['10.0.0.2']
+    }
     const { replaced, clock } = start(zone, { hostname: SERVICE })
     await clock.advance(0)
     zone['A b'] = 'ETIMEOUT'
@@ -169,11 +206,22 @@ describe('dns()', () => {
     zone[`SRV ${SERVICE}`] = 'ESERVFAIL'
     zone['A a'] = ['10.0.0.3']
     await clock.advance(10_000)
-    expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.2/tcp/1', '/ip4/10.0.0.3/tcp/1']])
+    expect(replaced).to.deep.equal([
+      ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'],
+      ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'],
+      ['/ip4/10.0.0.2/tcp/1', '/ip4/10.0.0.3/tcp/1']
+    ])
   })
 
   it('keeps an SRV target that the system resolver no longer finds, until its record is removed', async () => {
-    const zone: Zone = { [`SRV ${SERVICE}`]: [{ name: 'a', port: 1 }, { name: 'b', port: 1 }], 'A a': ['10.0.0.1'], 'lookup b': [{ address: '10.0.0.2' }] }
+    const zone: Zone = {
+      [`SRV ${SERVICE}`]: [
+        { name: 'a', port: 1 },
+        { name: 'b', port: 1 }
+      ],
+      'A a': ['10.0.0.1'],
+      'lookup b': [{ address: '10.0.0.2' }]
+    }
     const { replaced, clock } = start(zone, { hostname: SERVICE })
     await clock.advance(0)
     delete zone['lookup b']
@@ -181,11 +229,28 @@ describe('dns()', () => {
     // whom the service does not name any more is gone
     zone[`SRV ${SERVICE}`] = [{ name: 'a', port: 1 }]
     await clock.advance(10_000)
-    expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'], ['/ip4/10.0.0.1/tcp/1']])
+    expect(replaced).to.deep.equal([
+      ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'],
+      ['/ip4/10.0.0.1/tcp/1', '/ip4/10.0.0.2/tcp/1'],
+      ['/ip4/10.0.0.1/tcp/1']
+    ])
   })
 
   it('skips malformed SRV records, and uses the others', async () => {
-    const records = [null, 5, 'x', {}, { name: 'a' }, { name: '', port: 1 }, { name: '.', port: 1 }, { name: 'a', port: 0 }, { name: 'a', port: 65_536 }, { name: 'a', port: 1.5 }, { name: 'a', port: '1' }, { name: 'a', port: 1 }]
+    const records = [
+      null,
+      5,
+      'x',
+      {},
+      { name: 'a' },
+      { name: '', port: 1 },
+      { name: '.', port: 1 },
+      { name: 'a', port: 0 },
+      { name: 'a', port: 65_536 },
+      { name: 'a', port: 1.5 },
+      { name: 'a', port: '1' },
+      { name: 'a', port: 1 }
+    ]
     const { replaced, clock } = start({ [`SRV ${SERVICE}`]: records, 'A a': ['10.0.0.1'] }, { hostname: SERVICE })
     await clock.advance(0)
     expect(replaced).to.deep.equal([['/ip4/10.0.0.1/tcp/1']])
@@ -273,34 +338,85 @@ describe('dns()', () => {
   })
 
   describe('options', () => {
-    for (const hostname of ['cache', 'cache.', 'cache_1.internal', 'CACHE.example', 'a-b.c', '10.0.0.1', '::1', `${'a'.repeat(63)}.b`, 'tasks.cache']) {
+    for (const hostname of [
+      'cache',
+      'cache.',
+      'cache_1.internal',
+      'CACHE.example',
+      'a-b.c',
+      '10.0.0.1',
+      '::1',
+      `${'a'.repeat(63)}.b`,
+      'tasks.cache'
+    ]) {
       it(`accept hostname ${hostname.slice(0, 20)}`, () => { expect(() => dns({ hostname, port: 1 })).to.not.throw() })
     }
 
-    for (const hostname of [undefined, null, 5, {}, '', '.', ' ', 'a b', 'a..b', '.a', '-a', 'a-', 'a/b', 'a:80', 'http://a', 'a'.repeat(64), `${'a.'.repeat(127)}a`, 'ключ', '_groupcache', '_groupcache._tcp', '_groupcache.cache.local', '/ip4/10.0.0.1']) {
+    for (const hostname of [
+      undefined,
+      null,
+      5,
+      {},
+      '',
+      '.',
+      ' ',
+      'a b',
+      'a..b',
+      '.a',
+      '-a',
+      'a-',
+      'a/b',
+      'a:80',
+      'http://a',
+      'a'.repeat(64),
+      `${'a.'.repeat(127)}a`,
+      'ключ',
+      '_groupcache',
+      '_groupcache._tcp',
+      '_groupcache.cache.local',
+      '/ip4/10.0.0.1'
+    ]) {
       it(`refuse the hostname ${JSON.stringify(hostname)?.slice(0, 20)}`, () => {
-        expect(() => dns({ hostname: hostname as string, port: 1 })).to.throw(InvalidParametersError, /^dns hostname: expected a DNS name such as .+, got /)
+        expect(() => dns({ hostname: hostname as string, port: 1 }))
+          .to.throw(InvalidParametersError, /^dns hostname: expected a DNS name such as .+, got /)
       })
     }
 
     for (const port of [null, 0, -1, 65_536, 1.5, NaN, '4001', {}]) {
       it(`refuse the port ${JSON.stringify(port)}, even for an SRV name`, () => {
-        for (const hostname of [NAME, SERVICE]) expect(() => dns({ hostname, port: port as number })).to.throw(InvalidParametersError, /^dns port: expected a whole number from 1 to 65535, got /)
+        for (const hostname of [NAME, SERVICE]) {
+          expect(() => dns({ hostname, port: port as number })).to.throw(
+            InvalidParametersError,
+            /^dns port: expected a whole number from 1 to 65535, got /
+          )
+        }
       })
     }
 
     it('require a port, except for an SRV name', () => {
-      expect(() => dns({ hostname: NAME })).to.throw(InvalidParametersError, /^dns port: expected a whole number from 1 to 65535, got undefined$/)
+      expect(() => dns({ hostname: NAME }))
+        .to.throw(InvalidParametersError, /^dns port: expected a whole number from 1 to 65535, got undefined$/)
       expect(() => dns({ hostname: SERVICE })).to.not.throw()
     })
 
     it('are refused when they are wrong', () => {
-      for (const wrong of [undefined, null, NAME, 5, []]) expect(() => dns(wrong as never)).to.throw(InvalidParametersError, /^dns options: expected an object, got /)
-      expect(() => dns({ hostname: NAME, ports: 5 } as never)).to.throw(InvalidParametersError, /^dns options: .+, got "ports"/)
-      for (const interval of [0, -1, NaN, '0s', 2 ** 31]) expect(() => dns({ hostname: NAME, port: 1, interval })).to.throw(InvalidParametersError, /^dns interval: expected a number from 1 to \d+, got /)
-      expect(() => dns({ hostname: NAME, port: 1, resolver: null as never })).to.throw(InvalidParametersError, /^dns resolver: expected an object, got null$/)
-      expect(() => dns({ hostname: NAME, port: 1, resolver: {} as never })).to.throw(InvalidParametersError, /^dns resolver.resolve4: expected a function, got undefined$/)
-      expect(() => dns({ hostname: NAME, port: 1, resolver: { ...fakeResolver({}), lookup: 5 as never } })).to.throw(InvalidParametersError, /^dns resolver.lookup: expected a function, got 5$/)
+      for (const wrong of [undefined, null, NAME, 5, []]) {
+        expect(() => dns(wrong as never)).to.throw(InvalidParametersError, /^dns options: expected an object, got /)
+      }
+      expect(() => dns({ hostname: NAME, ports: 5 } as never))
+        .to.throw(InvalidParametersError, /^dns options: .+, got "ports"/)
+      for (const interval of [0, -1, NaN, '0s', 2 ** 31]) {
+        expect(() => dns({ hostname: NAME, port: 1, interval })).to.throw(
+          InvalidParametersError,
+          /^dns interval: expected a number from 1 to \d+, got /
+        )
+      }
+      expect(() => dns({ hostname: NAME, port: 1, resolver: null as never }))
+        .to.throw(InvalidParametersError, /^dns resolver: expected an object, got null$/)
+      expect(() => dns({ hostname: NAME, port: 1, resolver: {} as never }))
+        .to.throw(InvalidParametersError, /^dns resolver.resolve4: expected a function, got undefined$/)
+      expect(() => dns({ hostname: NAME, port: 1, resolver: { ...fakeResolver({}), lookup: 5 as never } }))
+        .to.throw(InvalidParametersError, /^dns resolver.lookup: expected a function, got 5$/)
     })
   })
 })
@@ -310,20 +426,43 @@ describe('dns() with the resolver of the system', () => {})
 describe('search domains', () => {
   const POD = 'nameserver 10.96.0.10\nsearch shop.svc.local svc.local\noptions ndots:5\n'
   const rows: Array<[string, string, string, NodeJS.ProcessEnv, string[]]> = [
-    ['come first for a name with fewer dots than ndots', 'cache.shop', POD, {}, ['cache.shop.shop.svc.local', 'cache.shop.svc.local', 'cache.shop']],
+    [
+      'come first for a name with fewer dots than ndots',
+      'cache.shop',
+      POD,
+      {},
+      ['cache.shop.shop.svc.local', 'cache.shop.svc.local', 'cache.shop']
+    ],
     ['come last for any other', 'cache.shop', 'search lan\n', {}, ['cache.shop', 'cache.shop.lan']],
     ['come first for a name without a dot, by default', 'cache', 'domain lan\r\n', {}, ['cache.lan', 'cache']],
     ['do not apply to a name that ends with a dot', 'cache.shop.', POD, {}, ['cache.shop.']],
-    ['are those of the last line that is no comment', 'cache', 'search old\nsearch new . # ours\n# search off\n; options ndots:0\n', {}, ['cache.new', 'cache']],
-    ['are overridden by the environment', 'cache.shop', POD, { LOCALDOMAIN: 'env', RES_OPTIONS: 'ndots:1' }, ['cache.shop', 'cache.shop.env']],
+    [
+      'are those of the last line that is no comment',
+      'cache',
+      'search old\nsearch new . # ours\n# search off\n; options ndots:0\n',
+      {},
+      ['cache.new', 'cache']
+    ],
+    [
+      'are overridden by the environment',
+      'cache.shop',
+      POD,
+      { LOCALDOMAIN: 'env', RES_OPTIONS: 'ndots:1' },
+      ['cache.shop', 'cache.shop.env']
+    ],
     ['are none without a file', 'cache', '', {}, ['cache']]
   ]
-  for (const [what, name, config, env, names] of rows) it(what, () => { expect(searchNames(name, config, env)).to.deep.equal(names) })
+  for (const [what, name, config, env, names] of rows) {
+    it(what, () => {
+      expect(searchNames(name, config, env)).to.deep.equal(names)
+    })
+  }
 
   it('lead to the pods and not to a public host of that name, also while the name server fails', async () => {
     const zone: Zone = { 'A cache.shop.svc.local': ['10.0.0.1'], 'A cache.shop': ['192.0.2.1'] }
     const records = new NameRecords('cache.shop', 1)
-    const listed = async (): Promise<string[]> => (await records.addresses(fakeResolver(zone), searchNames('cache.shop', POD, {}))).addresses
+    const listed = async (): Promise<string[]> =>
+      (await records.addresses(fakeResolver(zone), searchNames('cache.shop', POD, {}))).addresses
     expect(await listed()).to.deep.equal(['/ip4/10.0.0.1/tcp/1'])
     zone['A cache.shop.svc.local'] = 'ETIMEOUT'
     expect(await listed()).to.deep.equal(['/ip4/10.0.0.1/tcp/1'])
@@ -341,7 +480,12 @@ describe('search domains', () => {
 
   it('apply to an SRV name, and not to its targets', async () => {
     const name = '_groupcache._tcp.cache'
-    const resolver = fakeResolver({ [`SRV ${name}.svc.local`]: [{ name: 'pod.local', port: 7 }], 'A pod.local': ['10.0.0.1'], 'A pod.local.svc.local': ['10.0.0.2'] })
-    expect((await new NameRecords(name, undefined).addresses(resolver, searchNames(name, POD, {}))).addresses).to.deep.equal(['/ip4/10.0.0.1/tcp/7'])
+    const resolver = fakeResolver({
+      [`SRV ${name}.svc.local`]: [{ name: 'pod.local', port: 7 }],
+      'A pod.local': ['10.0.0.1'],
+      'A pod.local.svc.local': ['10.0.0.2']
+    })
+    expect((await new NameRecords(name, undefined).addresses(resolver, searchNames(name, POD, {}))).addresses)
+      .to.deep.equal(['/ip4/10.0.0.1/tcp/7'])
   })
 })

@@ -7,9 +7,14 @@ import { fakeContext } from '../../support/fake-context.js'
 import type { FakeContext } from '../../support/fake-context.js'
 
 /** The context's own id sorts before this one, and after that. */
-const [HIGHER, LOWER] = ['12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', '12D3KooWBmAwcd4PJNJvfV89HwE48nwkRmAgo8Vy3uQEyNNHBox2']
+const [HIGHER, LOWER] = [
+  '12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg',
+  '12D3KooWBmAwcd4PJNJvfV89HwE48nwkRmAgo8Vy3uQEyNNHBox2'
+]
 
-function setUp (connect?: (address: string) => void | Promise<void>): FakeContext & { clock: FakeClock, foundPeers: FoundPeers, found: (...addresses: string[]) => void } {
+function setUp (
+  connect?: (address: string) => void | Promise<void>
+): FakeContext & { clock: FakeClock, foundPeers: FoundPeers, found: (...addresses: string[]) => void } {
   const clock = new FakeClock()
   const fake = fakeContext(connect)
   const foundPeers = new FoundPeers(fake.context, clock)

@@ -18,7 +18,8 @@ function start (): { fake: FakeContext, clock: FakeClock, source: DiscoverySourc
 describe('host()', () => {
   it('refuses wrong options', () => {
     for (const wrong of [0, -1, NaN, Infinity, '0s', null, 2 ** 31]) {
-      expect(() => host({ interval: wrong as number })).to.throw(InvalidParametersError, /^host interval: expected a number from 1 to \d+, got /)
+      expect(() => host({ interval: wrong as number }))
+        .to.throw(InvalidParametersError, /^host interval: expected a number from 1 to \d+, got /)
     }
     expect(() => host({ port: 5 } as never)).to.throw(InvalidParametersError, /^host options: .+, got "port"/)
     expect(() => host(5 as never)).to.throw(InvalidParametersError, /expected an object, got 5/)
@@ -44,14 +45,23 @@ describe('host()', () => {
   it('repeats its first query only until another process has answered, and dials only loopback addresses', async () => {
     const sockets = new UnwiredSockets()
     const { source, fake, clock } = start()
-    const queries = (): number => sockets.sent.filter(bytes => dnsPacket.decode(Buffer.from(bytes)).type === 'query').length
+    const queries = (): number =>
+      sockets.sent.filter(bytes => dnsPacket.decode(Buffer.from(bytes)).type === 'query').length
     const [tag, other] = [serviceTag('test'), String(fake.peers[0])]
     const local = `/ip4/127.0.0.1/tcp/4002/p2p/${other}`
     try {
       await source.start()
       await clock.advance(100)
       await until(() => queries() === 2, { what: 'it has asked twice' })
-      sockets.hear(dnsPacket.encode({ type: 'response', answers: [{ name: tag, type: 'PTR', data: `${other}.${tag}` }, { name: `${other}.${tag}`, type: 'TXT', data: [`/ip4/10.0.0.7/tcp/1/p2p/${other}`, local] }] }))
+      sockets.hear(
+        dnsPacket.encode({
+          type: 'response',
+          answers: [
+            { name: tag, type: 'PTR', data: `${other}.${tag}` },
+            { name: `${other}.${tag}`, type: 'TXT', data: [`/ip4/10.0.0.7/tcp/1/p2p/${other}`, local] }
+          ]
+        })
+      )
       await clock.advance(2_000)
       expect([queries(), fake.dialled]).to.deep.equal([2, [local]])
     } finally {

@@ -14,7 +14,8 @@ import type { Packet } from 'dns-packet'
 describe('mdns()', () => {
   it('refuses wrong options', () => {
     for (const wrong of [0, -1, NaN, Infinity, '0s', null, 2 ** 31]) {
-      expect(() => mdns({ interval: wrong as number })).to.throw(InvalidParametersError, /^mdns interval: expected a number from 1 to \d+, got /)
+      expect(() => mdns({ interval: wrong as number }))
+        .to.throw(InvalidParametersError, /^mdns interval: expected a number from 1 to \d+, got /)
     }
     expect(() => mdns({ port: 5 } as never)).to.throw(InvalidParametersError, /^mdns options: .+, got "port"/)
     expect(() => mdns(5 as never)).to.throw(InvalidParametersError, /expected an object, got 5/)
@@ -23,7 +24,10 @@ describe('mdns()', () => {
   it('announces all addresses but those of loopback, public ones as well, once a second at most', async () => {
     const { context } = fakeContext()
     const tag = serviceTag(context.cluster)
-    const [own, at] = [context.peerId.toString(), (ip: string) => multiaddr(`/ip4/${ip}/tcp/1/p2p/${context.peerId.toString()}`)]
+    const [own, at] = [
+      context.peerId.toString(),
+      (ip: string) => multiaddr(`/ip4/${ip}/tcp/1/p2p/${context.peerId.toString()}`)
+    ]
     context.addresses = () => ['127.0.0.1', '198.41.0.4', '10.0.0.7'].map(at)
     const source = mdns()(context)
     const sockets = new UnwiredSockets()
@@ -32,8 +36,11 @@ describe('mdns()', () => {
       for (let i = 0; i < 3; i++) sockets.hear(encode({ type: 'query', questions: [{ type: 'PTR', name: tag }] }))
       // a second later there would be more of them
       await settled()
-      const answers = sockets.sent.map((bytes): Packet => decode(Buffer.from(bytes))).filter(({ type }) => type === 'response')
-      expect(answers, 'one by IPv4, and one on each interface with IPv6').to.have.length(1 + interfacesWithIPv6().length)
+      const answers = sockets.sent
+        .map((bytes): Packet => decode(Buffer.from(bytes)))
+        .filter(({ type }) => type === 'response')
+      expect(answers, 'one by IPv4, and one on each interface with IPv6')
+        .to.have.length(1 + interfacesWithIPv6().length)
       const texts = answers[0]?.answers?.flatMap(answer => answer.type === 'TXT' ? String(answer.data) : []) ?? []
       expect(texts).to.deep.equal(['198.41.0.4', '10.0.0.7'].map(ip => `dnsaddr=${at(ip).toString()}`))
       expect(answers[0]?.answers?.[0]).to.include({ type: 'PTR', name: tag, data: `${own}.${tag}` })
@@ -56,7 +63,15 @@ describe('mdns()', () => {
       expect(log.errors[0]).to.include('a packet of 1400 bytes with a part that ends at 65558')
       expect(log.errors.at(-1)).to.include('no file descriptor')
       const address = `/ip4/10.0.0.7/tcp/1/p2p/${String(peers[0])}`
-      sockets.hear(encode({ type: 'response', answers: [{ type: 'PTR', name: tag, data: `x.${tag}` }, { type: 'TXT', name: `x.${tag}`, data: `dnsaddr=${address}` }] }))
+      sockets.hear(
+        encode({
+          type: 'response',
+          answers: [
+            { type: 'PTR', name: tag, data: `x.${tag}` },
+            { type: 'TXT', name: `x.${tag}`, data: `dnsaddr=${address}` }
+          ]
+        })
+      )
       await until(() => dialled.includes(address), { what: 'who answered is dialled' })
     } finally {
       await source.stop()

@@ -8,7 +8,9 @@ import type { PullFunction } from '../../../src/discovery/pull.js'
 const SEED = '/ip4/10.0.0.7/tcp/4001'
 
 describe('pull()', () => {
-  const start = (fn: PullFunction): ReturnType<typeof fakeContext> & { clock: FakeClock, source: ReturnType<ReturnType<typeof pull>> } => {
+  const start = (
+    fn: PullFunction
+  ): ReturnType<typeof fakeContext> & { clock: FakeClock, source: ReturnType<ReturnType<typeof pull>> } => {
     const clock = new FakeClock()
     const fake = fakeContext()
     const source = pull(fn, { clock, interval: 1_000 })(fake.context)
@@ -59,7 +61,17 @@ describe('pull()', () => {
   }
 
   it('repeats the last known list while its function fails, and logs the recovery', async () => {
-    const answers: PullFunction[] = [() => [SEED], () => { throw new Error('no registry') }, () => [], () => { throw new Error('no registry') }, () => ['/ip4/10.0.0.9/tcp/1']]
+    const answers: PullFunction[] = [
+      () => [SEED],
+      () => {
+        throw new Error('no registry')
+      },
+      () => [],
+      () => {
+        throw new Error('no registry')
+      },
+      () => ['/ip4/10.0.0.9/tcp/1']
+    ]
     const { replaced, clock, log } = start(options => (answers.shift() as PullFunction)(options))
     await clock.advance(4_000)
     expect(replaced).to.deep.equal([[SEED], [SEED], [SEED], [SEED], ['/ip4/10.0.0.9/tcp/1']])
@@ -71,13 +83,20 @@ describe('pull()', () => {
     const answers = [[SEED, '/ip4/10.0.0.8/tcp/1'], ['nonsense', null, 5, SEED, {}], ['nonsense', SEED], [SEED]]
     const { replaced, clock, log } = start(() => answers.shift() as string[])
     await clock.advance(3_000)
-    expect(replaced).to.deep.equal([[SEED, '/ip4/10.0.0.8/tcp/1'], [SEED, '/ip4/10.0.0.8/tcp/1'], [SEED, '/ip4/10.0.0.8/tcp/1'], [SEED]])
+    expect(replaced).to.deep.equal([
+      [SEED, '/ip4/10.0.0.8/tcp/1'],
+      [SEED, '/ip4/10.0.0.8/tcp/1'],
+      [SEED, '/ip4/10.0.0.8/tcp/1'],
+      [SEED]
+    ])
     expect(log.errors).to.have.length(1)
     expect(log.errors[0]).to.include('"nonsense"')
   })
 
   it('reads no more than a thousand addresses, of an endless list as well', async () => {
-    const { replaced, clock, log } = start(function * () { for (let port = 1; ; port = port % 65_535 + 1) yield `/ip4/10.0.0.8/tcp/${port}` })
+    const { replaced, clock, log } = start(function * () {
+      for (let port = 1; ; port = (port % 65_535) + 1) yield `/ip4/10.0.0.8/tcp/${port}`
+    })
     await clock.advance(1_000)
     expect(replaced.map(({ length }) => length)).to.deep.equal([1_000, 1_000])
     expect(log.errors).to.have.length(1)
@@ -124,8 +143,14 @@ describe('pull()', () => {
   })
 
   it('refuses what is not a function, and wrong options', () => {
-    for (const wrong of [undefined, null, [SEED], 'x']) expect(() => pull(wrong as unknown as PullFunction)).to.throw(InvalidParametersError, /^pull: expected a function, got /)
+    for (const wrong of [undefined, null, [SEED], 'x']) {
+      expect(() => pull(wrong as unknown as PullFunction)).to.throw(
+        InvalidParametersError,
+        /^pull: expected a function, got /
+      )
+    }
     expect(() => pull(() => [], { interval: 0 })).to.throw(InvalidParametersError, /^pull interval: .+, got 0$/)
-    expect(() => pull(() => [], { every: 5 } as never)).to.throw(InvalidParametersError, /pull options: .+interval.+, got "every"/)
+    expect(() => pull(() => [], { every: 5 } as never))
+      .to.throw(InvalidParametersError, /pull options: .+interval.+, got "every"/)
   })
 })

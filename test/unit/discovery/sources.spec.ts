@@ -19,7 +19,14 @@ interface Setup extends FakeContext {
   sets: Array<{ peers: string[], keep: string[] }>
 }
 
-function setUp (discovery: unknown[], { isManual = false, replace = () => {}, connect: answer }: { isManual?: boolean, replace?: () => void | Promise<void>, connect?: () => void | Promise<void> } = {}): Setup {
+function setUp (
+  discovery: unknown[],
+  {
+    isManual = false,
+    replace = () => {},
+    connect: answer
+  }: { isManual?: boolean, replace?: () => void | Promise<void>, connect?: () => void | Promise<void> } = {}
+): Setup {
   const clock = new FakeClock()
   const fake = fakeContext(answer)
   const sets: Setup['sets'] = []
@@ -43,7 +50,12 @@ function setUp (discovery: unknown[], { isManual = false, replace = () => {}, co
 }
 
 /** A source that keeps what it was handed. */
-function idle (): { discovery: Discovery, context: () => DiscoveryContext, started: () => number, stopped: () => number } {
+function idle (): {
+  discovery: Discovery
+  context: () => DiscoveryContext
+  started: () => number
+  stopped: () => number
+} {
   let [started, stopped] = [0, 0]
   let handed: DiscoveryContext | undefined
   return {
@@ -87,7 +99,10 @@ describe('the discovery sources of a node', () => {
   it('are waited for a second at most, at the start and at the stop', async () => {
     for (const part of ['start', 'stop'] as const) {
       const other = idle()
-      const { sources, clock, log } = setUp([() => ({ ...quiet, [part]: () => new Promise(() => {}) }), other.discovery])
+      const { sources, clock, log } = setUp([
+        () => ({ ...quiet, [part]: () => new Promise(() => {}) }),
+        other.discovery
+      ])
       let isDone = false
       const working = (async () => {
         await sources.start()
@@ -195,7 +210,8 @@ describe('the discovery sources of a node', () => {
         }
       })
       await sources.start()
-      const huge = (net: number): string[] => Array.from({ length: 5_000 }, (_, i) => `/ip4/10.${net}.${i >> 8}.${i & 255}/tcp/1`)
+      const huge = (net: number): string[] =>
+        Array.from({ length: 5_000 }, (_, i) => `/ip4/10.${net}.${i >> 8}.${i & 255}/tcp/1`)
       await one.context().replace(huge(1))
       await two.context().replace(huge(2))
       while (dialled.length < 2_000) await settled()
@@ -258,7 +274,12 @@ describe('the discovery sources of a node', () => {
       const [one, two] = [idle(), idle()]
       const gates = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
       let calls = 0
-      const { sources, sets } = setUp([one.discovery, two.discovery], { isManual: true, replace: async () => { await gates[calls++]?.promise } })
+      const { sources, sets } = setUp([one.discovery, two.discovery], {
+        isManual: true,
+        replace: async () => {
+          await gates[calls++]?.promise
+        }
+      })
       await sources.start()
       const all = [one.context().replace([A]), two.context().replace([B]), one.context().replace([C])]
       await settled()
@@ -273,7 +294,12 @@ describe('the discovery sources of a node', () => {
     it('continue if a peer is unreachable, and log the failure and the recovery once each', async () => {
       const source = idle()
       let isAway = true
-      const { sources, log } = setUp([source.discovery], { isManual: true, replace: () => { if (isAway) throw new AggregateError([new Error('refused')], '1 of 2 peers could not be added') } })
+      const { sources, log } = setUp([source.discovery], {
+        isManual: true,
+        replace: () => {
+          if (isAway) throw new AggregateError([new Error('refused')], '1 of 2 peers could not be added')
+        }
+      })
       await sources.start()
       for (let i = 0; i < 3; i++) await source.context().replace([A, B])
       expect([log.errors.length, log.lines.length]).to.deep.equal([1, 0])
@@ -290,7 +316,10 @@ describe('a list of addresses of another IP version', () => {
   async function warningsFor (own: string[], listed: string[], connections: unknown[] = []): Promise<string[]> {
     const source = idle()
     const { sources, clock, context } = setUp([source.discovery], { connect: () => { throw new Error('refused') } })
-    Object.assign(context, { addresses: () => own.map(each => multiaddr(each)), components: { connectionManager: { getConnections: () => connections } } })
+    Object.assign(context, {
+      addresses: () => own.map(each => multiaddr(each)),
+      components: { connectionManager: { getConnections: () => connections } }
+    })
     return await warningsOf('GROUPCACHE_IP_VERSION', async () => {
       await sources.start()
       for (let turn = 0; turn < 2; turn++) {
@@ -302,11 +331,16 @@ describe('a list of addresses of another IP version', () => {
   }
 
   it('is warned of once, with the address to listen on', async () => {
-    expect(await warningsFor([A], [V6])).to.deep.equal([`discovery lists only IPv6 addresses, such as ${V6}, but this member listens only on IPv4 and has found no other: set \`listen\` to /ip6/::/tcp/PORT`])
-    expect(await warningsFor([V6], [A, B])).to.have.length(1).and.have.nested.property('0').that.includes('/ip4/0.0.0.0/tcp/PORT')
+    expect(await warningsFor([A], [V6])).to.deep.equal([
+      `discovery lists only IPv6 addresses, such as ${V6}, ` +
+        'but this member listens only on IPv4 and has found no other: set `listen` to /ip6/::/tcp/PORT'
+    ])
+    expect(await warningsFor([V6], [A, B]))
+      .to.have.length(1).and.have.nested.property('0').that.includes('/ip4/0.0.0.0/tcp/PORT')
   })
 
-  it('is not warned of by a member that is connected, listens on both or on nothing, or also has a fitting address listed', async () => {
+  it('is not warned of by a member that is connected, listens on both or on nothing, ' +
+    'or also has a fitting address listed', async () => {
     expect(await warningsFor([A], [V6], ['a connection'])).to.deep.equal([])
     expect(await warningsFor([A, V6], [V6])).to.deep.equal([])
     expect(await warningsFor([], [V6])).to.deep.equal([])

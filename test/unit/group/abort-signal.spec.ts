@@ -34,7 +34,11 @@ describe('a signal that combines several others', () => {
     const collect = collector()
     const count = 50
     let aborted = 0
-    const listen = (): void => { firstOf(AbortSignal.timeout(100), new AbortController().signal).addEventListener('abort', () => { aborted++ }) }
+    const listen = (): void => {
+      firstOf(AbortSignal.timeout(100), new AbortController().signal).addEventListener('abort', () => {
+        aborted++
+      })
+    }
     for (let i = 0; i < count; i++) listen()
     // what one task has made is collected in another
     await delay(0)

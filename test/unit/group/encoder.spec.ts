@@ -9,7 +9,10 @@ import type { Codec } from '../../../src/index.js'
 
 describe('what a codec encodes', () => {
   it('is not copied again if a built-in codec has allocated it', () => {
-    for (const [codec, value] of [[bytes(), new Uint8Array(10_000)], [messagePack(), 'x'.repeat(10_000)]] as Array<[Codec<unknown>, unknown]>) {
+    for (const [codec, value] of [
+      [bytes(), new Uint8Array(10_000)],
+      [messagePack(), 'x'.repeat(10_000)]
+    ] as Array<[Codec<unknown>, unknown]>) {
       expect(isFresh(codec, codec.encode(value))).to.equal(true)
       const cached = new Encoder('g', { codec, maxValueBytes: 1e9 }).encode('k', value)
       expect(cached).to.deep.equal(codec.encode(value))
@@ -21,7 +24,12 @@ describe('what a codec encodes', () => {
       expect(isFresh(settings.codec, settings.codec.encode(new Uint8Array(10_000)))).to.equal(true)
     }
     const own = new Uint8Array(8)
-    expect(new Encoder('g', { codec: builtIn('own', { encode: () => own, decode: () => '' }), maxValueBytes: 8 }).encode('k', '')).to.equal(own)
+    expect(
+      new Encoder('g', { codec: builtIn('own', { encode: () => own, decode: () => '' }), maxValueBytes: 8 }).encode(
+        'k',
+        ''
+      )
+    ).to.equal(own)
   })
 
   it('is unaffected by later writes to the caller\'s buffer', () => {
@@ -44,7 +52,10 @@ describe('what a codec encodes', () => {
       expect(cached[0]).to.equal(1)
       one[0] = 1
     }
-    const { codec } = groupSettings<string>({ load: () => 'v', codec: builtIn('own', { encode: () => one.subarray(0, 2), decode: () => '' }) })
+    const { codec } = groupSettings<string>({
+      load: () => 'v',
+      codec: builtIn('own', { encode: () => one.subarray(0, 2), decode: () => '' })
+    })
     const cached = new Encoder('g', { codec, maxValueBytes: 10 }).encode('k', 'v')
     expect([cached.byteLength, cached.buffer.byteLength]).to.deep.equal([2, 2])
     expect(isFresh(bytes(), new Uint8Array(new ArrayBuffer(8), 0, 4))).to.equal(false)

@@ -13,7 +13,9 @@ async function requestsFor (count: number): Promise<number[]> {
   const get = mock.method(Peer.prototype, 'get')
   const values = await Promise.all(keys.map(key => a.get(key))).finally(() => { get.mock.restore() })
   expect(values).to.deep.equal(keys)
-  return get.mock.calls.filter(({ arguments: [, , ask] }) => ask === 'get').map(({ arguments: [, keys] }) => keys.length)
+  return get.mock.calls
+    .filter(({ arguments: [, , ask] }) => ask === 'get')
+    .map(({ arguments: [, keys] }) => keys.length)
 }
 
 describe('the gets of one tick', () => {

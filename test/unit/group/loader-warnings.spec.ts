@@ -11,9 +11,19 @@ describe('the check for a missing return statement', () => {
     [true, { async load (id: string) { await [id].map(id => db.find(id))[0] } }.load],
     [true, (id: string) => { void [id].map(id => db.find(id)) }],
     [false, async (id: string) => db.find(id)],
-    [false, async (id: string, { signal }: { signal?: AbortSignal }) => db.find(id).then(() => { signal?.throwIfAborted() })],
+    [
+      false,
+      async (id: string, { signal }: { signal?: AbortSignal }) =>
+        db.find(id).then(() => {
+          signal?.throwIfAborted()
+        })
+    ],
     [false, async (id: string) => { const found = await db.find(id); return found }],
     [false, db.find.bind(db)]
   ]
-  for (const [lacks, load] of rows) it(`${lacks ? 'flags' : 'accepts'} ${load.toString().replace(/\s+/g, ' ')}`, () => { expect(lacksReturn(load.toString())).to.equal(lacks) })
+  for (const [lacks, load] of rows) {
+    it(`${lacks ? 'flags' : 'accepts'} ${load.toString().replace(/\s+/g, ' ')}`, () => {
+      expect(lacksReturn(load.toString())).to.equal(lacks)
+    })
+  }
 })

@@ -8,7 +8,10 @@ import { fixture } from './fixture.js'
 import type { Fixture } from './fixture.js'
 import type { Announced } from '../../../src/rpc/wire/removal.js'
 
-function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & { groups: { g: FakeGroup, other: FakeGroup }, learnt: string[] } {
+function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & {
+  groups: { g: FakeGroup, other: FakeGroup }
+  learnt: string[]
+} {
   const { clock, network, group, groups, ports, log } = fixture(['me', 'b'])
   const other = new FakeGroup()
   groups.set('other', other)
@@ -78,7 +81,8 @@ describe('a node that catches up on missed removals', () => {
     clock.jump(100)
     catchUp.onTakeOver()
     for (const id of ['late', 'later']) await catchUp.syncOrDrop(id)
-    expect(network.done.filter(line => line.startsWith('catch-up'))).to.deep.equal([`catch-up late ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`, 'catch-up late 100', 'catch-up later 100'])
+    expect(network.done.filter(line => line.startsWith('catch-up')))
+      .to.deep.equal([`catch-up late ${REMOVALS_KEPT_FOR - MISSED_MARGIN}`, 'catch-up late 100', 'catch-up later 100'])
     expect(catchUp.emptiedAt).to.equal(100)
   })
 

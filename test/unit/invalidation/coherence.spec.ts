@@ -53,7 +53,14 @@ describe('a process that resumes after a freeze', () => {
       return id === 'b' ? [removal] : []
     }
     await clock.sleep(FROZEN)
-    return { clock, network, group, coherence, isBack: () => coherence.fence.isOpen(clock.now()), asked: (id: string) => network.done.filter(what => what.startsWith(`catch-up ${id} `)) }
+    return {
+      clock,
+      network,
+      group,
+      coherence,
+      isBack: () => coherence.fence.isOpen(clock.now()),
+      asked: (id: string) => network.done.filter(what => what.startsWith(`catch-up ${id} `))
+    }
   }
 
   it('retries the catch-up with a member that has disconnected it, and drops only removed keys', async () => {
@@ -94,7 +101,9 @@ describe('a process that resumes after a freeze', () => {
 
   describe('and finds no member to catch up with', () => {
     /** @param end - what becomes of b, the only other member, while this process is frozen, or before */
-    const wakeAlone = async (end: (clock: FakeClock, network: FakeNetwork, coherence: Coherence) => Promise<void>): Promise<string[]> => {
+    const wakeAlone = async (
+      end: (clock: FakeClock, network: FakeNetwork, coherence: Coherence) => Promise<void>
+    ): Promise<string[]> => {
       const { clock, network, group, coherence } = fixture(['b', 'me'])
       coherence.start()
       await clock.advance(MAX_STANDSTILL)
@@ -173,7 +182,9 @@ describe('a removal', () => {
     const { network, coherence } = fixture(['b', 'me'])
     network.onRemove = () => new Promise(() => {})
     coherence.start()
-    const removals = [coherence.remover.remove(keys('k')), coherence.remover.remove({ kind: 'all', group: 'g' })].map(rejection)
+    const removals = [coherence.remover.remove(keys('k')), coherence.remover.remove({ kind: 'all', group: 'g' })].map(
+      rejection
+    )
     network.ring = ['me']
     network.isOpen = false
     coherence.stop()

@@ -12,9 +12,17 @@ import type { NewValue } from '../../../src/rpc/wire/removal.js'
 
 const start = (...ring: string[]): Fixture => fixture(ring)
 
-const mayBeRemoved = (log: RemovalLog, key: string, since: number): boolean => !log.isCurrent('g', key, [], since, () => false)
+const mayBeRemoved = (log: RemovalLog, key: string, since: number): boolean =>
+  !log.isCurrent('g', key, [], since, () => false)
 
-const newValue: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
+const newValue: NewValue = {
+  group: 'g',
+  key: 'k',
+  bytes: Uint8Array.of(1),
+  ttl: Infinity,
+  tags: [],
+  format: 'messagepack'
+}
 
 describe('a member that is asked to coordinate a removal', () => {
   it('invalidates, notifies all members, and returns a digest of itself and those that acknowledged', async () => {
@@ -98,7 +106,10 @@ describe('a member that is asked to coordinate a set', () => {
 
   it('stores the value only once for a duplicate request', async () => {
     const { group, coordinator } = start('me', 'b')
-    await Promise.all([coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all'), coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all')])
+    await Promise.all([
+      coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all'),
+      coordinator.set({ ticket: 7, newValue, hop: 'owner' }, 'all')
+    ])
     expect(group.done).to.deep.equal(['invalidate k', 'store k'])
   })
 
@@ -118,19 +129,26 @@ describe('a member that is asked to coordinate a set', () => {
     expect(group.done.at(-1)).to.equal('store k')
   })
 
-  for (const [what, removal] of [['key', keys('k')], ['tag', { kind: 'tag', group: 'g', tag: 't' }], ['group', { kind: 'all', group: 'g' }]] as const) {
+  for (const [what, removal] of [
+    ['key', keys('k')],
+    ['tag', { kind: 'tag', group: 'g', tag: 't' }],
+    ['group', { kind: 'all', group: 'g' }]
+  ] as const) {
     it(`does not store a retried value whose ${what} was removed after the first attempt`, async () => {
       const { network, group, coordinator } = start('me', 'b')
       await coordinator.onNotified('b', { ticket: 7, removal: keys('k') })
       await coordinator.onNotified('b', { ticket: 8, removal })
-      expect(await coordinator.set({ ticket: 7, newValue: { ...newValue, tags: ['t'] }, hop: 'owner' }, 'all')).to.equal(digestOf(network.ring))
+      expect(await coordinator.set({ ticket: 7, newValue: { ...newValue, tags: ['t'] }, hop: 'owner' }, 'all'))
+        .to.equal(digestOf(network.ring))
       expect(group.done).to.not.include('store k')
     })
   }
 
   it('rejects with a GroupNotFoundError if it does not have the group', async () => {
     const { coordinator } = start('me')
-    expect(await rejection(coordinator.set({ ticket: 7, newValue: { ...newValue, group: 'unknown' }, hop: 'owner' }, 'all'))).to.be.instanceOf(GroupNotFoundError)
+    expect(
+      await rejection(coordinator.set({ ticket: 7, newValue: { ...newValue, group: 'unknown' }, hop: 'owner' }, 'all'))
+    ).to.be.instanceOf(GroupNotFoundError)
   })
 })
 
@@ -224,7 +242,8 @@ describe('a member that is notified of a removal', () => {
     network.onNotify = () => new Promise(() => {})
     const first = watch(Promise.resolve(coordinator.onNotified('b', { ticket: 7, removal: keys('k') })))
     await coordinator.onNotified('c', { ticket: 7, removal: keys('k') })
-    expect([first.isOver, group.done, network.done]).to.deep.equal([false, ['invalidate k', 'invalidate copies k'], ['notify c 7']])
+    expect([first.isOver, group.done, network.done])
+      .to.deep.equal([false, ['invalidate k', 'invalidate copies k'], ['notify c 7']])
   })
 
   it('does not repeat its notifications if it is then asked to coordinate that removal', async () => {
@@ -238,8 +257,10 @@ describe('a member that is notified of a removal', () => {
 describe('two members that coordinate one removal and notify each other', () => {
   it('do not wait for each other forever', async () => {
     const [a, b] = [start('me', 'other'), start('me', 'other')]
-    a.network.onNotify = async () => b.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
-    b.network.onNotify = async () => a.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    a.network.onNotify = async () =>
+      b.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    b.network.onNotify = async () =>
+      a.coordinator.onNotified('other', { ticket: 7, removal: { kind: 'all', group: 'g' } })
     const removals = [a, b].map(({ coordinator }) => coordinator.remove(7, { kind: 'all', group: 'g' }, 'forwarded'))
     const watched = removals.map(watch)
     await settled()

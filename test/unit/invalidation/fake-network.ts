@@ -12,7 +12,10 @@ import type { Announced, Hop, Removal, NewValue, Ticket } from '../../../src/rpc
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 
-type RemovalPeer = Pick<Peer, 'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams'> & { stalls: Pick<Peer['stalls'], 'watch'> }
+type RemovalPeer = Pick<
+  Peer,
+  'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams'
+> & { stalls: Pick<Peer['stalls'], 'watch'> }
 
 export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
   readonly self = 'me'
@@ -54,7 +57,10 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   owner (_key: string): string | undefined { return this.ring[0] }
   successor (_key: string): string | undefined { return this.ring[1] }
   holders (): ReadonlyMap<string, number> { return this.held }
-  asked (unless?: (id: string) => boolean): RemovalPeer[] { return [...this.strangers].filter(id => unless?.(id) !== true).map(id => this.peer(id)) }
+  asked (unless?: (id: string) => boolean): RemovalPeer[] {
+    return [...this.strangers].filter(id => unless?.(id) !== true).map(id => this.peer(id))
+  }
+
   endLeases (): void { this.done.push('revoke') }
 
   peer (id: string): RemovalPeer {
@@ -80,7 +86,8 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   }
 
   async #answer (id: string, kind: string, question: unknown): Promise<unknown> {
-    const { ticket, removal, newValue, hop } = (question ?? {}) as { ticket: Ticket, removal: Removal, newValue: NewValue, hop: Hop } | Record<string, undefined>
+    const { ticket, removal, newValue, hop } = (question ?? {}) as
+      { ticket: Ticket, removal: Removal, newValue: NewValue, hop: Hop } | Record<string, undefined>
     switch (kind) {
       case 'ping': return void this.done.push(`ping ${id}`)
       case 'store': return void this.done.push(`store ${id} ${hop} ${newValue?.key}`)

@@ -7,7 +7,10 @@ import { seeded } from '../../support/seeds.js'
 import { FakeGroup, FakeNetwork } from './fake-network.js'
 import type { Ports } from '../../../src/invalidation/ports.js'
 
-export interface Fixture extends Pick<Coherence, 'log' | 'notifier' | 'coordinator' | 'missed' | 'catchUp' | 'remover'> {
+export interface Fixture extends Pick<
+  Coherence,
+  'log' | 'notifier' | 'coordinator' | 'missed' | 'catchUp' | 'remover'
+> {
   clock: FakeClock
   network: FakeNetwork
   /** The group 'g'. */

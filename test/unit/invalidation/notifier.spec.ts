@@ -56,7 +56,8 @@ describe('notifying members of a removal', () => {
     expect([watched.isOver, failures]).to.deep.equal([false, -1])
     await clock.advance(MAX_STANDSTILL / 2)
     expect([...await notified]).to.deep.equal(['c'])
-    expect([network.done.at(-1), network.cutSince], 'contact from before it was notified').to.deep.equal(['cut b', 10_000])
+    expect([network.done.at(-1), network.cutSince], 'contact from before it was notified')
+      .to.deep.equal(['cut b', 10_000])
     expect(network.done.filter(done => done === 'notify b 7')).to.have.length.within(5, 10)
   })
 
@@ -163,6 +164,8 @@ describe('the digest of members', () => {
   it('is independent of their order, and changes if a member is missing, added or replaced', () => {
     const ids = ['a', 'b', 'c', 'd']
     expect(digestOf(ids)).to.equal(digestOf(['d', 'b', 'a', 'c']))
-    for (const others of [['a', 'b', 'c'], ['a', 'b', 'c', 'd', 'e'], ['a', 'b', 'c', 'e'], []]) expect(digestOf(others)).to.not.equal(digestOf(ids))
+    for (const others of [['a', 'b', 'c'], ['a', 'b', 'c', 'd', 'e'], ['a', 'b', 'c', 'e'], []]) {
+      expect(digestOf(others)).to.not.equal(digestOf(ids))
+    }
   })
 })

@@ -17,7 +17,14 @@ class LateClock implements Clock {
   standStill (ms: number): void { this.#stoodStill += ms }
 }
 
-function start (): { clock: LateClock, fence: ReadFence, asked: number[], lapses: () => number, answer: () => void, mayAnswer: () => boolean } {
+function start (): {
+  clock: LateClock
+  fence: ReadFence
+  asked: number[]
+  lapses: () => number
+  answer: () => void
+  mayAnswer: () => boolean
+} {
   const clock = new LateClock()
   const asked: number[] = []
   let lapses = 0

@@ -122,16 +122,30 @@ describe('a value from another member', () => {
   it('is not current if its key was removed in its group, at the given time or later', () => {
     const node = start()
     addAt(node, 10, keys('k', 'l'))
-    const isCurrent = (group: string, key: string, since: number): boolean => node.log.isCurrent(group, key, [], since, NOTHING)
-    expect([isCurrent('g', 'k', 9), isCurrent('g', 'l', 10), isCurrent('g', 'k', 11), isCurrent('g', 'm', 0), isCurrent('other', 'k', 0)]).to.deep.equal([false, false, true, true, true])
+    const isCurrent = (group: string, key: string, since: number): boolean =>
+      node.log.isCurrent(group, key, [], since, NOTHING)
+    expect([
+      isCurrent('g', 'k', 9),
+      isCurrent('g', 'l', 10),
+      isCurrent('g', 'k', 11),
+      isCurrent('g', 'm', 0),
+      isCurrent('other', 'k', 0)
+    ]).to.deep.equal([false, false, true, true, true])
   })
 
   it('is not current if one of its tags was removed, in its group or in all, or its whole group', () => {
     const node = start()
-    const isCurrent = (group: string, key: string, ...tags: string[]): boolean => node.log.isCurrent(group, key, tags, 0, NOTHING)
+    const isCurrent = (group: string, key: string, ...tags: string[]): boolean =>
+      node.log.isCurrent(group, key, tags, 0, NOTHING)
     addAt(node, 10, { kind: 'tag', group: 'g', tag: 'red' })
     addAt(node, 10, { kind: 'tag', group: '', tag: 'green' })
-    expect([isCurrent('g', 'k', 'blue', 'red'), isCurrent('g', 'k', 'blue'), isCurrent('g', 'red'), isCurrent('other', 'k', 'red'), isCurrent('other', 'k', 'green')]).to.deep.equal([false, true, true, true, false])
+    expect([
+      isCurrent('g', 'k', 'blue', 'red'),
+      isCurrent('g', 'k', 'blue'),
+      isCurrent('g', 'red'),
+      isCurrent('other', 'k', 'red'),
+      isCurrent('other', 'k', 'green')
+    ]).to.deep.equal([false, true, true, true, false])
     addAt(node, 20, { kind: 'all', group: 'g' })
     expect([isCurrent('g', 'k'), isCurrent('other', 'g')]).to.deep.equal([false, true])
   })
@@ -139,8 +153,10 @@ describe('a value from another member', () => {
   it('is current only if that member knew of every removal of its key, not just the newest', () => {
     const node = start()
     const tickets = Array.from({ length: 200 }, (_, i) => addAt(node, i, keys('k')))
-    const isCurrent = (heard: number[]): boolean => node.log.isCurrent('g', 'k', [], 0, ticket => heard.includes(ticket))
-    expect([isCurrent(tickets), isCurrent(tickets.slice(1)), isCurrent(tickets.slice(0, -1))]).to.deep.equal([true, false, false])
+    const isCurrent = (heard: number[]): boolean =>
+      node.log.isCurrent('g', 'k', [], 0, ticket => heard.includes(ticket))
+    expect([isCurrent(tickets), isCurrent(tickets.slice(1)), isCurrent(tickets.slice(0, -1))])
+      .to.deep.equal([true, false, false])
   })
 
   it('is checked against the last time that a removal was active', () => {
@@ -154,9 +170,11 @@ describe('a value from another member', () => {
     const node = start()
     const isCurrent = (key: string, since: number): boolean => node.log.isCurrent('g', key, [], since, NOTHING)
     for (let i = 0; i < MAX_RECENT_REMOVALS + 10; i++) addAt(node, i, keys(`k${i}`))
-    expect([isCurrent('never', 9), isCurrent('never', 10), isCurrent('k10', 10), isCurrent('k10', 11)]).to.deep.equal([false, true, false, true])
+    expect([isCurrent('never', 9), isCurrent('never', 10), isCurrent('k10', 10), isCurrent('k10', 11)])
+      .to.deep.equal([false, true, false, true])
     node.log.markIncomplete()
-    expect([isCurrent('never', node.clock.now()), isCurrent('never', node.clock.now() + 1)]).to.deep.equal([false, true])
+    expect([isCurrent('never', node.clock.now()), isCurrent('never', node.clock.now() + 1)])
+      .to.deep.equal([false, true])
   })
 
   it('can be checked for ten minutes back, however often the index has wrapped around and grown', () => {
@@ -169,7 +187,8 @@ describe('a value from another member', () => {
       return time
     })
     const since = time - REMOVALS_KEPT_FOR
-    expect(times.map((_, i) => node.log.isCurrent('g', `k${i}`, [], since, NOTHING))).to.deep.equal(times.map(at => at < since))
+    expect(times.map((_, i) => node.log.isCurrent('g', `k${i}`, [], since, NOTHING)))
+      .to.deep.equal(times.map(at => at < since))
     expect(node.log.isCompleteSince(0)).to.equal(false)
   })
 })
@@ -180,12 +199,15 @@ describe('the tickets in the log', () => {
     const [first, second] = [addAt(node, 10, keys('k', 'l')), addAt(node, 20, keys('m'))]
     const { position } = node.log
     node.log.touch({ ticket: first, removal: keys('k', 'l') })
-    expect([node.log.ticketsSince(0, 0), node.log.ticketsSince(21, 0), node.log.ticketsSince(0, position)]).to.deep.equal([[first, second], [], [first]])
+    expect([node.log.ticketsSince(0, 0), node.log.ticketsSince(21, 0), node.log.ticketsSince(0, position)])
+      .to.deep.equal([[first, second], [], [first]])
   })
 
   it('are kept as long as others may report them, but no more than a limit', () => {
     const node = start()
-    const tickets = Array.from({ length: MAX_TICKETS + 1 }, (_, i) => addAt(node, i < 2 ? 0 : REMOVALS_KEPT_FOR + MISSED_MARGIN, keys('k')))
+    const tickets = Array.from({ length: MAX_TICKETS + 1 }, (_, i) =>
+      addAt(node, i < 2 ? 0 : REMOVALS_KEPT_FOR + MISSED_MARGIN, keys('k'))
+    )
     expect([0, 1, MAX_TICKETS].map(i => node.log.has(tickets[i] as number))).to.deep.equal([false, true, true])
   })
 })

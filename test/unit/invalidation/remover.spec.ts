@@ -11,13 +11,28 @@ import type { FakeClock } from '../../support/fake-clock.js'
 import type { FakeGroup, FakeNetwork } from './fake-network.js'
 import type { Removal, NewValue } from '../../../src/rpc/wire/removal.js'
 
-interface Start { clock: FakeClock, network: FakeNetwork, group: FakeGroup, remove: (removal: Removal) => Promise<void>, set: () => Promise<void>, stop: () => void, verbs: () => string[] }
+interface Start {
+  clock: FakeClock
+  network: FakeNetwork
+  group: FakeGroup
+  remove: (removal: Removal) => Promise<void>
+  set: () => Promise<void>
+  stop: () => void
+  verbs: () => string[]
+}
 
 function start (...ring: string[]): Start {
   const { clock, network, group, coherence, coordinator, remover } = fixture(ring)
   coherence.fence.isOpen = () => true
   network.onOwnerDone = async (from, ticket, removal) => coordinator.onNotified(from, { ticket, removal })
-  const newValue: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: [], format: 'messagepack' }
+  const newValue: NewValue = {
+    group: 'g',
+    key: 'k',
+    bytes: Uint8Array.of(1),
+    ttl: Infinity,
+    tags: [],
+    format: 'messagepack'
+  }
   return {
     clock,
     network,
@@ -31,7 +46,9 @@ function start (...ring: string[]): Start {
 }
 
 const fail = async (): Promise<never> => { throw new Error('no stream') }
-const tooLarge = (id: string): never => { throw new LargePacketsLostError(id, 'large packets between the two are lost') }
+const tooLarge = (id: string): never => {
+  throw new LargePacketsLostError(id, 'large packets between the two are lost')
+}
 
 /** Member b is dead, and off the ring by the time that this is known. */
 function loseOwner (network: FakeNetwork, ...ring: string[]): void {
@@ -55,7 +72,8 @@ describe('a removal that is called on this node', () => {
     const { remove, network, group, verbs } = start('b', 'me')
     network.onOwnerDone = async () => {}
     await remove(keys('k'))
-    expect([group.done, verbs()]).to.deep.equal([['invalidate k', 'invalidate copies k'], ['remove b owner k', 'notify b']])
+    expect([group.done, verbs()])
+      .to.deep.equal([['invalidate k', 'invalidate copies k'], ['remove b owner k', 'notify b']])
   })
 
   it('is sent to all members if the digest from the owner differs or is missing', async () => {
@@ -227,7 +245,8 @@ describe('a set of a large value, when the route to the owner loses large packet
     const { set, clock, network, verbs } = start('b', 'c', 'me')
     network.onSet = async id => id === 'b' ? tooLarge(id) : fail()
     const begin = clock.now()
-    expect(await rejection(set())).to.be.instanceOf(OwnerUnreachableError).with.property('cause').that.is.instanceOf(LargePacketsLostError)
+    expect(await rejection(set()))
+      .to.be.instanceOf(OwnerUnreachableError).with.property('cause').that.is.instanceOf(LargePacketsLostError)
     expect([verbs(), clock.now()]).to.deep.equal([['set b owner k', 'set c owner k', 'remove b owner k'], begin])
   })
 })

@@ -27,7 +27,11 @@ describe('the time that a process was awake', () => {
   })
 
   it('is the clock\'s time minus each stall, counted from its first late timer', () => {
-    const sleep = fc.record({ awakeFor: fc.integer({ min: 1, max: 3_000 }), asleepFor: fc.integer({ min: 0, max: 10_000 }), dues: fc.array(fc.integer({ min: 0, max: 10_000 }), { maxLength: 4 }) })
+    const sleep = fc.record({
+      awakeFor: fc.integer({ min: 1, max: 3_000 }),
+      asleepFor: fc.integer({ min: 0, max: 10_000 }),
+      dues: fc.array(fc.integer({ min: 0, max: 10_000 }), { maxLength: 4 })
+    })
     fc.assert(fc.property(fc.array(sleep, { maxLength: 8 }), sleeps => {
       const { awake, at } = start()
       let [now, slept] = [0, 0]

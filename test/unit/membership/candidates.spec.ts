@@ -25,7 +25,8 @@ describe('a candidate for membership', () => {
     for (const id of ['quiet', 'quiet', 'speaks']) candidates.add(alive(id))
     candidates.pending.delete('speaks')
     await clock.advance(1_000)
-    expect([calls, [...candidates.pending.keys()]]).to.deep.equal([['connect quiet', 'connect speaks', 'exchange quiet'], []])
+    expect([calls, [...candidates.pending.keys()]])
+      .to.deep.equal([['connect quiet', 'connect speaks', 'exchange quiet'], []])
   })
 
   it('has the addresses of its newest record', () => {

@@ -38,7 +38,14 @@ for (const seed of SEEDS) {
       const [leaving] = nodes.splice(2, 1) as [SimProcess]
       void leaving.leave()
       expect(await net.until(() => allSee(nodes, nodes), 2_000, 'the others see each other')).to.be.lessThan(500)
-      for (const node of nodes) expect(net.changes(node).filter(change => change.endsWith(leaving.id)).at(-1)).to.equal(`leave ${leaving.id}`)
+      for (const node of nodes) {
+        expect(
+          net
+            .changes(node)
+            .filter(change => change.endsWith(leaving.id))
+            .at(-1)
+        ).to.equal(`leave ${leaving.id}`)
+      }
       await net.run(120_000)
       expect(allSee(nodes, nodes)).to.equal(true)
     })
@@ -49,7 +56,14 @@ for (const seed of SEEDS) {
       const [crashed] = nodes.splice(3, 1) as [SimProcess]
       net.network.vanish(crashed, 'process')
       await net.until(() => allSee(nodes, nodes), 2_000, 'the others see each other')
-      for (const node of nodes) expect(net.changes(node).filter(change => change.endsWith(crashed.id)).at(-1)).to.equal(`fail ${crashed.id}`)
+      for (const node of nodes) {
+        expect(
+          net
+            .changes(node)
+            .filter(change => change.endsWith(crashed.id))
+            .at(-1)
+        ).to.equal(`fail ${crashed.id}`)
+      }
       await net.run(120_000)
       expect(allSee(nodes, nodes)).to.equal(true)
     })

@@ -24,7 +24,15 @@ interface Started {
 
 function start (): Started {
   const clock = new FakeClock()
-  const started: Omit<Started, 'connector'> = { clock, members: new Map(), connected: new Set(), dialled: [], said: [], outcome: { next: 'connected' }, report: { now: 'silent' } }
+  const started: Omit<Started, 'connector'> = {
+    clock,
+    members: new Map(),
+    connected: new Set(),
+    dialled: [],
+    said: [],
+    outcome: { next: 'connected' },
+    report: { now: 'silent' }
+  }
   const { members, connected, dialled, said, outcome, report } = started
   const connector = new Connector({
     table: { isMember: id => isPresent(members.get(id)), presentCount: 18 },

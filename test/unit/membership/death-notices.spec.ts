@@ -9,7 +9,10 @@ import { alive } from '../../support/records.js'
 import { SEEDS, seeded } from '../../support/seeds.js'
 
 /** Survivors of x, each of which hears what another one publishes 20 ms later. `published` has who did. */
-function survivors (count: number, random: () => number): { clock: FakeClock, published: string[], all: MemberStates[] } {
+function survivors (
+  count: number,
+  random: () => number
+): { clock: FakeClock, published: string[], all: MemberStates[] } {
   const clock = new FakeClock()
   const published: string[] = []
   const ids = Array.from({ length: count }, (_, i) => `m${i}`)

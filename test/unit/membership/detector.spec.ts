@@ -155,7 +155,11 @@ describe('a probe', () => {
   })
 
   it('worsens local health if no helper responds, and improves it if one does', async () => {
-    for (const [helpers, multiplier] of [[['unheard', 'unheard', 'unheard'], 3], [['silent', 'unheard', 'unheard'], 1], [['silent', 'silent', 'silent'], 1]] as const) {
+    for (const [helpers, multiplier] of [
+      [['unheard', 'unheard', 'unheard'], 3],
+      [['silent', 'unheard', 'unheard'], 1],
+      [['silent', 'silent', 'silent'], 1]
+    ] as const) {
       const started = start(['x', 'a', 'b', 'c'])
       started.behaviour.set('x', 'silent')
       for (const [i, how] of helpers.entries()) started.helpers.set('abc'[i] as string, how)
@@ -218,7 +222,9 @@ describe('the failure detector', () => {
     await clock.advance(PERIOD * 30)
     expect(periods()).to.be.within(27, 34)
     expect(pinged).to.have.length(periods())
-    for (let round = 0; round + 3 <= pinged.length; round += 3) expect([...pinged.slice(round, round + 3)].sort()).to.deep.equal(['a', 'b', 'c'])
+    for (let round = 0; round + 3 <= pinged.length; round += 3) {
+      expect([...pinged.slice(round, round + 3)].sort()).to.deep.equal(['a', 'b', 'c'])
+    }
   })
 
   it('probes less often while this node is unhealthy, but keeps its period', async () => {

@@ -9,7 +9,16 @@ describe('a member that keeps hearing of new members', () => {
     const clock = new FakeClock()
     const [begin, told] = [clock.now(), [] as number[]]
     const random = (): number => 0.5
-    const gossip = new JoinGossip({ timers: new Timers(clock), random, size: () => size, pull: () => {}, pullSponsor: () => {}, broadcast: () => { told.push((clock.now() - begin) / 1_000) } })
+    const gossip = new JoinGossip({
+      timers: new Timers(clock),
+      random,
+      size: () => size,
+      pull: () => {},
+      pullSponsor: () => {},
+      broadcast: () => {
+        told.push((clock.now() - begin) / 1_000)
+      }
+    })
     for (let ms = 0; ms < 10_000; ms += 100) {
       gossip.onNewMember()
       if (ms === hasNewsAt) gossip.announceSoon()
@@ -33,7 +42,16 @@ describe('a member that keeps hearing of new members', () => {
       const clock = new FakeClock()
       const [begin, asked] = [clock.now(), [] as number[]]
       const random = (): number => 0.5
-      const gossip = new JoinGossip({ timers: new Timers(clock), random, size: () => size, pull: () => {}, pullSponsor: () => { asked.push((clock.now() - begin) / 1_000) }, broadcast: () => {} })
+      const gossip = new JoinGossip({
+        timers: new Timers(clock),
+        random,
+        size: () => size,
+        pull: () => {},
+        pullSponsor: () => {
+          asked.push((clock.now() - begin) / 1_000)
+        },
+        broadcast: () => {}
+      })
       gossip.onNewMember()
       await clock.advance(4_000)
       gossip.onNewMember()

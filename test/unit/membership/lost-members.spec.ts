@@ -5,7 +5,11 @@ import { alive, dead } from '../../support/records.js'
 import type { OneMembership } from '../../support/one-membership.js'
 
 /** The connection to x breaks, and dials end like that from now on. */
-function lose ({ membership, connected, outcome, silent }: OneMembership, next: OneMembership['outcome']['next'], isSilent = next !== 'connected'): void {
+function lose (
+  { membership, connected, outcome, silent }: OneMembership,
+  next: OneMembership['outcome']['next'],
+  isSilent = next !== 'connected'
+): void {
   outcome.next = next
   if (isSilent) silent.add('x')
   connected.delete('x')

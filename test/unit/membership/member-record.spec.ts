@@ -18,13 +18,23 @@ const record: fc.Arbitrary<MemberRecord> = fc.record({
 })
 /** What honest members say: two records of one incarnation differ in the state at most. */
 const honest = record.map((of): MemberRecord => ({ ...of, name: `${of.id}${of.incarnation}` }))
-const alive = (id: string, incarnation = 0): MemberRecord => ({ id, name: id, weight: 1, state: 'alive', incarnation, since: 0, addresses: ['/ip4/127.0.0.1/tcp/1'] })
+const alive = (id: string, incarnation = 0): MemberRecord => ({
+  id,
+  name: id,
+  weight: 1,
+  state: 'alive',
+  incarnation,
+  since: 0,
+  addresses: ['/ip4/127.0.0.1/tcp/1']
+})
 
 describe('a record of a member', () => {
   it('supersedes one with a lower incarnation, or with the same one and a better state', () => {
     const states = ['alive', 'suspect', 'dead', 'left'] as const
     for (const [i, worse] of states.entries()) {
-      for (const better of states.slice(0, i)) expect(supersedes({ ...alive('a'), state: worse }, { ...alive('a'), state: better })).to.equal(true)
+      for (const better of states.slice(0, i)) {
+        expect(supersedes({ ...alive('a'), state: worse }, { ...alive('a'), state: better })).to.equal(true)
+      }
       expect(supersedes(alive('a', 1), { ...alive('a'), state: worse })).to.equal(true)
     }
     expect(states.map(state => isPresent({ ...alive('a'), state }))).to.deep.equal([true, true, false, false])
@@ -38,25 +48,44 @@ describe('a record from the network', () => {
     }))
   })
 
-  const wrong: Record<Exclude<keyof MemberRecord, 'app' | 'groups' | 'zone' | 'machine' | 'label' | 'lease' | 'protocol'>, unknown[]> = {
+  const wrong: Record<
+    Exclude<keyof MemberRecord, 'app' | 'groups' | 'zone' | 'machine' | 'label' | 'lease' | 'protocol'>,
+    unknown[]
+  > = {
     id: ['', 'x'.repeat(129), 5, null, undefined, {}],
     name: ['', 'x'.repeat(256), 'é'.repeat(128), 5, null, undefined],
     weight: [-0.001, -1, MIN_WEIGHT / 2, MAX_WEIGHT * 2, NaN, Infinity, '1', null, undefined],
     state: ['', 'ALIVE', 'toString', '__proto__', 'constructor', 0, null, undefined],
     since: [-1, 0.5, NaN, 2 ** 53, '0', null, undefined],
     incarnation: [-1, 0.5, NaN, Infinity, 2 ** 53, Number.MAX_SAFE_INTEGER, '0', null, undefined],
-    addresses: ['/ip4/1.2.3.4', [5], ['x'], [null], [`/${'x'.repeat(512)}`], Array(MAX_ADDRESSES + 1).fill('/a'), {}, null, undefined]
+    addresses: [
+      '/ip4/1.2.3.4',
+      [5],
+      ['x'],
+      [null],
+      [`/${'x'.repeat(512)}`],
+      Array(MAX_ADDRESSES + 1).fill('/a'),
+      {},
+      null,
+      undefined
+    ]
   }
   for (const [field, values] of Object.entries(wrong)) {
     it(`is refused for a wrong ${field}`, () => {
-      for (const value of values) expect(parseRecord({ ...alive('a'), [field]: value }), JSON.stringify(value)).to.equal(undefined)
+      for (const value of values) {
+        expect(parseRecord({ ...alive('a'), [field]: value }), JSON.stringify(value)).to.equal(undefined)
+      }
     })
   }
 
   it('is accepted without the optional fields that are invalid', () => {
     const good = { ...alive('a'), app: 'shop', groups: 'AbcdEfgh', zone: 'eu-1a', machine: 'm1' }
     expect(parseRecord(good)).to.deep.equal(good)
-    for (const wrong of [5, null, {}, 'x'.repeat(9_000)]) expect(parseRecord({ ...good, app: wrong, groups: wrong, zone: wrong, machine: wrong })).to.deep.equal(alive('a'))
+    for (const wrong of [5, null, {}, 'x'.repeat(9_000)]) {
+      expect(parseRecord({ ...good, app: wrong, groups: wrong, zone: wrong, machine: wrong })).to.deep.equal(
+        alive('a')
+      )
+    }
   })
 
   it('is refused if it is malformed JSON, too long, or has no valid peer id', () => {
@@ -64,21 +93,32 @@ describe('a record from the network', () => {
     expect(decodeRecord(encodeRecord(good))).to.deep.equal(good)
     expect(decodeRecord(encodeRecord(alive('nobody')))).to.equal(undefined)
     expect(decodeRecord(Buffer.from('{'))).to.equal(undefined)
-    expect(decodeRecord(Buffer.from(JSON.stringify({ ...good, padding: ' '.repeat(MAX_RECORD_BYTES) })))).to.equal(undefined)
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), bytes => { expect(decodeRecord(bytes)).to.equal(undefined) }))
+    expect(decodeRecord(Buffer.from(JSON.stringify({ ...good, padding: ' '.repeat(MAX_RECORD_BYTES) }))))
+      .to.equal(undefined)
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
+        expect(decodeRecord(bytes)).to.equal(undefined)
+      })
+    )
   })
 
   it('that was accepted is accepted again when it is passed on', () => {
     const id = '12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg'
     let tried = 0
     for (let total = 7_500; total < MAX_RECORD_BYTES; total++) {
-      const addresses = Array.from({ length: MAX_ADDRESSES }, (_, i) => `/${'x'.repeat(Math.floor((total + i) / MAX_ADDRESSES) - 1)}`)
+      const addresses = Array.from(
+        { length: MAX_ADDRESSES },
+        (_, i) => `/${'x'.repeat(Math.floor((total + i) / MAX_ADDRESSES) - 1)}`
+      )
       // 9e15 is four characters here and sixteen when it is written again
-      const bytes = Buffer.from(JSON.stringify({ ...alive(id), addresses, incarnation: 0 }).replace('"incarnation":0', '"incarnation":9e15'))
+      const bytes = Buffer.from(
+        JSON.stringify({ ...alive(id), addresses, incarnation: 0 }).replace('"incarnation":0', '"incarnation":9e15')
+      )
       const accepted = decodeRecord(bytes)
       if (accepted === undefined) continue
       tried++
-      expect(decodeRecord(encodeRecord(accepted)), `a record that came in ${bytes.length} bytes`).to.deep.equal(accepted)
+      expect(decodeRecord(encodeRecord(accepted)), `a record that came in ${bytes.length} bytes`)
+        .to.deep.equal(accepted)
     }
     expect(tried).to.be.greaterThan(100)
   })
@@ -94,7 +134,10 @@ describe('the member table', () => {
 
   it('has the same present members in whatever order records arrive', () => {
     fc.assert(fc.property(fc.array(honest, { maxLength: 6 }), fc.infiniteStream(fc.nat()), (records, order) => {
-      const shuffled = records.map(one => ({ one, at: order.next().value as number })).sort((x, y) => x.at - y.at).map(({ one }) => one)
+      const shuffled = records
+        .map(one => ({ one, at: order.next().value as number }))
+        .sort((x, y) => x.at - y.at)
+        .map(({ one }) => one)
       expect(sorted(tableOf(records).present())).to.deep.equal(sorted(tableOf(shuffled).present()))
     }), { numRuns: 500 })
   })
@@ -119,7 +162,8 @@ describe('the member table', () => {
     expect(table.get('m0')?.state).to.equal('alive')
     for (const [i, id] of ['m7', 'm3'].entries()) table.merge({ ...alive(id), state: 'dead' }, MAX_MEMBERS + i)
     expect(table.merge(alive('new'), MAX_MEMBERS)).to.equal(true)
-    expect([table.get('m7'), table.get('m3')?.state, table.all().length]).to.deep.equal([undefined, 'dead', MAX_MEMBERS])
+    expect([table.get('m7'), table.get('m3')?.state, table.all().length])
+      .to.deep.equal([undefined, 'dead', MAX_MEMBERS])
   })
 
   it('remembers the dead long enough for late gossip, and then forgets them', () => {

@@ -28,7 +28,13 @@ interface Started {
 function start (known?: MemberRecord): Started {
   const clock = new FakeClock()
   const random = seeded(2)
-  const [changes, probed, introduced, settled, published]: [string[], string[], string[], string[], MemberRecord[]] = [[], [], [], [], []]
+  const [changes, probed, introduced, settled, published]: [string[], string[], string[], string[], MemberRecord[]] = [
+    [],
+    [],
+    [],
+    [],
+    []
+  ]
   const table = new MemberTable()
   table.merge(alive('m'), 0)
   const order = new ProbeOrder(random)
@@ -38,7 +44,12 @@ function start (known?: MemberRecord): Started {
     ...contextOf(clock, random, { publish }),
     table,
     detector: { order, awake: new AwakeTime(clock, 250), probe: async id => { probed.push(id) } },
-    candidates: { add: ({ id }) => { introduced.push(id) }, pending: Object.assign(new Map(), { delete: (id: string) => settled.push(id) > 0 }) },
+    candidates: {
+      add: ({ id }) => {
+        introduced.push(id)
+      },
+      pending: Object.assign(new Map(), { delete: (id: string) => settled.push(id) > 0 })
+    },
     onChange: ({ kind, member }) => { changes.push(`${kind} ${member.id}`) }
   })
   for (const id of ['a', 'b', 'c', 'd']) states.applyOwn(alive(id))
@@ -48,7 +59,17 @@ function start (known?: MemberRecord): Started {
     const record = table.get('x')
     return record === undefined ? 'unknown' : `${record.state} ${record.incarnation}`
   }
-  return { clock, states, changes, published, probed, introduced, settled, x, order: () => order.sample(9, () => true).sort() }
+  return {
+    clock,
+    states,
+    changes,
+    published,
+    probed,
+    introduced,
+    settled,
+    x,
+    order: () => order.sample(9, () => true).sort()
+  }
 }
 
 /** What is told, of whom what is known, and what comes of it. */
@@ -56,7 +77,8 @@ type Row = [known: MemberRecord | undefined, told: MemberRecord, becomes: string
 
 function check (rows: readonly Row[], tell: (states: MemberStates, told: MemberRecord) => void): void {
   for (const [known, told, becomes, change] of rows) {
-    it(`${known === undefined ? 'unknown' : `${known.state} ${known.incarnation}`} becomes ${becomes} on "${told.state} ${told.incarnation}"${change === undefined ? '' : `, a ${change}`}`, () => {
+    it(`${known === undefined ? 'unknown' : `${known.state} ${known.incarnation}`} becomes ${becomes} on ` +
+      `"${told.state} ${told.incarnation}"${change === undefined ? '' : `, a ${change}`}`, () => {
       const { states, x, changes } = start(known)
       tell(states, told)
       expect([x(), changes]).to.deep.equal([becomes, change === undefined ? [] : [`${change} x`]])
@@ -67,28 +89,62 @@ function check (rows: readonly Row[], tell: (states: MemberStates, told: MemberR
 const { suspicionMin: SUSPICION_MIN, suspicionMax: SUSPICION_MAX } = TIMINGS.lan
 
 describe('a member\'s own record changes its state:', () => {
-  check([
-    [undefined, alive('x'), 'alive 0', 'join'], [undefined, left('x'), 'left 0', undefined],
-    [alive('x'), alive('x'), 'alive 0', undefined], [alive('x'), alive('x', 1), 'alive 1', 'update'], [alive('x'), left('x'), 'left 0', 'leave'], [alive('x', 2), alive('x', 1), 'alive 2', undefined],
-    [suspect('x'), alive('x'), 'suspect 0', undefined], [suspect('x'), alive('x', 1), 'alive 1', 'update'], [suspect('x'), left('x'), 'left 0', 'leave'],
-    [dead('x'), alive('x'), 'dead 0', undefined], [dead('x'), alive('x', 1), 'alive 1', 'join'], [dead('x'), left('x'), 'left 0', undefined],
-    [left('x'), alive('x'), 'left 0', undefined], [left('x'), alive('x', 1), 'alive 1', 'join'],
-    // however much it claims
-    [alive('x'), alive('x', 2 ** 50), `alive ${2 ** 50}`, 'update']
-  ], (states, told) => { states.applyOwn(told) })
+  check(
+    [
+      [undefined, alive('x'), 'alive 0', 'join'],
+      [undefined, left('x'), 'left 0', undefined],
+      [alive('x'), alive('x'), 'alive 0', undefined],
+      [alive('x'), alive('x', 1), 'alive 1', 'update'],
+      [alive('x'), left('x'), 'left 0', 'leave'],
+      [alive('x', 2), alive('x', 1), 'alive 2', undefined],
+      [suspect('x'), alive('x'), 'suspect 0', undefined],
+      [suspect('x'), alive('x', 1), 'alive 1', 'update'],
+      [suspect('x'), left('x'), 'left 0', 'leave'],
+      [dead('x'), alive('x'), 'dead 0', undefined],
+      [dead('x'), alive('x', 1), 'alive 1', 'join'],
+      [dead('x'), left('x'), 'left 0', undefined],
+      [left('x'), alive('x'), 'left 0', undefined],
+      [left('x'), alive('x', 1), 'alive 1', 'join'],
+      // however much it claims
+      [alive('x'), alive('x', 2 ** 50), `alive ${2 ** 50}`, 'update']
+    ],
+    (states, told) => {
+      states.applyOwn(told)
+    }
+  )
 })
 
 describe('a record in another member\'s table:', () => {
-  check([
-    [undefined, alive('x', 2 ** 40), `alive ${2 ** 40}`, 'join'], [undefined, suspect('x'), 'suspect 0', 'join'], [undefined, dead('x'), 'dead 0', undefined],
-    [alive('x'), alive('x', 1), 'alive 1', 'update'], [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x'), dead('x'), 'suspect 0', 'update'], [alive('x'), left('x', 1), 'suspect 1', 'update'], [alive('x', 1), dead('x'), 'alive 1', undefined],
-    [suspect('x'), dead('x'), 'suspect 0', undefined], [suspect('x'), alive('x', 1), 'alive 1', 'update'],
-    [dead('x'), alive('x'), 'dead 0', undefined], [dead('x'), alive('x', 1), 'alive 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined], [dead('x'), left('x'), 'left 0', undefined],
-    [alive('x'), alive('x', 1_000), 'alive 1000', 'update']
-  ], (states, told) => { states.applyRelayed('a', told) })
+  check(
+    [
+      [undefined, alive('x', 2 ** 40), `alive ${2 ** 40}`, 'join'],
+      [undefined, suspect('x'), 'suspect 0', 'join'],
+      [undefined, dead('x'), 'dead 0', undefined],
+      [alive('x'), alive('x', 1), 'alive 1', 'update'],
+      [alive('x'), suspect('x'), 'suspect 0', 'update'],
+      [alive('x'), dead('x'), 'suspect 0', 'update'],
+      [alive('x'), left('x', 1), 'suspect 1', 'update'],
+      [alive('x', 1), dead('x'), 'alive 1', undefined],
+      [suspect('x'), dead('x'), 'suspect 0', undefined],
+      [suspect('x'), alive('x', 1), 'alive 1', 'update'],
+      [dead('x'), alive('x'), 'dead 0', undefined],
+      [dead('x'), alive('x', 1), 'alive 1', 'join'],
+      [dead('x'), dead('x', 1), 'dead 1', undefined],
+      [dead('x'), left('x'), 'left 0', undefined],
+      [alive('x'), alive('x', 1_000), 'alive 1000', 'update']
+    ],
+    (states, told) => {
+      states.applyRelayed('a', told)
+    }
+  )
 
   it('an absent member becomes only a candidate, unless a recent sponsor lists it', async () => {
-    for (const [known, told] of [[undefined, alive('x')], [undefined, suspect('x', 7)], [dead('x'), alive('x', 1)], [left('x'), suspect('x', 1)]] as const) {
+    for (const [known, told] of [
+      [undefined, alive('x')],
+      [undefined, suspect('x', 7)],
+      [dead('x'), alive('x', 1)],
+      [left('x'), suspect('x', 1)]
+    ] as const) {
       const { states, clock, x, changes, introduced } = start(known)
       await clock.advance(SPONSORED_FOR)
       const before = x()
@@ -144,13 +200,23 @@ describe('a candidate', () => {
 })
 
 describe('an accusation in gossip:', () => {
-  check([
-    [undefined, suspect('x'), 'unknown', undefined], [undefined, dead('x'), 'unknown', undefined],
-    [alive('x'), suspect('x'), 'suspect 0', 'update'], [alive('x', 1), suspect('x'), 'alive 1', undefined],
-    // they are looked into
-    [alive('x'), dead('x'), 'alive 0', undefined], [suspect('x'), dead('x'), 'suspect 0', undefined],
-    [dead('x'), suspect('x'), 'dead 0', undefined], [dead('x'), suspect('x', 1), 'suspect 1', 'join'], [dead('x'), dead('x', 1), 'dead 1', undefined]
-  ], (states, told) => { states.applyAccusation('a', told) })
+  check(
+    [
+      [undefined, suspect('x'), 'unknown', undefined],
+      [undefined, dead('x'), 'unknown', undefined],
+      [alive('x'), suspect('x'), 'suspect 0', 'update'],
+      [alive('x', 1), suspect('x'), 'alive 1', undefined],
+      // they are looked into
+      [alive('x'), dead('x'), 'alive 0', undefined],
+      [suspect('x'), dead('x'), 'suspect 0', undefined],
+      [dead('x'), suspect('x'), 'dead 0', undefined],
+      [dead('x'), suspect('x', 1), 'suspect 1', 'join'],
+      [dead('x'), dead('x', 1), 'dead 1', undefined]
+    ],
+    (states, told) => {
+      states.applyAccusation('a', told)
+    }
+  )
 
   it('a newer suspicion of a dead member makes it a candidate', async () => {
     const { states, clock, x, changes, introduced } = start(dead('x', 1))

@@ -11,7 +11,10 @@ describe('a member', () => {
       for (const how of ['learn', 'hear'] as const) {
         if (how === 'hear' && record.state === 'left') continue
         const { membership, published } = start()
-        const tell = (): void => { if (how === 'learn') membership.learn('x', [alive('x'), record]); else membership.hear('x', record) }
+        const tell = (): void => {
+          if (how === 'learn') membership.learn('x', [alive('x'), record])
+          else membership.hear('x', record)
+        }
         tell()
         expect(membership.self).to.include({ state: 'alive', incarnation: 5 })
         expect(published).to.deep.equal([membership.self])
@@ -78,7 +81,8 @@ describe('a member', () => {
     expect(membership.all().filter(isPresent).map(({ id }) => id)).to.have.members(['m', 'z', 'told', 'a', 'author'])
     expect(membership.records().map(({ id }) => id)).to.deep.equal(['m', 'z', 'a'])
     membership.hear('a', { ...alive('a'), state: 'left' })
-    expect(membership.records().map(({ id, state }) => `${id} ${state}`)).to.deep.equal(['m alive', 'z alive', 'a left'])
+    expect(membership.records().map(({ id, state }) => `${id} ${state}`))
+      .to.deep.equal(['m alive', 'z alive', 'a left'])
     // a probe that is answered is a word of its own as well
     connected.add('told')
     await clock.advance(2_000)
@@ -109,7 +113,8 @@ describe('the membership', () => {
       membership.disconnected('x')
       membership.readdress(['/elsewhere'])
       await clock.advance(120_000)
-      expect([changes.length - before, published, dialled, exchanged, pinged, clock.timers]).to.deep.equal([0, [], [], [], [], 0])
+      expect([changes.length - before, published, dialled, exchanged, pinged, clock.timers])
+        .to.deep.equal([0, [], [], [], [], 0])
     }
   })
 

@@ -92,7 +92,8 @@ describe('a member table', () => {
     const { membership, clock, changes, dialled, exchanged, published } = await startWith(['first', 'x'])
     membership.learn('x', [alive('x'), alive('y'), suspect('z')])
     await clock.advance(2_000)
-    expect([changes, dialled.sort(), exchanged.sort(), published]).to.deep.equal([[], ['y', 'z'], ['first', 'y', 'z'], []])
+    expect([changes, dialled.sort(), exchanged.sort(), published])
+      .to.deep.equal([[], ['y', 'z'], ['first', 'y', 'z'], []])
     membership.learn('y', [alive('y')])
     membership.hear('z', alive('z'))
     expect(changes).to.deep.equal(['join y', 'join z'])
@@ -102,7 +103,8 @@ describe('a member table', () => {
     const { membership } = await startWith(['first', 'x', 'y'])
     membership.hear('y', left('y'))
     membership.learn('x', [alive('x'), alive('z'), { ...alive('y', 1), addresses: ['/elsewhere'] }])
-    expect(['x', 'y', 'z', 'nobody'].map(id => membership.addressesOf(id))).to.deep.equal([['/x'], ['/elsewhere', '/y'], ['/z'], []])
+    expect(['x', 'y', 'z', 'nobody'].map(id => membership.addressesOf(id)))
+      .to.deep.equal([['/x'], ['/elsewhere', '/y'], ['/z'], []])
   })
 
   it('with thousands of records leaves a bounded number of records and timers', async () => {
@@ -160,7 +162,9 @@ describe('a member table', () => {
 
   it('is requested from the sponsor half of the time, while the sponsor is trusted', async () => {
     for (const [after, from, to] of [[0, 17, 45], [SPONSORED_FOR, 1, 14]] as const) {
-      const { clock, exchanged } = await startWith(['first', 'b', 'c', 'd', 'e', 'f'], { timing: { exchangeInterval: 400 } })
+      const { clock, exchanged } = await startWith(['first', 'b', 'c', 'd', 'e', 'f'], {
+        timing: { exchangeInterval: 400 }
+      })
       await clock.advance(after)
       exchanged.length = 0
       await clock.advance(20_000)

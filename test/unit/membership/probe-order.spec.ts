@@ -5,7 +5,11 @@ import { SEEDS, seeded } from '../../support/seeds.js'
 
 const anybody = (): boolean => true
 const names = (count: number, prefix = 'm'): string[] => Array.from({ length: count }, (_, i) => `${prefix}${i}`)
-const take = (order: ProbeOrder, count: number, isEligible: (id: string) => boolean = anybody): Array<string | undefined> => Array.from({ length: count }, () => order.next(isEligible))
+const take = (
+  order: ProbeOrder,
+  count: number,
+  isEligible: (id: string) => boolean = anybody
+): Array<string | undefined> => Array.from({ length: count }, () => order.next(isEligible))
 const seed = fc.nat()
 const size = fc.integer({ min: 1, max: 20 })
 
@@ -34,17 +38,25 @@ describe('the order of probes', () => {
   })
 
   it('omits a deleted member, and keeps all others', () => {
-    fc.assert(fc.property(seed, fc.integer({ min: 2, max: 20 }), fc.nat({ max: 40 }), fc.nat({ max: 19 }), (seed, count, done, which) => {
-      const ids = names(count)
-      const order = orderOf(ids, seeded(seed))
-      take(order, done)
-      const gone = ids[which % count] as string
-      order.delete(gone)
-      // the rest of this round, and a whole one
-      const seen = take(order, 2 * count)
-      expect(seen).to.not.include(gone)
-      expect(new Set(seen).size).to.equal(count - 1)
-    }))
+    fc.assert(
+      fc.property(
+        seed,
+        fc.integer({ min: 2, max: 20 }),
+        fc.nat({ max: 40 }),
+        fc.nat({ max: 19 }),
+        (seed, count, done, which) => {
+          const ids = names(count)
+          const order = orderOf(ids, seeded(seed))
+          take(order, done)
+          const gone = ids[which % count] as string
+          order.delete(gone)
+          // the rest of this round, and a whole one
+          const seen = take(order, 2 * count)
+          expect(seen).to.not.include(gone)
+          expect(new Set(seen).size).to.equal(count - 1)
+        }
+      )
+    )
   })
 
   it('has a member only once per round, however often it leaves and rejoins', () => {

@@ -7,8 +7,16 @@ type Said = 'answers' | 'silent' | 'gone' | 'unheard'
 
 interface Started { clock: FakeClock, reach: Reachability, asked: string[], told: string[], connected: Set<string> }
 
-/** What this node knows of 'x', with other members that say this of it. `connects`: how a dial to each of these ends, where it is not connected. `ofEachOther`: what they say of those. */
-function start (says: Record<string, Said>, connects: Record<string, 'refused' | 'failed'> = {}, ofEachOther: Said = 'gone', isCrowded = false): Started {
+/**
+ * What this node knows of 'x', with other members that say this of it. `connects`: how a dial to each of these ends,
+ * where it is not connected. `ofEachOther`: what they say of those.
+ */
+function start (
+  says: Record<string, Said>,
+  connects: Record<string, 'refused' | 'failed'> = {},
+  ofEachOther: Said = 'gone',
+  isCrowded = false
+): Started {
   const clock = new FakeClock()
   const asked: string[] = []
   const told: string[] = []
@@ -43,7 +51,12 @@ describe('a member that refuses a connection', () => {
   })
 
   it('may be healthy if this process is overloaded, and has asked three of many', async () => {
-    const { reach, asked } = start(Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`m${i}`, 'gone'])), {}, 'gone', true)
+    const { reach, asked } = start(
+      Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`m${i}`, 'gone'])),
+      {},
+      'gone',
+      true
+    )
     expect([await reach.unreached('x'), asked.length]).to.deep.equal(['unknown', 3])
   })
 
@@ -63,9 +76,20 @@ describe('a member that refuses a connection', () => {
   })
 
   it('may be healthy if a helper that also refuses is heard by others', async () => {
-    for (const said of ['answers', 'silent', 'unheard'] as const) expect(await start({ a: 'gone', b: 'answers' }, { b: 'refused' }, said).reach.unreached('x')).to.equal('unknown')
+    for (const said of ['answers', 'silent', 'unheard'] as const) {
+      expect(await start({ a: 'gone', b: 'answers' }, { b: 'refused' }, said).reach.unreached('x')).to.equal(
+        'unknown'
+      )
+    }
     const many = { b: 'answers', c: 'answers', d: 'answers', e: 'answers' } as const
-    expect(await start({ a: 'gone', ...many }, { b: 'refused', c: 'refused', d: 'refused', e: 'refused' }, 'answers').reach.unreached('x'), 'where a whole machine is lost').to.equal('silent')
+    expect(
+      await start(
+        { a: 'gone', ...many },
+        { b: 'refused', c: 'refused', d: 'refused', e: 'refused' },
+        'answers'
+      ).reach.unreached('x'),
+      'where a whole machine is lost'
+    ).to.equal('silent')
   })
 })
 

@@ -8,7 +8,15 @@ import type { Timers } from '../../../src/util/timers.js'
 /** The `redialInterval` of the preset. */
 const INTERVAL = 1_000
 
-interface Started { clock: FakeClock, timers: Timers, dead: Set<string>, connected: Set<string>, dialled: string[], exchanged: string[], finish: Map<string, () => void> }
+interface Started {
+  clock: FakeClock
+  timers: Timers
+  dead: Set<string>
+  connected: Set<string>
+  dialled: string[]
+  exchanged: string[]
+  finish: Map<string, () => void>
+}
 
 interface Options { isSlow?: boolean, failsExchange?: boolean, outcome?: 'failed' | 'refused' }
 
@@ -26,7 +34,15 @@ function start (ids: string[], { isSlow = false, failsExchange = false, outcome 
     },
     isConnected: id => started.connected.has(id)
   })
-  const started: Started = { clock, timers: context.timers, dead: new Set(ids), connected: new Set(), dialled: [], exchanged: [], finish: new Map() }
+  const started: Started = {
+    clock,
+    timers: context.timers,
+    dead: new Set(ids),
+    connected: new Set(),
+    dialled: [],
+    exchanged: [],
+    finish: new Map()
+  }
   redialDead(context, () => [...started.dead])
   return started
 }

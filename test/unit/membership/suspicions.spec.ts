@@ -19,18 +19,28 @@ function accusedBy (accusers: readonly string[], size = 10): number {
 
 describe('a suspicion', () => {
   it('expires sooner the more members confirm it', () => {
-    expect([['a'], ['a', 'b'], ['a', 'b', 'c'], ['a', 'b', 'c', 'd'], ['a', 'b', 'c', 'd', 'e']].map(accusers => accusedBy(accusers))).to.deep.equal([5_000, 3_000, 1_840, 1_000, 1_000])
+    expect(
+      [['a'], ['a', 'b'], ['a', 'b', 'c'], ['a', 'b', 'c', 'd'], ['a', 'b', 'c', 'd', 'e']].map(accusers =>
+        accusedBy(accusers)
+      )
+    ).to.deep.equal([5_000, 3_000, 1_840, 1_000, 1_000])
   })
 
   it('counts each accuser once', () => {
     const suspicions = new Suspicions(TIMES)
-    expect([suspicions.accuse('x', 'a', 0), suspicions.accuse('x', 'a', 0), suspicions.accuse('x', 'b', 0), suspicions.accuse('x', 'a', 0)]).to.deep.equal([true, false, true, false])
+    expect([
+      suspicions.accuse('x', 'a', 0),
+      suspicions.accuse('x', 'a', 0),
+      suspicions.accuse('x', 'b', 0),
+      suspicions.accuse('x', 'a', 0)
+    ]).to.deep.equal([true, false, true, false])
     expect(dueAt(suspicions, 10)).to.equal(3_000)
   })
 
   it('needs no more accusers than bring its time to the minimum', () => {
     const suspicions = new Suspicions(TIMES)
-    expect(['a', 'b', 'c', 'd', 'e', 'f'].map(accuser => suspicions.accuse('x', accuser, 0))).to.deep.equal([true, true, true, true, false, false])
+    expect(['a', 'b', 'c', 'd', 'e', 'f'].map(accuser => suspicions.accuse('x', accuser, 0)))
+      .to.deep.equal([true, true, true, true, false, false])
   })
 
   it('that was relayed does not count its first accuser as a confirmation', () => {
@@ -68,7 +78,8 @@ describe('a suspicion', () => {
       return dueAt(suspicions, size)
     }
     // of two, nobody else is there
-    expect([of(2, ['a']), of(3, ['a']), of(3, ['a', 'b']), of(4, ['a', 'b', 'c']), of(5, ['a', 'b', 'c'])]).to.deep.equal([1_000, 5_000, 1_000, 1_000, 1_840])
+    expect([of(2, ['a']), of(3, ['a']), of(3, ['a', 'b']), of(4, ['a', 'b', 'c']), of(5, ['a', 'b', 'c'])])
+      .to.deep.equal([1_000, 5_000, 1_000, 1_000, 1_840])
   })
 
   it('expects no confirmation of members that are suspected, too', () => {
@@ -76,11 +87,13 @@ describe('a suspicion', () => {
     for (const id of ['x', 'y']) for (const accuser of ['a', 'b']) suspicions.accuse(id, accuser, 0)
     // a and b are all that is left
     expect(dueAt(suspicions, 4)).to.equal(1_000)
-    expect(dueAt(suspicions, 5)).to.equal(Math.ceil(suspicionTime(1, 2, TIMES.suspicionMin, TIMES.suspicionMax) / 10) * 10)
+    expect(dueAt(suspicions, 5))
+      .to.equal(Math.ceil(suspicionTime(1, 2, TIMES.suspicionMin, TIMES.suspicionMax) / 10) * 10)
   })
 
   it('takes longer in large clusters: times log₁₀(n ⁄ 10)', () => {
-    expect([1, 10, 50, 100, 1_000].map(size => Math.ceil(accusedBy(['a'], Math.max(5, size)) / 100))).to.deep.equal([50, 50, 50, 50, 100])
+    expect([1, 10, 50, 100, 1_000].map(size => Math.ceil(accusedBy(['a'], Math.max(5, size)) / 100)))
+      .to.deep.equal([50, 50, 50, 50, 100])
     fc.assert(fc.property(fc.integer({ min: 5, max: 5_000 }), size => {
       const expected = 5_000 * Math.max(1, Math.log10(size / 10))
       expect(accusedBy(['a'], size)).to.be.within(expected, expected + 10)

@@ -4,7 +4,16 @@ import { expect } from 'chai'
 import { Day, sumOf } from '../../../src/observability/day.js'
 import { NOTHING } from '../../../src/observability/rates.js'
 
-const busy = { gets: 1_234, hits: 1_000, loads: 12.5, loadErrors: 0, peerErrors: 0.02, cached: 5_000_000_000, median: 0, p99: 31 }
+const busy = {
+  gets: 1_234,
+  hits: 1_000,
+  loads: 12.5,
+  loadErrors: 0,
+  peerErrors: 0.02,
+  cached: 5_000_000_000,
+  median: 0,
+  p99: 31
+}
 
 describe("the history of a cluster's last day", () => {
   it('takes 16 bytes a minute, and stores each number to a thousandth', () => {
@@ -13,7 +22,9 @@ describe("the history of a cluster's last day", () => {
     expect(day.bytes).to.have.length(24 * 60 * 16)
     const told = sumOf([day.bytes])
     expect(told[0]).to.deep.equal(NOTHING)
-    for (const [name, value] of Object.entries(busy)) expect(told.at(-1)?.[name as 'gets'], name).to.be.closeTo(value, value / 1_000)
+    for (const [name, value] of Object.entries(busy)) {
+      expect(told.at(-1)?.[name as 'gets'], name).to.be.closeTo(value, value / 1_000)
+    }
   })
 
   it('adds up members of any age, including those that have left', () => {
@@ -23,7 +34,8 @@ describe("the history of a cluster's last day", () => {
     for (let minute = 0; minute < 5; minute++) gone.add({ ...busy, gets: 1, p99: 7 })
     young.merge(gone.bytes)
     const told = sumOf([old.bytes, young.bytes])
-    expect(told.map(minute => Math.round(minute?.gets ?? 0))).to.deep.equal([100, 100, 100, 100, 100, 101, 101, 111, 111, 111])
+    expect(told.map(minute => Math.round(minute?.gets ?? 0)))
+      .to.deep.equal([100, 100, 100, 100, 100, 101, 101, 111, 111, 111])
     expect(told.map(minute => Math.round(minute?.p99 ?? 0))).to.deep.equal([5, 5, 5, 5, 5, 7, 7, 7, 7, 7])
     young.merge(new Uint8Array(24 * 60 * 16 + 7))
     expect(sumOf([young.bytes])).to.have.length(24 * 60)

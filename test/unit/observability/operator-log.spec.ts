@@ -11,7 +11,9 @@ describe('the operator\'s log', () => {
 
   /** Diverts the warnings of this process until the end of the test. */
   function onWarning (listener: (message: string, code: string) => void): void {
-    process.emitWarning = ((message: string, { code }: { code: string }) => { listener(message, code) }) as typeof emitWarning
+    process.emitWarning = ((message: string, { code }: { code: string }) => {
+      listener(message, code)
+    }) as typeof emitWarning
   }
 
   function start (): { clock: FakeClock, log: OperatorLog, said: string[] } {
@@ -25,7 +27,12 @@ describe('the operator\'s log', () => {
   it('reports members that died or are back, and by default not those that left', () => {
     const { log, said } = start()
     log.member('join', { name: 'm2' }, undefined, 3)
-    log.member('fail', { name: 'm2', multiaddrs: ['/ip4/127.0.0.1/tcp/4001', '/ip4/10.0.1.3/tcp/4001'].map(text => multiaddr(text)) }, undefined, 2)
+    log.member(
+      'fail',
+      { name: 'm2', multiaddrs: ['/ip4/127.0.0.1/tcp/4001', '/ip4/10.0.1.3/tcp/4001'].map(text => multiaddr(text)) },
+      undefined,
+      2
+    )
     log.member('join', { name: 'm2' }, { name: 'm2', ago: 40_000 }, 3)
     log.member('join', { name: 'new\nline' }, { name: 'm3', ago: 600_000 }, 3)
     log.member('leave', { name: 'm2' }, undefined, 1)
@@ -44,7 +51,17 @@ describe('the operator\'s log', () => {
 
   it('reports a loader that begins to fail, once, and its recovery', async () => {
     const { clock, log, said } = start()
-    const down: GroupFigures = { ...NO_FIGURES, name: 'users', recentGets: 3_000, recentFailed: 90, failedAgo: 10, failedKeys: 5, missed: 50, failure: 'connect ECONNREFUSED', loadErrors: 90 }
+    const down: GroupFigures = {
+      ...NO_FIGURES,
+      name: 'users',
+      recentGets: 3_000,
+      recentFailed: 90,
+      failedAgo: 10,
+      failedKeys: 5,
+      missed: 50,
+      failure: 'connect ECONNREFUSED',
+      loadErrors: 90
+    }
     for (let i = 0; i < 100; i++) {
       log.groups([i < 60 ? { ...down, loadErrors: 100 * i } : { ...NO_FIGURES, name: 'users', loadErrors: 6_000 }])
       await clock.advance(5_000)
@@ -57,14 +74,36 @@ describe('the operator\'s log', () => {
 
   it('reports a group with too little memory, and not one that is simply full', () => {
     const { log, said } = start()
-    const full: GroupFigures = { ...NO_FIGURES, maxBytes: 24 * 1024 ** 2, recentGets: 30_000, recentEvictions: 9_000, recentAgain: 300 }
-    for (let i = 0; i < 10; i++) log.groups([{ ...full, name: 'full' }, { ...full, name: 'at a store', recentGets: 0, recentServed: 30_000 }, { ...full, name: 'small', recentAgain: 9_000 }])
-    expect(said).to.deep.equal(['MEMORY_SMALL cluster "shop": group "small" has too little memory: 300 values a second are evicted and loaded again. Raise its maxBytes, now 24 MiB'])
+    const full: GroupFigures = {
+      ...NO_FIGURES,
+      maxBytes: 24 * 1024 ** 2,
+      recentGets: 30_000,
+      recentEvictions: 9_000,
+      recentAgain: 300
+    }
+    for (let i = 0; i < 10; i++) {
+      log.groups([
+        { ...full, name: 'full' },
+        { ...full, name: 'at a store', recentGets: 0, recentServed: 30_000 },
+        { ...full, name: 'small', recentAgain: 9_000 }
+      ])
+    }
+    expect(said).to.deep.equal([
+      'MEMORY_SMALL cluster "shop": group "small" has too little memory: ' +
+        '300 values a second are evicted and loaded again. Raise its maxBytes, now 24 MiB'
+    ])
   })
 
   it('goes to a log of the application, or nowhere', async () => {
     const said: string[] = []
-    const sink = { info: (text: string) => { said.push(`info ${text}`) }, warn: (text: string) => { said.push(`warn ${text}`) } }
+    const sink = {
+      info: (text: string) => {
+        said.push(`info ${text}`)
+      },
+      warn: (text: string) => {
+        said.push(`warn ${text}`)
+      }
+    }
     for (const log of [sink, false as const]) {
       onWarning(() => { throw new Error('a warning') })
       const operator = new OperatorLog({ cluster: 'shop', log, clock: new FakeClock() })
@@ -72,12 +111,20 @@ describe('the operator\'s log', () => {
       operator.member('leave', { name: 'm3' }, undefined, 1)
     }
     await new Promise(resolve => { setImmediate(resolve) })
-    expect(said).to.deep.equal(['warn groupcache: cluster "shop": member "m2" died: 2 members now answer for its keys', 'info groupcache: cluster "shop": member "m3" has left: 1 member remains'])
+    expect(said).to.deep.equal([
+      'warn groupcache: cluster "shop": member "m2" died: 2 members now answer for its keys',
+      'info groupcache: cluster "shop": member "m3" has left: 1 member remains'
+    ])
   })
 
   it('goes to Node.js warnings if the log of the application fails', async () => {
     const said: string[] = []
-    const log = { info: () => { throw new Error('the log is closed') }, warn: (() => Promise.reject(new Error('the log is closed'))) as () => void }
+    const log = {
+      info: () => {
+        throw new Error('the log is closed')
+      },
+      warn: (() => Promise.reject(new Error('the log is closed'))) as () => void
+    }
     onWarning((_text, code) => { said.push(code) })
     const operator = new OperatorLog({ cluster: 'shop', log, clock: new FakeClock() })
     operator.member('fail', { name: 'm2' }, undefined, 2)

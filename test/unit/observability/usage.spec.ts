@@ -32,7 +32,10 @@ describe('the usage figures', () => {
   })
 
   it('break the memory of a group down by key prefix', () => {
-    const sample = ['user:1', 'user:2', 'https://shop.example/items/2?a', 'order42', '17'].map(key => ({ key, cost: 1 }))
+    const sample = ['user:1', 'user:2', 'https://shop.example/items/2?a', 'order42', '17'].map(key => ({
+      key,
+      cost: 1
+    }))
     expect(prefixesOf(sample, { items: 50, bytes: 500 }, 5).map(prefix => Object.values(prefix).join()))
       .to.deep.equal(['user:,200,20', 'https://shop.example/items/,100,10', 'order,100,10', ',100,10'])
   })

@@ -28,6 +28,7 @@ describe('the distance of a slot', () => {
   })
 
   it('is defined for every slot, and all slots cover equally many hashes', () => {
-    expect([0, 2 ** 32 / SLOTS - 1, 2 ** 32 / SLOTS, 2 ** 31, 2 ** 32 - 1].map(slotOf)).to.deep.equal([0, 0, 1, SLOTS / 2, SLOTS - 1])
+    expect([0, 2 ** 32 / SLOTS - 1, 2 ** 32 / SLOTS, 2 ** 31, 2 ** 32 - 1].map(slotOf))
+      .to.deep.equal([0, 0, 1, SLOTS / 2, SLOTS - 1])
   })
 })

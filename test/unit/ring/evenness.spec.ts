@@ -1,5 +1,5 @@
-// The shares that members get. Of the ring itself slot by slot; of each kind of keys by a sample, with a fixed seed: other
-// samples would once in a while be above any limit.
+// The shares that members get. Of the ring itself slot by slot; of each kind of keys by a sample, with a fixed seed:
+// other samples would once in a while be above any limit.
 
 import { expect } from 'chai'
 import { SLOTS, HashRing, hash32 } from '../../../src/ring/hash-ring.js'
@@ -48,7 +48,9 @@ describe('the keys', () => {
       for (const [i, size] of SIZES.entries()) {
         // a sample has a spread of its own
         const most = 0.05 + 3 * Math.sqrt(size / KEYS)
-        for (const load of loads(rings[i] as HashRing, equals(size), hashes)) expect(load, `${size} members`).to.be.within(1 - most, 1 + most)
+        for (const load of loads(rings[i] as HashRing, equals(size), hashes)) {
+          expect(load, `${size} members`).to.be.within(1 - most, 1 + most)
+        }
       }
     })
   }

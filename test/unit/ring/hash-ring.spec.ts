@@ -20,13 +20,18 @@ function ranked (peers: readonly RingPeer[], hash: number): string[] {
     return distanceOf(rankOf(slotOf(hash), offset, factor)) * (1 / weight)
   }
   const byText = (a: string, b: string): number => a < b ? -1 : a > b ? 1 : 0
-  return [...peers].sort((a, b) => distance(a) - distance(b) || byText(a.name, b.name) || byText(a.id, b.id)).map(({ id }) => id)
+  return [...peers]
+    .sort((a, b) => distance(a) - distance(b) || byText(a.name, b.name) || byText(a.id, b.id))
+    .map(({ id }) => id)
 }
 
 const peer: fc.Arbitrary<RingPeer> = fc.record({
   id: fc.string({ minLength: 1, maxLength: 8 }),
   // few names, so that some peers share one
-  name: fc.oneof(fc.constantFrom('', '#', 'a', 'a#1', 'a#10', '__proto__', 'é', '\ud800'), fc.string({ unit: 'binary', maxLength: 6 })),
+  name: fc.oneof(
+    fc.constantFrom('', '#', 'a', 'a#1', 'a#10', '__proto__', 'é', '\ud800'),
+    fc.string({ unit: 'binary', maxLength: 6 })
+  ),
   weight: fc.constantFrom(0.01, 0.5, 1, 1, 1, 3)
 })
 const peers = fc.uniqueArray(peer, { selector: ({ id }) => id, minLength: 1, maxLength: 6 })
@@ -38,7 +43,11 @@ describe('the ring', () => {
       const below = (count: number): number => Math.floor(random() * count)
       for (let step = 0; step < 200; step++) {
         const weights = step % 2 === 0 ? [0.7] : [0.1, 0.5, 1, 1, 1, 10]
-        const there = Array.from({ length: below(40) }, (_, i) => ({ id: `id-${i}`, name: `name ${below(50)}`, weight: weights[below(weights.length)] as number }))
+        const there = Array.from({ length: below(40) }, (_, i) => ({
+          id: `id-${i}`,
+          name: `name ${below(50)}`,
+          weight: weights[below(weights.length)] as number
+        }))
         const ring = ringOf(there)
         for (let look = 0; look < 20; look++) {
           const hash = hash32(KEYS[below(KEYS.length)] as string)
@@ -86,6 +95,8 @@ describe('the ring', () => {
   it('has no owners while it is empty; one peer owns everything', () => {
     expect([ringOf([]).owner(5), ringOf([]).owners(5, 2)]).to.deep.equal([undefined, []])
     const ring = ringOf([{ id: 'a', name: 'n', weight: 1 }])
-    for (const hash of [0, 1, 0x7fffffff, 0x80000000, 0xffffffff]) expect([ring.owner(hash), ring.owners(hash, 5)]).to.deep.equal(['a', ['a']])
+    for (const hash of [0, 1, 0x7fffffff, 0x80000000, 0xffffffff]) {
+      expect([ring.owner(hash), ring.owners(hash, 5)]).to.deep.equal(['a', ['a']])
+    }
   })
 })

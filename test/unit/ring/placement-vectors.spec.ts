@@ -11,19 +11,25 @@ interface Vectors {
   rings: Array<{ members: Array<{ name: string, weight: number }>, owners: Record<string, string[]> }>
 }
 
-const vectors = JSON.parse(readFileSync(new URL('../../support/vectors/placement.json', import.meta.url), 'utf8')) as Vectors
+const vectors = JSON.parse(
+  readFileSync(new URL('../../support/vectors/placement.json', import.meta.url), 'utf8')
+) as Vectors
 
 describe('placement matches the published test vectors', () => {
   it('for hashes', () => {
     expect(vectors.hashes).to.have.length(13)
-    for (const { text, hash, second } of vectors.hashes) expect([hash32(text), hash32(text, 0x9747b28c)], text).to.deep.equal([hash, second])
+    for (const { text, hash, second } of vectors.hashes) {
+      expect([hash32(text), hash32(text, 0x9747b28c)], text).to.deep.equal([hash, second])
+    }
   })
 
   it('for ranks', () => {
     expect(vectors.ranks).to.have.length(6)
     for (const { name, offset, factor, ranks } of vectors.ranks) {
       expect(permutationOf(name), name).to.deep.equal({ offset, factor })
-      for (const [slot, rank] of Object.entries(ranks)) expect(rankOf(Number(slot), offset, factor), `${name} ${slot}`).to.equal(rank)
+      for (const [slot, rank] of Object.entries(ranks)) {
+        expect(rankOf(Number(slot), offset, factor), `${name} ${slot}`).to.equal(rank)
+      }
     }
   })
 

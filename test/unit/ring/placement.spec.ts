@@ -5,11 +5,20 @@ import type { RingPeer } from '../../../src/ring/hash-ring.js'
 
 const KEYS = Array.from({ length: 12_000 }, (_, i) => `user/${i}`)
 
-/** Members m0, m1, … where `places` says: '1a/x' is machine x in zone 1a, 'x' a machine without a zone, '' a member that says nothing. */
+/**
+ * Members m0, m1, … where `places` says: '1a/x' is machine x in zone 1a, 'x' a machine without a zone, '' a member that
+ * says nothing.
+ */
 function ringOf (...places: string[]): HashRing {
   return ringWith(places.map((place, i) => {
     const [machine, zone] = place.split('/').reverse()
-    return { id: `m${i}`, name: `m${i}`, weight: 1, ...machine === '' || machine === undefined ? {} : { machine }, ...zone === undefined ? {} : { zone } }
+    return {
+      id: `m${i}`,
+      name: `m${i}`,
+      weight: 1,
+      ...(machine === '' || machine === undefined ? {} : { machine }),
+      ...(zone === undefined ? {} : { zone })
+    }
   }))
 }
 
@@ -17,7 +26,8 @@ function ringWith (peers: Iterable<RingPeer>): HashRing {
   return new HashRing(peers)
 }
 
-const pairs = (ring: HashRing): Array<[RingPeer, RingPeer]> => KEYS.map(key => placement(ring, hash32(key), 2).map(id => ring.get(id)) as [RingPeer, RingPeer])
+const pairs = (ring: HashRing): Array<[RingPeer, RingPeer]> =>
+  KEYS.map(key => placement(ring, hash32(key), 2).map(id => ring.get(id)) as [RingPeer, RingPeer])
 const successors = (ring: HashRing): Array<string | undefined> => KEYS.map(key => ring.owners(hash32(key), 2)[1])
 const seconds = (ring: HashRing): Array<string | undefined> => KEYS.map(key => placement(ring, hash32(key), 2)[1])
 const THREE_MACHINES = ['x', 'x', 'x', 'x', 'y', 'y', 'y', 'y', 'z', 'z', 'z', 'z']
@@ -28,8 +38,12 @@ describe('the replica of a value', () => {
   })
 
   it('is in another zone where there is one, else on another machine, else at the successor', () => {
-    for (const [owner, second] of pairs(ringOf('a/1', 'a/2', 'a/2', 'b/3', 'b/3', 'b/4'))) expect(second.zone).to.not.equal(owner.zone)
-    for (const [owner, second] of pairs(ringOf('a/1', 'a/1', 'a/2', 'a/3'))) expect(second.machine).to.not.equal(owner.machine)
+    for (const [owner, second] of pairs(ringOf('a/1', 'a/2', 'a/2', 'b/3', 'b/3', 'b/4'))) {
+      expect(second.zone).to.not.equal(owner.zone)
+    }
+    for (const [owner, second] of pairs(ringOf('a/1', 'a/1', 'a/2', 'a/3'))) {
+      expect(second.machine).to.not.equal(owner.machine)
+    }
     const alone = ringOf('a/1', 'a/1', 'a/1')
     expect(seconds(alone)).to.deep.equal(successors(alone))
     for (const [owner, second] of pairs(ringOf('a/1', 'a/1', 'b/1'))) expect(second.zone).to.not.equal(owner.zone)
@@ -52,7 +66,11 @@ describe('the replica of a value', () => {
   })
 
   it('is the same for all members, in whatever order they have heard of each other', () => {
-    const peers = Array.from({ length: 12 }, (_, i) => ringOf('a/1', 'a/2', 'b/3', 'b/3', '', 'a/1', 'b/4', 'c/5', 'c/5', 'a/2', 'x', 'y').get(`m${i}`) as RingPeer)
+    const peers = Array.from(
+      { length: 12 },
+      (_, i) =>
+        ringOf('a/1', 'a/2', 'b/3', 'b/3', '', 'a/1', 'b/4', 'c/5', 'c/5', 'a/2', 'x', 'y').get(`m${i}`) as RingPeer
+    )
     expect(seconds(ringWith([...peers].reverse()))).to.deep.equal(seconds(ringWith(peers)))
   })
 
@@ -60,7 +78,9 @@ describe('the replica of a value', () => {
     const ring = ringOf('x', 'x', '', 'y', 'y')
     for (const key of KEYS) {
       const [owner, successor] = ring.owners(hash32(key), 2)
-      if (owner === 'm2' || successor === 'm2') expect(placement(ring, hash32(key), 2)).to.deep.equal([owner, successor])
+      if (owner === 'm2' || successor === 'm2') {
+        expect(placement(ring, hash32(key), 2)).to.deep.equal([owner, successor])
+      }
     }
   })
 
@@ -68,6 +88,7 @@ describe('the replica of a value', () => {
     const before = ringOf(...THREE_MACHINES)
     const now = ringOf(...THREE_MACHINES, 'x')
     const taken = KEYS.filter(key => now.owner(hash32(key)) === 'm12')
-    expect(taken.map(key => placement(now, hash32(key), 2, 1))).to.deep.equal(taken.map(key => placement(before, hash32(key), 2)))
+    expect(taken.map(key => placement(now, hash32(key), 2, 1)))
+      .to.deep.equal(taken.map(key => placement(before, hash32(key), 2)))
   })
 })

@@ -45,7 +45,11 @@ describe('a cancelled get', () => {
   })
 
   describe('at the responder', () => {
-    const serving = (): { end: ReturnType<typeof startAnsweringEnd>, aborted: string[], answer: PromiseWithResolvers<Value | undefined> } => {
+    const serving = (): {
+      end: ReturnType<typeof startAnsweringEnd>
+      aborted: string[]
+      answer: PromiseWithResolvers<Value | undefined>
+    } => {
       const aborted: string[] = []
       const answer = Promise.withResolvers<Value | undefined>()
       const end = startAnsweringEnd({
@@ -62,15 +66,25 @@ describe('a cancelled get', () => {
       end.stream.receive(Buffer.concat([get(1), cancel(1)]))
       answer.resolve(plain(Uint8Array.of(1)))
       await settled()
-      expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]])).to.deep.equal([[FrameType.failed, 1, Status.cancelled]])
+      expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]]))
+        .to.deep.equal([[FrameType.failed, 1, Status.cancelled]])
     })
 
     it('leaves the other keys of its frame open', async () => {
       const { end, answer, aborted } = serving()
-      end.stream.receive(Buffer.concat([written(frames => { frames.get(0xffffffff, 'get', 'g', ['a', 'b', 'c']) }), cancel(0), cancel(2)]))
+      end.stream.receive(
+        Buffer.concat([
+          written(frames => {
+            frames.get(0xffffffff, 'get', 'g', ['a', 'b', 'c'])
+          }),
+          cancel(0),
+          cancel(2)
+        ])
+      )
       answer.resolve(undefined)
       await settled()
-      expect([aborted.length, end.stream.frames.map(({ type, id }) => [type, id])]).to.deep.equal([1, [[FrameType.failed, 0], [FrameType.miss, 0xffffffff], [FrameType.miss, 1]]])
+      expect([aborted.length, end.stream.frames.map(({ type, id }) => [type, id])])
+        .to.deep.equal([1, [[FrameType.failed, 0], [FrameType.miss, 0xffffffff], [FrameType.miss, 1]]])
     })
 
     it('is assumed two seconds after its stream was lost, so that the peer can ask again first', async () => {

@@ -19,7 +19,10 @@ describe('contact with a peer', () => {
   it('lasts for a lease from when the newest answered request was sent, not from its answer', async () => {
     const end = startPatiently()
     const { requester, clock } = end
-    const [first, second] = [getOn(requester, 'g', 'a', 'get'), clock.advance(1_000).then(() => getOn(requester, 'g', 'b', 'get'))]
+    const [first, second] = [
+      getOn(requester, 'g', 'a', 'get'),
+      clock.advance(1_000).then(() => getOn(requester, 'g', 'b', 'get'))
+    ]
     await clock.advance(3_000)
     expect(requester.contact.provenAt).to.equal(undefined)
     miss(end, 2)
@@ -92,7 +95,13 @@ describe('contact with a peer', () => {
     it('so a late answer is refused, because it may predate a missed removal', async () => {
       const end = startPatiently()
       const requests = [getOn(end.requester, 'g', 'a', 'get'), getOn(end.requester, 'g', 'b', 'get')]
-      await lost(end, requests, () => { end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) })) })
+      await lost(end, requests, () => {
+        end.stream.receive(
+          written(frames => {
+            frames.value(0, plain(Uint8Array.of(1)))
+          })
+        )
+      })
     })
 
     it('so the next request is rejected with them', async () => {
@@ -203,7 +212,8 @@ describe('pings that maintain contact (rule 3)', () => {
 })
 
 describe('a requester whose peer is silent', () => {
-  const pings = (stream: FakeStream): number[] => stream.frames.filter(({ type }) => type === PING.type).map(({ id }) => id)
+  const pings = (stream: FakeStream): number[] =>
+    stream.frames.filter(({ type }) => type === PING.type).map(({ id }) => id)
 
   it('closes the stream after its timeout, and at most a quarter later', async () => {
     for (let offset = 0; offset < TIMEOUT; offset += 70) {

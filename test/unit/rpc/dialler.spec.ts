@@ -18,19 +18,34 @@ import type { Connection, Libp2pEvents, PeerId, Stream } from '@libp2p/interface
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 type Direction = Connection['direction']
-const connectionTo = (remotePeer: PeerId, direction: Direction): Connection => ({ remotePeer, remoteAddr: multiaddr('/ip4/10.0.0.2/tcp/4001'), direction, status: 'open' }) as Connection
+const connectionTo = (remotePeer: PeerId, direction: Direction): Connection =>
+  ({ remotePeer, remoteAddr: multiaddr('/ip4/10.0.0.2/tcp/4001'), direction, status: 'open' }) as Connection
 
 /** A connection on which streams are opened as `newStream` does. */
-function connectionWith (newStream: (signal: AbortSignal) => Promise<Stream>, streams: Stream[] = []): Connection & { abortedWith: Error[] } {
+function connectionWith (
+  newStream: (signal: AbortSignal) => Promise<Stream>,
+  streams: Stream[] = []
+): Connection & { abortedWith: Error[] } {
   const abortedWith: Error[] = []
-  return { ...connectionTo(FAR, 'outbound'), streams, abortedWith, newStream: (_protocol: string, { signal }: { signal: AbortSignal }) => newStream(signal), abort: (err: Error) => { abortedWith.push(err) } }
+  return {
+    ...connectionTo(FAR, 'outbound'),
+    streams,
+    abortedWith,
+    newStream: (_protocol: string, { signal }: { signal: AbortSignal }) => newStream(signal),
+    abort: (err: Error) => {
+      abortedWith.push(err)
+    }
+  }
 }
 
 /** A dialler that has these connections, the first one first, each until it was aborted. */
 function connected (...connections: Array<Connection & { abortedWith: Error[] }>): Dialler {
   return new Dialler({
     self: NEAR.toString(),
-    connectionManager: { getConnections: () => connections.filter(({ abortedWith }) => abortedWith.length === 0), openConnection: () => Promise.reject(new Error('not expected')) },
+    connectionManager: {
+      getConnections: () => connections.filter(({ abortedWith }) => abortedWith.length === 0),
+      openConnection: () => Promise.reject(new Error('not expected'))
+    },
     events: new TypedEventEmitter<Libp2pEvents>(),
     addressesOf: () => [],
     log: fakeLog()
@@ -38,7 +53,11 @@ function connected (...connections: Array<Connection & { abortedWith: Error[] }>
 }
 
 /** A dialler whose dials end as the test says. @param refused - ids */
-function setUp (): { dialler: Dialler, dial: PromiseWithResolvers<Connection>, opened: (connection: Connection) => void } {
+function setUp (): {
+  dialler: Dialler
+  dial: PromiseWithResolvers<Connection>
+  opened: (connection: Connection) => void
+} {
   const events = new TypedEventEmitter<Libp2pEvents>()
   const dial = Promise.withResolvers<Connection>()
   const dialler = new Dialler({
@@ -48,7 +67,13 @@ function setUp (): { dialler: Dialler, dial: PromiseWithResolvers<Connection>, o
     addressesOf: () => [],
     log: fakeLog()
   })
-  return { dialler, dial, opened: connection => { events.safeDispatchEvent('connection:open', { detail: connection }) } }
+  return {
+    dialler,
+    dial,
+    opened: connection => {
+      events.safeDispatchEvent('connection:open', { detail: connection })
+    }
+  }
 }
 
 /** What a dial comes to. Its time passes on a clock of the test's own: this process may stand still meanwhile. */
@@ -122,7 +147,11 @@ describe('a dialler', () => {
         openConnection: async (where, { signal } = {}) => {
           tried.push(String(where))
           // the first one hangs
-          return new Promise((_resolve, reject) => { signal?.addEventListener('abort', () => { reject(new Error('late')) }) })
+          return new Promise((_resolve, reject) => {
+            signal?.addEventListener('abort', () => {
+              reject(new Error('late'))
+            })
+          })
         }
       },
       events: new TypedEventEmitter<Libp2pEvents>(),
@@ -140,7 +169,11 @@ describe('a dialler', () => {
   })
 
   it('tries every address of a peer, and retries those that were only slow', async () => {
-    const [dead, refusing, slow] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`)) as [Multiaddr, Multiaddr, Multiaddr]
+    const [dead, refusing, slow] = ['10.0.0.1', '10.0.0.2', '10.0.0.3'].map(ip => multiaddr(`/ip4/${ip}/tcp/1`)) as [
+      Multiaddr,
+      Multiaddr,
+      Multiaddr
+    ]
     const connection = connectionTo(FAR, 'outbound')
     const tried: string[] = []
     const dialler = new Dialler({
@@ -151,7 +184,11 @@ describe('a dialler', () => {
           tried.push(String(where))
           if (where === refusing) return Promise.reject(new Error('refused'))
           if (where === slow && tried.length > 3) return Promise.resolve(connection)
-          return new Promise((_resolve, reject) => { signal?.addEventListener('abort', () => { reject(new Error('late')) }) })
+          return new Promise((_resolve, reject) => {
+            signal?.addEventListener('abort', () => {
+              reject(new Error('late'))
+            })
+          })
         }
       },
       events: new TypedEventEmitter<Libp2pEvents>(),
@@ -186,7 +223,10 @@ describe('a dialler', () => {
   })
 
   it('reports a refusal if the last working address refuses, whatever the others do', async () => {
-    const [last, silent] = ['10.0.0.2', '172.18.0.1'].map(ip => multiaddr(`/ip4/${ip}/tcp/4001`)) as [Multiaddr, Multiaddr]
+    const [last, silent] = ['10.0.0.2', '172.18.0.1'].map(ip => multiaddr(`/ip4/${ip}/tcp/4001`)) as [
+      Multiaddr,
+      Multiaddr
+    ]
     const events = new TypedEventEmitter<Libp2pEvents>()
     const dialler = new Dialler({
       self: NEAR.toString(),
@@ -208,8 +248,18 @@ describe('a dialler', () => {
 
   it('aborts all connections to a peer, even if aborting one throws', () => {
     const stream = {} as Stream
-    const [closed, open] = [connectionWith(() => Promise.reject(new Error('not expected')), [stream]), connectionWith(() => Promise.reject(new Error('not expected')), [stream])]
-    for (const cut of [(dialler: Dialler) => { dialler.abort(FAR, new Error('silent')) }, (dialler: Dialler) => { dialler.abortConnectionOf(stream, FAR, new Error('silent')) }]) {
+    const [closed, open] = [
+      connectionWith(() => Promise.reject(new Error('not expected')), [stream]),
+      connectionWith(() => Promise.reject(new Error('not expected')), [stream])
+    ]
+    for (const cut of [
+      (dialler: Dialler) => {
+        dialler.abort(FAR, new Error('silent'))
+      },
+      (dialler: Dialler) => {
+        dialler.abortConnectionOf(stream, FAR, new Error('silent'))
+      }
+    ]) {
       Object.assign(closed, { log: () => {}, abort: () => { throw new Error('closed') } })
       cut(connected(closed, open))
       expect(open.abortedWith.splice(0)).to.have.length(1)
@@ -230,7 +280,10 @@ describe('a stream', () => {
     })
     const second = connectionWith(signal => new Promise((resolve, reject) => {
       // the time of the first one is over, this one's is not
-      firstTime?.addEventListener('abort', () => { if (signal.aborted) reject(new Error('out of time')); else resolve(stream) })
+      firstTime?.addEventListener('abort', () => {
+        if (signal.aborted) reject(new Error('out of time'))
+        else resolve(stream)
+      })
     }))
     expect(await dialled(() => connected(first, second).openStream(FAR, '/test', { timeout: 300 }))).to.equal(stream)
     expect([first.abortedWith.length, second.abortedWith.length]).to.deep.equal([1, 0])
@@ -239,7 +292,8 @@ describe('a stream', () => {
   it('is opened on a third connection if two turn out to be closing', async () => {
     const stream = {} as Stream
     const lost = (): ReturnType<typeof connectionWith> => connectionWith(() => Promise.reject(closing()))
-    expect(await connected(lost(), lost(), connectionWith(() => Promise.resolve(stream))).openStream(FAR, '/test')).to.equal(stream)
+    expect(await connected(lost(), lost(), connectionWith(() => Promise.resolve(stream))).openStream(FAR, '/test'))
+      .to.equal(stream)
   })
 
   it('that the peer closes at once is retried once, and then fails with a typed error', async () => {
@@ -260,13 +314,17 @@ describe('a stream', () => {
       return {} as Stream
     })
     const other = connectionWith(() => Promise.resolve({} as Stream))
-    expect((await rejection(connected(silent, other).openStream(FAR, '/test', { timeout: 20 }))).name).to.equal('TimeoutError')
+    expect((await rejection(connected(silent, other).openStream(FAR, '/test', { timeout: 20 }))).name)
+      .to.equal('TimeoutError')
     expect([silent.abortedWith.length, other.abortedWith.length]).to.deep.equal([1, 0])
   })
 
   it('that is silent aborts its own connection, and no newer one', () => {
     const [stream, another] = [{}, {}] as [Stream, Stream]
-    const [old, newer] = [connectionWith(() => Promise.resolve(stream), [stream]), connectionWith(() => Promise.resolve(another), [another])]
+    const [old, newer] = [
+      connectionWith(() => Promise.resolve(stream), [stream]),
+      connectionWith(() => Promise.resolve(another), [another])
+    ]
     connected(old, newer).abortConnectionOf(stream, FAR, new Error('silent'))
     expect([old.abortedWith.length, newer.abortedWith.length]).to.deep.equal([1, 0])
   })
@@ -313,13 +371,19 @@ describe('concurrent dials', () => {
   })
 
   it('open no stream that is no longer wanted once they have connected', async () => {
-    const stream = connected(connectionWith(() => Promise.reject(new Error('not expected')))).openStream(FAR, '/test', { onConnected: () => { throw new Error('too late') } })
+    const stream = connected(connectionWith(() => Promise.reject(new Error('not expected')))).openStream(FAR, '/test', {
+      onConnected: () => {
+        throw new Error('too late')
+      }
+    })
     expect((await rejection(stream)).message).to.equal('too late')
   })
 
   it('are made four at a time, those to members last', async () => {
     const { dialler, begun, end } = crowd()
-    for (const target of [at(1), at(2), at(3), at(4), FAR, NEAR, at(5)]) void Promise.allSettled([dialler.connect(target)])
+    for (const target of [at(1), at(2), at(3), at(4), FAR, NEAR, at(5)]) {
+      void Promise.allSettled([dialler.connect(target)])
+    }
     await settled()
     expect(begun).to.have.length(4)
     for (const index of [0, 1, 2]) await end(index)

@@ -11,9 +11,18 @@ import type { AnsweringEnd } from '../../support/answering-end.js'
 const FLOOD = 5 * FRAMES_PER_TURN / framesForHits(1, 0)
 
 /** Of one frame with many keys. */
-const gets = (from: number, count: number): Uint8Array => written(frames => { frames.get(from, 'get', 'g', Array.from({ length: count }, (_, i) => `k${from + i}`)) })
+const gets = (from: number, count: number): Uint8Array =>
+  written(frames => {
+    frames.get(
+      from,
+      'get',
+      'g',
+      Array.from({ length: count }, (_, i) => `k${from + i}`)
+    )
+  })
 /** Of many frames with one key. */
-const singly = (from: number, count: number): Uint8Array => Buffer.concat(Array.from({ length: count }, (_, i) => gets(from + i, 1)))
+const singly = (from: number, count: number): Uint8Array =>
+  Buffer.concat(Array.from({ length: count }, (_, i) => gets(from + i, 1)))
 
 describe('a responder under a flood of requests', () => {
   let clock: FakeClock

@@ -19,7 +19,11 @@ const refusal = (): Error => Object.assign(new Error('connect ECONNREFUSED'), { 
 describe('a member', () => {
   const failures: Array<[string, () => Error, boolean]> = [
     ['its host refuses', refusal, true],
-    ['its host refuses at every address', () => new AggregateError([refusal(), new Error('dial', { cause: refusal() })]), true],
+    [
+      'its host refuses at every address',
+      () => new AggregateError([refusal(), new Error('dial', { cause: refusal() })]),
+      true
+    ],
     ['one of its addresses does not answer', () => new AggregateError([refusal(), new Error('timeout')]), false],
     ['nothing answers', () => new Error('timeout'), false]
   ]
@@ -76,7 +80,8 @@ describe('a member', () => {
     }
   })
 
-  // 1. It has died, and is dialled; 2. it is started anew, and loads a value; 3. that is removed; 4. the refusal arrives. Taken for dead, it would answer with the value
+  // 1. It has died, and is dialled; 2. it is started anew, and loads a value; 3. that is removed; 4. the refusal
+  //    arrives. Taken for dead, it would answer with the value
   it('is redialled for a removal that was called after a refused dial had begun', async () => {
     const told: Ticket[] = []
     const pair = await startRpcPair({ far: { forget: async (_peer, ticket) => { told.push(ticket) } } })
@@ -107,7 +112,9 @@ describe('a member', () => {
 describe('the state of a peer is dropped', () => {
   const who = (id: string): PeerId => ({ toString: () => id }) as PeerId
   /** More than anybody looks through at each of them. */
-  const newcomers = (network: Network, name: string): void => { for (let i = 0; i < 1_000; i++) network.peer(who(`${name} ${i}`)) }
+  const newcomers = (network: Network, name: string): void => {
+    for (let i = 0; i < 1_000; i++) network.peer(who(`${name} ${i}`))
+  }
 
   it('if the peer has never sent anything', async () => {
     const { near: { network } } = await startRpcPair()

@@ -16,7 +16,11 @@ function start (...vias: Array<string | undefined>): { link: Link, streams: Fake
     return { stream: stream.stream, via: vias[streams.push(stream) - 1] }
   }
   const nothing = (): void => {}
-  const link = new Link(FAR, { timeout: 10_000, opener: { open }, clock, log: fakeLog(), isStarted: true }, { onOpen: nothing, onFailed: nothing, onUnserved: nothing, onEnd: nothing, onSilence: nothing, onSilent: nothing })
+  const link = new Link(
+    FAR,
+    { timeout: 10_000, opener: { open }, clock, log: fakeLog(), isStarted: true },
+    { onOpen: nothing, onFailed: nothing, onUnserved: nothing, onEnd: nothing, onSilence: nothing, onSilent: nothing }
+  )
   return { link, streams }
 }
 

@@ -18,7 +18,10 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 const WINDOW = 256 * 1024
 const KEYS = 2_000
 const VALUE = plain(Buffer.alloc(60 * 1024))
-const gets = (from: number, count: number): Uint8Array => written(frames => { for (let id = from; id < from + count; id++) frames.get(id, 'get', 'g', [`k${id}`]) })
+const gets = (from: number, count: number): Uint8Array =>
+  written(frames => {
+    for (let id = from; id < from + count; id++) frames.get(id, 'get', 'g', [`k${id}`])
+  })
 
 /** Its other end says how much it takes, as Yamux's windows do. */
 class WindowedStream extends RawStream {
@@ -59,7 +62,17 @@ describe('a responder on a stream with a send window', () => {
     const closed: Error[] = []
     const clock = new FakeClock()
     const stream = new WindowedStream(id => { answered.push(id) })
-    const responder = new Responder({ stream, peer: 'far', quotas: { requests: new RequestQuota(), removals: new RequestQuota() }, onClose: err => { closed.push(err) } }, { clock, turns, answers: answersOf({ get: () => VALUE }) })
+    const responder = new Responder(
+      {
+        stream,
+        peer: 'far',
+        quotas: { requests: new RequestQuota(), removals: new RequestQuota() },
+        onClose: err => {
+          closed.push(err)
+        }
+      },
+      { clock, turns, answers: answersOf({ get: () => VALUE }) }
+    )
     expect(responder.peer).to.equal('far')
     return { stream, clock, answered, closed }
   }
@@ -72,7 +85,15 @@ describe('a responder on a stream with a send window', () => {
         asked++
         return answer()
       }
-      const responder = new Responder({ stream, peer: 'far', quotas: { requests: new RequestQuota(), removals: new RequestQuota() }, onClose: () => {} }, { clock: new FakeClock(), turns: new FairTurns(), answers: answersOf({ get }) })
+      const responder = new Responder(
+        {
+          stream,
+          peer: 'far',
+          quotas: { requests: new RequestQuota(), removals: new RequestQuota() },
+          onClose: () => {}
+        },
+        { clock: new FakeClock(), turns: new FairTurns(), answers: answersOf({ get }) }
+      )
       stream.onData(gets(0, 4 * FRAMES_PER_TURN))
       responder.close(new Error('the test is over'))
       return asked

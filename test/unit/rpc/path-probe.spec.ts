@@ -11,7 +11,10 @@ import type { IndirectReport } from '../../../src/membership/context.js'
 import type { Peer } from '../../../src/rpc/peer.js'
 import type { Connection, PeerId, StreamHandler } from '@libp2p/interface'
 
-const [NEAR, FAR] = ['12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', '12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi'].map(id => peerIdFromString(id)) as [PeerId, PeerId]
+const [NEAR, FAR] = [
+  '12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg',
+  '12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi'
+].map(id => peerIdFromString(id)) as [PeerId, PeerId]
 
 interface Situation {
   /** Whether a new connection can be made. */
@@ -25,7 +28,13 @@ interface Situation {
 }
 
 /** @returns the connections that are left, and for how long each end avoids what is large */
-async function look ({ connects = true, losesLarge = false, report = 'silent', wasBusy = false, asksFor }: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
+async function look ({
+  connects = true,
+  losesLarge = false,
+  report = 'silent',
+  wasBusy = false,
+  asksFor
+}: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
   const avoids = { near: [] as number[], far: [] as number[] }
   const lost: string[] = []
   let connections: Array<Connection & { name: string }> = []
@@ -44,7 +53,9 @@ async function look ({ connects = true, losesLarge = false, report = 'silent', w
           const send = end.send.bind(end)
           Object.assign(end, {
             send: (data: Uint8Array) => {
-              if (asksFor !== undefined && data.byteLength === 5) new DataView(data.buffer, data.byteOffset).setUint32(1, asksFor)
+              if (asksFor !== undefined && data.byteLength === 5) {
+                new DataView(data.buffer, data.byteOffset).setUint32(1, asksFor)
+              }
               return (losesLarge && data.byteLength > 1_400) || send(data)
             },
             close: async () => { ends[1 - i]?.closeByPeer('remoteCloseWrite') }
@@ -58,7 +69,17 @@ async function look ({ connects = true, losesLarge = false, report = 'silent', w
     connections.push(connection)
     return connection
   }
-  const peerOf = (at: 'near' | 'far', peerId: PeerId): Peer => ({ id: peerId.toString(), peerId, get isSilent () { return isSilent }, avoidLarge: (ms: number) => { avoids[at].push(ms) } }) as unknown as Peer
+  const peerOf = (at: 'near' | 'far', peerId: PeerId): Peer =>
+    ({
+      id: peerId.toString(),
+      peerId,
+      get isSilent () {
+        return isSilent
+      },
+      avoidLarge: (ms: number) => {
+        avoids[at].push(ms)
+      }
+    }) as unknown as Peer
   const probeOf = (at: 'near' | 'far', other: PeerId): PathProbe => new PathProbe({
     protocol: '/passage/1.2.0',
     dialler: {
@@ -69,7 +90,12 @@ async function look ({ connects = true, losesLarge = false, report = 'silent', w
         return connect(`new ${++made}`)
       }
     },
-    registrar: { handle: async (_protocol, handle) => { if (at === 'far') handler = handle }, unhandle: async () => {} },
+    registrar: {
+      handle: async (_protocol, handle) => {
+        if (at === 'far') handler = handle
+      },
+      unhandle: async () => {}
+    },
     network: { peer: () => peerOf(at, other), reach: { unreached: async () => report } } as never,
     onLargeLost: id => { lost.push(id) },
     clock,
@@ -85,12 +111,14 @@ async function look ({ connects = true, losesLarge = false, report = 'silent', w
 
 describe('a silent peer', () => {
   it('gets a new connection, and both ends avoid large messages for a moment', async () => {
-    expect(await look({})).to.deep.equal({ left: ['new 1'], avoids: { near: [BRIEF_FALLBACK], far: [BRIEF_FALLBACK] }, lost: [] })
+    expect(await look({}))
+      .to.deep.equal({ left: ['new 1'], avoids: { near: [BRIEF_FALLBACK], far: [BRIEF_FALLBACK] }, lost: [] })
   })
 
   it('is reported, and both ends avoid large messages for a minute, when these are lost', async () => {
     const { left, avoids, lost } = await look({ losesLarge: true })
-    expect([left, avoids.near.at(-1), avoids.far.at(-1), lost]).to.deep.equal([['new 1'], 60_000, 60_000, [FAR.toString()]])
+    expect([left, avoids.near.at(-1), avoids.far.at(-1), lost])
+      .to.deep.equal([['new 1'], 60_000, 60_000, [FAR.toString()]])
   })
 
   it('avoids large messages for a minute at most, however long it is asked to', async () => {

@@ -163,9 +163,15 @@ describe('a peer that asks this member', () => {
 
 describe('a member that is cut off', () => {
   it('loses its streams and its lease, and is not asked until the timeout has passed', async () => {
-    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) }, near: { get: () => new Promise(() => {}) }, timeout: 10_000 })
+    const pair = await startRpcPair({
+      far: { get: () => new Promise(() => {}) },
+      near: { get: () => new Promise(() => {}) },
+      timeout: 10_000
+    })
     const { network, aborted } = pair.near
-    const answers = [network.peer(FAR).fetch('g', 'k', 'get'), pair.far.network.peer(NEAR).fetch('g', 'k', 'get')].map(rejection)
+    const answers = [network.peer(FAR).fetch('g', 'k', 'get'), pair.far.network.peer(NEAR).fetch('g', 'k', 'get')].map(
+      rejection
+    )
     await network.peer(FAR).call(PING, undefined)
     const lease = network.peer(far).lease
     pair.far.dial = () => new Promise(() => {})
@@ -194,7 +200,8 @@ describe('a member that is cut off', () => {
     pair.near.dial = () => gate.promise
     const forgot = network.peer(FAR).call(INVALIDATE, { ticket: 7, removal: { kind: 'all', group: 'g' } })
     await settled()
-    expect(await rejection(network.peer(FAR).fetch('g', 'k', 'get')), 'while it is being reached').to.be.instanceOf(PeerUnreachableError)
+    expect(await rejection(network.peer(FAR).fetch('g', 'k', 'get')), 'while it is being reached')
+      .to.be.instanceOf(PeerUnreachableError)
     gate.resolve()
     await forgot
     expect(told).to.deep.equal([[near, 7, { kind: 'all', group: 'g' }]])
@@ -242,7 +249,8 @@ describe('a member that is cut off', () => {
     await answer
     pair.near.dial = undefined
     await pair.clock.advance(5_000)
-    expect((await rejection(pair.near.network.peer(FAR).call(PING, undefined))).message).to.include('it did not confirm')
+    expect((await rejection(pair.near.network.peer(FAR).call(PING, undefined))).message)
+      .to.include('it did not confirm')
   })
 
   it('may be asked again once it is connected again, or has opened a stream', async () => {

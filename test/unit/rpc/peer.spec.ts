@@ -1,7 +1,9 @@
 import { expect } from 'chai'
 import { CONNECT_TIMEOUT } from '../../../src/util/constants.js'
 import { LEASE } from '../../../src/util/time-windows.js'
-import { ConnectionLostError, InvalidationIncompleteError, PeerUnreachableError, ValueTooLargeError } from '../../../src/base/errors.js'
+import {
+  ConnectionLostError, InvalidationIncompleteError, PeerUnreachableError, ValueTooLargeError
+} from '../../../src/base/errors.js'
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { plain } from '../../support/asking-end.js'
@@ -22,7 +24,13 @@ describe('requests between two members', () => {
   it('open streams at a limited rate if the peer closes each at once', async () => {
     const pair = await startRpcPair()
     const ask = async (): Promise<string> => {
-      const outcome = await pair.near.network.peer(FAR).call(PING, undefined).then(() => 'answered', (err: unknown) => (err as Error).name)
+      const outcome = await pair.near.network
+        .peer(FAR)
+        .call(PING, undefined)
+        .then(
+          () => 'answered',
+          (err: unknown) => (err as Error).name
+        )
       pair.far.network.peer(near).endStreams(new ConnectionLostError('it is no member'))
       await settled()
       return outcome
@@ -41,7 +49,8 @@ describe('requests between two members', () => {
     const lost = new FakeStream()
     lost.abort(new Error('lost'))
     pair.far.accept(lost, NEAR)
-    expect([pair.far.network.peer(near).openSince, pair.far.network.peer(near).lastContact]).to.deep.equal([Infinity, undefined])
+    expect([pair.far.network.peer(near).openSince, pair.far.network.peer(near).lastContact])
+      .to.deep.equal([Infinity, undefined])
     pair.far.accept(new FakeStream(), NEAR)
     await settled()
     expect(pair.far.network.peer(near).openSince).to.equal(pair.clock.now())
@@ -49,7 +58,11 @@ describe('requests between two members', () => {
 
   it('reject with the type and the fields of the remote error', async () => {
     const tooLarge = new ValueTooLargeError({ group: 'g', key: 'k', bytes: 12, limit: 3 })
-    const errors = [tooLarge, Object.assign(new Error('enough'), { name: 'AbortError' }), new InvalidationIncompleteError({ group: 'g', members: [NEAR, FAR] })]
+    const errors = [
+      tooLarge,
+      Object.assign(new Error('enough'), { name: 'AbortError' }),
+      new InvalidationIncompleteError({ group: 'g', members: [NEAR, FAR] })
+    ]
     const fail = async (): Promise<never> => { throw errors.shift() ?? new Error('no error left') }
     const pair = await startRpcPair({ far: { get: fail, remove: fail } })
     const { network } = pair.near
@@ -89,12 +102,27 @@ describe('requests between two members', () => {
   })
 
   it('reject at their timeout, which also cancels a get', async () => {
-    const pair = await startRpcPair({ far: { get: () => new Promise(() => {}), remove: () => new Promise(() => {}), set: () => new Promise(() => {}), forget: () => new Promise(() => {}) } })
+    const pair = await startRpcPair({
+      far: {
+        get: () => new Promise(() => {}),
+        remove: () => new Promise(() => {}),
+        set: () => new Promise(() => {}),
+        forget: () => new Promise(() => {})
+      }
+    })
     const { network, streams } = pair.near
     const options = { timeout: 100 }
-    const answers = [network.peer(FAR).fetch('g', 'k', 'moved', options), network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }, options), network.peer(FAR).call(INVALIDATE, { ticket: 1, removal: REMOVAL }, options), network.peer(FAR).call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Buffer.of(1)) }, hop: 'owner' }, options)].map(rejection)
+    const answers = [
+      network.peer(FAR).fetch('g', 'k', 'moved', options),
+      network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }, options),
+      network.peer(FAR).call(INVALIDATE, { ticket: 1, removal: REMOVAL }, options),
+      network
+        .peer(FAR)
+        .call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Buffer.of(1)) }, hop: 'owner' }, options)
+    ].map(rejection)
     await pair.clock.advance(100)
-    expect((await Promise.all(answers)).map(({ name, message }) => `${name}: ${message}`)).to.deep.equal(Array(4).fill('AbortError: no answer within 100 ms'))
+    expect((await Promise.all(answers)).map(({ name, message }) => `${name}: ${message}`))
+      .to.deep.equal(Array(4).fill('AbortError: no answer within 100 ms'))
     await settled()
     expect(streams[0]?.[0].requests.filter(({ type }) => type === FrameType.cancel)).to.have.length(1)
   })
@@ -147,7 +175,11 @@ describe('requests between two members', () => {
     const { network, streams } = pair.near
     const dial = Promise.withResolvers<void>()
     pair.near.dial = () => dial.promise
-    const answers = [network.peer(FAR).fetch('g', 'k', 'get'), network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), network.peer(FAR).call(PING, undefined)].map(rejection)
+    const answers = [
+      network.peer(FAR).fetch('g', 'k', 'get'),
+      network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
+      network.peer(FAR).call(PING, undefined)
+    ].map(rejection)
     const reason = new PeerUnreachableError(far, 'it was given up')
     network.peer(FAR).endStreams(reason)
     expect(await Promise.all(answers)).to.deep.equal([reason, reason, reason])
@@ -167,7 +199,8 @@ describe('requests between two members', () => {
     pair.near.dial = () => dial.promise
     const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
     await pair.clock.advance(2 * CONNECT_TIMEOUT)
-    expect(await answer).to.be.instanceOf(PeerUnreachableError).and.to.have.property('message').that.includes('no stream within')
+    expect(await answer)
+      .to.be.instanceOf(PeerUnreachableError).and.to.have.property('message').that.includes('no stream within')
     dial.resolve()
     await settled()
     expect(pair.near.streams[0]?.[0].abortedWith?.message).to.equal('no stream within 10000 ms')

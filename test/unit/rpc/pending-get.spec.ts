@@ -20,7 +20,9 @@ function listening (heard: string[]): GetReceiver {
 }
 
 /** Keys that begin with 'slow' are answered once `slow` resolves. */
-async function start (): Promise<Awaited<ReturnType<typeof startRpcPair>> & { slow: PromiseWithResolvers<void>, heard: string[], asked: string[] }> {
+async function start (): Promise<
+  Awaited<ReturnType<typeof startRpcPair>> & { slow: PromiseWithResolvers<void>, heard: string[], asked: string[] }
+> {
   const slow = Promise.withResolvers<void>()
   const asked: string[] = []
   const get = (_peer: string, group: string, key: string): Value | undefined | Promise<Value> => {
@@ -66,7 +68,9 @@ describe('a get of many keys', () => {
 
   it('asks once more on a new stream, for the keys that are neither answered nor cancelled', async () => {
     const { near, slow, heard, asked } = await start()
-    const request = near.network.peer(FAR).get('g', ['slow 0', 'a', 'slow 2', 'slow 3', 'slow 4'], 'get', listening(heard))
+    const request = near.network
+      .peer(FAR)
+      .get('g', ['slow 0', 'a', 'slow 2', 'slow 3', 'slow 4'], 'get', listening(heard))
     await settled()
     request.cancel(3, new Error('enough'))
     near.streams[0]?.[0].closeByPeer('close')
@@ -111,7 +115,8 @@ describe('a request that is new in version 1.5', () => {
   it('is not sent on a stream of version 1.4', async () => {
     const { near } = await startRpcPair({ protocol: '/test/rpc/1.4.0' })
     const peer = near.network.peer(FAR)
-    expect((await rejection(peer.call({ ...PING, isSince15: true }, undefined))).name).to.equal('UnsupportedProtocolError')
+    expect((await rejection(peer.call({ ...PING, isSince15: true }, undefined))).name)
+      .to.equal('UnsupportedProtocolError')
     await settled()
     expect([peer.isLegacy, near.streams[0]?.[0].sends]).to.deep.equal([true, []])
   })

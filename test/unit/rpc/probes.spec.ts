@@ -12,7 +12,10 @@ import { DIGEST, readFrame } from '../../../src/rpc/messages/message.js'
 import { PROBE } from '../../../src/rpc/messages/cluster.js'
 import type { Probed } from '../../../src/rpc/messages/cluster.js'
 
-const probe = (id: number, member: Uint8Array | string): Uint8Array => written(frames => { frames.frame(PROBE.type, id, Buffer.from(member)) })
+const probe = (id: number, member: Uint8Array | string): Uint8Array =>
+  written(frames => {
+    frames.frame(PROBE.type, id, Buffer.from(member))
+  })
 
 describe('a member that is asked for a probe', () => {
   const answersOf = (sends: readonly Uint8Array[]): unknown[] => framesIn(...sends).map(({ type, id, rest }) => {
@@ -53,10 +56,25 @@ describe('an indirect probe', () => {
   })
 
   it('tells a silent or gone target from a helper that fails or does not respond', async () => {
-    const pair = await startRpcPair({ far: { probe: (_peer, member) => member === 'fails' ? Promise.reject(new Error('no')) : member === 'hangs' ? new Promise(() => {}) : Promise.resolve(member === 'well' ? 'answers' : member === 'ill' ? 'silent' : 'gone') } })
+    const pair = await startRpcPair({
+      far: {
+        probe: (_peer, member) =>
+          member === 'fails'
+            ? Promise.reject(new Error('no'))
+            : member === 'hangs'
+              ? new Promise(() => {})
+              : Promise.resolve(member === 'well' ? 'answers' : member === 'ill' ? 'silent' : 'gone')
+      }
+    })
     const { network } = pair.near
     const far = FAR.toString()
-    expect([await network.pingBy(far, 'well', 100), await network.pingBy(far, 'ill', 100), await network.pingBy(far, 'dead', 100), await network.pingBy(far, 'fails', 100), await network.ping(far, 100)]).to.deep.equal(['answers', 'silent', 'gone', 'unheard', true])
+    expect([
+      await network.pingBy(far, 'well', 100),
+      await network.pingBy(far, 'ill', 100),
+      await network.pingBy(far, 'dead', 100),
+      await network.pingBy(far, 'fails', 100),
+      await network.ping(far, 100)
+    ]).to.deep.equal(['answers', 'silent', 'gone', 'unheard', true])
     const hanging = network.pingBy(far, 'hangs', 100)
     pair.near.streams[0]?.[0].pause()
     const silent = network.ping(far, 100)

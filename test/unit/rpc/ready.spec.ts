@@ -96,7 +96,8 @@ describe('a responder that has not caught up yet', () => {
     // in their turn
     await settled()
     expect(end.asked).to.deep.equal(['k2'])
-    expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]]).sort()).to.deep.equal([[FrameType.value, 2, 8], [FrameType.failed, 1, Status.cancelled]])
+    expect(end.stream.frames.map(({ type, id, rest }) => [type, id, rest[0]]).sort())
+      .to.deep.equal([[FrameType.value, 2, 8], [FrameType.failed, 1, Status.cancelled]])
   })
 
   it('aborts the stream if the catch-up fails', async () => {

@@ -7,12 +7,21 @@ import { FakeStream } from '../../support/fake-stream.js'
 import { rejection } from '../../support/thrown.js'
 import type { Connection, PeerId, StreamHandler } from '@libp2p/interface'
 
-const [ASKER, MIDDLE, FAR] = ['12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg', '12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi', '12D3KooWGAvobtmvxV6wyd4UQ3QYgtGBiTDpzoyLwjfHkH1Fu4dF'].map(id => peerIdFromString(id)) as [PeerId, PeerId, PeerId]
+const [ASKER, MIDDLE, FAR] = [
+  '12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg',
+  '12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi',
+  '12D3KooWGAvobtmvxV6wyd4UQ3QYgtGBiTDpzoyLwjfHkH1Fu4dF'
+].map(id => peerIdFromString(id)) as [PeerId, PeerId, PeerId]
 
 interface Accepted { from: string, via: string, stream: FakeStream }
 
 /** Three members; the first and the last reach only the one in the middle. */
-async function start ({ isWelcome = true, isConnected = true } = {}): Promise<{ clock: FakeClock, open: () => Promise<FakeStream>, accepted: Accepted[], opened: FakeStream[] }> {
+async function start ({ isWelcome = true, isConnected = true } = {}): Promise<{
+  clock: FakeClock
+  open: () => Promise<FakeStream>
+  accepted: Accepted[]
+  opened: FakeStream[]
+}> {
   const clock = new FakeClock()
   const handlers = new Map<string, StreamHandler>()
   const accepted: Accepted[] = []
@@ -29,9 +38,16 @@ async function start ({ isWelcome = true, isConnected = true } = {}): Promise<{ 
           return here.stream
         }
       },
-      registrar: { handle: async (_protocol, handler) => { handlers.set(self.toString(), handler) }, unhandle: async () => {} },
+      registrar: {
+        handle: async (_protocol, handler) => {
+          handlers.set(self.toString(), handler)
+        },
+        unhandle: async () => {}
+      },
       isWelcome: () => isWelcome,
-      accept: (peer, stream, via) => { accepted.push({ from: peer.toString(), via, stream: stream as unknown as FakeStream }) },
+      accept: (peer, stream, via) => {
+        accepted.push({ from: peer.toString(), via, stream: stream as unknown as FakeStream })
+      },
       clock,
       log: fakeLog()
     })
@@ -39,7 +55,12 @@ async function start ({ isWelcome = true, isConnected = true } = {}): Promise<{ 
     return relay
   }
   const [asker] = await Promise.all([ASKER, MIDDLE, FAR].map(relayOf)) as [Relay]
-  return { clock, open: async () => await asker.open(MIDDLE.toString(), FAR.toString()) as unknown as FakeStream, accepted, opened }
+  return {
+    clock,
+    open: async () => await asker.open(MIDDLE.toString(), FAR.toString()) as unknown as FakeStream,
+    accepted,
+    opened
+  }
 }
 
 const heardOn = (stream: FakeStream): string[] => {
@@ -88,7 +109,11 @@ describe('a relayed stream', () => {
   })
 
   for (const [why, options, message] of [
-    ['the member in the middle is not connected to the other one', { isConnected: false }, 'not connected to that member either'],
+    [
+      'the member in the middle is not connected to the other one',
+      { isConnected: false },
+      'not connected to that member either'
+    ],
     ['the other one does not let this one in', { isWelcome: false }, 'it is not admitted there']
   ] as const) {
     it(`is refused if ${why}`, async () => {

@@ -1,5 +1,7 @@
 import { expect } from 'chai'
-import { MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
+import {
+  MAX_KEY_BYTES, MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS
+} from '../../../src/util/constants.js'
 import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/base/errors.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { PendingGet } from '../../../src/rpc/pending-get.js'
@@ -27,7 +29,8 @@ describe('a requester', () => {
     expect(stream.sends).to.have.length(0)
     await settled()
     expect(stream.sends).to.have.length(1)
-    expect(stream.requests.map(({ rest }) => rest.toString())).to.deep.equal(Array.from({ length: 64 }, (_, i) => `k${i}`))
+    expect(stream.requests.map(({ rest }) => rest.toString()))
+      .to.deep.equal(Array.from({ length: 64 }, (_, i) => `k${i}`))
     expect(new Set(stream.requests.map(({ id }) => id)).size).to.equal(64)
     expect(requester.pending).to.equal(64)
   })
@@ -36,9 +39,16 @@ describe('a requester', () => {
     const { stream, requester } = start()
     const longest = 'k'.repeat(MAX_KEY_BYTES)
     for (const refused of [
-      getOn(requester, 'g', `${longest}k`, 'get'), getOn(requester, 'g'.repeat(256), 'k', 'get'), requester.call(REMOVE, { ticket: 1, removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) }, hop: 'owner' }),
-      requester.call(INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }), requester.call(SET, { ticket: 1, newValue: { group: 'g', key: `${longest}k`, ...plain(Uint8Array.of(1)) }, hop: 'owner' })
-    ]) expect(await rejection(refused)).to.be.instanceOf(RangeError)
+      getOn(requester, 'g', `${longest}k`, 'get'),
+      getOn(requester, 'g'.repeat(256), 'k', 'get'),
+      requester.call(REMOVE, { ticket: 1, removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) }, hop: 'owner' }),
+      requester.call(INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }),
+      requester.call(SET, {
+        ticket: 1,
+        newValue: { group: 'g', key: `${longest}k`, ...plain(Uint8Array.of(1)) },
+        hop: 'owner'
+      })
+    ]) { expect(await rejection(refused)).to.be.instanceOf(RangeError) }
     expect([requester.pending, stream.sends.length]).to.deep.equal([0, 0])
     void getOn(requester, 'g', longest, 'get')
     await settled()
@@ -48,7 +58,13 @@ describe('a requester', () => {
   for (const how of ['close', 'remoteCloseWrite'] as const) {
     it(`rejects open and later requests after '${how}'`, async () => {
       const { stream, requester, closed, clock } = start()
-      const answers = [getOn(requester, 'g', 'a', 'get'), requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }), requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }), requester.call(CATCH_UP, 1), requester.call(PING, undefined)].map(rejection)
+      const answers = [
+        getOn(requester, 'g', 'a', 'get'),
+        requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
+        requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }),
+        requester.call(CATCH_UP, 1),
+        requester.call(PING, undefined)
+      ].map(rejection)
       await settled()
       stream.closeByPeer(how)
       for (const err of await Promise.all(answers)) expect(err).to.be.instanceOf(ConnectionLostError)
@@ -88,7 +104,12 @@ describe('a requester', () => {
       get: requester => getOn(requester, 'g', 'k', 'get'),
       remove: requester => requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
       forget: requester => requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }),
-      set: requester => requester.call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'owner' }),
+      set: requester =>
+        requester.call(SET, {
+          ticket: 1,
+          newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) },
+          hop: 'owner'
+        }),
       'catch up': requester => requester.call(CATCH_UP, 1),
       ping: requester => requester.call(PING, undefined),
       probe: requester => requester.call(PROBE, 'm')
@@ -109,7 +130,11 @@ describe('a requester', () => {
           await settled()
           stream.receive(written(answer))
           if (isRight) expect([await outcome, stream.abortedWith]).to.deep.equal([undefined, undefined])
-          else expect([await outcome, stream.abortedWith].every(err => err instanceof ProtocolViolationError)).to.equal(true)
+          else {
+            expect([await outcome, stream.abortedWith].every(err => err instanceof ProtocolViolationError)).to.equal(
+              true
+            )
+          }
         })
       }
     }
@@ -146,7 +171,9 @@ describe('a requester', () => {
       function startFull (): AskingEnd {
         const end = start(10_000, undefined, true)
         const keys = new Array<string>(MAX_SERVED_REQUESTS).fill('k')
-        end.requester.send(new PendingGet('peer', 'g', keys, 'get', { answered: () => {}, failed: () => {}, flush: () => {} }))
+        end.requester.send(
+          new PendingGet('peer', 'g', keys, 'get', { answered: () => {}, failed: () => {}, flush: () => {} })
+        )
         return end
       }
 
@@ -180,20 +207,23 @@ describe('a requester', () => {
     it('still sends pings, probes, invalidations and catch-ups when its queue is full', async () => {
       const { stream, requester } = start()
       for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
-      expect(await rejection(requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }))).to.be.instanceOf(OverloadedError)
+      expect(await rejection(requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' })))
+        .to.be.instanceOf(OverloadedError)
       void requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL })
       void requester.call(CATCH_UP, 1)
       void requester.call(PING, undefined)
       void requester.call(PROBE, 'x')
       await settled()
-      expect(stream.frames.slice(-4).map(({ type }) => type)).to.deep.equal([INVALIDATE.type, CATCH_UP.type, PING.type, PROBE.type])
+      expect(stream.frames.slice(-4).map(({ type }) => type))
+        .to.deep.equal([INVALIDATE.type, CATCH_UP.type, PING.type, PROBE.type])
     })
 
     it('refuses requests while too many bytes wait', async () => {
       const { stream, requester } = start()
       stream.writeBufferLength = MAX_OUTBOX_BYTES + 1
       expect(await rejection(getOn(requester, 'g', 'k', 'get'))).to.be.instanceOf(OverloadedError)
-      expect(await rejection(requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }))).to.be.instanceOf(OverloadedError)
+      expect(await rejection(requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL })))
+        .to.be.instanceOf(OverloadedError)
       void requester.call(PING, undefined)
       expect(requester.pending).to.equal(1)
     })

@@ -15,7 +15,9 @@ const get = (id: number, key = 'k'): Uint8Array => written(frames => { frames.ge
 const ping = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, PING, undefined) })
 
 function failures (stream: FakeStream): Array<{ status: number, message: string }> {
-  return stream.frames.filter(({ type }) => type === FrameType.failed).map(({ rest }) => readFailure(Buffer.concat([Buffer.alloc(5), rest])))
+  return stream.frames
+    .filter(({ type }) => type === FrameType.failed)
+    .map(({ rest }) => readFailure(Buffer.concat([Buffer.alloc(5), rest])))
 }
 
 describe('a responder at its limits', () => {
@@ -25,7 +27,8 @@ describe('a responder at its limits', () => {
     for (let id = 1; id <= MAX_SERVED_REQUESTS; id++) stream.receive(get(id))
     expect(stream.sends).to.have.length(0)
     stream.receive(Buffer.concat([get(90_001), ping(90_002)]))
-    expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 90_001], [DIGEST.type, 90_002]])
+    expect(stream.frames.map(({ type, id }) => [type, id]))
+      .to.deep.equal([[FrameType.failed, 90_001], [DIGEST.type, 90_002]])
     expect(failures(stream)[0]?.status).to.equal(Status.overloaded)
     waiting[0]?.()
     await settled()
@@ -36,7 +39,10 @@ describe('a responder at its limits', () => {
 
   it('still accepts invalidations, which have their own limit', async () => {
     const { stream, caughtUp } = start({ get: () => new Promise(() => {}), forget: () => new Promise(() => {}) })
-    const forget = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, INVALIDATE, { ticket: id, removal: REMOVAL }) })
+    const forget = (id: number): Uint8Array =>
+      written(frames => {
+        writeFrame(frames, id, INVALIDATE, { ticket: id, removal: REMOVAL })
+      })
     stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => get(i))))
     stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => forget(100_000 + i))))
     await caughtUp()

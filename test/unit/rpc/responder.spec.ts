@@ -2,7 +2,10 @@ import { AbortError } from '@libp2p/interface'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { expect } from 'chai'
 import { MAX_MESSAGE_BYTES, MAX_TAG_BYTES, MAX_TRACE_BYTES } from '../../../src/util/constants.js'
-import { CodecError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError, ProtocolViolationError, ValueTooLargeError } from '../../../src/base/errors.js'
+import {
+  CodecError, GroupNotFoundError, InvalidationIncompleteError, LoadError, OverloadedError, ProtocolViolationError,
+  ValueTooLargeError
+} from '../../../src/base/errors.js'
 import { FrameType, Status, readFailure } from '../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd as start } from '../../support/answering-end.js'
 import { settled } from '../../support/fake-clock.js'
@@ -23,10 +26,15 @@ const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
 const valueOf = (text: string): Value => plain(Buffer.from(text))
 const get = (id: number, key = 'k'): Uint8Array => written(frames => { frames.get(id, 'get', 'g', [key]) })
 const ping = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, PING, undefined) })
-const remove = (id: number, key = 'k'): Uint8Array => written(frames => { writeFrame(frames, id, REMOVE, { ticket: id, removal: { ...REMOVAL, keys: [key] }, hop: 'owner' }) })
+const remove = (id: number, key = 'k'): Uint8Array =>
+  written(frames => {
+    writeFrame(frames, id, REMOVE, { ticket: id, removal: { ...REMOVAL, keys: [key] }, hop: 'owner' })
+  })
 
 function failures (stream: FakeStream): Array<{ status: number, message: string }> {
-  return stream.frames.filter(({ type }) => type === FrameType.failed).map(({ rest }) => readFailure(Buffer.concat([Buffer.alloc(5), rest])))
+  return stream.frames
+    .filter(({ type }) => type === FrameType.failed)
+    .map(({ rest }) => readFailure(Buffer.concat([Buffer.alloc(5), rest])))
 }
 
 describe('a responder', () => {
@@ -78,12 +86,21 @@ describe('a responder', () => {
       [new OverloadedError('too much'), Status.overloaded, 'too much'],
       [Object.assign(new Error('gone'), { name: 'NotStartedError' }), Status.stopped, 'gone'],
       [new AbortError('enough'), Status.cancelled, 'enough'],
-      [new InvalidationIncompleteError({ group: 'g', members: [PEER_ID] }), Status.invalidationIncomplete, PEER_ID.toString()],
+      [
+        new InvalidationIncompleteError({ group: 'g', members: [PEER_ID] }),
+        Status.invalidationIncomplete,
+        PEER_ID.toString()
+      ],
       [new Error('odd'), Status.internal, 'odd']
     ]
     for (const [err, status, message] of table) {
       it(`answers a thrown or rejected ${err.name} with its own status`, async () => {
-        const { stream } = start({ get: (_peer, _group, key) => { if (key === 'throw') throw err; else return Promise.reject(err) } })
+        const { stream } = start({
+          get: (_peer, _group, key) => {
+            if (key === 'throw') throw err
+            else return Promise.reject(err)
+          }
+        })
         stream.receive(Buffer.concat([get(1, 'throw'), get(2, 'reject')]))
         await settled()
         expect(failures(stream)).to.deep.equal([{ status, message }, { status, message }])
@@ -114,7 +131,9 @@ describe('a responder', () => {
 
     it('reports a failed removal, and acknowledges another only when it is done', async () => {
       const removal = Promise.withResolvers<number>()
-      const { stream } = start({ remove: (_peer, ticket) => ticket === 1 ? Promise.reject(new Error('no')) : removal.promise })
+      const { stream } = start({
+        remove: (_peer, ticket) => ticket === 1 ? Promise.reject(new Error('no')) : removal.promise
+      })
       stream.receive(Buffer.concat([remove(1), remove(2)]))
       await settled()
       expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1]])
@@ -126,10 +145,14 @@ describe('a responder', () => {
 
   it('answers with a failure if a value cannot be encoded, and stays usable', async () => {
     const tags = ['t'.repeat(MAX_TAG_BYTES + 1)]
-    const { stream } = start({ get: (_peer, _group, key) => key === 'sync' ? { ...valueOf(''), tags } : Promise.resolve({ ...valueOf(''), tags }) })
+    const { stream } = start({
+      get: (_peer, _group, key) =>
+        key === 'sync' ? { ...valueOf(''), tags } : Promise.resolve({ ...valueOf(''), tags })
+    })
     stream.receive(Buffer.concat([get(1, 'sync'), get(2, 'async'), ping(3)]))
     await settled()
-    expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1], [DIGEST.type, 3], [FrameType.failed, 2]])
+    expect(stream.frames.map(({ type, id }) => [type, id]))
+      .to.deep.equal([[FrameType.failed, 1], [DIGEST.type, 3], [FrameType.failed, 2]])
   })
 
   describe('on malformed input', () => {

@@ -14,7 +14,10 @@ const start = (): AskingEnd => startAskingEnd(10_000, undefined, true)
 
 /** Asks for a value. @returns when it failed, and with what */
 function ask ({ requester, clock }: AskingEnd, waits: GetReceiver['waits']): Promise<string> {
-  return getOn(requester, 'g', 'k', 'get', undefined, waits).then(() => 'answered', (err: unknown) => `${clock.now()} ${(err as Error).name}`)
+  return getOn(requester, 'g', 'k', 'get', undefined, waits).then(
+    () => 'answered',
+    (err: unknown) => `${clock.now()} ${(err as Error).name}`
+  )
 }
 
 describe('a silent peer', () => {
@@ -25,7 +28,8 @@ describe('a silent peer', () => {
     let isOver = false
     void ask(end, undefined).then(() => { isOver = true })
     await end.clock.advance(5_000)
-    expect([await briefly, await long, isOver]).to.deep.equal(['1000 PeerUnreachableError', '4000 PeerUnreachableError', false])
+    expect([await briefly, await long, isOver])
+      .to.deep.equal(['1000 PeerUnreachableError', '4000 PeerUnreachableError', false])
     expect(end.silences).to.deep.equal([1_000, 4_000])
   })
 
@@ -35,7 +39,11 @@ describe('a silent peer', () => {
     const pinged = end.requester.call(PING, undefined)
     await end.clock.advance(100)
     const { timers } = end.clock
-    end.stream.receive(written(frames => { for (const { id } of end.stream.requests) writeFrame(frames, id, PING.answer, undefined) }))
+    end.stream.receive(
+      written(frames => {
+        for (const { id } of end.stream.requests) writeFrame(frames, id, PING.answer, undefined)
+      })
+    )
     await pinged
     expect(end.clock.timers).to.equal(timers - 1)
     const briefly = ask(end, 'briefly')

@@ -12,10 +12,23 @@ import type { Route } from '../../../src/rpc/stream-opener.js'
 import type { Stream } from '@libp2p/interface'
 
 const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')
-const refused = (): Promise<Stream> => Promise.reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
+const refused = (): Promise<Stream> =>
+  Promise.reject(Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' }))
 
-/** @param heardBy - members that hear the peer @param report - what the others say @param leads - whether the first ones lead streams on */
-function start (direct: Dialler['openStream'], { heardBy = [], report = 'silent', leads = true, isCrowded = () => false }: { heardBy?: string[], report?: IndirectReport, leads?: boolean, isCrowded?: () => boolean } = {}): { clock: FakeClock, open: () => Promise<Route>, apart: string[], directs: () => number } {
+/**
+ * @param heardBy - members that hear the peer
+ * @param report - what the others say
+ * @param leads - whether the first ones lead streams on
+ */
+function start (
+  direct: Dialler['openStream'],
+  {
+    heardBy = [],
+    report = 'silent',
+    leads = true,
+    isCrowded = () => false
+  }: { heardBy?: string[], report?: IndirectReport, leads?: boolean, isCrowded?: () => boolean } = {}
+): { clock: FakeClock, open: () => Promise<Route>, apart: string[], directs: () => number } {
   const clock = new FakeClock()
   const apart: string[] = []
   let directs = 0
@@ -30,7 +43,9 @@ function start (direct: Dialler['openStream'], { heardBy = [], report = 'silent'
         return report
       }
     },
-    relay: { open: async () => leads ? new FakeStream().stream : Promise.reject(new Error('it knows no such protocol')) },
+    relay: {
+      open: async () => leads ? new FakeStream().stream : Promise.reject(new Error('it knows no such protocol'))
+    },
     clock,
     log: fakeLog()
   })
@@ -71,7 +86,8 @@ describe('the route to a peer', () => {
   })
 
   for (const heardBy of [[], ['b']]) {
-    it(`opens no stream on a connection that comes when ${heardBy.length === 0 ? 'nobody waits any more' : 'another member leads to the peer'}`, async () => {
+    it('opens no stream on a connection that comes when ' +
+      `${heardBy.length === 0 ? 'nobody waits any more' : 'another member leads to the peer'}`, async () => {
       const connected = Promise.withResolvers<void>()
       let streams = 0
       const { clock, open, apart, directs } = start(async (_peer, _protocols, options) => {
@@ -104,6 +120,9 @@ describe('the route to a peer', () => {
   it('reports a refusal only if no other member may hear the peer', async () => {
     expect(isRefusal(await rejection(start(refused).open()))).to.equal(true)
     expect(isRefusal(await rejection(start(refused, { report: 'unknown' }).open()))).to.equal(false)
-    expect(isRefusal(await rejection(start(refused, { heardBy: ['old'], leads: false }).open())), 'with members of earlier versions, which lead nobody on').to.equal(false)
+    expect(
+      isRefusal(await rejection(start(refused, { heardBy: ['old'], leads: false }).open())),
+      'with members of earlier versions, which lead nobody on'
+    ).to.equal(false)
   })
 })

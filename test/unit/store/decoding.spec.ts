@@ -57,16 +57,25 @@ describe('a stored value', () => {
 
     it(`stays whole when its memory is used again, with clone ${clone}`, () => {
       for (const size of [10, 5_000]) {
-        const value = { text: 'x'.repeat(size), buffer: Buffer.alloc(size, 7), floats: new Float64Array(3).fill(0.5), big: 2n ** 80n }
+        const value = {
+          text: 'x'.repeat(size),
+          buffer: Buffer.alloc(size, 7),
+          floats: new Float64Array(3).fill(0.5),
+          big: 2n ** 80n
+        }
         expect(readAndOverwrite(messagePack(), value)).to.deep.equal(value)
         const keepsView: Codec<unknown> = { ...json(), decode: bytes => bytes.subarray(1, 4) }
-        expect(readAndOverwrite(markAs(keepsView, { ...keepsView }), value.text)).to.deep.equal(new TextEncoder().encode('xxx'))
+        expect(readAndOverwrite(markAs(keepsView, { ...keepsView }), value.text))
+          .to.deep.equal(new TextEncoder().encode('xxx'))
       }
     })
   }
 
   it('gives each caller its own top level, also with Dates or with what cannot be frozen', () => {
-    for (const value of [{ name: 'chair', at: new Date(5) }, { name: 'chair', at: new Date(5), parts: new Map([['a', 1]]) }]) {
+    for (const value of [
+      { name: 'chair', at: new Date(5) },
+      { name: 'chair', at: new Date(5), parts: new Map([['a', 1]]) }
+    ]) {
       const { putOwned, get } = start({ clone: 'light top' })
       putOwned('k', encoded(value))
       for (let i = 0; i < 3; i++) {

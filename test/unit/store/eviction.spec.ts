@@ -82,7 +82,11 @@ describe('a full cache', () => {
 })
 
 describe('a full cache whose values were all wanted more than once', () => {
-  function proven (): ReturnType<typeof start> & { pass: (count: number) => void, useOften: (key: string, times?: number) => void, outlasts: (key: string) => number } {
+  function proven (): ReturnType<typeof start> & {
+    pass: (count: number) => void
+    useOften: (key: string, times?: number) => void
+    outlasts: (key: string) => number
+  } {
     const size = 100
     const started = start({ maxBytes: size * cost('key 10000', 10) })
     const { store, putOwned, use } = started

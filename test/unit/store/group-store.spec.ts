@@ -39,7 +39,9 @@ function collidingKeys (count: number): string[] {
 describe('a store', () => {
   it('gives each reader the roles that it asks for', () => {
     const { peek, get } = withAllRoles()
-    expect(Object.fromEntries(WANTS.map(want => [want, ROLES.flatMap(key => peek(key, want)?.role ?? [])]))).to.deep.equal({
+    expect(
+      Object.fromEntries(WANTS.map(want => [want, ROLES.flatMap(key => peek(key, want)?.role ?? [])]))
+    ).to.deep.equal({
       servable: ['owned', 'copy', 'fallback', 'moving'],
       fresh: ['owned', 'copy', 'fallback', 'moving'],
       owned: ['owned'],
@@ -64,7 +66,8 @@ describe('a store', () => {
   it('gives nothing to any reader while the read fence is closed, and loses nothing by that', () => {
     let isOpen = true
     const { get, use, peek } = withAllRoles({ fence: { mayServe: () => isOpen, leasedFrom: -Infinity } })
-    const found = (): string[] => ROLES.filter(key => get(key) !== MISS || use(key) || WANTS.some(want => peek(key, want) !== undefined))
+    const found = (): string[] =>
+      ROLES.filter(key => get(key) !== MISS || use(key) || WANTS.some(want => peek(key, want) !== undefined))
     expect(found()).to.deep.equal(ROLES)
     isOpen = false
     expect(found()).to.deep.equal([])
@@ -81,10 +84,21 @@ describe('a store', () => {
     const { store, clock, putOwned } = withAllRoles()
     const ask = (key: string): boolean[] => {
       const flags: boolean[] = []
-      store.serve(key, clock.now(), { answer: (_index, { mayKeep, isPopular }) => { flags.push(mayKeep, isPopular) } }, 0, '')
+      store.serve(
+        key,
+        clock.now(),
+        {
+          answer: (_index, { mayKeep, isPopular }) => {
+            flags.push(mayKeep, isPopular)
+          }
+        },
+        0,
+        ''
+      )
       return flags
     }
-    expect(['owned', 'owned', 'copy', 'copy'].map(ask)).to.deep.equal([[true, false], [true, true], [false, false], [false, false]])
+    expect(['owned', 'owned', 'copy', 'copy'].map(ask))
+      .to.deep.equal([[true, false], [true, true], [false, false], [false, false]])
     putOwned('owned')
     expect(store.asked('owned', clock.now()), 'the next value of the key').to.equal(true)
     clock.jump(61_000)
@@ -92,7 +106,11 @@ describe('a store', () => {
   })
 
   it('applies removals of keys, tags and everything to all roles, or only to copies', () => {
-    for (const removal of [{ kind: 'keys', keys: [...ROLES, ...ROLES] }, { kind: 'tag', tag: 'red' }, { kind: 'all' }] as const) {
+    for (const removal of [
+      { kind: 'keys', keys: [...ROLES, ...ROLES] },
+      { kind: 'tag', tag: 'red' },
+      { kind: 'all' }
+    ] as const) {
       const { store } = withAllRoles({}, ['red', 'blue', 'red'])
       const left = (): string[] => ROLES.filter(key => store.roleOf(key) !== undefined)
       store.invalidate({ kind: 'tag', tag: 'green' })
@@ -117,7 +135,8 @@ describe('a store', () => {
       const packet = new Uint8Array(64 * 1024).fill(7)
       putOwned('k', content(0, { bytes: packet.subarray(10, 10 + size) }))
       packet.fill(0)
-      expect([owned('k')?.bytes.every(byte => byte === 7), owned('k')?.bytes.buffer.byteLength]).to.deep.equal([true, size])
+      expect([owned('k')?.bytes.every(byte => byte === 7), owned('k')?.bytes.buffer.byteLength])
+        .to.deep.equal([true, size])
     }
     const long = content(40_000)
     putOwned('k', long)
@@ -125,7 +144,19 @@ describe('a store', () => {
   })
 
   it('finds and counts the same entries as a Map, for keys of any characters, length and hash', () => {
-    const keys = ['', 'ÿ', 'Ā', '日本', '😀', '\0', '__proto__', 'k'.repeat(16_384), '日'.repeat(21_000), ...collidingKeys(5), ...Array.from({ length: 100 }, (_, i) => `key:${i}`)]
+    const keys = [
+      '',
+      'ÿ',
+      'Ā',
+      '日本',
+      '😀',
+      '\0',
+      '__proto__',
+      'k'.repeat(16_384),
+      '日'.repeat(21_000),
+      ...collidingKeys(5),
+      ...Array.from({ length: 100 }, (_, i) => `key:${i}`)
+    ]
     const operation = fc.record({ key: fc.constantFrom(...keys), size: fc.constantFrom(undefined, 0, 9, 300) })
     fc.assert(fc.property(fc.array(operation, { maxLength: 300, size: 'max' }), operations => {
       const { store, putOwned, owned } = start()
@@ -139,8 +170,10 @@ describe('a store', () => {
           sizes.set(key, size)
         }
       }
-      expect(keys.map(key => hex(owned(key)))).to.deep.equal(keys.map(key => sizes.has(key) ? hex(content(sizes.get(key))) : undefined))
-      expect(store.stats()).to.include({ items: sizes.size, bytes: [...sizes].reduce((sum, [key, size]) => sum + cost(key, size), 0) })
+      expect(keys.map(key => hex(owned(key))))
+        .to.deep.equal(keys.map(key => sizes.has(key) ? hex(content(sizes.get(key))) : undefined))
+      expect(store.stats())
+        .to.include({ items: sizes.size, bytes: [...sizes].reduce((sum, [key, size]) => sum + cost(key, size), 0) })
     }), { numRuns: 50 })
   })
 
@@ -155,57 +188,82 @@ describe('a store', () => {
     expect(store.size).to.equal(50_000)
   })
 
-  it('keeps its limit and its sums, and never gives a value that was removed or replaced, whatever happens to it', () => {
+  it('keeps its limit and its sums, and never gives a value that was removed or replaced, ' +
+    'whatever happens to it', () => {
     const key = fc.constantFrom('a', 'b', 'c', 'd', 'longer key')
     const operation = fc.oneof(
-      { weight: 3, arbitrary: fc.record({ do: fc.constantFrom('owned', 'copy', 'replica'), key, size: fc.nat({ max: 900 }), tags: fc.subarray(['red', 'blue']) }) },
+      {
+        weight: 3,
+        arbitrary: fc.record({
+          do: fc.constantFrom('owned', 'copy', 'replica'),
+          key,
+          size: fc.nat({ max: 900 }),
+          tags: fc.subarray(['red', 'blue'])
+        })
+      },
       { weight: 3, arbitrary: fc.record({ do: fc.constantFrom('get', 'get', 'peek', 'remove'), key }) },
       fc.record({ do: fc.constant('removeTag'), tag: fc.constantFrom('red', 'blue') }),
       fc.record({ do: fc.constant('reassign'), mine: fc.subarray(['a', 'b', 'c', 'd']) }),
       fc.record({ do: fc.constantFrom('wait', 'endTakeOver', 'clear', 'count') }))
-    fc.assert(fc.property(fc.array(operation, { maxLength: 80, size: 'max' }), fc.oneof(fc.integer({ min: 600, max: 9_000 }), fc.constant(140_000)), (operations, maxBytes) => {
-      const node = new NodeMemory(MIB, MIB)
-      const { store, clock, putOwned, putCopy, putReplica, get, peek } = start({ maxBytes, node, copies: 2, codec: bytes() })
-      /** The values that were stored since their key was last removed, or stored as an owned one. */
-      let allowed: Array<{ key: string, value: string | undefined, tags: readonly string[] }> = []
-      const check = (key: string, found: Uint8Array | undefined): void => {
-        if (found !== undefined) expect(hex({ bytes: found })).to.be.oneOf(allowed.filter(one => one.key === key).map(one => one.value))
-      }
-      for (const [serial, one] of operations.entries()) {
-        if ('size' in one) {
-          const value = content(0, { bytes: new Uint8Array(one.size).fill(serial), tags: one.tags })
-          if (one.do === 'owned') allowed = allowed.filter(({ key }) => key !== one.key)
-          allowed.push({ key: one.key, value: hex(value), tags: one.tags })
-          if (one.do === 'owned') putOwned(one.key, value)
-          else if (one.do === 'copy') putCopy(one.key, value, endless('other'))
-          else putReplica(one.key, value, new ReplicaLease(endless('other')))
-        } else if ('key' in one) {
-          if (one.do === 'remove') {
-            store.remove(one.key)
-            allowed = allowed.filter(({ key }) => key !== one.key)
+    fc.assert(
+      fc.property(
+        fc.array(operation, { maxLength: 80, size: 'max' }),
+        fc.oneof(fc.integer({ min: 600, max: 9_000 }), fc.constant(140_000)),
+        (operations, maxBytes) => {
+          const node = new NodeMemory(MIB, MIB)
+          const { store, clock, putOwned, putCopy, putReplica, get, peek } = start({
+            maxBytes,
+            node,
+            copies: 2,
+            codec: bytes()
+          })
+          /** The values that were stored since their key was last removed, or stored as an owned one. */
+          let allowed: Array<{ key: string, value: string | undefined, tags: readonly string[] }> = []
+          const check = (key: string, found: Uint8Array | undefined): void => {
+            if (found !== undefined) {
+              expect(hex({ bytes: found })).to.be.oneOf(allowed.filter(one => one.key === key).map(one => one.value))
+            }
           }
-          const value = one.do === 'get' ? get(one.key) : MISS
-          if (value !== MISS) check(one.key, value as Uint8Array)
-          for (const want of WANTS) check(one.key, peek(one.key, want)?.bytes)
-        } else if ('tag' in one) {
-          store.invalidate({ kind: 'tag', tag: one.tag })
-          allowed = allowed.filter(({ tags }) => !tags.includes(one.tag))
-        } else if ('mine' in one) store.reassign(ring(key => one.mine.some(mine => mine === key) ? 'self' : 'other', endless))
-        else if (one.do === 'wait') clock.jump(HOT_TTL / 2)
-        else if (one.do === 'endTakeOver') store.endTakeOver(() => false)
-        else if (one.do === 'count') {
-          const { items, hotItems, replicaItems, bytes, hotBytes, replicaBytes } = store.stats()
-          expect([items + hotItems + replicaItems, bytes + hotBytes + replicaBytes]).to.deep.equal([node.size, node.bytes])
-          expect(store.snapshot(-Infinity, { role: 'moving' }).size).to.equal(store.count('moving'))
-        } else {
-          store.clear()
-          allowed = []
+          for (const [serial, one] of operations.entries()) {
+            if ('size' in one) {
+              const value = content(0, { bytes: new Uint8Array(one.size).fill(serial), tags: one.tags })
+              if (one.do === 'owned') allowed = allowed.filter(({ key }) => key !== one.key)
+              allowed.push({ key: one.key, value: hex(value), tags: one.tags })
+              if (one.do === 'owned') putOwned(one.key, value)
+              else if (one.do === 'copy') putCopy(one.key, value, endless('other'))
+              else putReplica(one.key, value, new ReplicaLease(endless('other')))
+            } else if ('key' in one) {
+              if (one.do === 'remove') {
+                store.remove(one.key)
+                allowed = allowed.filter(({ key }) => key !== one.key)
+              }
+              const value = one.do === 'get' ? get(one.key) : MISS
+              if (value !== MISS) check(one.key, value as Uint8Array)
+              for (const want of WANTS) check(one.key, peek(one.key, want)?.bytes)
+            } else if ('tag' in one) {
+              store.invalidate({ kind: 'tag', tag: one.tag })
+              allowed = allowed.filter(({ tags }) => !tags.includes(one.tag))
+            } else if ('mine' in one) {
+              store.reassign(ring(key => one.mine.some(mine => mine === key) ? 'self' : 'other', endless))
+            } else if (one.do === 'wait') clock.jump(HOT_TTL / 2)
+            else if (one.do === 'endTakeOver') store.endTakeOver(() => false)
+            else if (one.do === 'count') {
+              const { items, hotItems, replicaItems, bytes, hotBytes, replicaBytes } = store.stats()
+              expect([items + hotItems + replicaItems, bytes + hotBytes + replicaBytes])
+                .to.deep.equal([node.size, node.bytes])
+              expect(store.snapshot(-Infinity, { role: 'moving' }).size).to.equal(store.count('moving'))
+            } else {
+              store.clear()
+              allowed = []
+            }
+            expect(node.bytes).to.be.at.most(maxBytes)
+          }
+          for (const key of ['a', 'b', 'c', 'd', 'longer key']) store.remove(key)
+          expect([node.size, node.bytes, node.arena.bytes]).to.deep.equal([0, 0, 0])
         }
-        expect(node.bytes).to.be.at.most(maxBytes)
-      }
-      for (const key of ['a', 'b', 'c', 'd', 'longer key']) store.remove(key)
-      expect([node.size, node.bytes, node.arena.bytes]).to.deep.equal([0, 0, 0])
-    }), { numRuns: 300 })
+      ),
+      { numRuns: 300 }
+    )
   })
 })
 
@@ -240,6 +298,7 @@ describe('the memory of all groups of a process', () => {
     node.clear()
     expect([node.bytes, node.arena.bytes, owned('k')]).to.deep.equal([0, 0, undefined])
     store.append(batchOf({ k: content(11) }), clock.now())
-    expect([hex(entry), hex(owned('k')), snapshot.next(clock.now(), MIB)]).to.deep.equal([hex(content(10)), hex(content(11)), undefined])
+    expect([hex(entry), hex(owned('k')), snapshot.next(clock.now(), MIB)])
+      .to.deep.equal([hex(content(10)), hex(content(11)), undefined])
   })
 })

@@ -24,13 +24,19 @@ describe('a replica', () => {
   })
 
   it('becomes an owned value when its owner has gone, once it is known that nothing was removed unnoticed', () => {
-    for (const [silence, inquiry, role] of [[0, 'pending', 'owned'], [LEASE, 'pending', 'replica'], [LEASE, 'complete', 'owned'], [LEASE, 'incomplete', undefined]] as const) {
+    for (const [silence, inquiry, role] of [
+      [0, 'pending', 'owned'],
+      [LEASE, 'pending', 'replica'],
+      [LEASE, 'complete', 'owned'],
+      [LEASE, 'incomplete', undefined]
+    ] as const) {
       const { store, clock, lease, reported } = withReplica()
       clock.jump(silence)
       lease.inquiry = inquiry
       store.reassign(ALONE)
       // the next holder gets a replica of it
-      expect([store.roleOf('k'), reported], `${silence} ms, ${inquiry}`).to.deep.equal([role, role === 'owned' ? ['k'] : []])
+      expect([store.roleOf('k'), reported], `${silence} ms, ${inquiry}`)
+        .to.deep.equal([role, role === 'owned' ? ['k'] : []])
     }
   })
 
@@ -42,13 +48,15 @@ describe('a replica', () => {
     expect(store.stats()).to.include({ items: 1, replicaItems: 0, replicaBytes: 0 })
   })
 
-  it('waits for a member that has just joined and owns the key now: its sender may die before it has handed it over', () => {
+  it('waits for a member that has just joined and owns the key now: ' +
+    'its sender may die before it has handed it over', () => {
     const { store, moving } = withReplica()
     store.reassign(ring(() => 'third'))
     expect(moving('k')?.lease?.peer).to.equal('third')
   })
 
-  it('becomes an owned value when the next owner has died as well, if the others have reported what that one removed', () => {
+  it('becomes an owned value when the next owner has died as well, ' +
+    'if the others have reported what that one removed', () => {
     for (const isNotified of [true, false]) {
       const { store } = withReplica()
       store.reassign({ ...ring(() => 'third'), members: ['self', 'third'] })

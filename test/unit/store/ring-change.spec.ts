@@ -49,14 +49,27 @@ describe('when the ring changes, a store', () => {
   })
 
   describe('keeps copies whose keys went to another owner', () => {
-    const owners: Record<string, string | undefined> = { stays: 'a', moves: 'b', far: 'c', mine: 'self', nobody: undefined }
+    const owners: Record<string, string | undefined> = {
+      stays: 'a',
+      moves: 'b',
+      far: 'c',
+      mine: 'self',
+      nobody: undefined
+    }
     /** A member whose copies all came from a, and which is in contact with a and b. */
     function change (): { clock: FakeClock, leases: Map<string, Lease>, members: string[], kept: () => string[] } {
       const { store, clock, putCopy, copy } = start({ hot: { ttl: Infinity } })
       const leases = new Map(['a', 'b'].map(id => [id, new Lease(id, clock.now() + LEASE)]))
       for (const key of Object.keys(owners)) putCopy(key, content(), leases.get('a'))
       const members = ['self', 'a', 'b', 'c']
-      store.reassign({ ...ring(key => owners[key], id => leases.get(id)), members, hasLeft: id => !members.includes(id) })
+      store.reassign({
+        ...ring(
+          key => owners[key],
+          id => leases.get(id)
+        ),
+        members,
+        hasLeft: id => !members.includes(id)
+      })
       store.sweep()
       return { clock, leases, members, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
     }
@@ -115,7 +128,9 @@ describe('when the ring changes, a store', () => {
   it('treats fallback values like copies, unless their owner is dead', () => {
     const owners: Record<string, string> = { stays: 'a', moves: 'b', mine: 'self', 'of the dead': 'a' }
     const { store, clock, putFallback, owned, copy } = start({ hot: false })
-    for (const key of Object.keys(owners)) putFallback(key, content(), key === 'of the dead' ? new FallbackLease('dead', clock.now()) : endless('a'))
+    for (const key of Object.keys(owners)) {
+      putFallback(key, content(), key === 'of the dead' ? new FallbackLease('dead', clock.now()) : endless('a'))
+    }
     store.reassign(ring(key => owners[key]))
     expect(Object.keys(owners).filter(key => copy(key) !== undefined)).to.deep.equal(['stays', 'mine'])
     expect(owned('mine')).to.equal(undefined)
@@ -153,7 +168,13 @@ describe('a value that is moving to a new owner', () => {
 
   it('is served only during a contact with the new owner that began in time', () => {
     const lease = new Lease('b', Infinity)
-    for (const [begins, ends, at, isServed] of [[0, Infinity, 0, true], [0, Infinity, 50_000, true], [0, 40_000, 50_000, false], [LEASE / 2, Infinity, LEASE / 2, true], [LEASE / 2 + 1, Infinity, LEASE / 2 + 1, false]] as const) {
+    for (const [begins, ends, at, isServed] of [
+      [0, Infinity, 0, true],
+      [0, Infinity, 50_000, true],
+      [0, 40_000, 50_000, false],
+      [LEASE / 2, Infinity, LEASE / 2, true],
+      [LEASE / 2 + 1, Infinity, LEASE / 2 + 1, false]
+    ] as const) {
       const { store, clock, putOwned, owned, copy } = start()
       const began = clock.now()
       lease.until = Infinity
@@ -166,12 +187,17 @@ describe('a value that is moving to a new owner', () => {
         if (time === ends) lease.end()
         copy('k')
       }
-      expect([hex(copy('k')), owned('k')], `${begins} ${ends} ${at}`).to.deep.equal([isServed ? value : undefined, undefined])
+      expect([hex(copy('k')), owned('k')], `${begins} ${ends} ${at}`)
+        .to.deep.equal([isServed ? value : undefined, undefined])
     }
   })
 
   it('survives another ring change, unless the last owner may have removed it unnoticed', () => {
-    for (const [hasContact, after, waits] of [[true, 60_000, true], [false, 60_000, false], [false, LEASE / 2, true]] as const) {
+    for (const [hasContact, after, waits] of [
+      [true, 60_000, true],
+      [false, 60_000, false],
+      [false, LEASE / 2, true]
+    ] as const) {
       const { store, clock, putOwned, copy, moving } = start()
       const lease = hasContact ? new Lease('b', Infinity) : undefined
       putOwned('k')
@@ -224,8 +250,15 @@ describe('a change of the ring', () => {
 
 describe('copies whose owner was killed', () => {
   const owners: Record<string, string> = { moves: 'b', mine: 'self', far: 'c' }
-  /** Copies came from a, whose stream has broken `ago` milliseconds before the ring changes. This member is in contact with b. */
-  function killed ({ ago = 0, hasLeft = true } = {}): { next: Lease, leases: Map<string, Lease>, kept: () => string[] } {
+  /**
+   * Copies came from a, whose stream has broken `ago` milliseconds before the ring changes. This member is in contact
+   * with b.
+   */
+  function killed ({ ago = 0, hasLeft = true } = {}): {
+    next: Lease
+    leases: Map<string, Lease>
+    kept: () => string[]
+  } {
     const { store, clock, putCopy, copy } = start({ hot: { ttl: 10 * LEASE } })
     const [lease, next] = [new Lease('a', clock.now() + LEASE), new Lease('b', Infinity)]
     for (const key of Object.keys(owners)) putCopy(key, content(), lease)

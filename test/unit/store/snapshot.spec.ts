@@ -17,7 +17,11 @@ function ofThree (): Fixture & { snapshot: Snapshot, next: (maxBytes?: number) =
   const fixture = start()
   for (const key of ['a', 'b', 'c']) fixture.putOwned(key)
   const snapshot = fixture.store.snapshot(fixture.clock.now())
-  return { ...fixture, snapshot, next: (maxBytes = Infinity) => snapshot.next(fixture.clock.now(), maxBytes) as PackedBatch }
+  return {
+    ...fixture,
+    snapshot,
+    next: (maxBytes = Infinity) => snapshot.next(fixture.clock.now(), maxBytes) as PackedBatch
+  }
 }
 
 describe('a snapshot', () => {
@@ -41,14 +45,16 @@ describe('a snapshot', () => {
 
   it('packs as many records as fit, and a larger one alone', () => {
     const { snapshot, next } = ofThree()
-    expect([keysIn(next(1)), snapshot.isDone, keysIn(next(100)), snapshot.isDone]).to.deep.equal([['c'], false, ['b', 'a'], true])
+    expect([keysIn(next(1)), snapshot.isDone, keysIn(next(100)), snapshot.isDone])
+      .to.deep.equal([['c'], false, ['b', 'a'], true])
   })
 
   it('packs refused records again, and marks only the others as sent, once', () => {
     const { store, clock, snapshot, next } = ofThree()
     const unsent = (): string[] => store.snapshot(clock.now(), { skipsSent: true }).keys()
     const batch = next()
-    expect([snapshot.markSent(batch, [1]), snapshot.markSent(batch, [1]).count]).to.deep.equal([{ count: 2, bytes: 2 * cost('a', 10) }, 0])
+    expect([snapshot.markSent(batch, [1]), snapshot.markSent(batch, [1]).count])
+      .to.deep.equal([{ count: 2, bytes: 2 * cost('a', 10) }, 0])
     snapshot.retry(batch, [1])
     expect([unsent(), keysIn(next())]).to.deep.equal([['b'], ['b']])
     store.clearSent()
@@ -57,7 +63,8 @@ describe('a snapshot', () => {
 
   it('is divided among receivers in the same order', () => {
     const parts = ofThree().snapshot.split(hash => hash === hash32('b') ? 'one' : 'other')
-    expect(Array.from(parts, ([target, part]) => [target, part.keys()])).to.deep.equal([['other', ['c', 'a']], ['one', ['b']]])
+    expect(Array.from(parts, ([target, part]) => [target, part.keys()]))
+      .to.deep.equal([['other', ['c', 'a']], ['one', ['b']]])
   })
 })
 
@@ -81,14 +88,18 @@ describe('a batch that is appended', () => {
     putOwned('fresh', content(1))
     putCopy('copy', content(1))
     const batch = batchOf({ fresh: content(2), refused: content(2), copy: content(2) })
-    expect(store.append(batch, clock.now(), undefined, (_hash, { key }) => key !== 'refused')).to.deep.equal({ refused: [1], stored: 1 })
-    expect(['fresh', 'refused', 'copy'].map(key => hex(owned(key)))).to.deep.equal([hex(content(1)), undefined, hex(content(2))])
+    expect(store.append(batch, clock.now(), undefined, (_hash, { key }) => key !== 'refused'))
+      .to.deep.equal({ refused: [1], stored: 1 })
+    expect(['fresh', 'refused', 'copy'].map(key => hex(owned(key))))
+      .to.deep.equal([hex(content(1)), undefined, hex(content(2))])
   })
 
   it('is refused if it is cut off anywhere', () => {
     const batch = batchOf({ k: content(5, { tags: ['t'] }) })
     const { store, clock } = start()
-    for (let length = 1; length < batch.length; length++) expect(() => store.append(batch.subarray(0, length), clock.now())).to.throw()
+    for (let length = 1; length < batch.length; length++) {
+      expect(() => store.append(batch.subarray(0, length), clock.now())).to.throw()
+    }
     expect(store.size).to.equal(0)
   })
 })

@@ -13,7 +13,9 @@ import type { Content, Entry, Want } from '../../../src/store/types.js'
 /** Of copies. */
 export const HOT_TTL = 100
 
-export type Options = Partial<Omit<GroupStoreInit<unknown>, 'hot' | 'clock'>> & { hot?: false | { maxItems?: number, ttl?: number } }
+export type Options = Partial<Omit<GroupStoreInit<unknown>, 'hot' | 'clock'>> & {
+  hot?: false | { maxItems?: number, ttl?: number }
+}
 
 export interface Fixture {
   store: GroupStore<unknown>
@@ -64,7 +66,8 @@ export function start ({ hot, ...options }: Options = {}): Fixture {
     settings,
     putOwned: (key, value = content()) => store.put(note(key), value, clock.now(), 'owned'),
     putCopy: (key, value = content(), lease = endless()) => store.put(note(key), value, clock.now(), 'copy', lease),
-    putFallback: (key, value = content(), lease = endless()) => store.put(note(key), value, clock.now(), 'fallback', lease),
+    putFallback: (key, value = content(), lease = endless()) =>
+      store.put(note(key), value, clock.now(), 'fallback', lease),
     putReplica: (key, value, lease) => { store.append(batchOf({ [key]: value }), clock.now(), lease) },
     get: key => store.get(key, clock.now()),
     peek,
@@ -95,7 +98,10 @@ export function endless (peer = 'owner'): Lease {
 }
 
 /** A ring on which this member is `self`. */
-export function ring (owner: (key: string) => string | undefined, lease: (id: string) => Lease | undefined = () => undefined): NewRing {
+export function ring (
+  owner: (key: string) => string | undefined,
+  lease: (id: string) => Lease | undefined = () => undefined
+): NewRing {
   return {
     self: 'self',
     members: ['self', 'other', 'third'],

@@ -13,8 +13,11 @@ describe('the check of values from another member', () => {
     check = new RemovalCheck(log, clock)
   })
 
-  const remove = (ticket: number, key: string): void => { log.add({ ticket, removal: { kind: 'keys', group: 'g', keys: [key] } }) }
-  const refused = (isCurrent: IsCurrent | undefined, movedAt = clock.now()): string[] => ['a', 'b', 'c'].filter(key => isCurrent?.({ key, tags: [] }, movedAt) === false)
+  const remove = (ticket: number, key: string): void => {
+    log.add({ ticket, removal: { kind: 'keys', group: 'g', keys: [key] } })
+  }
+  const refused = (isCurrent: IsCurrent | undefined, movedAt = clock.now()): string[] =>
+    ['a', 'b', 'c'].filter(key => isCurrent?.({ key, tags: [] }, movedAt) === false)
 
   it('refuses a removed value, and asks about its removal, only until the sender acknowledges that removal', () => {
     remove(1, 'a')

@@ -18,14 +18,20 @@ describe('the lease of replicas, after contact with their owner was lost,', () =
         asked.push(elapsed)
         return outcome
       }
-      const context = { clock, random: Math.random, view: { has: () => true }, coherence: { catchUp: { trySyncLast, drops: 0 } } }
+      const context = {
+        clock,
+        random: Math.random,
+        view: { has: () => true },
+        coherence: { catchUp: { trySyncLast, drops: 0 } }
+      }
       const leases = new ReplicaLeases(context as unknown as TransferContext)
       const before = await leases.renew('owner', new Lease('owner', clock.now() + LEASE))
       clock.jump(3 * LEASE)
       const after = await leases.renew('owner', new Lease('owner', clock.now() + LEASE))
       expect(asked).to.deep.equal([3 * LEASE])
       const goesOn = outcome === 'complete'
-      expect([clock.now() < (before?.lease.notifiedUntil as number), after?.epoch === before?.epoch]).to.deep.equal([goesOn, goesOn])
+      expect([clock.now() < (before?.lease.notifiedUntil as number), after?.epoch === before?.epoch])
+        .to.deep.equal([goesOn, goesOn])
     })
   }
 })

@@ -5,7 +5,8 @@ import { MAX_PAST_RINGS } from '../../../src/util/constants.js'
 import { LEASE, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.js'
 
 /** Members a and b share a machine, and so do c and d. */
-const ringOf = (ids: string): HashRing => new HashRing(Array.from(ids, id => ({ id, name: id, weight: 1, machine: id < 'c' ? 'x' : 'y' })))
+const ringOf = (ids: string): HashRing =>
+  new HashRing(Array.from(ids, id => ({ id, name: id, weight: 1, machine: id < 'c' ? 'x' : 'y' })))
 
 /** A key whose owners are these members, in this order. */
 function keyRanked (ids: string): string {
@@ -20,7 +21,11 @@ function historyOf (first: string, ...later: string[]): RingHistory {
   return history
 }
 
-function previous (history: RingHistory, ranking: string, { members = 'abcd', copies = 1, now = 0 }: { members?: string, copies?: 1 | 2, now?: number } = {}): string {
+function previous (
+  history: RingHistory,
+  ranking: string,
+  { members = 'abcd', copies = 1, now = 0 }: { members?: string, copies?: 1 | 2, now?: number } = {}
+): string {
   return history.previousOwners(hash32(keyRanked(ranking)), copies, now, id => members.includes(id)).join('')
 }
 
@@ -52,20 +57,24 @@ describe('the time from which a transferred value is checked for removals', () =
 describe('the previous owners of a key', () => {
   it('are those on the earlier rings, the latest two first, as long as they are members', () => {
     const history = historyOf('abcd', 'abc', 'ab', 'a')
-    expect([previous(history, 'dcba'), previous(history, 'dcba', { members: 'ad' }), previous(history, 'abcd')]).to.deep.equal(['bc', 'd', ''])
+    expect([previous(history, 'dcba'), previous(history, 'dcba', { members: 'ad' }), previous(history, 'abcd')])
+      .to.deep.equal(['bc', 'd', ''])
   })
 
   it('include the successor of a member that has just joined, even if that successor is leaving', () => {
-    expect([previous(historyOf('a', 'abc'), 'acb'), previous(historyOf('a', 'ab', 'a'), 'ab')]).to.deep.equal(['c', 'b'])
+    expect([previous(historyOf('a', 'abc'), 'acb'), previous(historyOf('a', 'ab', 'a'), 'ab')])
+      .to.deep.equal(['c', 'b'])
   })
 
   it('include the holder of the replica', () => {
     const history = historyOf('abcd', 'acd')
-    expect([previous(history, 'bacd', { copies: 2 }), previous(history, 'bacd', { copies: 2, members: 'acd' })]).to.deep.equal(['bc', 'c'])
+    expect([previous(history, 'bacd', { copies: 2 }), previous(history, 'bacd', { copies: 2, members: 'acd' })])
+      .to.deep.equal(['bc', 'c'])
   })
 
   it('are forgotten after a minute, or after many further changes', () => {
-    expect([TAKE_OVER_WINDOW, TAKE_OVER_WINDOW + 1].map(now => previous(historyOf('ab', 'a'), 'ba', { now }))).to.deep.equal(['b', ''])
+    expect([TAKE_OVER_WINDOW, TAKE_OVER_WINDOW + 1].map(now => previous(historyOf('ab', 'a'), 'ba', { now })))
+      .to.deep.equal(['b', ''])
     const after = (changes: number): string => previous(historyOf('ab', ...Array<string>(changes).fill('a')), 'ba')
     expect([after(MAX_PAST_RINGS), after(MAX_PAST_RINGS + 1)]).to.deep.equal(['b', ''])
   })
@@ -75,10 +84,15 @@ describe('a member counts as the recent owner', () => {
   it('of a key that it has lost, for one lease', () => {
     const history = historyOf('ab', 'abc')
     const [lost, never] = [keyRanked('cab'), keyRanked('cba')]
-    expect([history.ownedLately([never, lost], LEASE - 1), history.ownedLately([never], 0), history.ownedLately([lost], LEASE)]).to.deep.equal([true, false, false])
+    expect([
+      history.ownedLately([never, lost], LEASE - 1),
+      history.ownedLately([never], 0),
+      history.ownedLately([lost], LEASE)
+    ]).to.deep.equal([true, false, false])
   })
 
   it('of any key if there were more changes than it remembers', () => {
-    expect(historyOf('ab', ...Array<string>(MAX_PAST_RINGS).fill('ab')).ownedLately([keyRanked('ba')], 0)).to.equal(true)
+    expect(historyOf('ab', ...Array<string>(MAX_PAST_RINGS).fill('ab')).ownedLately([keyRanked('ba')], 0))
+      .to.equal(true)
   })
 })

@@ -5,7 +5,8 @@ import { isPeerIdText, listenByDefault, parsePeerId } from '../../../src/transpo
 import type { NetworkInterfaceInfo } from 'node:os'
 
 const ED25519 = [0x00, 0x24, 0x08, 0x01, 0x12, 0x20]
-const text = (bytes: readonly number[], base: 'base58btc' | 'base32' = 'base58btc'): string => toString(Uint8Array.from(bytes), base)
+const text = (bytes: readonly number[], base: 'base58btc' | 'base32' = 'base58btc'): string =>
+  toString(Uint8Array.from(bytes), base)
 /** How one is told from another way of writing it by libp2p's own means. */
 const isCanonical = (id: string): boolean => parsePeerId(id)?.toString() === id
 const key = fc.array(fc.nat(255), { minLength: 32, maxLength: 32 })
@@ -14,7 +15,10 @@ describe('a node that is not told where to listen', () => {
   it('listens by IPv6 where the host has nothing else, and by IPv4 otherwise', () => {
     const on = (...addresses: string[]): string => listenByDefault(() => ({
       lo: [{ address: '127.0.0.1', family: 'IPv4', internal: true } as NetworkInterfaceInfo],
-      eth0: addresses.map(address => ({ address, family: address.includes(':') ? 'IPv6' : 'IPv4', internal: false }) as NetworkInterfaceInfo)
+      eth0: addresses.map(
+        address =>
+          ({ address, family: address.includes(':') ? 'IPv6' : 'IPv4', internal: false }) as NetworkInterfaceInfo
+      )
     }))
     expect([on('fe80::1', 'fd00::1'), on('2001:db8::1')]).to.deep.equal(['/ip6/::/tcp/0', '/ip6/::/tcp/0'])
     expect([on(), on('fe80::1'), on('10.0.0.1', 'fd00::1')]).to.deep.equal(Array(3).fill('/ip4/0.0.0.0/tcp/0'))
@@ -31,7 +35,12 @@ describe('the parser of peer ids', () => {
   })
 
   it('accepts the lowest and the highest Ed25519 id, and nothing beyond them', () => {
-    const ids = [[0x1f, 255], [0x20, 0], [0x20, 255], [0x21, 0]].map(([length = 0, byte = 0]) => text([...ED25519.slice(0, -1), length, ...new Uint8Array(32).fill(byte)]))
+    const ids = [
+      [0x1f, 255],
+      [0x20, 0],
+      [0x20, 255],
+      [0x21, 0]
+    ].map(([length = 0, byte = 0]) => text([...ED25519.slice(0, -1), length, ...new Uint8Array(32).fill(byte)]))
     expect(ids.map(isPeerIdText)).to.deep.equal([false, true, true, false])
   })
 
@@ -45,14 +54,24 @@ describe('the parser of peer ids', () => {
       const id = text([...ED25519, ...bytes])
       const others = [
         `b${text([0x01, 0x72, ...ED25519, ...bytes], 'base32')}`,
-        id.slice(0, -1), `${id}1`, `1${id}`, id.replace(/.$/, '0'), id.replace(/.{20}$/, '\ufffd$&').slice(0, id.length), `${id.slice(0, 30)}\ufffd${id.slice(31)}`, `${id} `, id.toLowerCase(),
+        id.slice(0, -1),
+        `${id}1`,
+        `1${id}`,
+        id.replace(/.$/, '0'),
+        id.replace(/.{20}$/, '\ufffd$&').slice(0, id.length),
+        `${id.slice(0, 30)}\ufffd${id.slice(31)}`,
+        `${id} `,
+        id.toLowerCase(),
         text([...ED25519.map((each, i) => i === at ? byte : each), ...bytes]),
         // the same number written in more bytes than it needs
-        text([0x80, 0x00, ...ED25519.slice(1), ...bytes]), text([0x00, 0xa4, 0x00, ...ED25519.slice(2), ...bytes])
+        text([0x80, 0x00, ...ED25519.slice(1), ...bytes]),
+        text([0x00, 0xa4, 0x00, ...ED25519.slice(2), ...bytes])
       ]
       for (const other of others) expect(isPeerIdText(other), other).to.equal(isCanonical(other))
       expect(isPeerIdText(others[0] as string)).to.equal(false)
     }))
-    for (const other of ['', '12D3KooW', '12D3KooW'.padEnd(52, '!'), 'x']) expect(isPeerIdText(other), other).to.equal(false)
+    for (const other of ['', '12D3KooW', '12D3KooW'.padEnd(52, '!'), 'x']) {
+      expect(isPeerIdText(other), other).to.equal(false)
+    }
   })
 })

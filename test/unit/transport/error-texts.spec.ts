@@ -6,7 +6,10 @@ const SELF = NEAR.toString()
 const refused = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFUSED' })
 const late = Object.assign(new Error('the operation timed out'), { name: 'TimeoutError' })
 /** As libp2p has it. */
-const answeredBy = (id: string): Error => Object.assign(new Error(`Payload identity key ${id} does not match expected remote identity key somebody`), { name: 'EncryptionFailedError' })
+const answeredBy = (id: string): Error =>
+  Object.assign(new Error(`Payload identity key ${id} does not match expected remote identity key somebody`), {
+    name: 'EncryptionFailedError'
+  })
 const [byOther, byUs] = [answeredBy(FAR.toString()), answeredBy(SELF)]
 
 describe('a dial that failed', () => {
@@ -28,7 +31,9 @@ describe('a dial that failed', () => {
   }
 
   it('keeps its error if it did not lead to this node itself', () => {
-    for (const failure of [refused, new AggregateError([refused, late]), 'a string']) expect(withoutOwnAnswers(failure, SELF)).to.equal(failure)
+    for (const failure of [refused, new AggregateError([refused, late]), 'a string']) {
+      expect(withoutOwnAnswers(failure, SELF)).to.equal(failure)
+    }
   })
 })
 
@@ -41,13 +46,18 @@ const GONE = Object.assign(new Error('connect ECONNREFUSED'), { code: 'ECONNREFU
 
 describe('the reason of a refusal', () => {
   it('is the secret or the cluster when no encryption is in common, or its handshake fails', () => {
-    for (const err of [REFUSED, error('EncryptionFailedError', 'handshake stage 1 validation fail: Invalid chacha20poly1305 decryption')]) {
+    for (const err of [
+      REFUSED,
+      error('EncryptionFailedError', 'handshake stage 1 validation fail: Invalid chacha20poly1305 decryption')
+    ]) {
       expect(refusalReason(err)).to.include('`secret` and `cluster`')
     }
   })
 
   it('is the allow list when this node denies the peer', () => {
-    for (const name of ['DialDeniedError', 'ConnectionInterceptedError']) expect(refusalReason(error(name, 'x'))).to.include('`allow`')
+    for (const name of ['DialDeniedError', 'ConnectionInterceptedError']) {
+      expect(refusalReason(error(name, 'x'))).to.include('`allow`')
+    }
   })
 
   it('is found among the failures at several addresses', () => {

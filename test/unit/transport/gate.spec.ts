@@ -1,7 +1,10 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { multiaddr } from '@multiformats/multiaddr'
-import { FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_HANDSHAKE_BYTES, MAX_LOGGED_REFUSALS, MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL } from '../../../src/util/constants.js'
+import {
+  FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_HANDSHAKE_BYTES, MAX_LOGGED_REFUSALS,
+  MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL
+} from '../../../src/util/constants.js'
 import { Gate } from '../../../src/transport/gate.js'
 import { RefusalLog } from '../../../src/transport/refusal-log.js'
 import { FakeClock } from '../../support/fake-clock.js'
@@ -106,7 +109,8 @@ describe('the connection gate', () => {
   it('limits the concurrent handshakes of each host', () => {
     const open = gate()
     const pending = Array.from({ length: MAX_PENDING_PER_HOST }, (_, i) => arrives(open, i + 1))
-    const another = (): unknown => open.connectionGater.denyInboundConnection?.(new FakeConnection(9_999) as FakeConnection & MultiaddrConnection)
+    const another = (): unknown =>
+      open.connectionGater.denyInboundConnection?.(new FakeConnection(9_999) as FakeConnection & MultiaddrConnection)
     expect(another()).to.equal(true)
     arrives(open, 1, '10.0.0.8')
     expect(log.lines.join()).to.include(`${MAX_PENDING_PER_HOST} of its handshakes are under way`)
@@ -130,7 +134,10 @@ describe('the connection gate', () => {
     expect([good.received, good.abortedWith]).to.deep.equal([MAX_HANDSHAKE_BYTES + 1_000_000, undefined])
   })
 
-  const denies = (gate: Gate, host?: string): unknown => gate.connectionGater.denyInboundConnection?.(new FakeConnection(9_999, host) as FakeConnection & MultiaddrConnection)
+  const denies = (gate: Gate, host?: string): unknown =>
+    gate.connectionGater.denyInboundConnection?.(
+      new FakeConnection(9_999, host) as FakeConnection & MultiaddrConnection
+    )
 
   /** A host has had as many connections that came to nothing as it may. */
   function exhaust (gate: Gate, fail: (connection: FakeConnection & MultiaddrConnection) => void): void {
@@ -154,7 +161,9 @@ describe('the connection gate', () => {
     expect(denies(open)).to.equal(true)
     // what comes to something costs its host nothing
     await clock.advance(250)
-    for (let i = 0; i < 10; i++) void open.connectionGater.denyInboundEncryptedConnection?.(LISTED, arrives(open, i + 1))
+    for (let i = 0; i < 10; i++) {
+      void open.connectionGater.denyInboundEncryptedConnection?.(LISTED, arrives(open, i + 1))
+    }
     expect(denies(open)).to.equal(false)
   })
 

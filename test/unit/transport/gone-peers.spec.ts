@@ -5,7 +5,14 @@ import { FakeClock } from '../../support/fake-clock.js'
 import { A, B, C } from '../cluster/view-fixture.js'
 import type { GonePeersInit } from '../../../src/transport/gone-peers.js'
 
-function start (): { clock: FakeClock, gone: GonePeers, stored: Set<string>, present: Set<string>, errors: unknown[], fail: (err: Error | undefined) => void } {
+function start (): {
+  clock: FakeClock
+  gone: GonePeers
+  stored: Set<string>
+  present: Set<string>
+  errors: unknown[]
+  fail: (err: Error | undefined) => void
+} {
   const clock = new FakeClock()
   const stored = new Set<string>([A, B, C])
   const present = new Set<string>([A, B])
@@ -18,7 +25,13 @@ function start (): { clock: FakeClock, gone: GonePeers, stored: Set<string>, pre
     },
     delete: async (peer: { toString: () => string }) => { stored.delete(peer.toString()) }
   } as unknown as GonePeersInit['peerStore']
-  const logger = { forComponent: () => ({ error: (_format: string, err: unknown) => { errors.push(err) } }) } as unknown as GonePeersInit['logger']
+  const logger = {
+    forComponent: () => ({
+      error: (_format: string, err: unknown) => {
+        errors.push(err)
+      }
+    })
+  } as unknown as GonePeersInit['logger']
   const gone = new GonePeers({ peerStore, isPresent: peer => present.has(peer.toString()), clock, logger })
   gone.start()
   return { clock, gone, stored, present, errors, fail: err => { failure = err } }

@@ -31,7 +31,12 @@ class FakeStream {
 
 function limited (stream: FakeStream): { stream: FakeStream, excess: string[] } {
   const excess: string[] = []
-  limitNegotiation(stream as unknown as Stream, { isHandled: protocol => protocol === '/a', onExcess: err => { excess.push(err.message) } })
+  limitNegotiation(stream as unknown as Stream, {
+    isHandled: protocol => protocol === '/a',
+    onExcess: err => {
+      excess.push(err.message)
+    }
+  })
   return { stream, excess }
 }
 
@@ -49,9 +54,19 @@ describe('a stream that is negotiating its protocol', () => {
   const LENGTH = Buffer.of(0xa0, 0x8d, 0x06)
   const CHOICE = Buffer.concat([HEADER, PROPOSAL])
   const beginnings = [
-    { who: 'one that it opens, and that is answered with one endless message', direction: 'outbound', begins: LENGTH, endsWith: TOO_MUCH },
+    {
+      who: 'one that it opens, and that is answered with one endless message',
+      direction: 'outbound',
+      begins: LENGTH,
+      endsWith: TOO_MUCH
+    },
     { who: 'one that it opens, whose protocol is chosen', direction: 'outbound', begins: CHOICE, endsWith: undefined },
-    { who: 'one that is opened to it, whose choice it has not confirmed yet', direction: 'inbound', begins: CHOICE, endsWith: TOO_MUCH }
+    {
+      who: 'one that is opened to it, whose choice it has not confirmed yet',
+      direction: 'inbound',
+      begins: CHOICE,
+      endsWith: TOO_MUCH
+    }
   ]
   for (const { who, direction, begins, endsWith } of beginnings) {
     it(`${endsWith === undefined ? 'may' : 'may not'} exceed the byte limit: ${who}`, () => {

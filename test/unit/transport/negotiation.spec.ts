@@ -24,13 +24,15 @@ function proposing (...protocols: string[]): Negotiation {
 
 describe('the check of protocol negotiation', () => {
   it('ends when a supported protocol is proposed, however the bytes are split', () => {
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), fc.array(fc.nat(150), { maxLength: 5 }), (behind, cuts) => {
-      const all = Buffer.concat([messages(HEADER, '/a', '/b'), behind])
-      const ends = [...cuts, all.length].sort((a, b) => a - b)
-      const negotiation = answering()
-      ends.forEach((end, i) => { negotiation.hear(all.subarray(ends[i - 1] ?? 0, end)) })
-      expect(negotiation.isOver).to.equal(true)
-    }))
+    fc.assert(
+      fc.property(fc.uint8Array({ maxLength: 200 }), fc.array(fc.nat(150), { maxLength: 5 }), (behind, cuts) => {
+        const all = Buffer.concat([messages(HEADER, '/a', '/b'), behind])
+        const ends = [...cuts, all.length].sort((a, b) => a - b)
+        const negotiation = answering()
+        ends.forEach((end, i) => { negotiation.hear(all.subarray(ends[i - 1] ?? 0, end)) })
+        expect(negotiation.isOver).to.equal(true)
+      })
+    )
   })
 
   it('ends when the peer echoes the last proposal, and not another one', () => {
@@ -48,7 +50,8 @@ describe('the check of protocol negotiation', () => {
     for (const negotiation of [answering(), proposing('/a')]) {
       negotiation.hear(messages(HEADER))
       negotiation.hear(ENDLESS.subarray(0, MAX_NEGOTIATION_LENGTH - 1))
-      expect(() => { negotiation.hear(ENDLESS.subarray(0, 1)) }).to.throw('a length of more than 4 bytes').with.property('name', 'ProtocolViolationError')
+      expect(() => { negotiation.hear(ENDLESS.subarray(0, 1)) })
+        .to.throw('a length of more than 4 bytes').with.property('name', 'ProtocolViolationError')
     }
   })
 
@@ -57,12 +60,16 @@ describe('the check of protocol negotiation', () => {
     negotiation.hear(messages(HEADER, ...Array.from({ length: MAX_NEGOTIATION_MESSAGES - 1 }, () => '/a')))
     expect(() => { negotiation.hear(messages('/b')) }).not.to.throw()
     const endless = answering()
-    expect(() => { endless.hear(Buffer.concat(Array.from({ length: MAX_NEGOTIATION_MESSAGES + 1 }, () => messages('')))) }).to.throw('more than 32 messages')
+    expect(() => {
+      endless.hear(Buffer.concat(Array.from({ length: MAX_NEGOTIATION_MESSAGES + 1 }, () => messages(''))))
+    }).to.throw('more than 32 messages')
   })
 
   it('also covers the messages of identify', () => {
     const negotiation = proposing('/ipfs/id/1.0.0')
-    negotiation.hear(Buffer.concat([messages(HEADER, '/ipfs/id/1.0.0'), Buffer.from([0xac, 0x02]), Buffer.alloc(300, 0xff)]))
+    negotiation.hear(
+      Buffer.concat([messages(HEADER, '/ipfs/id/1.0.0'), Buffer.from([0xac, 0x02]), Buffer.alloc(300, 0xff)])
+    )
     expect(negotiation.isOver).to.equal(false)
     expect(() => { negotiation.hear(ENDLESS) }).to.throw('a length of more than 4 bytes')
   })

@@ -20,7 +20,10 @@ import crypto from 'node:crypto'
 const bytes = (length: number, from: number): Uint8Array => Uint8Array.from({ length }, (_, i) => (from + i) % 256)
 
 /** What reaches the connection when an encrypter sends `data` on it. */
-async function sent (data: Uint8Array | Uint8ArrayList, side: 'secureOutbound' | 'secureInbound'): Promise<Uint8Array | Uint8ArrayList> {
+async function sent (
+  data: Uint8Array | Uint8ArrayList,
+  side: 'secureOutbound' | 'secureInbound'
+): Promise<Uint8Array | Uint8ArrayList> {
   const [connection] = multiaddrConnectionPair()
   const arrived: Array<Uint8Array | Uint8ArrayList> = []
   connection.send = message => arrived.push(message) > 0
@@ -55,20 +58,30 @@ describe('messages of an encrypter', () => {
 })
 
 // Messages of Noise, taken apart by our decoder: by itself, and in the place of Noise's own.
-const framed = (messages: readonly Uint8Array[]): Buffer => Buffer.concat(messages.flatMap(message => [Uint8Array.of(message.length >> 8, message.length & 0xff), message]))
-const hex = (messages: Iterable<Uint8Array>): string[] => Array.from(messages, message => Buffer.from(message).toString('hex'))
+const framed = (messages: readonly Uint8Array[]): Buffer =>
+  Buffer.concat(messages.flatMap(message => [Uint8Array.of(message.length >> 8, message.length & 0xff), message]))
+const hex = (messages: Iterable<Uint8Array>): string[] =>
+  Array.from(messages, message => Buffer.from(message).toString('hex'))
 
 async function encrypter (): Promise<ConnectionEncrypter> {
   const privateKey = await generateKeyPair('Ed25519')
   const upgrader = { getStreamMuxers: () => new Map() }
-  return noise()({ privateKey, peerId: peerIdFromPrivateKey(privateKey), logger: defaultLogger(), upgrader } as unknown as NoiseComponents)
+  return noise()({
+    privateKey,
+    peerId: peerIdFromPrivateKey(privateKey),
+    logger: defaultLogger(),
+    upgrader
+  } as unknown as NoiseComponents)
 }
 
 /** Two ends of a connection that is encrypted. */
 async function securedPair (): Promise<[MessageStream, MessageStream]> {
   const [outbound, inbound] = multiaddrConnectionPair()
   const [near, far] = [await encrypter(), await encrypter()]
-  const secured = await Promise.all([near.secureOutbound(outbound, { skipStreamMuxerNegotiation: true }), far.secureInbound(inbound, { skipStreamMuxerNegotiation: true })])
+  const secured = await Promise.all([
+    near.secureOutbound(outbound, { skipStreamMuxerNegotiation: true }),
+    far.secureInbound(inbound, { skipStreamMuxerNegotiation: true })
+  ])
   return [secured[0].connection, secured[1].connection]
 }
 
@@ -81,20 +94,35 @@ function listenTo (connection: MessageStream): () => Buffer {
 
 describe('messages of Noise', () => {
   it('survive a round trip, wherever the stream is split', () => {
-    const message = fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.constantFrom(255, 256, 65_535).map(length => new Uint8Array(length).fill(7)))
-    fc.assert(fc.property(fc.array(message, { maxLength: 6 }), fc.array(fc.integer({ min: 1, max: 3_000 }), { minLength: 1, maxLength: 5 }), fc.boolean(), (messages, sizes, isListed) => {
-      const bytes = framed(messages)
-      const decoder = new NoiseMessages()
-      const seen: Uint8Array[] = []
-      for (let at = 0, i = 0; at < bytes.length; i++) {
-        const end = at + (sizes[i % sizes.length] as number)
-        const chunk = bytes.subarray(at, end)
-        const middle = chunk.length >> 1
-        seen.push(...decoder.decode(isListed ? new Uint8ArrayList(chunk.subarray(0, middle), chunk.subarray(middle)) : chunk))
-        at = end
-      }
-      expect(hex(seen)).to.deep.equal(hex(messages.filter(({ length }) => length > 0)))
-    }), { numRuns: 200 })
+    const message = fc.oneof(
+      fc.uint8Array({ maxLength: 40 }),
+      fc.constantFrom(255, 256, 65_535).map(length => new Uint8Array(length).fill(7))
+    )
+    fc.assert(
+      fc.property(
+        fc.array(message, { maxLength: 6 }),
+        fc.array(fc.integer({ min: 1, max: 3_000 }), { minLength: 1, maxLength: 5 }),
+        fc.boolean(),
+        (messages, sizes, isListed) => {
+          const bytes = framed(messages)
+          const decoder = new NoiseMessages()
+          const seen: Uint8Array[] = []
+          for (let at = 0, i = 0; at < bytes.length; i++) {
+            const end = at + (sizes[i % sizes.length] as number)
+            const chunk = bytes.subarray(at, end)
+            const middle = chunk.length >> 1
+            seen.push(
+              ...decoder.decode(
+                isListed ? new Uint8ArrayList(chunk.subarray(0, middle), chunk.subarray(middle)) : chunk
+              )
+            )
+            at = end
+          }
+          expect(hex(seen)).to.deep.equal(hex(messages.filter(({ length }) => length > 0)))
+        }
+      ),
+      { numRuns: 200 }
+    )
   })
 
   it('are decoded if they arrive one byte at a time', () => {
@@ -141,7 +169,15 @@ describe('the decoder of a Noise connection', () => {
 
   it('is not replaced if its implementation is unknown', () => {
     const decode = (): Uint8Array[] => []
-    for (const other of [{}, { decoder: undefined }, { decoder: {} }, { decoder: { decode } }, { decoder: { decode, buffer: 5 } }, { decoder: { decode, buffer: { byteLength: 5 } } }, { decoder: { decode: 1, buffer: [] } }]) {
+    for (const other of [
+      {},
+      { decoder: undefined },
+      { decoder: {} },
+      { decoder: { decode } },
+      { decoder: { decode, buffer: 5 } },
+      { decoder: { decode, buffer: { byteLength: 5 } } },
+      { decoder: { decode: 1, buffer: [] } }
+    ]) {
       const before = { ...other }
       expect(replaceDecoder(other as unknown as MessageStream)).to.equal(false)
       expect(other).to.deep.equal(before)
@@ -153,7 +189,11 @@ describe('the cipher', () => {
   it('works where node:crypto lacks ChaCha20, as in Bun', () => {
     const refuse = () => (): never => { throw new Error('Unknown cipher') }
     const node = { prototype: crypto }
-    const restore = all(patch(node, 'getCiphers', () => () => []), patch(node, 'createCipheriv', refuse), patch(node, 'createDecipheriv', refuse))
+    const restore = all(
+      patch(node, 'getCiphers', () => () => []),
+      patch(node, 'createCipheriv', refuse),
+      patch(node, 'createDecipheriv', refuse)
+    )
     syncBuiltinESMExports()
     try {
       const [plain, nonce, context, key] = [bytes(10_000, 0), bytes(12, 1), bytes(0, 0), bytes(32, 2)]
@@ -169,9 +209,13 @@ describe('the cipher', () => {
 
 describe('the key derivation of a handshake', () => {
   it('matches that of @libp2p/noise, also for an empty input', () => {
-    fc.assert(fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), fc.uint8Array({ maxLength: 32 }), (key, input) => {
-      expect(Buffer.concat(noiseCrypto().getHKDF(key, input))).to.deep.equal(Buffer.concat(pureJsCrypto.getHKDF(key, input)))
-    }), { examples: [[new Uint8Array(32), new Uint8Array()]] })
+    fc.assert(
+      fc.property(fc.uint8Array({ minLength: 32, maxLength: 32 }), fc.uint8Array({ maxLength: 32 }), (key, input) => {
+        expect(Buffer.concat(noiseCrypto().getHKDF(key, input)))
+          .to.deep.equal(Buffer.concat(pureJsCrypto.getHKDF(key, input)))
+      }),
+      { examples: [[new Uint8Array(32), new Uint8Array()]] }
+    )
   })
 })
 

@@ -12,7 +12,8 @@ describe('a secret', () => {
     expect(secretsOption('12345678').map(text)).to.deep.equal(['12345678'])
     expect(secretsOption('éééé').map(text), 'bytes count, not characters').to.deep.equal(['éééé'])
     expect(secretsOption(Buffer.from('a buffer')).map(text)).to.deep.equal(['a buffer'])
-    expect(secretsOption(['the new one', new Uint8Array(8)])).to.deep.equal([Buffer.from('the new one'), new Uint8Array(8)])
+    expect(secretsOption(['the new one', new Uint8Array(8)]))
+      .to.deep.equal([Buffer.from('the new one'), new Uint8Array(8)])
     expect(secretsOption(['aaaaaaaa', 'bbbbbbbb', 'cccccccc', 'dddddddd'])).to.have.length(4)
   })
 
@@ -24,7 +25,11 @@ describe('a secret', () => {
   })
 
   const refused: Array<[what: string, value: unknown, message: string]> = [
-    ['an empty string', '', 'secret: expected a well-formed string or a Uint8Array of at least 8 bytes, got a string of 0 bytes'],
+    [
+      'an empty string',
+      '',
+      'secret: expected a well-formed string or a Uint8Array of at least 8 bytes, got a string of 0 bytes'
+    ],
     ['a short string', 'hunter2', 'got a string of 7 bytes'],
     ['lone surrogates', 'hunter2hunter2\ud800', 'got a string with lone surrogates'],
     ['no bytes', new Uint8Array(0), 'got a Uint8Array of 0 bytes'],
@@ -45,7 +50,9 @@ describe('a secret', () => {
       expect(err.message).to.include(message)
       expect(err.stack).not.to.match(/hunter2|123456789|123_456_789/)
       // undefined is allowed as a whole; here it is not
-      if (value !== undefined) expect((await rejection(clusterSecurity({ secret: value as string }))).message).to.equal(err.message)
+      if (value !== undefined) {
+        expect((await rejection(clusterSecurity({ secret: value as string }))).message).to.equal(err.message)
+      }
     })
   }
 })
@@ -53,9 +60,24 @@ describe('a secret', () => {
 describe('stretching', () => {
   // computed with Python: hashlib.scrypt and RFC 5869 by hand
   const vectors: Array<[secret: Uint8Array, cluster: string, id: string, prologue: string]> = [
-    [Buffer.from('correct horse battery staple'), 'default', 'a9162bfe02f52997', 'fcfbbadb6c281941ace8c53318a4c72e3e6783336aea7904c7d4670a358f5806'],
-    [Buffer.from('Ünïcode ☃ secret'), 'shop/☃', '41e2d2b26cc6d967', '78f6abb6e635e991b4142236772e29d3c6508af1fa12f34b2c20dcde74a984bd'],
-    [Uint8Array.from({ length: 32 }, (_, i) => i), 'default', 'd862a04e36d1bbf4', '574c6b605aff98aa320adaa45d786d4a01611a95e6151468ec6b0125afb03a5c']
+    [
+      Buffer.from('correct horse battery staple'),
+      'default',
+      'a9162bfe02f52997',
+      'fcfbbadb6c281941ace8c53318a4c72e3e6783336aea7904c7d4670a358f5806'
+    ],
+    [
+      Buffer.from('Ünïcode ☃ secret'),
+      'shop/☃',
+      '41e2d2b26cc6d967',
+      '78f6abb6e635e991b4142236772e29d3c6508af1fa12f34b2c20dcde74a984bd'
+    ],
+    [
+      Uint8Array.from({ length: 32 }, (_, i) => i),
+      'default',
+      'd862a04e36d1bbf4',
+      '574c6b605aff98aa320adaa45d786d4a01611a95e6151468ec6b0125afb03a5c'
+    ]
   ]
   for (const [secret, cluster, id, prologue] of vectors) {
     it(`is what docs/internals/protocol.md says: ${id}`, async () => {

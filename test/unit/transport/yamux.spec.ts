@@ -22,7 +22,10 @@ interface Pair {
 
 async function setUp (isSaving: boolean): Promise<Pair> {
   const [outbound, inbound] = multiaddrConnectionPair()
-  const options = { enableKeepAlive: false, streamOptions: { initialStreamWindowSize: WINDOW, maxStreamWindowSize: WINDOW } }
+  const options = {
+    enableKeepAlive: false,
+    streamOptions: { initialStreamWindowSize: WINDOW, maxStreamWindowSize: WINDOW }
+  }
   const [near, far] = [outbound, inbound].map(connection => yamux(options)().createStreamMuxer(connection))
   if (near === undefined || far === undefined) throw new Error('two muxers were expected')
   let [received, answers] = [0, 0]
@@ -76,7 +79,12 @@ describe('window updates', () => {
 
   it('are not patched on a stream of another multiplexer', () => {
     const send = (): void => {}
-    for (const other of [{ send }, { sendWindowUpdate: send }, { sendWindowUpdate: send, recvWindow: 1 }, { sendWindowUpdate: 1, recvWindow: 1, recvWindowCapacity: 1 }]) {
+    for (const other of [
+      { send },
+      { sendWindowUpdate: send },
+      { sendWindowUpdate: send, recvWindow: 1 },
+      { sendWindowUpdate: 1, recvWindow: 1, recvWindowCapacity: 1 }
+    ]) {
       const before = { ...other }
       expect(saveWindowUpdates(other as unknown as Stream)).to.equal(false)
       expect(other).to.deep.equal(before)

@@ -13,8 +13,26 @@ import type { Target, Verdict } from '../target.js'
 
 const REFUSED = ['CodecError', 'ValueTooLargeError']
 /** What is decoded after each hostile value: all that a decoder might have been taught meanwhile. */
-const GOOD = { list: [64, 65, 127, -1, 'x', null, true], date: new Date(5), set: new Set(['a']), bytes: new Uint8Array([1, 2]), big: 2n ** 70n, nested: { a: { b: [1.5, undefined] } } }
-const PLAIN: readonly unknown[] = [Object.prototype, Array.prototype, null, Date.prototype, RegExp.prototype, Set.prototype, ArrayBuffer.prototype, Map.prototype, URL.prototype, URLSearchParams.prototype]
+const GOOD = {
+  list: [64, 65, 127, -1, 'x', null, true],
+  date: new Date(5),
+  set: new Set(['a']),
+  bytes: new Uint8Array([1, 2]),
+  big: 2n ** 70n,
+  nested: { a: { b: [1.5, undefined] } }
+}
+const PLAIN: readonly unknown[] = [
+  Object.prototype,
+  Array.prototype,
+  null,
+  Date.prototype,
+  RegExp.prototype,
+  Set.prototype,
+  ArrayBuffer.prototype,
+  Map.prototype,
+  URL.prototype,
+  URLSearchParams.prototype
+]
 const NATURAL = natural()
 
 export const decoding: Target<Uint8Array> = {
@@ -47,7 +65,10 @@ export const encoding: Target<{ seed: number, kind: 'message-pack' | 'json' | 'b
   what: 'values of all kinds, encoded and decoded',
   weight: 6,
   // a value itself would not come out of a dump as it was
-  generate: random => ({ seed: random.int(2 ** 32), kind: random.pick(['message-pack', 'message-pack', 'json', 'bytes'] as const) }),
+  generate: random => ({
+    seed: random.int(2 ** 32),
+    kind: random.pick(['message-pack', 'message-pack', 'json', 'bytes'] as const)
+  }),
   run ({ seed, kind }) {
     const value = valueOf(seed)
     const codec = CODECS[kind] as Codec<unknown>
@@ -99,7 +120,12 @@ function onlyPlain (root: unknown): void {
     if (value === null || typeof value !== 'object' || ArrayBuffer.isView(value) || seen.has(value)) continue
     seen.add(value)
     const prototype: unknown = Object.getPrototypeOf(value)
-    must(PLAIN.includes(prototype) || value instanceof Error || [String, Number, Boolean, BigInt].some(Boxed => value instanceof Boxed), `it holds an instance of ${value.constructor?.name}`)
+    must(
+      PLAIN.includes(prototype) ||
+        value instanceof Error ||
+        [String, Number, Boolean, BigInt].some(Boxed => value instanceof Boxed),
+      `it holds an instance of ${value.constructor?.name}`
+    )
     if (value instanceof Set || value instanceof Map) for (const part of value) left.push(part)
     else for (const key of Reflect.ownKeys(value)) left.push((value as Record<PropertyKey, unknown>)[key])
   }
@@ -107,7 +133,10 @@ function onlyPlain (root: unknown): void {
 
 /** What every object inherits, as a text. */
 function natural (): string {
-  return [Object, Array, Function, Error, Set, RegExp].map(({ prototype }) => Reflect.ownKeys(prototype).length).join() + Reflect.ownKeys(Object).length
+  return (
+    [Object, Array, Function, Error, Set, RegExp].map(({ prototype }) => Reflect.ownKeys(prototype).length).join() +
+    Reflect.ownKeys(Object).length
+  )
 }
 
 function jsonText (random: Random): string {

@@ -19,16 +19,50 @@ import type { Random } from '../random.js'
 import type { Target } from '../target.js'
 
 const TAG = '_groupcache-test._udp.local'
-const ADDRESSES = ['/ip4/127.0.0.1/tcp/4001', `/ip4/127.0.0.1/tcp/1/p2p/${IDS[0]}`, '/ip6/::1/tcp/4001', '/dns4/a.test/tcp/1', '/dnsaddr/x.test', '/ip4/10.0.0.7/tcp/4001', `/p2p/${IDS[1]}`, '/unix/%2Ftmp%2Fx', '/ip4/127.0.0.1/udp/5/quic-v1']
+const ADDRESSES = [
+  '/ip4/127.0.0.1/tcp/4001',
+  `/ip4/127.0.0.1/tcp/1/p2p/${IDS[0]}`,
+  '/ip6/::1/tcp/4001',
+  '/dns4/a.test/tcp/1',
+  '/dnsaddr/x.test',
+  '/ip4/10.0.0.7/tcp/4001',
+  `/p2p/${IDS[1]}`,
+  '/unix/%2Ftmp%2Fx',
+  '/ip4/127.0.0.1/udp/5/quic-v1'
+]
 
 function addressText (random: Random): string {
-  const text = random.chance(0.5) ? random.pick(ADDRESSES) : `/${random.pick(['ip4', 'ip6', 'dns4', 'tcp', 'p2p', 'ip6zone', random.text(6)])}/${random.pick(['127.0.0.1', '::1', '0', '65536', '%', random.text(12)])}/tcp/${random.u32()}`
+  const text = random.chance(0.5)
+    ? random.pick(ADDRESSES)
+    : `/${random.pick(['ip4', 'ip6', 'dns4', 'tcp', 'p2p', 'ip6zone', random.text(6)])}/` +
+      `${random.pick(['127.0.0.1', '::1', '0', '65536', '%', random.text(12)])}/tcp/${random.u32()}`
   return random.chance(0.7) ? text : mutated(Buffer.from(text), random).toString('latin1')
 }
 
 interface Names { hostname: string, port: number, answers: unknown[], turns: string[] }
 
-const ODD: readonly unknown[] = [null, undefined, 7, '', '127.0.0.1', '1.2.3.4', '::1', 'fe80::1%eth0', '999.1.1.1', 'a.test', {}, [], { address: '1.2.3.4' }, { address: 5 }, { name: 'a.test', port: 1 }, { name: '.', port: 1 }, { name: '', port: 0 }, { name: 'b.test', port: 70_000 }, { name: '10.0.0.1', port: 5 }, { name: 'x'.repeat(300), port: 2 }]
+const ODD: readonly unknown[] = [
+  null,
+  undefined,
+  7,
+  '',
+  '127.0.0.1',
+  '1.2.3.4',
+  '::1',
+  'fe80::1%eth0',
+  '999.1.1.1',
+  'a.test',
+  {},
+  [],
+  { address: '1.2.3.4' },
+  { address: 5 },
+  { name: 'a.test', port: 1 },
+  { name: '.', port: 1 },
+  { name: '', port: 0 },
+  { name: 'b.test', port: 70_000 },
+  { name: '10.0.0.1', port: 5 },
+  { name: 'x'.repeat(300), port: 2 }
+]
 
 export const names: Target<Names> = {
   name: 'names',
@@ -37,7 +71,9 @@ export const names: Target<Names> = {
   generate: random => ({
     hostname: random.pick(['_groupcache._tcp.test', 'a.test', '127.0.0.1']),
     port: random.pick([1, 4001, 65_535]),
-    answers: Array.from({ length: 8 }, () => random.chance(0.8) ? random.list(6, () => random.pick(ODD)) : random.pick(ODD)),
+    answers: Array.from({ length: 8 }, () =>
+      random.chance(0.8) ? random.list(6, () => random.pick(ODD)) : random.pick(ODD)
+    ),
     turns: Array.from({ length: 8 }, () => random.pick(['answer', 'answer', 'answer', 'ENOTFOUND', 'ESERVFAIL', 'odd']))
   }),
   async run ({ hostname, port, answers, turns }) {
@@ -66,7 +102,10 @@ export const lists: Target<Lists> = {
   name: 'lists',
   what: 'lists of addresses that come and go, and how dials end',
   weight: 1,
-  generate: random => ({ lists: Array.from({ length: 1 + random.int(4) }, () => random.list(6, () => addressText(random))), ends: Array.from({ length: 8 }, () => random.pick(['well', 'own', 'dead', 'odd'])) }),
+  generate: random => ({
+    lists: Array.from({ length: 1 + random.int(4) }, () => random.list(6, () => addressText(random))),
+    ends: Array.from({ length: 8 }, () => random.pick(['well', 'own', 'dead', 'odd']))
+  }),
   async run ({ lists, ends }) {
     const clock = new FakeClock()
     let [dialled, underWay, most, turn] = [0, 0, 0, 0]
@@ -82,7 +121,16 @@ export const lists: Target<Lists> = {
       if (end === 'odd') throw undefined
       return { toString: () => 'peer' } as never
     }
-    const list = new AddressList({ connect, isSettled: () => false, whose: () => undefined, retry: { first: 1_000, max: 60_000 }, dials: new Concurrency(MAX_LIST_DIALS), clock, random: () => 0.5, log: fakeLog() })
+    const list = new AddressList({
+      connect,
+      isSettled: () => false,
+      whose: () => undefined,
+      retry: { first: 1_000, max: 60_000 },
+      dials: new Concurrency(MAX_LIST_DIALS),
+      clock,
+      random: () => 0.5,
+      log: fakeLog()
+    })
     for (const texts of lists) {
       list.set(texts.flatMap(text => tried(['InvalidParametersError'], () => parseAddress(text))?.value ?? []))
       for (let i = 0; i < 8; i++) await Promise.resolve()
@@ -99,7 +147,9 @@ export const lists: Target<Lists> = {
 /** Counts, lengths and pointers that promise more than there is. */
 function overstated (packet: Uint8Array, random: Random): Uint8Array {
   const bytes = Buffer.from(packet)
-  for (const at of random.list(4, () => random.chance(0.5) ? random.pick([4, 6, 8, 10]) : random.int(bytes.length - 1))) {
+  for (const at of random.list(4, () =>
+    random.chance(0.5) ? random.pick([4, 6, 8, 10]) : random.int(bytes.length - 1)
+  )) {
     bytes.writeUInt16BE(random.pick([0xffff, 0xc00c, 0xc000 + random.int(bytes.length), bytes.length]), at)
   }
   return bytes
@@ -111,20 +161,38 @@ export const packets: Target<Uint8Array> = {
   weight: 0.5,
   generate (random) {
     const answers = [{ type: 'PTR', name: TAG, data: `x.${TAG}` }, ...random.list(5, () => random.way<object>(
-      [3, () => ({ type: 'PTR', name: random.chance(0.9) ? TAG : 'x.local', data: random.chance(0.9) ? `x.${TAG}` : '' })],
-      [5, () => ({ type: 'TXT', name: random.chance(0.9) ? `x.${TAG}` : 'x.local', data: random.list(3, () => addressText(random)) })],
+      [
+        3,
+        () => ({ type: 'PTR', name: random.chance(0.9) ? TAG : 'x.local', data: random.chance(0.9) ? `x.${TAG}` : '' })
+      ],
+      [
+        5,
+        () => ({
+          type: 'TXT',
+          name: random.chance(0.9) ? `x.${TAG}` : 'x.local',
+          data: random.list(3, () => addressText(random))
+        })
+      ],
       [1, () => ({ type: 'A', name: TAG, data: '1.2.3.4' })],
       [1, () => ({ type: 'SRV', name: TAG, data: { port: 1, target: 'a.test' } })],
       [1, () => ({ type: 'OPT', name: '.', options: [] })]
     ))]
     const bytes = encode({ type: 'response', id: 0, answers: answers as never })
-    return random.way<Uint8Array>([7, () => bytes], [3, () => mutated(bytes, random)], [2, () => overstated(bytes, random)], [1, () => endlessRecord(random.int(2 ** 16))])
+    return random.way<Uint8Array>(
+      [7, () => bytes],
+      [3, () => mutated(bytes, random)],
+      [2, () => overstated(bytes, random)],
+      [1, () => endlessRecord(random.int(2 ** 16))]
+    )
   },
   run (bytes) {
     const packet = tried(['RangeError'], () => readPacket(Buffer.from(bytes)))?.value
     if (packet === undefined) return 'refused'
     const records = packet.answers.length + packet.additionals.length
-    must(packet.questions.length + records <= MAX_PACKET_PARTS, `${packet.questions.length} questions and ${records} records`)
+    must(
+      packet.questions.length + records <= MAX_PACKET_PARTS,
+      `${packet.questions.length} questions and ${records} records`
+    )
     return 'accepted'
   }
 }

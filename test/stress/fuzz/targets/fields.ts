@@ -1,7 +1,10 @@
-// One frame, into each of what reads frames. What is read has to be written as the same bytes again: there is one way to say a thing.
+// One frame, into each of what reads frames. What is read has to be written as the same bytes again: there is one way
+// to say a thing.
 
 import { FieldReader } from '../../../../src/rpc/wire/field-reader.js'
-import { FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue } from '../../../../src/rpc/wire/frames.js'
+import {
+  FrameType, HEAD_BYTES, LENGTH_BYTES, idOf, readBare, readFailure, readGet, readTrace, readValue
+} from '../../../../src/rpc/wire/frames.js'
 import { mutated } from '../mutate.js'
 import { VIOLATION, must, tried } from '../target.js'
 import { KINDS, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
@@ -44,7 +47,9 @@ const WAYS: ReadonlyArray<readonly [number, Way]> = [
   way(DIGEST),
   ...KINDS.map(({ message, isOpen }) => way(message, isOpen)),
   // that something was done is said with one number, of which not all kinds read all
-  ...KINDS.filter(({ message }) => message.answer.type !== DIGEST.type).map(({ message, isOpen }) => way(message.answer, isOpen))
+  ...KINDS.filter(({ message }) => message.answer.type !== DIGEST.type).map(({ message, isOpen }) =>
+    way(message.answer, isOpen)
+  )
 ]
 
 export const fields: Target<Uint8Array> = {
@@ -52,7 +57,10 @@ export const fields: Target<Uint8Array> = {
   what: 'what reads the fields of each frame, and writing what was read',
   weight: 36,
   generate (random) {
-    const one = (): Uint8Array => bytesOf(frames => { (random.chance(0.6) ? writeRequest : writeAnswer)(frames, random) }).subarray(LENGTH_BYTES)
+    const one = (): Uint8Array =>
+      bytesOf(frames => {
+        ;(random.chance(0.6) ? writeRequest : writeAnswer)(frames, random)
+      }).subarray(LENGTH_BYTES)
     const bytes = one()
     return random.chance(0.3) ? bytes : mutated(bytes, random, random.chance(0.3) ? one() : bytes)
   },
@@ -61,9 +69,13 @@ export const fields: Target<Uint8Array> = {
     // the frame reader passes nothing shorter on
     if (frame.length < HEAD_BYTES) return 'refused'
     // and two of those that it is not for
-    for (const byte of frame.subarray(-2)) tried(VIOLATION, () => (WAYS[byte % WAYS.length] as typeof WAYS[number])[1](frame, 0))
+    for (const byte of frame.subarray(-2)) {
+      tried(VIOLATION, () => (WAYS[byte % WAYS.length] as (typeof WAYS)[number])[1](frame, 0))
+    }
     tried(VIOLATION, () => { fieldsOf(frame) })
-    const reads = WAYS.filter(([type]) => type === frame.readUInt8(0)).map(([, own]) => tried(VIOLATION, () => own(frame, idOf(frame)))).filter(read => read !== undefined)
+    const reads = WAYS.filter(([type]) => type === frame.readUInt8(0))
+      .map(([, own]) => tried(VIOLATION, () => own(frame, idOf(frame))))
+      .filter(read => read !== undefined)
     if (reads.length === 0) return 'refused'
     for (const { value } of reads) {
       if (value === undefined) continue

@@ -17,7 +17,12 @@ const ALLOCATED_PER_PIECE = 512
 /** Once the first part of a long frame has come. */
 const ALLOCATED_FOR_LONG = 2 * 1024 * 1024
 
-function framesTarget (name: string, what: string, weight: number, write: (random: Random) => Uint8Array[]): Target<Uint8Array[]> {
+function framesTarget (
+  name: string,
+  what: string,
+  weight: number,
+  write: (random: Random) => Uint8Array[]
+): Target<Uint8Array[]> {
   return {
     name,
     what,
@@ -25,12 +30,22 @@ function framesTarget (name: string, what: string, weight: number, write: (rando
     generate (random) {
       const frames = shuffled(write(random), random)
       const bytes = Buffer.concat(frames)
-      return cut(random.way<Uint8Array>([3, () => bytes], [6, () => mutated(bytes, random)], [1, () => random.bytes(random.size(400))]), random)
+      return cut(
+        random.way<Uint8Array>(
+          [3, () => bytes],
+          [6, () => mutated(bytes, random)],
+          [1, () => random.bytes(random.size(400))]
+        ),
+        random
+      )
     },
     run: pieces => {
       const inPieces = read(pieces)
       const whole = read([Buffer.concat(pieces)])
-      must(inPieces.frames.join() === whole.frames.join(), `cut up it makes ${inPieces.frames.length} frames, whole ${whole.frames.length}, or others`)
+      must(
+        inPieces.frames.join() === whole.frames.join(),
+        `cut up it makes ${inPieces.frames.length} frames, whole ${whole.frames.length}, or others`
+      )
       must(inPieces.refused === whole.refused, `cut up: ${inPieces.refused}; whole: ${whole.refused}`)
       return verdictOf(whole)
     }
@@ -56,8 +71,12 @@ function read (pieces: readonly Uint8Array[]): Outcome {
     for (const piece of pieces) reader.push(piece)
   })
   const starts = Math.floor(received / (60 * 1024))
-  const most = ALLOCATED_PER_BYTE * received + ALLOCATED_PER_PIECE * (pieces.length + 1) + ALLOCATED_FOR_LONG * (starts + hasLong)
-  must(bytes <= most, `${bytes} bytes were set aside for the ${received} in ${pieces.length} pieces that came, expected at most ${most}`)
+  const most =
+    ALLOCATED_PER_BYTE * received + ALLOCATED_PER_PIECE * (pieces.length + 1) + ALLOCATED_FOR_LONG * (starts + hasLong)
+  must(
+    bytes <= most,
+    `${bytes} bytes were set aside for the ${received} in ${pieces.length} pieces that came, expected at most ${most}`
+  )
   if (thrown !== undefined) checkRefusal(VIOLATION, thrown)
   return { frames, refused: thrown === undefined ? undefined : (thrown as Error).message }
 }

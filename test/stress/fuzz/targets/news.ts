@@ -1,5 +1,5 @@
-// News and tables of members that lie, into the membership of one node, in virtual time. Whatever is said, the node itself
-// stays present, and what it keeps stays within its bounds.
+// News and tables of members that lie, into the membership of one node, in virtual time. Whatever is said, the node
+// itself stays present, and what it keeps stays within its bounds.
 
 import { MAX_INCARNATION, isPresent, parseRecord } from '../../../../src/membership/member-record.js'
 import { newsTopic } from '../../../../src/rpc/news-topic.js'
@@ -57,9 +57,23 @@ function step (random: Random): Step {
     [5, () => {
       const text = Buffer.from(recordText(random, about))
       const say = random.chance(0.2) ? mutated(text, random) : text
-      return { say, author: random.chance(0.5) ? about.id : random.pick([...PEERS, SELF]), type: random.chance(0.95) ? 'signed' : 'unsigned', topic: random.chance(0.95) ? TOPIC : 'other' }
+      return {
+        say,
+        author: random.chance(0.5) ? about.id : random.pick([...PEERS, SELF]),
+        type: random.chance(0.95) ? 'signed' : 'unsigned',
+        topic: random.chance(0.95) ? TOPIC : 'other'
+      }
     }],
-    [2, () => ({ table: [aRecord(random, id), ...random.list(6, () => random.chance(0.2) ? aRecord(random, SELF) : aRecord(random))], from: id })],
+    [
+      2,
+      () => ({
+        table: [
+          aRecord(random, id),
+          ...random.list(6, () => random.chance(0.2) ? aRecord(random, SELF) : aRecord(random))
+        ],
+        from: id
+      })
+    ],
     [1, () => ({ connected: id })],
     [1, () => ({ disconnected: id })],
     [2, () => ({ wait: random.pick([0, 1, 200, 1_000, 10_000, 60_000]) })]
@@ -76,15 +90,25 @@ function meet ({ membership, connected }: OneMembership, step: { connected: stri
   }
 }
 
-function topicOf ({ membership }: OneMembership): { onMessage: (step: Extract<Step, { say: Uint8Array }>) => void, log: ReturnType<typeof fakeLog> } {
+function topicOf ({ membership }: OneMembership): {
+  onMessage: (step: Extract<Step, { say: Uint8Array }>) => void
+  log: ReturnType<typeof fakeLog>
+} {
   const log = fakeLog()
   let listener: ((event: CustomEvent<GossipsubMessage>) => void) | undefined
-  const pubsub = { addEventListener: (_type: string, given: typeof listener) => { listener = given }, subscribe: () => {} } as unknown as GossipSub
+  const pubsub = {
+    addEventListener: (_type: string, given: typeof listener) => {
+      listener = given
+    },
+    subscribe: () => {}
+  } as unknown as GossipSub
   newsTopic({ pubsub, topic: TOPIC, log, onNews: (author, record) => { membership.hear(author, record) } }).start()
   return {
     log,
     onMessage: ({ say, author, type, topic }) => {
-      listener?.({ detail: { msg: { topic, type, data: say, from: { toString: () => author } } } } as unknown as CustomEvent<GossipsubMessage>)
+      listener?.({
+        detail: { msg: { topic, type, data: say, from: { toString: () => author } } }
+      } as unknown as CustomEvent<GossipsubMessage>)
     }
   }
 }
@@ -97,7 +121,9 @@ function check ({ membership, published, changes }: OneMembership): void {
   const all = membership.records()
   must(all[0] === self, 'a table does not begin with this node')
   must(new Set(all.map(({ id }) => id)).size === all.length, 'a member is there twice')
-  for (const record of [...all, ...published]) must(parseRecord(record) !== undefined, `it would tell of ${JSON.stringify(record)}, which nobody takes in`)
+  for (const record of [...all, ...published]) {
+    must(parseRecord(record) !== undefined, `it would tell of ${JSON.stringify(record)}, which nobody takes in`)
+  }
   // each other member joins before it goes, and so on in turns
   const present = new Set<string>()
   for (const change of changes) {
@@ -106,7 +132,9 @@ function check ({ membership, published, changes }: OneMembership): void {
     if (kind === 'leave' || kind === 'fail') must(present.delete(id), `${id} goes and was not there`)
     if (kind === 'join') present.add(id)
   }
-  for (const { id } of membership.all().filter(isPresent)) if (id !== SELF) must(present.has(id), `${id} is present and never joined`)
+  for (const { id } of membership.all().filter(isPresent)) {
+    if (id !== SELF) must(present.has(id), `${id} is present and never joined`)
+  }
 }
 
 /** One that says itself that it is alive, with a higher incarnation, is believed. */

@@ -1,4 +1,5 @@
-// Bytes of the news topic and of tables, into what takes them for a member record, and what is done with the record then.
+// Bytes of the news topic and of tables, into what takes them for a member record, and what is done with the record
+// then.
 
 import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../../src/util/constants.js'
 import { MAX_INCARNATION, isPresent, isSameState, supersedes } from '../../../../src/membership/member-record.js'
@@ -27,14 +28,22 @@ export const records: Target<Uint8Array> = {
     must(bytes.length <= MAX_RECORD_BYTES, `a record of ${bytes.length} bytes`)
     must(parsePeerId(record.id)?.toString() === record.id, `${record.id} is no peer id`)
     must(Buffer.byteLength(record.name) <= MAX_NAME_BYTES && record.name !== '', `the name ${record.name}`)
-    must(Number.isSafeInteger(record.incarnation) && record.incarnation >= 0 && record.incarnation <= MAX_INCARNATION, `the incarnation ${record.incarnation}`)
+    must(
+      Number.isSafeInteger(record.incarnation) && record.incarnation >= 0 && record.incarnation <= MAX_INCARNATION,
+      `the incarnation ${record.incarnation}`
+    )
     must(record.addresses.length <= MAX_ADDRESSES, `${record.addresses.length} addresses`)
     must(Object.keys(record).length === 7, `the fields ${Object.keys(record).join()}`)
     const again = decodeRecord(encodeRecord(record))
-    must(again !== undefined && isSameState(again, record) && again.incarnation === record.incarnation, 'passed on, it is another one')
+    must(
+      again !== undefined && isSameState(again, record) && again.incarnation === record.incarnation,
+      'passed on, it is another one'
+    )
     must(!supersedes(record, again), 'it is newer than itself')
     isPresent(record)
-    for (const address of memberAddresses(record.addresses, record.id)) must(address.toString().endsWith(`/p2p/${record.id}`), `the address ${address.toString()}`)
+    for (const address of memberAddresses(record.addresses, record.id)) {
+      must(address.toString().endsWith(`/p2p/${record.id}`), `the address ${address.toString()}`)
+    }
     return 'accepted'
   }
 }

@@ -26,7 +26,10 @@ interface Input {
 }
 
 /** What a get may fail with, whatever the answer: the failures that travel, and the loss of the stream. */
-const FAILURES = ['LoadError', 'CodecError', 'ValueTooLargeError', 'GroupNotFoundError', 'OverloadedError', 'ConnectionLostError', 'AbortError', 'InvalidationIncompleteError', 'ProtocolViolationError', 'Error']
+const FAILURES = [
+  'LoadError', 'CodecError', 'ValueTooLargeError', 'GroupNotFoundError', 'OverloadedError', 'ConnectionLostError',
+  'AbortError', 'InvalidationIncompleteError', 'ProtocolViolationError', 'Error'
+]
 
 export const requester: Target<Input> = {
   name: 'requester',
@@ -38,10 +41,20 @@ export const requester: Target<Input> = {
       return random.chance(0.3) ? 'get' : { kind, question: KINDS[kind]?.question(random) }
     }
     const asked = [one(), ...random.list(6, one)]
-    const answers = sent(frames => { for (const [index, each] of asked.entries()) writeFor(each, frames, random, index << INDEX_BITS) })
+    const answers = sent(frames => {
+      for (const [index, each] of asked.entries()) writeFor(each, frames, random, index << INDEX_BITS)
+    })
     const bytes = Buffer.concat(shuffled(answers, random))
-    const hostile = random.way<Uint8Array>([3, () => bytes], [6, () => mutated(bytes, random)], [1, () => random.bytes(random.size(200))])
-    return { asked, leaving: asked.flatMap((_, index) => random.chance(0.1) ? index : []), pieces: cut(hostile, random) }
+    const hostile = random.way<Uint8Array>(
+      [3, () => bytes],
+      [6, () => mutated(bytes, random)],
+      [1, () => random.bytes(random.size(200))]
+    )
+    return {
+      asked,
+      leaving: asked.flatMap((_, index) => random.chance(0.1) ? index : []),
+      pieces: cut(hostile, random)
+    }
   },
   async run ({ asked, leaving, pieces }) {
     const { stream, requester, closed } = startAskingEnd()
@@ -54,7 +67,10 @@ export const requester: Target<Input> = {
     const verdict = judge(outcomes, closed[0], requester.pending)
     requester.close(new Error('over'))
     for (let i = 0; i < 4; i++) await Promise.resolve()
-    must(requester.pending === 0 && outcomes.every(({ count = 0 }) => count === 1), `requests settled ${outcomes.map(({ count = 0 }) => count).join(', ')} times`)
+    must(
+      requester.pending === 0 && outcomes.every(({ count = 0 }) => count === 1),
+      `requests settled ${outcomes.map(({ count = 0 }) => count).join(', ')} times`
+    )
     await healthy()
     return verdict
   }
@@ -63,8 +79,16 @@ export const requester: Target<Input> = {
 /** An answer as it should be, or one that belongs to another kind of request. */
 function writeFor (asked: Asked, frames: FrameWriter, random: Random, id: number): void {
   if (random.chance(0.25)) writeAnswer(frames, random, id)
-  else if (asked === 'get') frames.value(id, { bytes: random.bytes(random.size(200)), ttl: random.u32(), tags: random.list(2, () => random.text(8)), format: 'messagepack', mayKeep: random.chance(0.5), isPopular: false })
-  else {
+  else if (asked === 'get') {
+    frames.value(id, {
+      bytes: random.bytes(random.size(200)),
+      ttl: random.u32(),
+      tags: random.list(2, () => random.text(8)),
+      format: 'messagepack',
+      mayKeep: random.chance(0.5),
+      isPopular: false
+    })
+  } else {
     const { message, answer } = KINDS[asked.kind] as typeof KINDS[number]
     writeFrame(frames, id, message.answer, answer(random))
   }
@@ -74,13 +98,30 @@ interface Outcome { count?: number, value?: unknown, error?: unknown }
 
 function ask (requester: Requester, asked: Asked, outcome: Outcome): Cancellation {
   const caller = new Cancellation()
-  const settle = (how: { value?: unknown, error?: unknown }): void => { Object.assign(outcome, how, { count: (outcome.count ?? 0) + 1 }) }
+  const settle = (how: { value?: unknown, error?: unknown }): void => {
+    Object.assign(outcome, how, { count: (outcome.count ?? 0) + 1 })
+  }
   if (asked === 'get') {
-    const request = new PendingGet('peer', 'g', ['k'], 'get', { answered: (_index, value) => { settle({ value }) }, failed: (_index, error) => { settle({ error }) }, flush: () => {} })
+    const request = new PendingGet('peer', 'g', ['k'], 'get', {
+      answered: (_index, value) => {
+        settle({ value })
+      },
+      failed: (_index, error) => {
+        settle({ error })
+      },
+      flush: () => {}
+    })
     caller.whenAborted(reason => { request.fail(reason) })
     requester.send(request)
   } else {
-    requester.call((KINDS[asked.kind] as typeof KINDS[number]).message, asked.question).then(value => { settle({ value }) }, (error: unknown) => { settle({ error }) })
+    requester.call((KINDS[asked.kind] as (typeof KINDS)[number]).message, asked.question).then(
+      value => {
+        settle({ value })
+      },
+      (error: unknown) => {
+        settle({ error })
+      }
+    )
   }
   return caller
 }
@@ -97,7 +138,16 @@ function judge (outcomes: readonly Outcome[], closedWith: Error | undefined, pen
   return closedWith === undefined && outcomes.some(({ value }) => value !== undefined) ? 'accepted' : 'refused'
 }
 
-const ANSWER = bytesOf(frames => { frames.value(0, { bytes: Buffer.from('well'), ttl: 1, tags: [], format: 'messagepack', mayKeep: false, isPopular: false }) })
+const ANSWER = bytesOf(frames => {
+  frames.value(0, {
+    bytes: Buffer.from('well'),
+    ttl: 1,
+    tags: [],
+    format: 'messagepack',
+    mayKeep: false,
+    isPopular: false
+  })
+})
 
 /** A good answer on a new stream is what its request gets. */
 async function healthy (): Promise<void> {
@@ -106,7 +156,9 @@ async function healthy (): Promise<void> {
   ask(requester, 'get', outcome)
   stream.receive(ANSWER)
   const value = outcome.value as Value | undefined
-  if (value === undefined || Buffer.from(value.bytes).toString() !== 'well') throw new InvariantError('a good answer on a new stream is not taken')
+  if (value === undefined || Buffer.from(value.bytes).toString() !== 'well') {
+    throw new InvariantError('a good answer on a new stream is not taken')
+  }
   requester.close(new Error('over'))
   await Promise.resolve()
 }

@@ -30,9 +30,19 @@ interface Input {
 }
 
 const WAYS = 5
-const ANSWERS: ReadonlySet<number> = new Set([FrameType.value, FrameType.miss, FrameType.failed, ...KINDS.map(({ message }) => message.answer.type)])
+const ANSWERS: ReadonlySet<number> = new Set([
+  FrameType.value,
+  FrameType.miss,
+  FrameType.failed,
+  ...KINDS.map(({ message }) => message.answer.type)
+])
 /** An error that is none of this library's would be a mistake of the responder's own. */
-const MEANT: ReadonlySet<number> = new Set([Status.loadFailed, Status.groupNotFound, Status.overloaded, Status.cancelled])
+const MEANT: ReadonlySet<number> = new Set([
+  Status.loadFailed,
+  Status.groupNotFound,
+  Status.overloaded,
+  Status.cancelled
+])
 
 export const responder: Target<Input> = {
   name: 'responder',
@@ -44,7 +54,11 @@ export const responder: Target<Input> = {
       if (random.chance(0.1)) writeAnswer(frames, random)
     }), random)
     const bytes = Buffer.concat(frames)
-    const hostile = random.way<Uint8Array>([4, () => bytes], [4, () => mutated(bytes, random)], [1, () => afterwards(bytes, random)])
+    const hostile = random.way<Uint8Array>(
+      [4, () => bytes],
+      [4, () => mutated(bytes, random)],
+      [1, () => afterwards(bytes, random)]
+    )
     return {
       pieces: cut(hostile, random),
       ways: Array.from({ length: 8 }, () => random.int(WAYS)),
@@ -91,7 +105,9 @@ function judge ({ stream, log, closed }: AnsweringEnd): Verdict {
   const frames = framesOf(stream.sends)
   for (const { type, id, rest } of frames) {
     must(ANSWERS.has(type), `a frame of type ${type} as an answer`)
-    if (type === FrameType.failed && !MEANT.has(rest[0] as number)) throw new InvariantError(`request ${id} failed with status ${rest[0]}: ${rest.toString('utf8', 1)}`)
+    if (type === FrameType.failed && !MEANT.has(rest[0] as number)) {
+      throw new InvariantError(`request ${id} failed with status ${rest[0]}: ${rest.toString('utf8', 1)}`)
+    }
   }
   return abortedWith === undefined && frames.length > 0 ? 'accepted' : 'refused'
 }
@@ -105,7 +121,8 @@ function handler (ways: readonly number[], held: Array<() => void>): Answerers {
       case 1: return mayWait ? Promise.resolve(value) : value
       case 2: return mayWait ? new Promise(resolve => { held.push(() => { resolve(value) }) }) : value
       case 3: throw new GroupNotFoundError('g')
-      default: return mayWait ? Promise.reject(new LoadError({ group: 'g', key: 'k', cause: new Error('it failed') })) : value
+      default:
+        return mayWait ? Promise.reject(new LoadError({ group: 'g', key: 'k', cause: new Error('it failed') })) : value
     }
   }
   const answers = new Answerers(perKey((_peer, _group, key, _ask, caller) => {
@@ -113,7 +130,9 @@ function handler (ways: readonly number[], held: Array<() => void>): Answerers {
     return answer(key === '' ? undefined : plain(Buffer.from(key)))
   }))
   for (const { message, answer: sample } of KINDS) {
-    if (message.type !== PING.type) answers.on(message, () => answer(sample(new Random(1)), message.name !== CATCH_UP.name))
+    if (message.type !== PING.type) {
+      answers.on(message, () => answer(sample(new Random(1)), message.name !== CATCH_UP.name))
+    }
   }
   return answers
 }
@@ -121,7 +140,9 @@ function handler (ways: readonly number[], held: Array<() => void>): Answerers {
 /** As the frames of a fake stream; what cannot be read of its own answers is its mistake. */
 function framesOf (sends: readonly Uint8Array[]): SeenFrame[] {
   const frames: SeenFrame[] = []
-  const reader = new FrameSink(frame => { frames.push({ type: frame.readUInt8(0), id: idOf(frame), rest: Buffer.from(restOf(frame)) }) })
+  const reader = new FrameSink(frame => {
+    frames.push({ type: frame.readUInt8(0), id: idOf(frame), rest: Buffer.from(restOf(frame)) })
+  })
   try {
     for (const bytes of sends) reader.push(bytes)
   } catch (err) {
@@ -139,5 +160,10 @@ async function healthy (): Promise<void> {
   if (++turns % 16 === 0) await settled()
   const { stream } = startAnsweringEnd()
   stream.receive(GET)
-  must(framesOf(stream.sends).some(({ type, id, rest }) => type === FrameType.value && id === 1 && rest.toString('utf8', 5) === 'key'), 'a good request on a new stream is not answered')
+  must(
+    framesOf(stream.sends).some(
+      ({ type, id, rest }) => type === FrameType.value && id === 1 && rest.toString('utf8', 5) === 'key'
+    ),
+    'a good request on a new stream is not answered'
+  )
 }

@@ -11,7 +11,9 @@ import type { HttpServer } from '../../../../src/integrations/http-server/index.
 import type { Random } from '../random.js'
 import type { Target, Verdict } from '../target.js'
 
-/** Milliseconds without a word after which the client has nothing more to say: before there was an answer, and after it. */
+/**
+ * Milliseconds without a word after which the client has nothing more to say: before there was an answer, and after it.
+ */
 const PATIENCE = 100
 const QUIET = 10
 /** Of one whose request is a good one: that is answered, however long the machine takes. */
@@ -28,19 +30,37 @@ export const socket: Target<Uint8Array[]> = {
   stop: () => door.stop(),
   generate (random) {
     const bytes = Buffer.concat([request(random), ...random.list(2, () => request(random))])
-    return cut(random.way<Uint8Array>([4, () => bytes], [5, () => mutated(bytes, random)], [1, () => random.bytes(random.size(400))]), random).slice(0, 40)
+    return cut(
+      random.way<Uint8Array>(
+        [4, () => bytes],
+        [5, () => mutated(bytes, random)],
+        [1, () => random.bytes(random.size(400))]
+      ),
+      random
+    ).slice(0, 40)
   },
   run: pieces => door.run(pieces)
 }
 
 function request (random: Random): Buffer {
   const { method, path, headers, body } = anAsk(random)
-  const length = body === undefined ? '' : `Content-Length: ${random.chance(0.9) ? body.length : random.pick(['0', '-1', '5', '99999999999', 'x'])}\r\n`
+  const length = body === undefined
+    ? ''
+    : `Content-Length: ${random.chance(0.9) ? body.length : random.pick(['0', '-1', '5', '99999999999', 'x'])}\r\n`
   const chunked = random.chance(0.1) ? 'Transfer-Encoding: chunked\r\n' : ''
-  const lines = headers.filter(([name]) => !['content-length', 'transfer-encoding'].includes(name)).map(([name, value]) => `${name}: ${random.chance(0.9) ? encodeURI(value.toWellFormed()) : value}\r\n`).join('')
+  const lines = headers
+    .filter(([name]) => !['content-length', 'transfer-encoding'].includes(name))
+    .map(([name, value]) => `${name}: ${random.chance(0.9) ? encodeURI(value.toWellFormed()) : value}\r\n`)
+    .join('')
   // other than an event stream, which has no end
   const target = path.startsWith('/v1/events') ? '/' : path
-  return Buffer.concat([Buffer.from(`${method} ${target} HTTP/1.1\r\nHost: ${random.chance(0.9) ? '127.0.0.1' : random.text()}\r\n${length}${chunked}${lines}\r\n`), body ?? Buffer.alloc(0)])
+  return Buffer.concat([
+    Buffer.from(
+      `${method} ${target} HTTP/1.1\r\nHost: ${random.chance(0.9) ? '127.0.0.1' : random.text()}\r\n` +
+        `${length}${chunked}${lines}\r\n`
+    ),
+    body ?? Buffer.alloc(0)
+  ])
 }
 
 class OpenDoor {
@@ -50,7 +70,14 @@ class OpenDoor {
 
   async start (): Promise<void> {
     this.#cache = await createGroupcache({ discovery: [], listen: [] })
-    this.#door = await createHttpServer({ cache: this.#cache, port: 0, rateLimit: 1e9, timeout: 1_000, maxBodyBytes: 100_000, groups: { g: {}, put: {}, 'a:b': {} } })
+    this.#door = await createHttpServer({
+      cache: this.#cache,
+      port: 0,
+      rateLimit: 1e9,
+      timeout: 1_000,
+      maxBodyBytes: 100_000,
+      groups: { g: {}, put: {}, 'a:b': {} }
+    })
   }
 
   async stop (): Promise<void> {
@@ -63,7 +90,12 @@ class OpenDoor {
     must(answer === '' || answer.startsWith('HTTP/1.1 '), `the answer begins with ${answer.slice(0, 40)}`)
     // a body may hold what was put
     must(!/^HTTP\/1\.1 500/.test(answer), `the answer is ${answer.slice(0, 400)}`)
-    if (this.#turns++ % 16 === 0) must((await this.#exchange([GOOD], LONG_PATIENCE)).startsWith('HTTP/1.1 200'), 'a good request is not answered any more')
+    if (this.#turns++ % 16 === 0) {
+      must(
+        (await this.#exchange([GOOD], LONG_PATIENCE)).startsWith('HTTP/1.1 200'),
+        'a good request is not answered any more'
+      )
+    }
     // it came as far as the door's own handlers
     return answer.includes('x-content-type-options') ? 'accepted' : 'refused'
   }

@@ -51,17 +51,36 @@ function aRemoval (random: Random): Removal {
 
 const announced = (random: Random): Announced => ({ ticket: aTicket(random), removal: aRemoval(random) })
 
-const aNewValue = (random: Random): NewValue => ({ group: random.pick(GROUPS), key: random.text(), bytes: random.bytes(random.size(200)), ttl: aTtl(random), tags: tags(random), format: 'messagepack' })
-const aSet = (random: Random): { hop: Hop, ticket: number, newValue: NewValue } => ({ ticket: aTicket(random), hop: random.pick(HOPS), newValue: { ...aNewValue(random), format: random.pick(['', 'json', random.text(12)]) } })
+const aNewValue = (random: Random): NewValue => ({
+  group: random.pick(GROUPS),
+  key: random.text(),
+  bytes: random.bytes(random.size(200)),
+  ttl: aTtl(random),
+  tags: tags(random),
+  format: 'messagepack'
+})
+const aSet = (random: Random): { hop: Hop, ticket: number, newValue: NewValue } => ({
+  ticket: aTicket(random),
+  hop: random.pick(HOPS),
+  newValue: { ...aNewValue(random), format: random.pick(['', 'json', random.text(12)]) }
+})
 const aRemove = (random: Random): Announced & { hop: Hop } => ({ ...announced(random), hop: random.pick(HOPS) })
 const aKey = (random: Random): { group: string, key: string } => ({ group: random.pick(GROUPS), key: random.text() })
 
 type Declared = typeof messages
-type KindName = { [K in keyof Declared]: Declared[K] extends { answer: unknown, name: string } ? K : never }[keyof Declared]
+type KindName = {
+  [K in keyof Declared]: Declared[K] extends { answer: unknown, name: string } ? K : never
+}[keyof Declared]
 /** `isOpen`: later versions may add to it, so what is read is not written as the same bytes. */
-interface Samples<M extends { read: (...args: never[]) => unknown, answer: { read: (...args: never[]) => unknown } }> { question: (random: Random) => ReturnType<M['read']>, answer: (random: Random) => ReturnType<M['answer']['read']>, isOpen?: true }
+interface Samples<M extends { read: (...args: never[]) => unknown, answer: { read: (...args: never[]) => unknown } }> {
+  question: (random: Random) => ReturnType<M['read']>
+  answer: (random: Random) => ReturnType<M['answer']['read']>
+  isOpen?: true
+}
 
-/** Questions and answers of each kind that rpc/messages/ declares: without those of a new kind, this does not compile. */
+/**
+ * Questions and answers of each kind that rpc/messages/ declares: without those of a new kind, this does not compile.
+ */
 const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   REMOVE: { question: aRemove, answer: random => random.u32() },
   EXPIRE: { question: aRemove, answer: random => random.u32() },
@@ -81,8 +100,11 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     }
   },
   SETTLE: {
-    question: random =>
-      ({ group: random.pick(GROUPS), id: aTicket(random), made: random.chance(0.3) ? undefined : aSet(random).newValue }),
+    question: random => ({
+      group: random.pick(GROUPS),
+      id: aTicket(random),
+      made: random.chance(0.3) ? undefined : aSet(random).newValue
+    }),
     answer: random => random.pick(['no', 'here', 'elsewhere'] as const)
   },
   RELEASE: {
@@ -94,9 +116,15 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     answer: () => {}
   },
   BLOCKERS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },
-  HOW_OLD: { question: aKey, answer: random => random.chance(0.3) ? undefined : { age: random.u32() / 8, ttl: aTtl(random) } },
+  HOW_OLD: {
+    question: aKey,
+    answer: random => random.chance(0.3) ? undefined : { age: random.u32() / 8, ttl: aTtl(random) }
+  },
   WAITS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },
-  KEYS: { question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32() }), answer: random => ({ keys: random.list(4, () => random.text()), next: random.u32() }) },
+  KEYS: {
+    question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32() }),
+    answer: random => ({ keys: random.list(4, () => random.text()), next: random.u32() })
+  },
   DAY: { question: random => random.bytes(40), answer: () => undefined },
   TAGGED: {
     question: random => ({ group: random.text(8), tag: random.text(8), prefix: random.text(8), from: 1 }),
@@ -104,27 +132,96 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   },
   DISMISS: { question: random => ({ name: random.text(8), id: random.text(8) }), answer: () => undefined },
   OFFER: {
-    question: random => ({ id: aTicket(random), group: random.pick(GROUPS), role: random.pick(['owned', 'replica'] as const) }),
-    answer: random => ({ outcome: random.pick(['stored', 'deferred', 'declined'] as const), refused: random.list(3, () => random.int(2_048)), epoch: aTicket(random) })
+    question: random => ({
+      id: aTicket(random),
+      group: random.pick(GROUPS),
+      role: random.pick(['owned', 'replica'] as const)
+    }),
+    answer: random => ({
+      outcome: random.pick(['stored', 'deferred', 'declined'] as const),
+      refused: random.list(3, () => random.int(2_048)),
+      epoch: aTicket(random)
+    })
   },
   PULL: {
-    question: random => ({ id: aTicket(random), group: random.pick(GROUPS), mark: aTicket(random), tickets: random.list(3, () => aTicket(random)) }),
-    answer: random => ({ unheard: random.list(3, () => aTicket(random)), inProgress: random.list(3, () => aTicket(random)), holding: random.pick(['none', 'some', 'unknown'] as const), format: random.text(12), records: random.bytes(random.size(100)) })
+    question: random => ({
+      id: aTicket(random),
+      group: random.pick(GROUPS),
+      mark: aTicket(random),
+      tickets: random.list(3, () => aTicket(random))
+    }),
+    answer: random => ({
+      unheard: random.list(3, () => aTicket(random)),
+      inProgress: random.list(3, () => aTicket(random)),
+      holding: random.pick(['none', 'some', 'unknown'] as const),
+      format: random.text(12),
+      records: random.bytes(random.size(100))
+    })
   },
-  WARM_UP: { question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }), answer: () => {} },
+  WARM_UP: {
+    question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }),
+    answer: () => {}
+  },
   FIGURES: {
     isOpen: true,
-    question: random => ({ past: random.chance(0.5), ...(random.chance(0.5) ? { news: true } : {}), keys: random.list(4, () => aKey(random)) }),
+    question: random => ({
+      past: random.chance(0.5),
+      ...(random.chance(0.5) ? { news: true } : {}),
+      keys: random.list(4, () => aKey(random))
+    }),
     answer: random => ({
       version: random.text(8),
       runtime: random.text(8),
-      process: { uptime: 1, cached: 2, maxBytes: 3, rss: 4, members: 5, delay: random.u32(), cpu: 6, recentSlow: 7, news: random.u8() },
+      process: {
+        uptime: 1,
+        cached: 2,
+        maxBytes: 3,
+        rss: 4,
+        members: 5,
+        delay: random.u32(),
+        cpu: 6,
+        recentSlow: 7,
+        news: random.u8()
+      },
       waits: random.list(3, () => [random.u8(), random.u32()] as const),
       groups: [],
       hottest: random.list(3, () => ({ ...aKey(random), rate: random.u32() })),
-      held: random.list(3, () => random.chance(0.3) ? undefined : { where: random.pick(['main', 'stale', 'hot'] as const), bytes: random.u32(), age: random.u32(), ttl: aTtl(random), tags: tags(random) }),
+      held: random.list(3, () =>
+        random.chance(0.3)
+          ? undefined
+          : {
+              where: random.pick(['main', 'stale', 'hot'] as const),
+              bytes: random.u32(),
+              age: random.u32(),
+              ttl: aTtl(random),
+              tags: tags(random)
+            }
+      ),
       past: [],
-      ...(random.chance(0.5) ? { news: { door: random.text(8), events: [{ kind: random.pick(['join', 'leave', 'fail', 'dismiss'] as const), name: random.text(8), id: random.text(8), ago: random.u32() }], missing: [], holdings: [{ name: random.text(8), largest: [{ key: random.text(8), bytes: random.u32() }], beginnings: [], slow: [] }] } } : {})
+      ...(random.chance(0.5)
+        ? {
+            news: {
+              door: random.text(8),
+              events: [
+                {
+                  kind: random.pick(['join', 'leave', 'fail', 'dismiss'] as const),
+                  name: random.text(8),
+                  id: random.text(8),
+                  ago: random.u32()
+                }
+              ],
+              missing: [],
+              holdings: [
+                {
+                  name: random.text(8),
+                  largest: [{ key: random.text(8), bytes: random.u32() }],
+                  beginnings: [],
+                  slow: []
+                }
+              ]
+            }
+          }
+        : {})
     })
   },
   INVALIDATE_DELAYED: { question: random => ({ age: random.u32(), ...announced(random) }), answer: () => {} },
@@ -150,7 +247,10 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   },
   REPLACE: { question: aSet, answer: random => random.chance(0.5) },
   IS_AWAITED: { question: aTicket, answer: random => random.chance(0.5) },
-  HEARD: { question: random => ({ ago: random.u32(), tickets: [aTicket(random)] }), answer: random => [aTicket(random)] },
+  HEARD: {
+    question: random => ({ ago: random.u32(), tickets: [aTicket(random)] }),
+    answer: random => [aTicket(random)]
+  },
   CATCH_UP: {
     question: random => random.u32(),
     answer: random => ({
@@ -164,13 +264,24 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   PING: { question: () => {}, answer: () => {} },
   ESTABLISHED: { question: random => random.text(), answer: random => random.pick(['new', 'old', 'other']) },
   NOMINATE: { question: random => random.u32(), answer: random => random.chance(0.5) },
-  SUCCEED: { question: random => ({ name: random.pick(GROUPS), weight: random.u32() }), answer: random => random.chance(0.5) },
+  SUCCEED: {
+    question: random => ({ name: random.pick(GROUPS), weight: random.u32() }),
+    answer: random => random.chance(0.5)
+  },
   PROBE: { question: random => `p${random.text()}`, answer: random => random.pick(['answers', 'silent', 'gone']) }
 }
 
-export interface Kind { readonly message: Message<unknown, unknown>, readonly question: (random: Random) => unknown, readonly answer: (random: Random) => unknown, readonly isOpen?: true }
+export interface Kind {
+  readonly message: Message<unknown, unknown>
+  readonly question: (random: Random) => unknown
+  readonly answer: (random: Random) => unknown
+  readonly isOpen?: true
+}
 
-export const KINDS = Object.entries(SAMPLES).map(([name, samples]) => ({ message: messages[name as KindName], ...samples })) as unknown as readonly Kind[]
+export const KINDS = Object.entries(SAMPLES).map(([name, samples]) => ({
+  message: messages[name as KindName],
+  ...samples
+})) as unknown as readonly Kind[]
 
 export function writeRequest (frames: FrameWriter, random: Random): void {
   const id = anId(random)
@@ -179,7 +290,12 @@ export function writeRequest (frames: FrameWriter, random: Random): void {
       const [ask, group] = [random.pick(ASKS), random.pick(GROUPS)]
       for (let i = random.int(4); i >= 0; i--) frames.get((id + i) >>> 0, ask, group, [random.text()])
     }],
-    [1, () => { frames.get(id, 'get', 'g', [random.text()], { traceparent: random.text(55), tracestate: random.text(10) }) }],
+    [
+      1,
+      () => {
+        frames.get(id, 'get', 'g', [random.text()], { traceparent: random.text(55), tracestate: random.text(10) })
+      }
+    ],
     [1, () => { frames.frame(FrameType.trace, id, Buffer.from(random.text())) }],
     [14, () => {
       const { message, question } = random.pick(KINDS)
@@ -191,14 +307,34 @@ export function writeRequest (frames: FrameWriter, random: Random): void {
 
 export function writeAnswer (frames: FrameWriter, random: Random, id = anId(random)): void {
   random.way(
-    [4, () => { frames.value(id, { bytes: random.bytes(random.size(300)), ttl: aTtl(random), tags: tags(random), mayKeep: random.chance(0.5), isPopular: random.chance(0.5), format: random.pick(['messagepack', 'json', '']) }) }],
+    [
+      4,
+      () => {
+        frames.value(id, {
+          bytes: random.bytes(random.size(300)),
+          ttl: aTtl(random),
+          tags: tags(random),
+          mayKeep: random.chance(0.5),
+          isPopular: random.chance(0.5),
+          format: random.pick(['messagepack', 'json', ''])
+        })
+      }
+    ],
     [1, () => { frames.frame(FrameType.miss, id) }],
     [2, () => { writeFrame(frames, id, DIGEST, random.u32()) }],
     [2, () => {
       const { message, answer } = random.pick(KINDS)
       writeFrame(frames, id, message.answer, answer(random))
     }],
-    [2, () => { frames.failed(id, { status: random.pick([...Object.values(Status), 0, 255]), message: random.chance(0.2) ? `${random.u32()} ${random.u32()}` : random.text(40) }) }],
+    [
+      2,
+      () => {
+        frames.failed(id, {
+          status: random.pick([...Object.values(Status), 0, 255]),
+          message: random.chance(0.2) ? `${random.u32()} ${random.u32()}` : random.text(40)
+        })
+      }
+    ],
     [1, () => { writeFrame(frames, id, MISSED, random.chance(0.3) ? 'all' : random.list(5, () => announced(random))) }]
   )
 }
@@ -206,6 +342,13 @@ export function writeAnswer (frames: FrameWriter, random: Random, id = anId(rand
 /** A frame that is too long to leave at once: a value, or one to be set. */
 export function writeLong (frames: FrameWriter, random: Random): void {
   const bytes = Buffer.alloc(70_000 + random.int(60_000), random.u8())
-  if (random.chance(0.5)) frames.value(anId(random), { bytes, ttl: 1, tags: [], format: 'messagepack', mayKeep: true, isPopular: false })
-  else writeFrame(frames, anId(random), SET, { ticket: 1, newValue: { group: 'g', key: 'k', bytes, ttl: 1, tags: [], format: 'messagepack' }, hop: 'owner' })
+  if (random.chance(0.5)) {
+    frames.value(anId(random), { bytes, ttl: 1, tags: [], format: 'messagepack', mayKeep: true, isPopular: false })
+  } else {
+    writeFrame(frames, anId(random), SET, {
+      ticket: 1,
+      newValue: { group: 'g', key: 'k', bytes, ttl: 1, tags: [], format: 'messagepack' },
+      hop: 'owner'
+    })
+  }
 }

@@ -13,8 +13,36 @@ export const IDS = [
   '12D3KooWK99VoVxNE7XzyBwXEzW7xhK7Gpv85r9F3V3fyKSUKPH5'
 ] as const
 const STATES: readonly MemberState[] = ['alive', 'alive', 'alive', 'suspect', 'dead', 'left']
-const ADDRESSES = ['/ip4/10.0.0.7/tcp/4001', '/ip6/::1/tcp/1', '/dns4/a.example/tcp/4001', '/ip4/127.0.0.1/udp/1/quic-v1', '/p2p/', '/ip4/300.1.1.1/tcp/1', '/x', '/', '/ip4/1.2.3.4/tcp/99999', `/ip4/10.0.0.8/tcp/1/p2p/${IDS[0]}`]
-const ODD: readonly unknown[] = [null, true, -1, 0.5, 1e308, -0, 2 ** 53, '', 'x', '__proto__', [], {}, [[]], { length: 3 }, '\ud800', 'ü'.repeat(200)]
+const ADDRESSES = [
+  '/ip4/10.0.0.7/tcp/4001',
+  '/ip6/::1/tcp/1',
+  '/dns4/a.example/tcp/4001',
+  '/ip4/127.0.0.1/udp/1/quic-v1',
+  '/p2p/',
+  '/ip4/300.1.1.1/tcp/1',
+  '/x',
+  '/',
+  '/ip4/1.2.3.4/tcp/99999',
+  `/ip4/10.0.0.8/tcp/1/p2p/${IDS[0]}`
+]
+const ODD: readonly unknown[] = [
+  null,
+  true,
+  -1,
+  0.5,
+  1e308,
+  -0,
+  2 ** 53,
+  '',
+  'x',
+  '__proto__',
+  [],
+  {},
+  [[]],
+  { length: 3 },
+  '\ud800',
+  'ü'.repeat(200)
+]
 const FIELDS = ['id', 'name', 'weight', 'state', 'incarnation', 'since', 'addresses'] as const
 
 export function aRecord (random: Random, id: string = random.pick(IDS)): MemberRecord {

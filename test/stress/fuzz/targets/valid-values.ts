@@ -1,10 +1,16 @@
-// Values to be encoded, and MessagePack that was written by somebody else: every type it has, extensions included, with lengths
-// that are lies at times.
+// Values to be encoded, and MessagePack that was written by somebody else: every type it has, extensions included, with
+// lengths that are lies at times.
 
 import type { Random } from '../random.js'
 
-const NAMES = ['a', 'b', 'id', '__proto__', 'constructor', 'prototype', 'toString', 'length', 'then', 'toJSON', '0', 'valueOf', '__defineGetter__']
-/** Of msgpackr's extensions, and some that it has not: error, set, typed array, regular expression, big integer, ids, records, bundles, dates. */
+const NAMES = [
+  'a', 'b', 'id', '__proto__', 'constructor', 'prototype', 'toString', 'length', 'then', 'toJSON', '0', 'valueOf',
+  '__defineGetter__'
+]
+/**
+ * Of msgpackr's extensions, and some that it has not: error, set, typed array, regular expression, big integer, ids,
+ * records, bundles, dates.
+ */
 const EXTENSIONS = [0x65, 0x65, 0x73, 0x74, 0x78, 0x42, 0x69, 0x70, 0x72, 0x62, 0xff, 0x00, 0x01, 0x52, 0x53]
 
 class Odd { readonly x = 1 }
@@ -14,11 +20,62 @@ export function aValue (random: Random, depth = 0): unknown {
   return random.way<unknown>(
     [depth > 4 ? 0 : 5, () => aContainer(random, depth)],
     [3, () => random.text()],
-    [3, () => random.pick([0, 1, -1, 127, 128, 255, 65_536, 2 ** 32, -(2 ** 31), 2 ** 53, 0.1, -0, NaN, Infinity, 1e308, random.u32()])],
+    [
+      3,
+      () =>
+        random.pick([
+          0,
+          1,
+          -1,
+          127,
+          128,
+          255,
+          65_536,
+          2 ** 32,
+          -(2 ** 31),
+          2 ** 53,
+          0.1,
+          -0,
+          NaN,
+          Infinity,
+          1e308,
+          random.u32()
+        ])
+    ],
     [2, () => random.pick([null, undefined, true, false])],
     [1, () => random.pick([0n, -1n, 2n ** 63n, 2n ** 64n, -(2n ** 63n) - 1n, 2n ** 200n, -(2n ** 200n)])],
-    [1, () => random.pick<() => unknown>([() => new Date(random.u32()), () => new Date(NaN), () => /a+/giu, () => new Uint8Array(3), () => Buffer.from('x'), () => new Float64Array(2), () => new ArrayBuffer(2), () => new BigInt64Array(1), () => new DataView(new ArrayBuffer(4))])()],
-    [0.3, () => random.pick<() => unknown>([() => () => 1, () => Symbol('s'), () => new Map([[1, 2]]), () => new Odd(), () => new Error('e'), () => Object(1) as unknown, () => 'x\ud800', () => new WeakSet(), () => Promise.resolve(1), circular, () => new Proxy({}, {})])()]
+    [
+      1,
+      () =>
+        random.pick<() => unknown>([
+          () => new Date(random.u32()),
+          () => new Date(NaN),
+          () => /a+/giu,
+          () => new Uint8Array(3),
+          () => Buffer.from('x'),
+          () => new Float64Array(2),
+          () => new ArrayBuffer(2),
+          () => new BigInt64Array(1),
+          () => new DataView(new ArrayBuffer(4))
+        ])()
+    ],
+    [
+      0.3,
+      () =>
+        random.pick<() => unknown>([
+          () => () => 1,
+          () => Symbol('s'),
+          () => new Map([[1, 2]]),
+          () => new Odd(),
+          () => new Error('e'),
+          () => Object(1) as unknown,
+          () => 'x\ud800',
+          () => new WeakSet(),
+          () => Promise.resolve(1),
+          circular,
+          () => new Proxy({}, {})
+        ])()
+    ]
   )
 }
 
@@ -29,7 +86,8 @@ function circular (): unknown {
 }
 
 function aContainer (random: Random, depth: number): unknown {
-  const parts = (): unknown[] => random.list(depth === 0 && random.chance(0.02) ? 300 : 4, () => aValue(random, depth + 1))
+  const parts = (): unknown[] =>
+    random.list(depth === 0 && random.chance(0.02) ? 300 : 4, () => aValue(random, depth + 1))
   return random.way<unknown>(
     [3, parts],
     [1, () => new Set(parts())],
@@ -37,7 +95,13 @@ function aContainer (random: Random, depth: number): unknown {
     [5, () => {
       const object: Record<string, unknown> = {}
       // a function named toJSON would say something else
-      for (const part of parts()) Object.defineProperty(object, typeof part === 'function' ? 'f' : random.chance(0.7) ? random.pick(NAMES) : random.text(8), { value: part, enumerable: true, configurable: true, writable: true })
+      for (const part of parts()) {
+        Object.defineProperty(
+          object,
+          typeof part === 'function' ? 'f' : random.chance(0.7) ? random.pick(NAMES) : random.text(8),
+          { value: part, enumerable: true, configurable: true, writable: true }
+        )
+      }
       return object
     }]
   )
@@ -46,10 +110,21 @@ function aContainer (random: Random, depth: number): unknown {
 /** MessagePack of one value. */
 export function packed (random: Random, depth = 0): Buffer {
   return random.way<Buffer>(
-    [3, () => Buffer.of(random.pick([0xc0, 0xc2, 0xc3, 0x40, 0x41, random.int(128), 0xe0 + random.int(32), random.int(256)]))],
+    [
+      3,
+      () =>
+        Buffer.of(random.pick([0xc0, 0xc2, 0xc3, 0x40, 0x41, random.int(128), 0xe0 + random.int(32), random.int(256)]))
+    ],
     [depth > 5 ? 0 : 2, () => packedKind(random, depth)],
     [3, () => packedText(random.chance(0.6) ? random.pick(NAMES) : random.text(40))],
-    [2, () => Buffer.concat([Buffer.of(random.pick([0xca, 0xcb, 0xcc, 0xcd, 0xce, 0xcf, 0xd0, 0xd1, 0xd2, 0xd3])), random.bytes(8)])],
+    [
+      2,
+      () =>
+        Buffer.concat([
+          Buffer.of(random.pick([0xca, 0xcb, 0xcc, 0xcd, 0xce, 0xcf, 0xd0, 0xd1, 0xd2, 0xd3])),
+          random.bytes(8)
+        ])
+    ],
     [1, () => withLength(random, [0xc4, 0xc5, 0xc6], random.bytes(random.size(40)))],
     [depth > 5 ? 0 : 5, () => packedList(random, depth)],
     [depth > 5 ? 0 : 5, () => packedMap(random, depth)],
@@ -60,7 +135,9 @@ export function packed (random: Random, depth = 0): Buffer {
 
 /** An array as our own kinds have it, with what belongs there or not. */
 function packedKind (random: Random, depth: number): Buffer {
-  const kind = random.pick(['text', 'url', 'query', 'boxed', 'view', 'map', 'object', 'list', 'error', 'around', 'other'])
+  const kind = random.pick([
+    'text', 'url', 'query', 'boxed', 'view', 'map', 'object', 'list', 'error', 'around', 'other'
+  ])
   const rest = random.list(6, () => random.chance(0.4) ? packedText(random.text(5)) : packed(random, depth + 1))
   return Buffer.concat([Buffer.of(0x92 + rest.length, 0xc1), packedText(kind), ...rest])
 }
@@ -87,7 +164,12 @@ function packedList (random: Random, depth: number): Buffer {
 }
 
 function packedMap (random: Random, depth: number): Buffer {
-  const entries = random.list(4, () => Buffer.concat([random.chance(0.9) ? packedText(random.pick(NAMES)) : packed(random, depth + 1), packed(random, depth + 1)]))
+  const entries = random.list(4, () =>
+    Buffer.concat([
+      random.chance(0.9) ? packedText(random.pick(NAMES)) : packed(random, depth + 1),
+      packed(random, depth + 1)
+    ])
+  )
   if (random.chance(0.7)) return Buffer.concat([Buffer.of(0x80 + entries.length), ...entries])
   return withLength(random, [0xde, 0xdf], Buffer.concat(entries), entries.length)
 }

@@ -17,6 +17,20 @@ import { violations } from './violations.js'
 import type { Attack } from '../attack.js'
 
 export const attacks: readonly Attack[] = [
-  endlessGets, ...violations, announcedSlowly, ...openRequestFloods, neverReads, trickle, ...streamFloods, ...connectionFloods, unfinishedParts,
-  ...removalFloods, ...storms, muxerPings, ...badOwners, tableFlood, gossipFlood, ghosts
+  endlessGets,
+  ...violations,
+  announcedSlowly,
+  ...openRequestFloods,
+  neverReads,
+  trickle,
+  ...streamFloods,
+  ...connectionFloods,
+  unfinishedParts,
+  ...removalFloods,
+  ...storms,
+  muxerPings,
+  ...badOwners,
+  tableFlood,
+  gossipFlood,
+  ghosts
 ]

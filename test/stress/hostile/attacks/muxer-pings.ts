@@ -15,7 +15,10 @@ export const muxerPings: Attack = {
     const pings = Buffer.concat(Array.from({ length: PINGS }, () => ping))
     while (!target.isOver) {
       const connection = await target.connect()
-      const raw = connection as unknown as { muxer: { maConn: { send: (bytes: Uint8Array) => boolean, writeBufferLength: number } }, maConn: { pause: () => void } }
+      const raw = connection as unknown as {
+        muxer: { maConn: { send: (bytes: Uint8Array) => boolean, writeBufferLength: number } }
+        maConn: { pause: () => void }
+      }
       raw.maConn.pause()
       while (!target.isOver && connection.status === 'open') {
         try {

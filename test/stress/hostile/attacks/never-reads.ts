@@ -13,7 +13,15 @@ export const neverReads: Attack = {
     while (!target.isOver) {
       const stream = await target.open('rpc')
       stream.pause()
-      while (send(stream, bytesOf(frames => { frames.get(n, 'get', GROUP, [`large-${n++ % 64}`]) })) && !target.isOver) await target.rest(20)
+      while (
+        send(
+          stream,
+          bytesOf(frames => {
+            frames.get(n, 'get', GROUP, [`large-${n++ % 64}`])
+          })
+        ) &&
+        !target.isOver
+      ) { await target.rest(20) }
     }
   }
 }

@@ -1,4 +1,5 @@
-// Removals without end: each has to be told to all members. Of one key, of all, and of as many of the longest keys as a frame takes.
+// Removals without end: each has to be told to all members. Of one key, of all, and of as many of the longest keys as a
+// frame takes.
 
 import { MAX_KEY_BYTES } from '../../../../src/util/constants.js'
 import { MIB, bytesOf, floodStream } from '../frames.js'
@@ -11,24 +12,56 @@ import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 const LONGEST = Array.from({ length: 1_000 }, (_, i) => `${i}-`.padEnd(MAX_KEY_BYTES, 'x'))
 const newTicket = (): number => Math.floor(Math.random() * 2 ** 53)
 
-const removalFlood = (name: string, bytes: number, batch: number, write: (frames: FrameWriter, id: number) => void, { restMs = 1, ...more }: { restMs?: number } & Pick<Attack, 'isLogged' | 'isCutOff'> = {}): Attack => ({
+const removalFlood = (
+  name: string,
+  bytes: number,
+  batch: number,
+  write: (frames: FrameWriter, id: number) => void,
+  { restMs = 1, ...more }: { restMs?: number } & Pick<Attack, 'isLogged' | 'isCutOff'> = {}
+): Attack => ({
   name,
   mayHold: { bytes, because: 'MAX_TICKETS, MAX_LOGGED_BYTES, and a frame of the longest' },
   ...more,
   ms: 5_000,
-  run: target => floodStream(target, round => bytesOf(frames => {
-    for (let i = 0; i < batch; i++) write(frames, (round * batch + i) >>> 0)
-  }), restMs)
+  run: target =>
+    floodStream(
+      target,
+      round =>
+        bytesOf(frames => {
+          for (let i = 0; i < batch; i++) write(frames, (round * batch + i) >>> 0)
+        }),
+      restMs
+    )
 })
 
 let round = 0
 
 export const removalFloods: Attack[] = [
-  removalFlood('removals without end', 192 * MIB, 256, (frames, id) => { writeFrame(frames, id, REMOVE, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] }, hop: 'owner' }) }),
-  removalFlood('news of removals without end', 192 * MIB, 256, (frames, id) => { writeFrame(frames, id, INVALIDATE, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] } }) }),
-  removalFlood('a storm of CLEARs', 192 * MIB, 64, (frames, id) => { writeFrame(frames, id, REMOVE, { ticket: newTicket(), removal: { kind: 'all', group: 'another' }, hop: 'forwarded' }) }),
+  removalFlood('removals without end', 192 * MIB, 256, (frames, id) => {
+    writeFrame(frames, id, REMOVE, {
+      ticket: newTicket(),
+      removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] },
+      hop: 'owner'
+    })
+  }),
+  removalFlood('news of removals without end', 192 * MIB, 256, (frames, id) => {
+    writeFrame(frames, id, INVALIDATE, {
+      ticket: newTicket(),
+      removal: { kind: 'keys', group: GROUP, keys: [`none-${id}`] }
+    })
+  }),
+  removalFlood('a storm of CLEARs', 192 * MIB, 64, (frames, id) => {
+    writeFrame(frames, id, REMOVE, {
+      ticket: newTicket(),
+      removal: { kind: 'all', group: 'another' },
+      hop: 'forwarded'
+    })
+  }),
   removalFlood('removals of the longest keys', 448 * MIB, 1, (frames, id) => {
-    writeFrame(frames, id, INVALIDATE, { ticket: newTicket(), removal: { kind: 'keys', group: GROUP, keys: LONGEST.map(key => `${round}${key}`.slice(0, MAX_KEY_BYTES)) } })
+    writeFrame(frames, id, INVALIDATE, {
+      ticket: newTicket(),
+      removal: { kind: 'keys', group: GROUP, keys: LONGEST.map(key => `${round}${key}`.slice(0, MAX_KEY_BYTES)) }
+    })
     round++
     // it goes on writing what it has begun, and so learns late that nobody reads it
   }, { restMs: 20, isLogged: /cutting off/, isCutOff: false })

@@ -42,7 +42,11 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a folder keeps values though another member does not share it',
     scenario: folder.removerHasNoFolder,
-    apply: () => all(patch(SavedValues, 'onMember', () => nothing), patch(Judge, 'hadOthersElsewhere', () => () => false))
+    apply: () =>
+      all(
+        patch(SavedValues, 'onMember', () => nothing),
+        patch(Judge, 'hadOthersElsewhere', () => () => false)
+      )
   },
   {
     name: 'a ttl stands still while no process runs',
@@ -52,7 +56,15 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a clock that was set back is trusted',
     scenario: folder.clockIsSetBackWhileDown,
-    apply: () => patch(SimMachine, 'moment', moment => function (this: SimMachine) { return { ...moment.call(this), uptime: 0 } })
+    apply: () =>
+      patch(
+        SimMachine,
+        'moment',
+        moment =>
+          function (this: SimMachine) {
+            return { ...moment.call(this), uptime: 0 }
+          }
+      )
   },
   {
     name: 'processes that ran at the same time are assumed to have met',
@@ -66,7 +78,10 @@ export const mutations: readonly Mutation[] = [
     scenario: folder.writerWasBrieflyAlone,
     apply: () => patch(SimMachine, 'storageOf', storageOf => function (this: SimMachine, ...args) {
       const storage = storageOf.apply(this, args)
-      return { ...storage, append: (path, bytes) => path === 'strangers' ? Promise.resolve() : storage.append(path, bytes) }
+      return {
+        ...storage,
+        append: (path, bytes) => path === 'strangers' ? Promise.resolve() : storage.append(path, bytes)
+      }
     })
   }
 ]

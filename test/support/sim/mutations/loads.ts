@@ -100,11 +100,27 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'an expired value stays fresh',
     scenario: loads.getAfterExpire,
-    apply: () => patch(GroupStore<unknown>, 'invalidate', original => function (this: GroupStore<unknown>, removal, onlyCopies) { if (!('isExpiry' in removal)) original.call(this, removal, onlyCopies) })
+    apply: () =>
+      patch(
+        GroupStore<unknown>,
+        'invalidate',
+        original =>
+          function (this: GroupStore<unknown>, removal, onlyCopies) {
+            if (!('isExpiry' in removal)) original.call(this, removal, onlyCopies)
+          }
+      )
   },
   {
     name: 'a removal only expires the value',
     scenario: loads.getAfterRemove,
-    apply: () => patch(GroupStore<unknown>, 'invalidate', original => function (this: GroupStore<unknown>, removal, onlyCopies) { original.call(this, removal.kind === 'keys' ? { ...removal, isExpiry: true } : removal, onlyCopies) })
+    apply: () =>
+      patch(
+        GroupStore<unknown>,
+        'invalidate',
+        original =>
+          function (this: GroupStore<unknown>, removal, onlyCopies) {
+            original.call(this, removal.kind === 'keys' ? { ...removal, isExpiry: true } : removal, onlyCopies)
+          }
+      )
   }
 ]

@@ -18,7 +18,11 @@ import * as removals from '../scenarios/removals.js'
 import * as loads from '../scenarios/loads.js'
 
 /** Has `inside` in force while a method of the coordinator runs, up to where it first waits. */
-function duringCoordinator (name: 'remove' | 'set' | 'onNotified', inside: () => () => void, after?: () => void): () => void {
+function duringCoordinator (
+  name: 'remove' | 'set' | 'onNotified',
+  inside: () => () => void,
+  after?: () => void
+): () => void {
   return patch(Coordinator, name, original => function (this: Coordinator, ...args: never[]) {
     const undo = inside()
     try {
@@ -30,13 +34,27 @@ function duringCoordinator (name: 'remove' | 'set' | 'onNotified', inside: () =>
   })
 }
 
-const missesNothing: CatchUp['syncOrDrop'] = async () => ({ isComplete: true, witnessSince: -Infinity, isResyncing: false })
+const missesNothing: CatchUp['syncOrDrop'] = async () => ({
+  isComplete: true,
+  witnessSince: -Infinity,
+  isResyncing: false
+})
 
 /** The owner invalidates when all others have. */
 function invalidatesLast (): () => void {
   const late: Array<() => void> = []
   return duringCoordinator('remove',
-    () => patch(CacheGroup<unknown>, 'invalidate', original => function (this: CacheGroup<unknown>, removal) { late.push(() => { original.call(this, removal) }) }),
+    () =>
+      patch(
+        CacheGroup<unknown>,
+        'invalidate',
+        original =>
+          function (this: CacheGroup<unknown>, removal) {
+            late.push(() => {
+              original.call(this, removal)
+            })
+          }
+      ),
     () => { for (const invalidate of late.splice(0)) invalidate() })
 }
 
@@ -85,7 +103,11 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'no member catches up on missed removals',
     scenario: removals.partitionHeals,
-    apply: () => all(patch(CatchUp, 'syncOrDrop', () => missesNothing), patch(CatchUp, 'syncLastOrDrop', () => missesNothing))
+    apply: () =>
+      all(
+        patch(CatchUp, 'syncOrDrop', () => missesNothing),
+        patch(CatchUp, 'syncLastOrDrop', () => missesNothing)
+      )
   },
   {
     name: 'a member answers a peer before it has caught up with it',

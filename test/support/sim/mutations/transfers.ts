@@ -27,7 +27,14 @@ function removalsSpare (role: Role): () => void {
 
 /** A key that another member owned for a while is this one's again, with the value from before. */
 function keepsWhatComesBack (): () => void {
-  return patch(MovingLease, 'fate', original => function (this: MovingLease, owner, change, now) { return owner === change.ring.self ? 'own' : original.call(this, owner, change, now) })
+  return patch(
+    MovingLease,
+    'fate',
+    original =>
+      function (this: MovingLease, owner, change, now) {
+        return owner === change.ring.self ? 'own' : original.call(this, owner, change, now)
+      }
+  )
 }
 
 /** A new contact with an owner continues the lease of its replicas at once. */
@@ -66,12 +73,28 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'only the removals since the request for a value are checked',
     scenario: transfers.senderLacksRemoval,
-    apply: () => patch(RemovalCheck, 'begin', original => function (this: RemovalCheck) { return { ...original.call(this), unconfirmed: new Map() } })
+    apply: () =>
+      patch(
+        RemovalCheck,
+        'begin',
+        original =>
+          function (this: RemovalCheck) {
+            return { ...original.call(this), unconfirmed: new Map() }
+          }
+      )
   },
   {
     name: 'a value is used after its lease has ended, though no other member has confirmed it',
     scenario: transfers.onlyOtherMemberIsCutOff,
-    apply: () => patch(ReplicaLeases, 'confirm', original => async function (this: ReplicaLeases) { return original.call(this, []) })
+    apply: () =>
+      patch(
+        ReplicaLeases,
+        'confirm',
+        original =>
+          async function (this: ReplicaLeases) {
+            return original.call(this, [])
+          }
+      )
   },
   {
     name: 'a moving value is given to a third owner though contact with the second one was lost',

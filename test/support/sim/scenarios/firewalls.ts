@@ -3,8 +3,13 @@
 import { MOMENT, SETTLED } from '../scenario.js'
 import type { Process, Scenario, World } from '../scenario.js'
 
-/** 1. A member has a copy; 2. a firewall refuses between it and the owner, with `more` faults; 3. the key is removed. */
-function holderIsRefused (size: number, more: (world: World, ...members: [Process, Process, Process, Process]) => void): Scenario {
+/**
+ * 1. A member has a copy; 2. a firewall refuses between it and the owner, with `more` faults; 3. the key is removed.
+ */
+function holderIsRefused (
+  size: number,
+  more: (world: World, ...members: [Process, Process, Process, Process]) => void
+): Scenario {
   return {
     guardsAgainst: 'stale read',
     async script (world) {
@@ -26,7 +31,9 @@ export const thirdMemberHearsHolder = holderIsRefused(3, () => {})
 /** The third member is cut off from the holder, and cannot say whether it is alive. */
 export const thirdMemberCannotTell = holderIsRefused(3, (world, _owner, holder, third) => { world.cut(third, holder) })
 
-/** The holder refuses the third member too. A fourth hears it, though its own messages are late, but refuses the owner. */
+/**
+ * The holder refuses the third member too. A fourth hears it, though its own messages are late, but refuses the owner.
+ */
 export const onlyWitnessIsRefused = holderIsRefused(4, (world, owner, holder, third, witness) => {
   world.refuse(third, holder)
   world.refuse(owner, witness)

@@ -20,7 +20,9 @@ async function expectCurrentAfterRestart (world: World, machine: SimMachine): Pr
   await reader.expectCurrent(world.keys)
 }
 
-/** 1. A process writes its values; 2. the next one removes them, and is killed; 3. two more start, one after the other. */
+/**
+ * 1. A process writes its values; 2. the next one removes them, and is killed; 3. two more start, one after the other.
+ */
 function removerIsKilled (hasContainers: boolean): Scenario {
   return {
     guardsAgainst: 'stale read',
@@ -42,7 +44,9 @@ function removerIsKilled (hasContainers: boolean): Scenario {
 export const removingProcessIsKilled = removerIsKilled(false)
 export const removingContainerIsKilled = removerIsKilled(true)
 
-/** 1. One of two members writes its values; 2. the other removes them, runs for `ms`, and stops; 3. a process starts. */
+/**
+ * 1. One of two members writes its values; 2. the other removes them, runs for `ms`, and stops; 3. a process starts.
+ */
 function removerOutlivesWriter (ms: number): Scenario {
   return {
     guardsAgainst: 'stale read',
@@ -79,7 +83,9 @@ export const removalBeforeRestore: Scenario = {
   }
 }
 
-/** 1. Two processes share a folder, and never meet; 2. one removes what the other has, and stops; 3. the other stops. */
+/**
+ * 1. Two processes share a folder, and never meet; 2. one removes what the other has, and stops; 3. the other stops.
+ */
 export const processesNeverMeet: Scenario = {
   guardsAgainst: 'stale read',
   async script (world) {

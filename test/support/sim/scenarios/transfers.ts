@@ -118,7 +118,9 @@ export const ownerDiesAfterRemoval: Scenario = {
   }
 }
 
-/** 1. The holder pulls a replica, and the answer is held up; 2. the value is removed; 3. it arrives; 4. the owner dies. */
+/**
+ * 1. The holder pulls a replica, and the answer is held up; 2. the value is removed; 3. it arrives; 4. the owner dies.
+ */
 export const replicaCrossesRemoval: Scenario = {
   guardsAgainst: 'stale read',
   options: { copies: 2 },

@@ -25,7 +25,12 @@ describe('a request to an origin', () => {
     await once(server, 'listening')
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
     const ask = async (method = 'GET'): Promise<string> => {
-      const { body } = await askOrigin(url, { method, headers: {}, timeout: 5_000, signal: new AbortController().signal })
+      const { body } = await askOrigin(url, {
+        method,
+        headers: {},
+        timeout: 5_000,
+        signal: new AbortController().signal
+      })
       const parts: Uint8Array[] = []
       for await (const part of body) parts.push(part)
       return Buffer.concat(parts).toString()
@@ -64,7 +69,14 @@ describe('a request to an origin fails', () => {
   it('when the connection is not established in time', async () => {
     const url = await originSaying()
     // as where the first packet is lost
-    const restore = patch(Socket, 'connect', () => function (this: Socket) { return Object.assign(this, { connecting: true }) })
+    const restore = patch(
+      Socket,
+      'connect',
+      () =>
+        function (this: Socket) {
+          return Object.assign(this, { connecting: true })
+        }
+    )
     const asking = askOrigin(url, request)
     restore()
     expect((await rejection(asking)).name).to.equal('TimeoutError')
@@ -83,14 +95,18 @@ describe('a request to an origin fails', () => {
   })
 
   it('when the origin switches to another protocol', async () => {
-    const url = await originSaying('HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n')
-    expect((await rejection(askOrigin(url, { ...request, timeout: 60_000 }))).message).to.equal('expected an HTTP response, but the origin switched to another protocol')
+    const url = await originSaying(
+      'HTTP/1.1 101 Switching Protocols\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n'
+    )
+    expect((await rejection(askOrigin(url, { ...request, timeout: 60_000 }))).message)
+      .to.equal('expected an HTTP response, but the origin switched to another protocol')
   })
 })
 
 describe('a redirect of an origin whose URLs have a suffix', () => {
   it('leads to the HTTP server, with a fragment too', () => {
     const urls = new OriginUrls('http://origin/{key}.json', 'g')
-    expect(['/b.json', '/b.json#x'].map(location => [urls.redirected(location, 'a'), urls.keyOf(location, 'a')])).to.deep.equal([['/v1/g/b', 'b'], ['/v1/g/b#x', 'b']])
+    expect(['/b.json', '/b.json#x'].map(location => [urls.redirected(location, 'a'), urls.keyOf(location, 'a')]))
+      .to.deep.equal([['/v1/g/b', 'b'], ['/v1/g/b#x', 'b']])
   })
 })

@@ -1,4 +1,5 @@
-// How many large values a node has under way at a time, and what becomes of those that are too many, or that nobody wants.
+// How many large values a node has under way at a time, and what becomes of those that are too many, or that nobody
+// wants.
 
 import { expect } from 'chai'
 import { OverloadedError } from '../../../../src/base/errors.js'
@@ -80,7 +81,16 @@ describe('the budget for large values that are being received', () => {
   it('is shared by all streams; a value beyond it fails as overloaded, and later ones arrive', () => {
     const arrivals = new ByteBudget(3 * MIB)
     const seen: string[] = []
-    const reader = (name: string): FrameSink => new FrameSink(frame => { seen.push(`${name} got ${idOf(frame)}`) }, arrivals, (id, { status }) => { seen.push(`${name} left out ${id}: ${status}`) })
+    const reader = (name: string): FrameSink =>
+      new FrameSink(
+        frame => {
+          seen.push(`${name} got ${idOf(frame)}`)
+        },
+        arrivals,
+        (id, { status }) => {
+          seen.push(`${name} left out ${id}: ${status}`)
+        }
+      )
     const [one, two] = [reader('one'), reader('two')]
     const first = bytes(1, 2)
     one.push(first.subarray(0, first.length / 2))

@@ -7,7 +7,9 @@ import { ByteBudget } from '../../../../src/rpc/wire/byte-budget.js'
 import { PartAssembler } from '../../../../src/rpc/wire/part-assembler.js'
 import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
-import { FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, readValue } from '../../../../src/rpc/wire/frames.js'
+import {
+  FrameType, HEAD_BYTES, MAX_FRAME_BYTES, MAX_UNCUT_BYTES, PIECE_BYTES, readValue
+} from '../../../../src/rpc/wire/frames.js'
 import { plain, withoutLease } from '../../../support/asking-end.js'
 import { allOf, framesIn } from '../../../support/fake-stream.js'
 import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
@@ -27,7 +29,13 @@ const partOf = (id: number, left: number, piece: Uint8Array): Buffer => {
 
 describe('long frames', () => {
   const overhead = HEAD_BYTES + 5
-  for (const length of [MAX_UNCUT_BYTES - overhead, MAX_UNCUT_BYTES - overhead + 1, 2 * PIECE_BYTES - overhead, 2 * PIECE_BYTES - overhead + 1, 1_000_000]) {
+  for (const length of [
+    MAX_UNCUT_BYTES - overhead,
+    MAX_UNCUT_BYTES - overhead + 1,
+    2 * PIECE_BYTES - overhead,
+    2 * PIECE_BYTES - overhead + 1,
+    1_000_000
+  ]) {
     it(`survive a round trip with a value of ${length} bytes`, () => {
       const frames = new FrameWriter()
       const value = { ...plain(content(length), 5), tags: ['t'] }
@@ -51,7 +59,9 @@ describe('long frames', () => {
     for (const id of [2, 3, 4, 5]) add(id)
     const seen = framesIn(...taken, allOf(frames))
     expect(seen.map(({ id }) => id)).to.deep.equal([1, 3, 5, 4, 2])
-    for (const { id, rest } of seen) expect(rest.subarray(5).equals(content((lengths.get(id) ?? 0) * PIECE_BYTES, id))).to.equal(true)
+    for (const { id, rest } of seen) {
+      expect(rest.subarray(5).equals(content((lengths.get(id) ?? 0) * PIECE_BYTES, id))).to.equal(true)
+    }
   })
 
   it('are refused when too many bytes are queued', () => {
@@ -70,7 +80,11 @@ describe('long frames', () => {
 
 describe('parts of a long frame', () => {
   const whole = Buffer.concat([Buffer.from([FrameType.value, 0, 0, 0, 9]), content(3 * PIECE_BYTES - HEAD_BYTES - 10)])
-  const [one, two, three] = [0, 1, 2].map(i => whole.subarray(i * PIECE_BYTES, (i + 1) * PIECE_BYTES)) as [Buffer, Buffer, Buffer]
+  const [one, two, three] = [0, 1, 2].map(i => whole.subarray(i * PIECE_BYTES, (i + 1) * PIECE_BYTES)) as [
+    Buffer,
+    Buffer,
+    Buffer
+  ]
   const leftAfter = (count: number): number => whole.length - count * PIECE_BYTES
 
   const wrong: Array<[string, Buffer[]]> = [
@@ -82,9 +96,19 @@ describe('parts of a long frame', () => {
     ['of 4 GiB', [partOf(9, 0xffffffff, one)]],
     ['with another number to follow than is left', [partOf(9, leftAfter(1), one), partOf(9, leftAfter(2) + 1, two)]],
     ['of two frames mixed', [partOf(9, leftAfter(1), one), partOf(8, leftAfter(1), one)]],
-    ['with another id than the frame', [partOf(8, leftAfter(1), one), partOf(8, leftAfter(2), two), partOf(8, 0, three)]],
+    [
+      'with another id than the frame',
+      [partOf(8, leftAfter(1), one), partOf(8, leftAfter(2), two), partOf(8, 0, three)]
+    ],
     ['without a number', [partOf(9, 0, one).subarray(0, HEAD_BYTES + 3)]],
-    ['that make a part', [partOf(9, leftAfter(1), Buffer.concat([Buffer.of(FrameType.part), one.subarray(1)])), partOf(9, leftAfter(2), two), partOf(9, 0, three)]]
+    [
+      'that make a part',
+      [
+        partOf(9, leftAfter(1), Buffer.concat([Buffer.of(FrameType.part), one.subarray(1)])),
+        partOf(9, leftAfter(2), two),
+        partOf(9, 0, three)
+      ]
+    ]
   ]
   for (const [what, parts] of wrong) {
     it(`${what} are a protocol violation`, () => {
@@ -102,6 +126,7 @@ describe('parts of a long frame', () => {
       assembly.add(partOf(9, MAX_FRAME_BYTES - PIECE_BYTES, one))
       return assembly
     })
-    expect(process.memoryUsage().arrayBuffers - before, `held by ${assemblies.length}`).to.be.lessThan(50 * 2.1 * 1024 * 1024)
+    expect(process.memoryUsage().arrayBuffers - before, `held by ${assemblies.length}`)
+      .to.be.lessThan(50 * 2.1 * 1024 * 1024)
   })
 })

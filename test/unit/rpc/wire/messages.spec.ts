@@ -1,5 +1,8 @@
 import { expect } from 'chai'
-import { MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_TAGS, MAX_TAG_BYTES, MAX_VALUE_BYTES } from '../../../../src/util/constants.js'
+import {
+  MAX_BATCH_KEYS, MAX_KEY_BYTES, MAX_LOGGED_REMOVALS, MAX_NAME_BYTES, MAX_REMOVAL_BYTES, MAX_TAGS, MAX_TAG_BYTES,
+  MAX_VALUE_BYTES
+} from '../../../../src/util/constants.js'
 import { ProtocolViolationError } from '../../../../src/base/errors.js'
 import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
@@ -25,7 +28,12 @@ const ticket = fc.maxSafeNat()
 const newValue: fc.Arbitrary<NewValue> = fc.record({
   group: name,
   key: name,
-  bytes: fc.oneof(fc.uint8Array({ maxLength: 50 }), fc.nat({ max: 10_000 }).map(n => new Uint8Array(n).fill(3))).map(bytes => Buffer.from(bytes)),
+  bytes: fc
+    .oneof(
+      fc.uint8Array({ maxLength: 50 }),
+      fc.nat({ max: 10_000 }).map(n => new Uint8Array(n).fill(3))
+    )
+    .map(bytes => Buffer.from(bytes)),
   ttl: fc.oneof(fc.nat({ max: 0xfffffffc }), fc.constantFrom(Infinity, Number.MAX_VALUE)),
   tags: fc.array(name, { maxLength: 4 }),
   format: name
@@ -41,14 +49,23 @@ function frameOf (write: (frames: FrameWriter) => void): Buffer {
 const hex = (write: (frames: FrameWriter) => void): string => frameOf(write).toString('hex')
 
 describe('frames for many keys', () => {
-  const asking = (group: string, keys: string[]): Buffer => frameOf(frames => { writeFrame(frames, 1, WARM_UP, { group, keys }) })
+  const asking = (group: string, keys: string[]): Buffer =>
+    frameOf(frames => {
+      writeFrame(frames, 1, WARM_UP, { group, keys })
+    })
 
   it('preserve group names and keys, in ASCII or not', () => {
     const ascii = fc.string({ unit: 'binary-ascii', maxLength: 40 })
-    fc.assert(fc.property(fc.oneof(ascii, name), fc.oneof(fc.array(ascii, { minLength: 1 }), fc.array(name, { minLength: 1 })), (group, keys) => {
-      const read = readFrame(WARM_UP, asking(group, keys))
-      expect([read.group, read.keys]).to.deep.equal([group, keys])
-    }))
+    fc.assert(
+      fc.property(
+        fc.oneof(ascii, name),
+        fc.oneof(fc.array(ascii, { minLength: 1 }), fc.array(name, { minLength: 1 })),
+        (group, keys) => {
+          const read = readFrame(WARM_UP, asking(group, keys))
+          expect([read.group, read.keys]).to.deep.equal([group, keys])
+        }
+      )
+    )
   })
 
   it('do not confuse a UTF-8 name with a previous name that is its Latin-1 reading', () => {
@@ -57,7 +74,9 @@ describe('frames for many keys', () => {
 
   it('are refused where the keys are cut off, or are not UTF-8', () => {
     const cut = asking('g', ['one', 'two']).subarray(0, -1)
-    for (const frame of [cut, Buffer.concat([cut, Buffer.of(0xe9)])]) expect(() => readFrame(WARM_UP, frame)).to.throw(ProtocolViolationError)
+    for (const frame of [cut, Buffer.concat([cut, Buffer.of(0xe9)])]) {
+      expect(() => readFrame(WARM_UP, frame)).to.throw(ProtocolViolationError)
+    }
   })
 
   it('keep their keys when the next request is written before they leave', () => {
@@ -80,9 +99,12 @@ describe('frames of removals', () => {
 
   it('survive a round trip', () => {
     fc.assert(fc.property(removal, hop, ticket, newValue, (removal, hop, ticket, newValue) => {
-      expect(readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) }))).to.deep.equal({ hop, ticket, removal })
-      expect(readFrame(INVALIDATE, frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal }) }))).to.deep.equal({ ticket, removal })
-      expect(readFrame(SET, frameOf(frames => { writeFrame(frames, 1, SET, { ticket, newValue, hop }) }))).to.deep.equal({ hop, ticket, newValue })
+      expect(readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) })))
+        .to.deep.equal({ hop, ticket, removal })
+      expect(readFrame(INVALIDATE, frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal }) })))
+        .to.deep.equal({ ticket, removal })
+      expect(readFrame(SET, frameOf(frames => { writeFrame(frames, 1, SET, { ticket, newValue, hop }) })))
+        .to.deep.equal({ hop, ticket, newValue })
     }))
     fc.assert(fc.property(fc.array(fc.record({ ticket, removal }), { maxLength: 8 }), missed => {
       expect(readFrame(MISSED, frameOf(frames => { writeFrame(frames, 1, MISSED, missed) }))).to.deep.equal(missed)
@@ -93,13 +115,38 @@ describe('frames of removals', () => {
   it('match the test vectors of the protocol', () => {
     const [ticketHex, keysHex] = ['433fffffffffffff', '00' + '0167' + '0002' + '0003' + '6bc3a9' + '0000']
     const keys: Removal = { kind: 'keys', group: 'g', keys: ['ké', ''] }
-    expect(hex(frames => { writeFrame(frames, 258, REMOVE, { ticket: Number.MAX_SAFE_INTEGER, removal: keys, hop: 'forwarded' }) })).to.equal('02' + '00000102' + '01' + ticketHex + keysHex)
-    expect(hex(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 0, removal: { kind: 'tag', group: 'g', tag: 't' } }) })).to.equal('04' + '00000001' + '0000000000000000' + '01' + '0167' + '0174')
-    expect(hex(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'all', group: 'g' } }) })).to.equal('04' + '00000001' + '3ff0000000000000' + '02' + '0167')
-    expect(hex(frames => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'], format: 'f' }, hop: 'owner' }) }))
-      .to.equal('0a' + '00000001' + '0166' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0')
+    expect(
+      hex(frames => {
+        writeFrame(frames, 258, REMOVE, { ticket: Number.MAX_SAFE_INTEGER, removal: keys, hop: 'forwarded' })
+      })
+    ).to.equal('02' + '00000102' + '01' + ticketHex + keysHex)
+    expect(
+      hex(frames => {
+        writeFrame(frames, 1, INVALIDATE, { ticket: 0, removal: { kind: 'tag', group: 'g', tag: 't' } })
+      })
+    ).to.equal('04' + '00000001' + '0000000000000000' + '01' + '0167' + '0174')
+    expect(hex(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'all', group: 'g' } }) }))
+      .to.equal('04' + '00000001' + '3ff0000000000000' + '02' + '0167')
+    expect(
+      hex(frames => {
+        writeFrame(frames, 1, SET, {
+          ticket: 1,
+          newValue: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'], format: 'f' },
+          hop: 'owner'
+        })
+      })
+    ).to.equal(
+      '0a' + '00000001' + '0166' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0'
+    )
     expect(hex(frames => { writeFrame(frames, 1, CATCH_UP, 258) })).to.equal('39' + '00000001' + '00000102')
-    expect(hex(frames => { writeFrame(frames, 1, MISSED, [{ ticket: Number.MAX_SAFE_INTEGER, removal: keys }, { ticket: 1, removal: { kind: 'all', group: '' } }]) })).to.equal('85' + '00000001' + '00' + '00000002' + ticketHex + keysHex + '3ff0000000000000' + '0200')
+    expect(
+      hex(frames => {
+        writeFrame(frames, 1, MISSED, [
+          { ticket: Number.MAX_SAFE_INTEGER, removal: keys },
+          { ticket: 1, removal: { kind: 'all', group: '' } }
+        ])
+      })
+    ).to.equal('85' + '00000001' + '00' + '00000002' + ticketHex + keysHex + '3ff0000000000000' + '0200')
     expect(hex(frames => { writeFrame(frames, 1, MISSED, 'all') })).to.equal('85' + '00000001' + '01' + '00000000')
   })
 
@@ -107,21 +154,46 @@ describe('frames of removals', () => {
     expect(hex(frames => { writeFrame(frames, 258, PROBE, 'ab') })).to.equal('08' + '00000102' + '6162')
     const probeOf = (member: string): Buffer => frameOf(frames => { frames.frame(PROBE.type, 1, Buffer.from(member)) })
     expect(readFrame(PROBE, probeOf('x'.repeat(128)))).to.have.length(128)
-    for (const member of ['', 'x'.repeat(129), 'é'.repeat(65)]) expect(() => readFrame(PROBE, probeOf(member))).to.throw(ProtocolViolationError)
+    for (const member of ['', 'x'.repeat(129), 'é'.repeat(65)]) {
+      expect(() => readFrame(PROBE, probeOf(member))).to.throw(ProtocolViolationError)
+    }
   })
 
   it('carry the time of an absence in whole milliseconds, rounded up and clamped', () => {
-    for (const [elapsed, seen] of [[-1, 0], [0, 0], [1.2, 2], [0xfffffffe, 0xfffffffe], [0xffffffff, 0xffffffff], [2 ** 40, 0xffffffff], [Infinity, 0xffffffff], [NaN, 0xffffffff]] as const) {
-      expect(readFrame(CATCH_UP, frameOf(frames => { writeFrame(frames, 1, CATCH_UP, elapsed) })), String(elapsed)).to.equal(seen)
+    for (const [elapsed, seen] of [
+      [-1, 0],
+      [0, 0],
+      [1.2, 2],
+      [0xfffffffe, 0xfffffffe],
+      [0xffffffff, 0xffffffff],
+      [2 ** 40, 0xffffffff],
+      [Infinity, 0xffffffff],
+      [NaN, 0xffffffff]
+    ] as const) {
+      expect(readFrame(CATCH_UP, frameOf(frames => { writeFrame(frames, 1, CATCH_UP, elapsed) })), String(elapsed))
+        .to.equal(seen)
     }
   })
 
   it('that exceed MAX_REMOVAL_BYTES are a protocol violation', () => {
-    const frame = (keyBytes: number): Removal => ({ kind: 'keys', group: 'g', keys: Array.from({ length: 64 }, (_, i) => `${i}`.padEnd(keyBytes, 'x')) })
-    for (const [removal, isTooLong] of [[frame(MAX_REMOVAL_BYTES / 64 - 10), false], [frame(MAX_REMOVAL_BYTES / 64 - 1), true]] as const) {
+    const frame = (keyBytes: number): Removal => ({
+      kind: 'keys',
+      group: 'g',
+      keys: Array.from({ length: 64 }, (_, i) => `${i}`.padEnd(keyBytes, 'x'))
+    })
+    for (const [removal, isTooLong] of [
+      [frame(MAX_REMOVAL_BYTES / 64 - 10), false],
+      [frame(MAX_REMOVAL_BYTES / 64 - 1), true]
+    ] as const) {
       const ways = [
         () => readFrame(INVALIDATE, frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal }) })),
-        () => readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal, hop: 'owner' }) }))
+        () =>
+          readFrame(
+            REMOVE,
+            frameOf(frames => {
+              writeFrame(frames, 1, REMOVE, { ticket: 1, removal, hop: 'owner' })
+            })
+          )
       ]
       for (const each of ways) expect(thrownBy(each) instanceof ProtocolViolationError).to.equal(isTooLong)
     }
@@ -129,14 +201,21 @@ describe('frames of removals', () => {
 
   it('with a ticket that is no whole number below 2⁵³ are a protocol violation', () => {
     for (const ticket of [-1, -0, 0.5, NaN, Infinity, -Infinity, 2 ** 53]) {
-      const frame = frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal: { kind: 'all', group: 'g' } }) })
+      const frame = frameOf(frames => {
+        writeFrame(frames, 1, INVALIDATE, { ticket, removal: { kind: 'all', group: 'g' } })
+      })
       expect(() => readFrame(INVALIDATE, frame), String(ticket)).to.throw(ProtocolViolationError, 'ticket')
     }
   })
 
   it('[long] carry the largest value under the longest names', () => {
     const largest: NewValue = {
-      group: 'g'.repeat(MAX_NAME_BYTES), key: 'k'.repeat(MAX_KEY_BYTES), bytes: Buffer.alloc(MAX_VALUE_BYTES), ttl: 5, tags: Array<string>(MAX_TAGS).fill('t'.repeat(MAX_TAG_BYTES)), format: 'f'.repeat(MAX_NAME_BYTES)
+      group: 'g'.repeat(MAX_NAME_BYTES),
+      key: 'k'.repeat(MAX_KEY_BYTES),
+      bytes: Buffer.alloc(MAX_VALUE_BYTES),
+      ttl: 5,
+      tags: Array<string>(MAX_TAGS).fill('t'.repeat(MAX_TAG_BYTES)),
+      format: 'f'.repeat(MAX_NAME_BYTES)
     }
     const frame = frameOf(frames => { writeFrame(frames, 1, SET, { ticket: 1, newValue: largest, hop: 'owner' }) })
     expect(frame.length).to.equal(MAX_FRAME_BYTES)
@@ -148,20 +227,67 @@ describe('frames of removals', () => {
     const good: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: 5, tags: [], format: 'messagepack' }
     const bad: Array<() => void> = [
       () => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }) },
-      () => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(MAX_BATCH_KEYS + 1).fill('') } }) },
-      () => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: Array<string>(1_100).fill('k'.repeat(MAX_KEY_BYTES)) } }) },
-      () => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) }, hop: 'owner' }) },
-      () => { writeFrame(frames, 1, REMOVE, { ticket: 1, removal: { kind: 'all', group: 'é'.repeat(128) }, hop: 'owner' }) },
-      () => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { ...good, bytes: new Uint8Array(MAX_VALUE_BYTES + 1) }, hop: 'owner' }) },
-      () => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { ...good, tags: Array<string>(MAX_TAGS + 1).fill('') }, hop: 'owner' }) },
-      () => { writeFrame(frames, 1, SET, { ticket: 1, newValue: { ...good, key: 'k'.repeat(MAX_KEY_BYTES + 1) }, hop: 'owner' }) }
+      () => {
+        writeFrame(frames, 1, INVALIDATE, {
+          ticket: 1,
+          removal: { kind: 'keys', group: 'g', keys: Array<string>(MAX_BATCH_KEYS + 1).fill('') }
+        })
+      },
+      () => {
+        writeFrame(frames, 1, INVALIDATE, {
+          ticket: 1,
+          removal: { kind: 'keys', group: 'g', keys: Array<string>(1_100).fill('k'.repeat(MAX_KEY_BYTES)) }
+        })
+      },
+      () => {
+        writeFrame(frames, 1, REMOVE, {
+          ticket: 1,
+          removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) },
+          hop: 'owner'
+        })
+      },
+      () => {
+        writeFrame(frames, 1, REMOVE, { ticket: 1, removal: { kind: 'all', group: 'é'.repeat(128) }, hop: 'owner' })
+      },
+      () => {
+        writeFrame(frames, 1, SET, {
+          ticket: 1,
+          newValue: { ...good, bytes: new Uint8Array(MAX_VALUE_BYTES + 1) },
+          hop: 'owner'
+        })
+      },
+      () => {
+        writeFrame(frames, 1, SET, {
+          ticket: 1,
+          newValue: { ...good, tags: Array<string>(MAX_TAGS + 1).fill('') },
+          hop: 'owner'
+        })
+      },
+      () => {
+        writeFrame(frames, 1, SET, {
+          ticket: 1,
+          newValue: { ...good, key: 'k'.repeat(MAX_KEY_BYTES + 1) },
+          hop: 'owner'
+        })
+      }
     ]
     for (const write of bad) expect(write).to.throw(RangeError)
     expect(frames.byteLength).to.equal(0)
   })
 
   describe('that were missed', () => {
-    const missedOf = (missed: readonly Removal[]): readonly Announced[] | 'all' => readFrame(MISSED, frameOf(frames => { writeFrame(frames, 1, MISSED, missed.map((removal, ticket) => ({ ticket, removal }))) }))
+    const missedOf = (missed: readonly Removal[]): readonly Announced[] | 'all' =>
+      readFrame(
+        MISSED,
+        frameOf(frames => {
+          writeFrame(
+            frames,
+            1,
+            MISSED,
+            missed.map((removal, ticket) => ({ ticket, removal }))
+          )
+        })
+      )
 
     it('are replaced by "all" if they do not fit into a frame', () => {
       const long: Removal = { kind: 'keys', group: 'g', keys: Array<string>(60).fill('k'.repeat(MAX_KEY_BYTES)) }
@@ -194,32 +320,75 @@ describe('frames of removals', () => {
 describe('figures of a member', () => {
   const number = fc.double({ min: 0, noNaN: true, noDefaultInfinity: true }).map(Math.abs)
   const waits = fc.array(fc.tuple(fc.nat({ max: 255 }), number), { maxLength: 5 })
-  const numbers = (...names: string[]): Record<string, fc.Arbitrary<number>> => Object.fromEntries(names.map(name => [name, number]))
+  const numbers = (...names: string[]): Record<string, fc.Arbitrary<number>> =>
+    Object.fromEntries(names.map(name => [name, number]))
   const event = { name, id: name, ago: fc.nat() }
-  const figures = fc.record({
-    version: name,
-    runtime: name,
-    process: fc.record(numbers('uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', 'cpu', 'recentSlow', 'news')),
-    waits,
-    groups: fc.array(fc.record({
-      name,
-      ...numbers(...Object.keys(NO_FIGURES).filter(name => typeof NO_FIGURES[name as keyof GroupFigures] === 'number')),
-      slowest: fc.array(fc.record({ key: name, ms: number }), { maxLength: 3 }),
-      failure: name
-    }), { maxLength: 3 }),
-    hottest: fc.array(fc.record({ group: name, key: name, rate: number }), { maxLength: 3 }),
-    held: fc.array(fc.option(fc.record({ where: fc.constantFrom('main', 'stale', 'hot'), bytes: number, age: number, ttl: fc.oneof(number, fc.constant(Infinity)), tags: fc.array(name, { maxLength: 3 }) }), { nil: undefined }), { maxLength: 3 }),
-    past: fc.array(fc.record({ ...numbers('ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'), waits }), { maxLength: 3 }),
-    news: fc.record({ door: name, events: fc.array(fc.record({ kind: fc.constantFrom('join', 'leave', 'fail', 'dismiss'), ...event }), { maxLength: 3 }), missing: fc.array(fc.record(event), { maxLength: 3 }), holdings: fc.array(fc.record({ name, largest: fc.array(fc.record({ key: name, bytes: fc.nat() }), { maxLength: 2 }), beginnings: fc.array(fc.record({ beginning: name, bytes: fc.nat(), items: fc.nat() }), { maxLength: 2 }), slow: fc.array(fc.record({ key: name, ms: fc.nat(), ago: fc.nat() }), { maxLength: 2 }) }), { maxLength: 2 }) })
-  }, { requiredKeys: ['version', 'runtime', 'process', 'waits', 'groups', 'hottest', 'held', 'past'] }) as unknown as fc.Arbitrary<Figures>
+  const figures = fc.record(
+    {
+      version: name,
+      runtime: name,
+      process: fc.record(
+        numbers('uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', 'cpu', 'recentSlow', 'news')
+      ),
+      waits,
+      groups: fc.array(
+        fc.record({
+          name,
+          ...numbers(
+            ...Object.keys(NO_FIGURES).filter(name => typeof NO_FIGURES[name as keyof GroupFigures] === 'number')
+          ),
+          slowest: fc.array(fc.record({ key: name, ms: number }), { maxLength: 3 }),
+          failure: name
+        }),
+        { maxLength: 3 }
+      ),
+      hottest: fc.array(fc.record({ group: name, key: name, rate: number }), { maxLength: 3 }),
+      held: fc.array(
+        fc.option(
+          fc.record({
+            where: fc.constantFrom('main', 'stale', 'hot'),
+            bytes: number,
+            age: number,
+            ttl: fc.oneof(number, fc.constant(Infinity)),
+            tags: fc.array(name, { maxLength: 3 })
+          }),
+          { nil: undefined }
+        ),
+        { maxLength: 3 }
+      ),
+      past: fc.array(
+        fc.record({ ...numbers('ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'), waits }),
+        { maxLength: 3 }
+      ),
+      news: fc.record({
+        door: name,
+        events: fc.array(fc.record({ kind: fc.constantFrom('join', 'leave', 'fail', 'dismiss'), ...event }), {
+          maxLength: 3
+        }),
+        missing: fc.array(fc.record(event), { maxLength: 3 }),
+        holdings: fc.array(
+          fc.record({
+            name,
+            largest: fc.array(fc.record({ key: name, bytes: fc.nat() }), { maxLength: 2 }),
+            beginnings: fc.array(fc.record({ beginning: name, bytes: fc.nat(), items: fc.nat() }), { maxLength: 2 }),
+            slow: fc.array(fc.record({ key: name, ms: fc.nat(), ago: fc.nat() }), { maxLength: 2 })
+          }),
+          { maxLength: 2 }
+        )
+      })
+    },
+    { requiredKeys: ['version', 'runtime', 'process', 'waits', 'groups', 'hottest', 'held', 'past'] }
+  ) as unknown as fc.Arbitrary<Figures>
 
   it('survive a round trip, as does the request for them', () => {
     fc.assert(fc.property(figures, figures => {
-      expect(readFrame(FIGURES.answer, frameOf(frames => { writeFrame(frames, 1, FIGURES.answer, figures) }))).to.deep.equal(figures)
+      expect(readFrame(FIGURES.answer, frameOf(frames => { writeFrame(frames, 1, FIGURES.answer, figures) })))
+        .to.deep.equal(figures)
     }))
     for (const wanted of [{ past: true }, { past: false }, { past: false, news: true as const }]) {
       const question = { ...wanted, keys: [{ group: 'g', key: 'ké' }] }
-      expect(readFrame(FIGURES, frameOf(frames => { writeFrame(frames, 1, FIGURES, question) }))).to.deep.equal({ news: false, day: false, ...question })
+      expect(readFrame(FIGURES, frameOf(frames => { writeFrame(frames, 1, FIGURES, question) })))
+        .to.deep.equal({ news: false, day: false, ...question })
     }
   })
 
@@ -229,8 +398,15 @@ describe('figures of a member', () => {
       writeFrame(frames, 1, FIGURES.answer, { ...sample, ...changes } as Figures)
     }))
     expect(answered({ later: 1 })).to.have.property('version')
-    for (const changes of [{ version: 5 }, { process: null }, { groups: [{}] }, { waits: [['1', 2]] }, { news: { door: '' } }]) {
-      expect(() => answered(changes), JSON.stringify(changes)).to.throw(ProtocolViolationError, 'figures that cannot be read')
+    for (const changes of [
+      { version: 5 },
+      { process: null },
+      { groups: [{}] },
+      { waits: [['1', 2]] },
+      { news: { door: '' } }
+    ]) {
+      expect(() => answered(changes), JSON.stringify(changes))
+        .to.throw(ProtocolViolationError, 'figures that cannot be read')
     }
   })
 })

@@ -15,7 +15,9 @@ describe('json()', () => {
   it('refuses values that JSON cannot express, and invalid JSON', () => {
     const circular: unknown[] = []
     circular.push(circular)
-    for (const value of [undefined, () => 1, Symbol('s'), 5n, circular]) expect(() => json().encode(value)).to.throw(TypeError)
+    for (const value of [undefined, () => 1, Symbol('s'), 5n, circular]) {
+      expect(() => json().encode(value)).to.throw(TypeError)
+    }
     expect(() => json().decode(Buffer.from('{'))).to.throw(SyntaxError)
   })
 })

@@ -6,7 +6,8 @@ import { freeze, shareDates } from '../../../../src/store/freeze.js'
 describe('freeze()', () => {
   it('says when a value, or some part of it, cannot be frozen', () => {
     for (const part of [new Date(), new Set(), new Map(), new ArrayBuffer(1), /x/g]) {
-      expect([freeze(part), freeze([1, { part }, 2]), Object.isFrozen(part)]).to.deep.equal([undefined, undefined, false])
+      expect([freeze(part), freeze([1, { part }, 2]), Object.isFrozen(part)])
+        .to.deep.equal([undefined, undefined, false])
     }
   })
 
@@ -21,14 +22,21 @@ describe('freeze()', () => {
 })
 
 describe('shareDates()', () => {
-  const make = (): { rows: Array<{ id: number, at: Date, span: [Date, string] }> } => ({ rows: [1, 2].map(id => ({ id, at: new Date(id), span: [new Date(0), 'x'] })) })
+  const make = (): { rows: Array<{ id: number, at: Date, span: [Date, string] }> } => ({
+    rows: [1, 2].map(id => ({ id, at: new Date(id), span: [new Date(0), 'x'] }))
+  })
 
   it('makes a value freezable without changing how it reads, compares, clones or prints', () => {
     const shared = shareDates(make()) as ReturnType<typeof make>
     expect(freeze(shared)).to.be.greaterThan(100)
     assert.deepEqual(shared, make())
     expect(shared).to.deep.equal(make())
-    const looks: Array<(value: typeof shared) => unknown> = [value => JSON.stringify(value), value => inspect(value), value => structuredClone(value), value => ({ ...value.rows[0] })]
+    const looks: Array<(value: typeof shared) => unknown> = [
+      value => JSON.stringify(value),
+      value => inspect(value),
+      value => structuredClone(value),
+      value => ({ ...value.rows[0] })
+    ]
     for (const show of looks) assert.deepEqual(show(shared), show(make()))
     expect(() => { (shared.rows[0] as { id: number }).id = 5 }).to.throw(TypeError)
   })

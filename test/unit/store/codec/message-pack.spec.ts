@@ -18,10 +18,30 @@ const bare = new Packr({ useRecords: false, moreTypes: true, structuredClone: fa
 /** Without a byte order mark at its start, which msgpackr drops where it reads: such a text has a form of its own. */
 const text = fc.string({ unit: 'binary' }).filter(string => !string.startsWith('\ufeff'))
 const leaf = fc.oneof(
-  text, fc.double().filter(number => !Object.is(number, -0)), fc.integer(), fc.boolean(), fc.bigInt(), fc.bigInt({ min: -(2n ** 70n), max: 2n ** 70n }),
-  fc.constantFrom(null, undefined, NaN, Infinity), fc.date({ noInvalidDate: true }), fc.uint8Array(), fc.int32Array(), fc.float64Array(), fc.uint8Array().map(bytes => Buffer.from(bytes)))
+  text,
+  fc.double().filter(number => !Object.is(number, -0)),
+  fc.integer(),
+  fc.boolean(),
+  fc.bigInt(),
+  fc.bigInt({ min: -(2n ** 70n), max: 2n ** 70n }),
+  fc.constantFrom(null, undefined, NaN, Infinity),
+  fc.date({ noInvalidDate: true }),
+  fc.uint8Array(),
+  fc.int32Array(),
+  fc.float64Array(),
+  fc.uint8Array().map(bytes => Buffer.from(bytes))
+)
 const plain = fc.letrec(tie => ({
-  value: fc.oneof({ depthSize: 'small' }, leaf, fc.array(tie('value'), { maxLength: 5 }), fc.dictionary(text.filter(key => key !== '__proto__'), tie('value'), { maxKeys: 5, noNullPrototype: true }))
+  value: fc.oneof(
+    { depthSize: 'small' },
+    leaf,
+    fc.array(tie('value'), { maxLength: 5 }),
+    fc.dictionary(
+      text.filter(key => key !== '__proto__'),
+      tie('value'),
+      { maxKeys: 5, noNullPrototype: true }
+    )
+  )
 })).value
 
 class User { name = 'x' }
@@ -31,7 +51,9 @@ describe('messagePack()', () => {
     fc.assert(fc.property(plain, value => {
       const encoded = codec.encode(value)
       // the byte of 48 to 57 alone is a digit in JSON
-      if (!(typeof value === 'number' && value >= 48 && value <= 57)) assert.deepEqual(Buffer.from(encoded), Buffer.from(bare.pack(value)))
+      if (!(typeof value === 'number' && value >= 48 && value <= 57)) {
+        assert.deepEqual(Buffer.from(encoded), Buffer.from(bare.pack(value)))
+      }
       assert.deepEqual(codec.decode(encoded), value)
       assert.deepEqual(bare.unpack(Buffer.from(encoded)), value)
     }), { numRuns: 1_000 })
@@ -41,7 +63,14 @@ describe('messagePack()', () => {
   circular.self = circular
   circular.list.push(circular.list, new Map([['up', circular]]))
   const kept: Array<[string, unknown]> = [
-    ['a Map, with any keys', new Map<unknown, unknown>([['a', 1], [{ b: 2 }, new Map([[NaN, [undefined]]])], [[1], -0]])],
+    [
+      'a Map, with any keys',
+      new Map<unknown, unknown>([
+        ['a', 1],
+        [{ b: 2 }, new Map([[NaN, [undefined]]])],
+        [[1], -0]
+      ])
+    ],
     ['a Set of mixed values', new Set([1, 'a\ud800', [new Map()], new Date(5)])],
     ['Dates', [new Date(-1), new Date(8.64e15), new Date(1e12 + 1)]],
     ['regular expressions', [/a+/gi, /\//]],
@@ -51,23 +80,58 @@ describe('messagePack()', () => {
     ['an array with properties of its own', { found: /(?<letter>b)/.exec('abc') }],
     ['an array with as many properties as holes', Object.assign(new Array(2), { 1: 'a', name: 'b' })],
     ['-0', { a: -0, b: [-0, 0], c: { d: -0 } }],
-    ['a property named __proto__', JSON.parse('{"__proto__": {"a": 1}, "constructor": 2, "toJSON": 3, "hasOwnProperty": 4}')],
+    [
+      'a property named __proto__',
+      JSON.parse('{"__proto__": {"a": 1}, "constructor": 2, "toJSON": 3, "hasOwnProperty": 4}')
+    ],
     ['circular references', circular],
     ['boxed primitives', [Object('x'), Object(1), Object(true), Object(1n)]],
-    ['typed arrays, views and buffers', [Uint16Array.of(1, 500), new ArrayBuffer(3), new DataView(new ArrayBuffer(2)), BigInt64Array.of(-5n), new Uint8ClampedArray([300])]],
+    [
+      'typed arrays, views and buffers',
+      [
+        Uint16Array.of(1, 500),
+        new ArrayBuffer(3),
+        new DataView(new ArrayBuffer(2)),
+        BigInt64Array.of(-5n),
+        new Uint8ClampedArray([300])
+      ]
+    ],
     ['an object without a prototype', Object.assign(Object.create(null) as object, { a: 1 })]
   ]
-  for (const [what, value] of kept) it(`keeps ${what}`, () => { assert.deepEqual(again(value), structuredClone(value)) })
+  for (const [what, value] of kept) {
+    it(`keeps ${what}`, () => {
+      assert.deepEqual(again(value), structuredClone(value))
+    })
+  }
 
   it('keeps all that structuredClone keeps', () => {
-    const anything = fc.anything({ withBigInt: true, withBoxedValues: true, withDate: true, withMap: true, withSet: true, withTypedArray: true, withSparseArray: true, withUnicodeString: true, key: fc.oneof(fc.string(), fc.constantFrom('__proto__', 'constructor', 'toJSON')) })
+    const anything = fc.anything({
+      withBigInt: true,
+      withBoxedValues: true,
+      withDate: true,
+      withMap: true,
+      withSet: true,
+      withTypedArray: true,
+      withSparseArray: true,
+      withUnicodeString: true,
+      key: fc.oneof(fc.string(), fc.constantFrom('__proto__', 'constructor', 'toJSON'))
+    })
     // an invalid Date equals no other one
     const shown = (value: unknown): unknown => inspect(value, { depth: null, maxStringLength: null })
-    fc.assert(fc.property(anything, value => { expect(shown(again(value))).to.equal(shown(structuredClone(value))) }), { numRuns: 2_000 })
+    fc.assert(
+      fc.property(anything, value => {
+        expect(shown(again(value))).to.equal(shown(structuredClone(value)))
+      }),
+      { numRuns: 2_000 }
+    )
   })
 
   it('keeps Buffers, URLs and their queries, which structuredClone does not', () => {
-    const value = { image: Buffer.from('PNG'), link: new URL('https://a.example/b?c=d#e'), query: new URLSearchParams('a=1&a=2') }
+    const value = {
+      image: Buffer.from('PNG'),
+      link: new URL('https://a.example/b?c=d#e'),
+      query: new URLSearchParams('a=1&a=2')
+    }
     assert.deepEqual(again(value), value)
   })
 
@@ -93,18 +157,31 @@ describe('messagePack()', () => {
 
   it('keeps the type, message, stack, cause and data of an error, but not its sockets', () => {
     const cause = Object.assign(new Error('refused'), { code: 'ECONNREFUSED', request: { socket: new EventEmitter() } })
-    const error = Object.assign(new RangeError('too far', { cause }), { status: 404, details: [{ field: 'a' }], retry () {} })
+    const error = Object.assign(new RangeError('too far', { cause }), {
+      status: 404,
+      details: [{ field: 'a' }],
+      retry () {}
+    })
     const back = (again([error]) as Error[])[0] as RangeError & { status: number, details: unknown }
-    expect(back).to.be.instanceOf(RangeError).and.include({ name: 'RangeError', message: 'too far', stack: error.stack, status: 404 })
+    expect(back)
+      .to.be.instanceOf(RangeError)
+      .and.include({ name: 'RangeError', message: 'too far', stack: error.stack, status: 404 })
     assert.deepEqual([back.details, Object.keys(back)], [[{ field: 'a' }], ['status', 'details']])
-    expect(back.cause).to.be.instanceOf(Error).and.include({ message: 'refused', code: 'ECONNREFUSED' }).and.not.have.property('request')
+    expect(back.cause)
+      .to.be.instanceOf(Error)
+      .and.include({ message: 'refused', code: 'ECONNREFUSED' })
+      .and.not.have.property('request')
     class NotFoundError extends Error { override name = 'NotFoundError' }
     expect(again(new NotFoundError('x'))).to.be.instanceOf(Error).and.include({ name: 'NotFoundError' })
-    assert.deepEqual((again(new AggregateError([new Error('a')], 'b')) as AggregateError).errors.map(String), ['Error: a'])
+    assert.deepEqual((again(new AggregateError([new Error('a')], 'b')) as AggregateError).errors.map(String), [
+      'Error: a'
+    ])
   })
 
   it('recognises the built-in types of another realm', () => {
-    const code = '({ a: [1, { b: new Date(5) }], set: new Set([1]), map: new Map([[1, [2]]]), re: /a/g, u: new Uint8Array([1]), e: new RangeError("x"), buffer: new ArrayBuffer(1) })'
+    const code =
+      '({ a: [1, { b: new Date(5) }], set: new Set([1]), map: new Map([[1, [2]]]), re: /a/g, u: new Uint8Array([1]), ' +
+        'e: new RangeError("x"), buffer: new ArrayBuffer(1) })'
     const { e, ...data } = again(runInNewContext(code)) as { e: Error }
     const { e: here, ...expected } = (0, eval)(code) as { e: Error } // eslint-disable-line no-eval
     assert.deepEqual(data, expected)
@@ -117,7 +194,9 @@ describe('messagePack()', () => {
     class Tags extends Map<string, unknown> {}
     class Rows extends Array<unknown> {}
     assert.deepEqual(again({ _id: new ObjectId(), rows: Rows.of(new Row()), tags: new Tags([['a', new User()]]) }), {
-      _id: '65a1', rows: [{ id: 1, at: new Date(5), owner: { name: 'x' }, hooks: [null] }], tags: new Map([['a', { name: 'x' }]])
+      _id: '65a1',
+      rows: [{ id: 1, at: new Date(5), owner: { name: 'x' }, hooks: [null] }],
+      tags: new Map([['a', { name: 'x' }]])
     })
     assert.deepEqual(again({ toJSON: () => [1] }), [1])
   })
@@ -131,11 +210,19 @@ describe('messagePack()', () => {
     ['a function in a Map', new Map([['a', new Set([() => 1])]]), /^the value\[1\]\[0\] is a function/],
     ['a promise', { posts: Promise.resolve(1) }, /^the value\.posts is an instance of Promise, .* await it/],
     ['an active object', { db: new EventEmitter() }, /^the value\.db is an instance of EventEmitter, .*plain data/],
-    ['an active object in an instance', Object.assign(new User(), { db: new EventEmitter() }), /^the value\.db is an instance of EventEmitter/],
+    [
+      'an active object in an instance',
+      Object.assign(new User(), { db: new EventEmitter() }),
+      /^the value\.db is an instance of EventEmitter/
+    ],
     ['a response', new Response('x'), /^the value is an instance of Response, .*await value\.json\(\)/],
     ['an iterator', [[1].values()], /\[\.\.\.value\]/],
     ['a WeakMap', new WeakMap(), /instance of WeakMap/],
-    ['an instance without public data', new Headers({ a: 'b' }), /instance of Headers, whose data is available only through its methods/],
+    [
+      'an instance without public data',
+      new Headers({ a: 'b' }),
+      /instance of Headers, whose data is available only through its methods/
+    ],
     ['deep nesting', deep, /nested deeper than 500 levels/]
   ]
   for (const [what, value, message] of refused) {
@@ -156,7 +243,14 @@ describe('messagePack()', () => {
 
   it('changes no decoded value when it decodes the next one', () => {
     const bytes = Uint8Array.of(1, 2, 3, 4)
-    const value = [bytes, Buffer.from(bytes), new Uint16Array(bytes), bytes.slice().buffer, new DataView(bytes.slice().buffer), 'long enough to be read natively '.repeat(4)]
+    const value = [
+      bytes,
+      Buffer.from(bytes),
+      new Uint16Array(bytes),
+      bytes.slice().buffer,
+      new DataView(bytes.slice().buffer),
+      'long enough to be read natively '.repeat(4)
+    ]
     const first = again(value)
     again('x'.repeat(500))
     assert.deepStrictEqual(first, value)
@@ -171,9 +265,17 @@ describe('messagePack()', () => {
   })
 
   it('leaks no bytes of an earlier value to a malformed one that points past its end', () => {
-    // a list of two with msgpackr's bundled strings: those of the first lie beyond the end, and those of the second hide that from msgpackr
+    // a list of two with msgpackr's bundled strings: those of the first lie beyond the end, and those of the second
+    // hide that from msgpackr
     const pointing = Buffer.from('92' + 'd6620000001fc105' + 'd66200000005c0a0a0', 'hex')
-    codec.decode(Buffer.concat([Buffer.from('c440', 'hex'), Buffer.alloc(32), Buffer.from('\xa0\xa5first', 'latin1'), Buffer.alloc(25)]))
+    codec.decode(
+      Buffer.concat([
+        Buffer.from('c440', 'hex'),
+        Buffer.alloc(32),
+        Buffer.from('\xa0\xa5first', 'latin1'),
+        Buffer.alloc(25)
+      ])
+    )
     let found: unknown
     const err = thrownBy(() => { found = codec.decode(pointing) })
     expect(inspect([found, err])).to.not.include('first')
@@ -205,9 +307,25 @@ describe('messagePack()', () => {
     const text = (word: string): number[] => [0xa0 + word.length, ...Buffer.from(word)]
     const error = (name: string): number[] => [0xd4, 0x65, 0, 0x93, ...text(name), ...text('x'), 0xc0]
     const kind = (name: string, ...rest: number[]): number[] => [0x92 + rest.length, 0xc1, ...text(name), ...rest]
-    for (const foreign of [error('Error'), error('Other'), error('constructor'), error('valueOf'), [0xc1], kind('other'), kind('around', 9), kind('text', 1), kind('url', 1), kind('object', 1, 1), kind('list', 0xa0), kind('view', 1, 1)]) {
+    for (const foreign of [
+      error('Error'),
+      error('Other'),
+      error('constructor'),
+      error('valueOf'),
+      [0xc1],
+      kind('other'),
+      kind('around', 9),
+      kind('text', 1),
+      kind('url', 1),
+      kind('object', 1, 1),
+      kind('list', 0xa0),
+      kind('view', 1, 1)
+    ]) {
       for (const around of [[], [0x91], [0x81, ...text('a')], [0xd4, 0x73, 0, 0x91]]) {
-        expect(() => codec.decode(Buffer.from([...around, ...foreign])), Buffer.from([...around, ...foreign]).toString('hex')).to.throw(TypeError)
+        expect(
+          () => codec.decode(Buffer.from([...around, ...foreign])),
+          Buffer.from([...around, ...foreign]).toString('hex')
+        ).to.throw(TypeError)
       }
     }
   })
@@ -216,14 +334,23 @@ describe('messagePack()', () => {
     const hostile = [
       // a part that is said to be the one around it at the place '__proto__'
       Buffer.from('93c1a661726f756e64a95f5f70726f746f5f5f', 'hex'),
-      Buffer.alloc(200_000, 0x91), Buffer.alloc(200_000, 0x81), Buffer.from('dd01ffffff'.repeat(1_000), 'hex'), Buffer.from('ddffffffff', 'hex'),
+      Buffer.alloc(200_000, 0x91),
+      Buffer.alloc(200_000, 0x81),
+      Buffer.from('dd01ffffff'.repeat(1_000), 'hex'),
+      Buffer.from('ddffffffff', 'hex'),
       // lengths of 4 GB and 2^32 items: array, map, string, bytes, extension
-      Buffer.from('dfffffffff', 'hex'), Buffer.from('dbffffffff', 'hex'), Buffer.from('c6ffffffff', 'hex'), Buffer.from('c9ffffffff01', 'hex'), Buffer.alloc(0)
+      Buffer.from('dfffffffff', 'hex'),
+      Buffer.from('dbffffffff', 'hex'),
+      Buffer.from('c6ffffffff', 'hex'),
+      Buffer.from('c9ffffffff01', 'hex'),
+      Buffer.alloc(0)
     ]
     const before = process.memoryUsage().rss
     for (const bytes of hostile) expect(() => codec.decode(bytes), bytes.subarray(0, 8).toString('hex')).to.throw(Error)
     // [0xc1, 'list', 30,000,000], a hundred times
-    for (let i = 0; i < 100; i++) expect(codec.decode(Buffer.from('93c1a46c697374ce01c9c380', 'hex'))).to.have.length(30_000_000)
+    for (let i = 0; i < 100; i++) {
+      expect(codec.decode(Buffer.from('93c1a46c697374ce01c9c380', 'hex'))).to.have.length(30_000_000)
+    }
     expect(process.memoryUsage().rss - before).to.be.lessThan(300 * 1024 * 1024)
     fc.assert(fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
       const err = thrownBy(() => codec.decode(bytes))

@@ -13,11 +13,21 @@ describe('the marker file of a process', () => {
   it('counts as orphaned only if the process has provably exited', async () => {
     const storage = diskStorage(folder)
     await storage.mark('running')
-    const ended = (await readFile(join(folder, 'running'), 'utf8')).replace(String(process.pid), String(spawnSync(process.execPath, ['--version']).pid))
-    const marks = { ended, 'in another container': ended.replace(' of ', ' of other'), 'cut off': ended.slice(0, -2), empty: '' }
+    const ended = (await readFile(join(folder, 'running'), 'utf8')).replace(
+      String(process.pid),
+      String(spawnSync(process.execPath, ['--version']).pid)
+    )
+    const marks = {
+      ended,
+      'in another container': ended.replace(' of ', ' of other'),
+      'cut off': ended.slice(0, -2),
+      empty: ''
+    }
     for (const [name, text] of Object.entries(marks)) await writeFile(join(folder, name), text)
     const orphaned: string[] = []
-    for (const name of ['running', 'absent', ...Object.keys(marks)]) if (await storage.isOrphaned(name)) orphaned.push(name)
+    for (const name of ['running', 'absent', ...Object.keys(marks)]) {
+      if (await storage.isOrphaned(name)) orphaned.push(name)
+    }
     expect(orphaned).to.deep.equal(['ended'])
   })
 })

@@ -6,11 +6,34 @@ import type { EndedRun, Run } from '../../../../src/transfer/folder/runs.js'
 const HOUR = 3_600_000
 
 function ended (id: string, began: number, end: number, more: Partial<EndedRun> = {}): EndedRun {
-  return { id, began, ended: end, others: [], removals: [], completeFor: Infinity, groups: [], at: { time: 1_000 * end, uptime: 1_000 * end }, ...more }
+  return {
+    id,
+    began,
+    ended: end,
+    others: [],
+    removals: [],
+    completeFor: Infinity,
+    groups: [],
+    at: { time: 1_000 * end, uptime: 1_000 * end },
+    ...more
+  }
 }
 
-function doubt (run: EndedRun, { others = [], ended = [], told = [], hasStrangers = false }: { others?: Run[], ended?: EndedRun[], told?: string[], hasStrangers?: boolean } = {}): string | undefined {
-  return new Judge({ runs: [run, ...ended, ...others], ended: [run, ...ended], hasReported: id => told.includes(id), hasStrangers }).doubtOf(run)
+function doubt (
+  run: EndedRun,
+  {
+    others = [],
+    ended = [],
+    told = [],
+    hasStrangers = false
+  }: { others?: Run[], ended?: EndedRun[], told?: string[], hasStrangers?: boolean } = {}
+): string | undefined {
+  return new Judge({
+    runs: [run, ...ended, ...others],
+    ended: [run, ...ended],
+    hasReported: id => told.includes(id),
+    hasStrangers
+  }).doubtOf(run)
 }
 
 describe('the saved values of a stopped process', () => {
@@ -31,33 +54,46 @@ describe('the saved values of a stopped process', () => {
 
   it('are not trusted if it was partitioned from a peer for longer than the log of that peer covers', () => {
     for (const [ago, expected] of [[4_000, undefined], [4_001, 'unknown']] as const) {
-      expect(doubt(ended('a', 1, 4, { lost: [['b', ago]] }), { ended: [ended('b', 2, 3, { completeFor: 4_000 })] })).to.equal(expected)
-      expect(doubt(ended('a', 1, 4, { lost: [['b', ago - 1_000]] }), { ended: [ended('b', 2, 5, { completeFor: 4_000 })] })).to.equal(expected)
+      expect(doubt(ended('a', 1, 4, { lost: [['b', ago]] }), { ended: [ended('b', 2, 3, { completeFor: 4_000 })] }))
+        .to.equal(expected)
+      expect(
+        doubt(ended('a', 1, 4, { lost: [['b', ago - 1_000]] }), { ended: [ended('b', 2, 5, { completeFor: 4_000 })] })
+      ).to.equal(expected)
     }
   })
 
   it('are not trusted if the log of a process that it never met does not cover the time when both ran', () => {
     const since = { time: 1_000, uptime: 1_000 }
-    for (const [runs, completeFor, expected] of [[[], 2_000, undefined], [[], 1_999, 'unknown'], [['2.b'], 1_999, undefined], [['0.b'], 1_999, 'unknown']] as const) {
-      expect(doubt(ended('a', 2, 900, { met: { since, lives: runs } }), { ended: [ended('b', 2, 3, { completeFor })] })).to.equal(expected)
+    for (const [runs, completeFor, expected] of [
+      [[], 2_000, undefined],
+      [[], 1_999, 'unknown'],
+      [['2.b'], 1_999, undefined],
+      [['0.b'], 1_999, 'unknown']
+    ] as const) {
+      expect(doubt(ended('a', 2, 900, { met: { since, lives: runs } }), { ended: [ended('b', 2, 3, { completeFor })] }))
+        .to.equal(expected)
     }
   })
 
   it('are valid if a process that outlived it is running and reports its removals', () => {
-    expect(doubt(ended('a', 1, 3, { others: ['b'] }), { others: [{ id: 'b', began: 2 }], told: ['b'] })).to.equal(undefined)
+    expect(doubt(ended('a', 1, 3, { others: ['b'] }), { others: [{ id: 'b', began: 2 }], told: ['b'] }))
+      .to.equal(undefined)
   })
 
   it('are valid if a process that outlived it has stopped and saved all removals since', () => {
     expect(doubt(ended('a', 1, 3, { others: ['b'] }), { ended: [ended('b', 2, 4)] })).to.equal(undefined)
-    expect(doubt(ended('a', 1, 3, { others: ['b'] }), { ended: [ended('b', 2, 8, { completeFor: 4_000 })] })).to.equal('unknown')
+    expect(doubt(ended('a', 1, 3, { others: ['b'] }), { ended: [ended('b', 2, 8, { completeFor: 4_000 })] }))
+      .to.equal('unknown')
   })
 
   it('are not trusted if its clock disagrees with that of a process that outlived it', () => {
-    expect(doubt(ended('a', 1, 3), { ended: [ended('b', 2, 4, { at: { time: 4_000, uptime: 4_000 + HOUR } })] })).to.equal('unknown')
+    expect(doubt(ended('a', 1, 3), { ended: [ended('b', 2, 4, { at: { time: 4_000, uptime: 4_000 + HOUR } })] }))
+      .to.equal('unknown')
   })
 
   it('are not trusted if a new process reuses the id of a killed one', () => {
-    expect(doubt(ended('a', 1, 3), { others: [{ id: 'b', began: 2 }, { id: 'b', began: 4 }], told: ['b'] })).to.equal('unknown')
+    expect(doubt(ended('a', 1, 3), { others: [{ id: 'b', began: 2 }, { id: 'b', began: 4 }], told: ['b'] }))
+      .to.equal('unknown')
   })
 
   it('are superseded once a later process has started and stopped', () => {
@@ -72,7 +108,13 @@ describe('the removals in a shutdown record', () => {
     { ticket: 3, removal: { kind: 'all', group: 'all' } }
   ] as const
   const removed = new Removed([ended('b', 1, 5, { removals })])
-  const has = (group: string, key: string, tags: string[] = [], heard: number[] = [], run = ended('a', 1, 4)): boolean => removed.has(group, { key, tags }, run, new Set(heard))
+  const has = (
+    group: string,
+    key: string,
+    tags: string[] = [],
+    heard: number[] = [],
+    run = ended('a', 1, 4)
+  ): boolean => removed.has(group, { key, tags }, run, new Set(heard))
 
   it('invalidate a saved value by its key, by a tag, or by its group', () => {
     expect([has('g', 'k'), has('g', 'other', ['t']), has('all', 'whatever')]).to.deep.equal([true, true, true])
@@ -100,7 +142,14 @@ describe('the removals in a shutdown record', () => {
   it('apply to a process that stopped later and never met their writer, unless they predate its start', () => {
     const run = ended('a', 4, 900, { met: { since: { time: 4_000, uptime: 4_000 }, lives: [] } })
     for (const [ago, expected] of [[1_000 + MISSED_MARGIN, true], [1_001 + MISSED_MARGIN, false]] as const) {
-      expect(new Removed([ended('b', 1, 5, { removals, removedAgo: [ago, 0, 0] })]).has('g', { key: 'k', tags: [] }, run, new Set())).to.equal(expected)
+      expect(
+        new Removed([ended('b', 1, 5, { removals, removedAgo: [ago, 0, 0] })]).has(
+          'g',
+          { key: 'k', tags: [] },
+          run,
+          new Set()
+        )
+      ).to.equal(expected)
     }
   })
 })
@@ -116,6 +165,7 @@ describe('the time since a process ended', () => {
 
   it('is unknown after a reboot with the clock set back, but not after a move to a host with less uptime', () => {
     const then = { time: 10 * HOUR, uptime: HOUR }
-    expect([9 * HOUR, 10 * HOUR + 1].map(time => isTimeLost(then, { time, uptime: HOUR / 2 }))).to.deep.equal([true, false])
+    expect([9 * HOUR, 10 * HOUR + 1].map(time => isTimeLost(then, { time, uptime: HOUR / 2 })))
+      .to.deep.equal([true, false])
   })
 })

@@ -31,7 +31,14 @@ class Machine {
   /** Runs before each lot of values is taken up. */
   beforeTaking: () => Promise<unknown> = async () => {}
 
-  start (values: Record<string, string> = {}, { removals = [], isOwn = () => true, self = `p${++this.#count}` }: { removals?: Announced[], isOwn?: (key: string) => boolean, self?: string } = {}): Process {
+  start (
+    values: Record<string, string> = {},
+    {
+      removals = [],
+      isOwn = () => true,
+      self = `p${++this.#count}`
+    }: { removals?: Announced[], isOwn?: (key: string) => boolean, self?: string } = {}
+  ): Process {
     this.alive.add(self)
     return new Process(this, self, values, removals, isOwn)
   }
@@ -44,7 +51,13 @@ class Process {
   heldSince: number | undefined
   readonly #machine: Machine
 
-  constructor (machine: Machine, self: string, values: Record<string, string>, removals: Announced[], isOwn: (key: string) => boolean) {
+  constructor (
+    machine: Machine,
+    self: string,
+    values: Record<string, string>,
+    removals: Announced[],
+    isOwn: (key: string) => boolean
+  ) {
     this.#machine = machine
     this.self = self
     this.values = new Map(Object.entries(values))
@@ -55,7 +68,16 @@ class Process {
       storage,
       keys: [],
       groups: new Map([['g', { format: 'text' }]]),
-      valuesOf: () => [...this.values].map(([key, value]) => ({ key, bytes: Buffer.from(value), ttl: key === 'short' ? HOUR : Infinity, age: 0, tags: ['t'] })).values(),
+      valuesOf: () =>
+        [...this.values]
+          .map(([key, value]) => ({
+            key,
+            bytes: Buffer.from(value),
+            ttl: key === 'short' ? HOUR : Infinity,
+            age: 0,
+            tags: ['t']
+          }))
+          .values(),
       others: () => [...alive].filter(id => id !== self),
       isDead: async id => id !== 'silent',
       hasLooked: () => true,
@@ -109,7 +131,10 @@ describe('values in a folder', () => {
     expect([...next.values]).to.deep.equal([['a', '1']])
     const beside = await machine.start({ b: '2' }).run()
     await Promise.all([next.stop(), beside.stop()])
-    const [third, fourth] = [machine.start({}, { isOwn: key => key === 'a' }), machine.start({}, { isOwn: key => key === 'b' })]
+    const [third, fourth] = [
+      machine.start({}, { isOwn: key => key === 'a' }),
+      machine.start({}, { isOwn: key => key === 'b' })
+    ]
     await Promise.all([third.run(), fourth.run()])
     expect([...third.values, ...fourth.values]).to.deep.equal([['a', '1'], ['b', '2']])
     expect(machine.warnings).to.deep.equal([])
@@ -137,7 +162,8 @@ describe('values in a folder', () => {
   })
 
   for (const [setBack, expected] of [[0, ['short', 'long']], [3 * HOUR, ['long']]] as const) {
-    it(`${setBack === 0 ? 'keep their ttl' : 'are gone if they have a ttl, for nobody knows their age,'} after a reboot with a clock set back by ${setBack} ms`, async () => {
+    it(`${setBack === 0 ? 'keep their ttl' : 'are gone if they have a ttl, for nobody knows their age,'} after a ` +
+      `reboot with a clock set back by ${setBack} ms`, async () => {
       await (await machine.start({ short: '1', long: '2' }).run(HOUR)).stop()
       await machine.clock.advance(HOUR / 2)
       Object.assign(machine, { setBack, bootedAt: machine.clock.now() })
@@ -177,7 +203,11 @@ describe('values in a folder', () => {
   })
 
   it('are read no further when the process stops', async () => {
-    await (await machine.start(Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`k${i}`, 'x'.repeat(200_000)]))).run()).stop()
+    await (
+      await machine
+        .start(Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`k${i}`, 'x'.repeat(200_000)])))
+        .run()
+    ).stop()
     const process = machine.start()
     let pieces = 0
     const restore = patch(MemoryStorage, 'read', read => async function * (this: MemoryStorage, path) {
@@ -332,7 +362,8 @@ describe('values in a folder', () => {
     process.kept.onMember('elsewhere', 'leave')
     process.kept.onMember('another', 'join')
     await machine.clock.advance(1)
-    expect(machine.warnings).to.have.length(1).and.to.match(/^keeps no values: member elsewhere does not share the folder/)
+    expect(machine.warnings)
+      .to.have.length(1).and.to.match(/^keeps no values: member elsewhere does not share the folder/)
     await process.stop()
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
   })
@@ -391,14 +422,20 @@ describe('values in a folder', () => {
   }
 
   it('are not restored if a process that their owner never met removed them and stopped first', async () => {
-    const [unmet, process] = [await machine.start({}, { removals: [removal('a')] }).run(), await machine.start({ a: '1', b: '2' }).run()]
+    const [unmet, process] = [
+      await machine.start({}, { removals: [removal('a')] }).run(),
+      await machine.start({ a: '1', b: '2' }).run()
+    ]
     await unmet.stop()
     await process.stop()
     expect([...(await machine.start().run()).values.keys()]).to.deep.equal(['b'])
   })
 
   it('are not restored if the shutdown record of a process that their owner never met was deleted', async () => {
-    const [unmet, process] = [await machine.start({}, { removals: [removal('a')] }).run(), await machine.start({ a: '1' }).run()]
+    const [unmet, process] = [
+      await machine.start({}, { removals: [removal('a')] }).run(),
+      await machine.start({ a: '1' }).run()
+    ]
     await unmet.stop()
     await (await machine.start().run()).stop()
     await process.stop()
@@ -425,7 +462,11 @@ describe('values in a folder', () => {
   })
 
   it('are checked against removals from the whole run of their owner at a process that it never met', async () => {
-    const [process, met, unmet] = [await machine.start({ a: '1' }).run(), await machine.start().run(), await machine.start().run()]
+    const [process, met, unmet] = [
+      await machine.start({ a: '1' }).run(),
+      await machine.start().run(),
+      await machine.start().run()
+    ]
     process.kept.onMember(met.self, 'join')
     await machine.clock.advance(HOUR)
     await process.stop()
@@ -471,7 +512,9 @@ describe('values in a folder', () => {
     expect(machine.warnings).to.deep.equal(['keeps no values: EACCES: permission denied'])
     machine.storage.failure = undefined
     await (await machine.start({ a: '1' }).run()).stop()
-    for (const path of machine.storage.files.keys()) if (path.endsWith('/about')) machine.storage.files.set(path, Buffer.from('nothing'))
+    for (const path of machine.storage.files.keys()) {
+      if (path.endsWith('/about')) machine.storage.files.set(path, Buffer.from('nothing'))
+    }
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
     expect(machine.warnings.slice(1)).to.deep.equal(['restores no values: it was cut off'])
   })
