@@ -39,13 +39,14 @@ function start (): Start {
     settings: { membership: 'manual' },
     components: { addressManager: { getAddresses: () => [] } },
     membership: () => ({ get }),
+    refusal: () => undefined,
     dialler: {
       connect: async (address: Multiaddr) => ({ remotePeer: peerIdFromString(idAt(address)), remoteAddr: address }),
       isConnected: (peer: PeerId) => connected.has(peer.toString())
     },
     network: { peer: (id: string) => ({ connect: () => connecting.promise, endStreams: () => expelled.push(id) }) }
   }
-  const exchange = { swap: async (peer: PeerId) => record(peer.toString(), { lease: 'held', protocol: '1.5.0' }) }
+  const exchange = { swap: async (peer: PeerId) => record(peer.toString()) }
   return {
     admission: new Admission(node as never, exchange as never),
     connecting,
