@@ -1,0 +1,3 @@
+/** The version in package.json. */
+declare const version: string
+export default version
