@@ -64,7 +64,10 @@ describe('in a cluster with a member of the last release,', function () {
     released = await createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
     let loads = 0
     const group = node.group('g', { load: () => ++loads })
-    await until(async () => await group.get('k') === await group.get('k'))
+    await until(async () => {
+      const first = await group.get('k')
+      return await group.get('k') === first
+    })
     await group.set('k', 0)
     expect(await group.get('k')).to.equal(0)
   })
