@@ -1,7 +1,7 @@
-// Turns a function into a group whose keys identify its calls. The caller runs the function, under a claim.
+// Turns a function into a group whose keys identify its calls. The caller runs the function, when it has the turn.
 //
 // The group also has a loader, which decodes the arguments from the key. It serves those who have nothing but a key:
-// `group.get()`, the HTTP server, and members of version 0.2.
+// `group.get()` and the HTTP server.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { UnknownArgumentsError, show } from '../base/errors.js'
