@@ -12,6 +12,7 @@ import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { thisApplication } from '../cluster/applications.js'
 import { Cluster } from '../node/cluster.js'
+import { untilConnected } from '../node/join.js'
 import { Sources } from '../discovery/sources.js'
 import { nextLabel, thisMachine } from '../cluster/machine.js'
 import { Readiness } from '../cluster/readiness.js'
@@ -283,11 +284,10 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     }
     // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up,
     // it counts as ready anyway
-    const { transfers, coherence: { quorum } } = this.#cluster.core
-    await untilAborted(
-      signal,
-      Promise.all([transfers.settled(), quorum?.settled(), this.#folder?.restored(SETTLE_PATIENCE)])
-    ).catch(() => {})
+    const { core, core: { transfers, coherence: { quorum } } } = this.#cluster
+    const settling =
+      [untilConnected(core), transfers.settled(), quorum?.settled(), this.#folder?.restored(SETTLE_PATIENCE)]
+    await this.#counted(untilAborted(signal, Promise.all(settling)).then(() => {}, () => {}))
   }
 
   async handOver (): Promise<void> {

@@ -12,7 +12,7 @@ import { newTicket, type Announced } from '../rpc/wire/removal.js'
 import { rightAfter, within, type Timer } from '../util/clock.js'
 import { MAX_BATCH_KEYS } from '../util/constants.js'
 import { INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../util/time-windows.js'
-import { isLegacy, notifyLegacy } from './legacy.js'
+import { isLegacy, isMixed, notifyLegacy } from './legacy.js'
 import type { Applier } from './applier.js'
 import type { Bars } from './bars.js'
 import type { Notifier } from './notifier.js'
@@ -28,7 +28,7 @@ const ABANDONED_AFTER = LEASE + MAX_STANDSTILL
 const CHECK_INTERVAL = { least: 100, perMember: 50 }
 /** Milliseconds that the second round is awaited. No guarantee depends on it, only that the next load is cached. */
 const LIFT_PATIENCE = 1_000
-/** Milliseconds after which a peer that has not acknowledged is watched, and for which it may then be silent. */
+/** Milliseconds after which a peer that has not acknowledged is pinged, and within which it has to answer that. */
 const STALL_AFTER = 250
 
 export interface BroadcastResult {
@@ -122,7 +122,7 @@ export class Broadcaster {
     // an earlier broadcast has lifted the bars, so it had reached this member's peers
     if (!removals.some(({ ticket }) => bars.has(ticket))) return undefined
     const peers = this.#peers()
-    const covered = new Set(isNew && peers.some(peer => isLegacy(this.#ports, peer)) ? [] : request.covered)
+    const covered = new Set(isNew && isMixed(this.#ports, peers) ? [] : request.covered)
     // Only one sender waits for each peer, or members that notify each other would wait for each other. That sender
     // may repeat its request on a new stream
     const { notified } = broadcast
@@ -179,13 +179,14 @@ export class Broadcaster {
   }
 
   async #run ({ removals, informants, mayCancel }: BroadcastBatch): Promise<BroadcastResult> {
-    const { view, random } = this.#ports
+    const { view, clock, random } = this.#ports
     const broadcast = this.#begin(newTicket(random), removals)
     const peers = this.#peers(informants)
     if (peers.length > 0) {
-      const stopWatching = mayCancel ? this.#cancelOnStall(broadcast, peers) : undefined
+      const check = (): void => { this.#cancelIfStalled(broadcast, peers) }
+      const timer = mayCancel ? clock.setTimeout(check, STALL_AFTER) : undefined
       await this.#barAt(peers, broadcast, view.self, [hash32(view.self)])
-      stopWatching?.()
+      clock.clearTimeout(timer)
     }
     const wasCancelled = broadcast.state === 'cancelled'
     if (!wasCancelled) await this.#lift(broadcast, 'complete')
@@ -194,21 +195,17 @@ export class Broadcaster {
 
   /**
    * Lifts the bars if a peer stalls. Waiting for it takes seconds, in which every read of the barred values would go to
-   * the database.
-   *
-   * @returns a function that ends the watch
+   * the database. If most members are slow, their machines are saturated, and a second broadcast would add to that.
    */
-  #cancelOnStall (broadcast: Broadcast, peers: readonly string[]): () => void {
-    const { network, clock, lacksLease } = this.#ports
-    const cancel = (): void => { if (broadcast.state === 'open') void this.#lift(broadcast, 'cancelled') }
-    let watches: Array<() => void> = []
-    const timer = clock.setTimeout(() => {
-      const awaited = peers.filter(peer => !broadcast.acknowledged.has(peer) && !lacksLease(peer))
-      watches = awaited.map(peer => network.peer(peer).stalls.watch(STALL_AFTER, cancel))
-    }, STALL_AFTER)
-    return () => {
-      clock.clearTimeout(timer)
-      for (const stop of watches) stop()
+  #cancelIfStalled (broadcast: Broadcast, peers: readonly string[]): void {
+    const { network, lacksLease } = this.#ports
+    const awaited = peers.filter(peer => !broadcast.acknowledged.has(peer) && !lacksLease(peer))
+    if (2 * awaited.length > peers.length + 1) return
+    for (const peer of awaited) {
+      void network.ping(peer, STALL_AFTER).then(isAnswered => {
+        const hasStalled = !isAnswered && !broadcast.acknowledged.has(peer) && !network.peer(peer).isGone
+        if (hasStalled && broadcast.state === 'open') void this.#lift(broadcast, 'cancelled')
+      })
     }
   }
 

@@ -12,6 +12,14 @@ export function isLegacy ({ view, network }: Ports, id: string): boolean {
   return (peer.isAsked || view.has(id)) && peer.isLegacy
 }
 
+/**
+ * Whether every member has to notify every other. A newcomer on a relayed stream does not count: it passes for a legacy
+ * member until its record arrives.
+ */
+export function isMixed (ports: Ports, ids: readonly string[]): boolean {
+  return ids.some(id => isLegacy(ports, id) && (ports.view.has(id) || !ports.network.peer(id).isRelayed))
+}
+
 /** Takes the place of a broadcast's first round. */
 export function notifyLegacy (peer: Peer, removals: readonly Announced[]): Promise<unknown> {
   return Promise.all(removals.map(announced => peer.call(notificationOf(announced.removal), announced)))

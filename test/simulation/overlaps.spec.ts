@@ -475,6 +475,20 @@ describe('when faults overlap', () => {
     }
   })
 
+  guarantee('a newcomer waits for slow connections that progress, and briefly for a frozen member', async world => {
+    const [seed, slow, slower, frozen] = await world.cluster(4)
+    const { scheduler } = world.network
+    const newcomer = world.process()
+    newcomer.delay(CATCH_UP, slow, 1_300)
+    newcomer.delay(CATCH_UP, slower, 2_600)
+    frozen.freeze()
+    newcomer.start(seed)
+    await world.until(() => newcomer.sees(seed))
+    const begin = scheduler.now
+    await newcomer.untilConnected()
+    expect(scheduler.now - begin).to.be.within(2_600, 5_000)
+  })
+
   guarantee('a member that pauses for four seconds keeps its keys', async world => {
     const [paused, other] = await world.cluster(4)
     for (let round = 0; round < 5; round++) {

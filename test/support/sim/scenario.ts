@@ -2,6 +2,7 @@
 // A script is ordinary async code. Virtual time passes whenever it awaits something.
 
 import { TIMINGS } from '../../../src/membership/timings.js'
+import { untilConnected } from '../../../src/node/join.js'
 import { PendingGet } from '../../../src/rpc/pending-get.js'
 import { seeded } from '../seeds.js'
 import { rejection } from '../thrown.js'
@@ -208,6 +209,11 @@ export class Process {
   /** Delivers gossip about a member that this process has no connection to. */
   hearOf (other: Process): void {
     this.#node.membership.hear(other.id, other.#node.membership.self)
+  }
+
+  /** Waits as `cache.ready()` does once there are enough members. */
+  untilConnected (): Promise<void> {
+    return untilConnected(this.#node.core)
   }
 
   /** Stops gracefully. */

@@ -24,6 +24,22 @@ describe('a broadcast', () => {
     expect([[...(await leading).acknowledged], bars.current]).to.deep.equal([['b'], []])
   })
 
+  for (const [slow, isCancelled] of [[['b'], true], [['b', 'c', 'd'], false]] as const) {
+    it(`is ${isCancelled ? '' : 'not '}cancelled if ${slow.length} of 4 members stall`, async () => {
+      const { clock, network, coherence: { broadcaster, bars } } = fixture(['me', 'b', 'c', 'd'])
+      let pings = 0
+      network.onNotify = id => slow.some(each => each === id) ? never() : Promise.resolve()
+      network.ping = async () => {
+        pings++
+        return false
+      }
+      void broadcaster.lead(announced(TAG), { mayCancel: true })
+      await settled()
+      await clock.advance(MAX_STANDSTILL / 2)
+      expect([bars.current, pings]).to.deep.equal(isCancelled ? [[], 1] : [[TAG], 0])
+    })
+  }
+
   it('waits for an uncovered peer on behalf of its first sender only, also if that sender asks again', () => {
     const { network, coherence: { broadcaster } } = fixture(['me', 'b', 'c', 'uncovered'])
     network.onNotify = never

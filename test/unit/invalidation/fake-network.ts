@@ -15,7 +15,7 @@ export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJch
 type RemovalPeer = Pick<
   Peer,
   'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams'
-> & { stalls: Pick<Peer['stalls'], 'watch'> }
+>
 
 export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
   readonly self = 'me'
@@ -61,6 +61,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
     return [...this.strangers].filter(id => unless?.(id) !== true).map(id => this.peer(id))
   }
 
+  async ping (): Promise<boolean> { return true }
   endLeases (): void { this.done.push('revoke') }
 
   peer (id: string): RemovalPeer {
@@ -72,7 +73,6 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       notifiedUntil: this.held.get(id) ?? -Infinity,
       isGone: this.gone.has(id),
       call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,
-      stalls: { watch: () => () => {} },
       reached: () => { this.done.push(`retry ${id}`) },
       avoid: (_reason, since) => {
         this.done.push(`cut ${id}`)
