@@ -285,9 +285,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     // a process that takes requests while it still receives its values keeps its callers waiting. When the time is up,
     // it counts as ready anyway
     const { core, core: { transfers, coherence: { quorum } } } = this.#cluster
-    const settling =
-      [untilConnected(core), transfers.settled(), quorum?.settled(), this.#folder?.restored(SETTLE_PATIENCE)]
-    await this.#counted(untilAborted(signal, Promise.all(settling)).then(() => {}, () => {}))
+    const restored = this.#folder?.restored(SETTLE_PATIENCE)
+    const settled = Promise.all([untilConnected(core), transfers.settled(), quorum?.settled(), restored])
+    await this.#counted(untilAborted(signal, settled).then(() => {}, () => {}))
   }
 
   async handOver (): Promise<void> {
