@@ -35,7 +35,7 @@ export class StallDetector {
   /** When the open ping was sent, if there is one. */
   private pingedAt: number | undefined = undefined
   /** The next check. Checks go on while somebody waits or a ping is open, so later waits know of a stall at once. */
-  private next: { readonly timer: Timer, readonly at: number, readonly interval: number } | undefined = undefined
+  private next: { readonly timer: Timer, readonly at: number, interval: number } | undefined = undefined
 
   constructor (peer: WatchedPeer, clock: Clock) {
     this.peer = peer
@@ -50,6 +50,11 @@ export class StallDetector {
     const now = this.clock.now()
     const wait: Wait = { since: now, delay, onStall }
     const interval = Math.ceil(delay / CHECKS)
+    if (this.next !== undefined && interval < this.next.interval) {
+      // the slower checks of another group ping too late for this wait, and a peer that is loading is quiet until then
+      this.next.interval = interval
+      this.countsFrom = Math.max(this.countsFrom, (this.pingedAt ?? now) - interval)
+    }
     if (this.silentFor(now) >= delay) rightAfter(onStall)
     else this.waits.push(wait)
     if (this.next === undefined || now + interval < this.next.at) this.schedule(now, interval)
@@ -78,15 +83,14 @@ export class StallDetector {
 
   private schedule (now: number, interval: number): void {
     this.clock.clearTimeout(this.next?.timer)
-    const timer = this.clock.setTimeout(() => { this.check(interval) }, interval)
+    const timer = this.clock.setTimeout(() => { this.check() }, interval)
     this.next = { timer, at: now + interval, interval }
   }
 
-  private check (interval: number): void {
-    if (this.isIdle) {
-      this.next = undefined
-      return
-    }
+  private check (): void {
+    if (this.isIdle) this.next = undefined
+    if (this.next === undefined) return
+    const { interval } = this.next
     const now = this.clock.now()
     const sample = now - this.peer.answeredAt() < interval ? [] : this.peer.sample()
     const silent = sample.filter(other => now - (other.pingedAt ?? now) >= 2 * interval)

@@ -48,6 +48,18 @@ describe('hedged gets', () => {
     expect([await getting, a.stats().hedgedGets]).to.deep.equal(['b', 0])
   })
 
+  it('a healthy owner is not hedged while a group with a longer `hedge` waits for it too', async () => {
+    const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
+    const slowly = (hedge: number) => (name: string) => ({ hedge, load: () => sleep(1_000).then(() => name) })
+    const patient = await cluster.group(slowly(500))
+    const hasty = await cluster.group(slowly(50))
+    for (const [i, key] of cluster.keys(20, 'b').entries()) {
+      await Promise.all([patient.a.get(key), sleep(5 + 10 * i).then(() => hasty.a.get(key))])
+      await sleep(1_000)
+    }
+    expect(hasty.a.stats()).to.include({ peerHits: 20, hedgedGets: 0 })
+  })
+
   it('by default a get waits for ten typical loads, also in a process that has loaded nothing', async () => {
     const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
     const { a } = await cluster.group(name => ({ load: () => sleep(150).then(() => name) }))
