@@ -71,10 +71,17 @@ export class History {
     return { what: `an old removal drops a newer value: source ${source}`, isPermitted }
   }
 
-  /** A process may drop everything if it was frozen while another one was frozen too, or ended. */
+  /**
+   * A process may drop everything if it was frozen while another one was frozen too, or ended. It then cannot say what
+   * was removed, so a process that has started meanwhile may do the same when they meet.
+   */
   checkDropAll (node: SimNode, now: number): Loss {
-    const isPermitted = this.faults.some(own => own.node === node && own.kind === 'freeze' && now < own.end + 10_000 &&
-      this.faults.some(other => other.node !== node && other.kind !== 'join' && overlap(own, other, REPAIRED_AFTER)))
+    const isPermitted = this.faults.some(freeze => {
+      if (freeze.kind !== 'freeze' || now >= freeze.end + 10_000) return false
+      const others = this.faults.filter(other => other.node !== freeze.node && overlap(freeze, other, REPAIRED_AFTER))
+      return others.some(({ kind }) => kind !== 'join') &&
+        (freeze.node === node || others.some(other => other.kind === 'join' && other.node === node))
+    })
     return { what: 'everything is dropped without a reason', isPermitted }
   }
 

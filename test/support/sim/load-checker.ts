@@ -35,6 +35,8 @@ export class LoadChecker {
   readonly #removing = new Map<string, number>()
   /** Until when a removal of a key may have been felt. */
   readonly #removedAt = new Map<string, number>()
+  /** The back-off's retries in the background, for which nobody is meant to wait. */
+  readonly #retries = new Set<Load>()
 
   constructor (init: LoadCheckerInit) {
     this.#init = init
@@ -67,6 +69,7 @@ export class LoadChecker {
   /** To be called when a load begins. */
   begins (load: Load): void {
     const { origin, hasFailures, queues, hasSpikes, isCalmSince, fail } = this.#init
+    if (hasFailures && this.#isRetry(load)) this.#retries.add(load)
     for (const other of origin.running) {
       if (other === load || other.key !== load.key || other.isLeft) continue
       this.overlaps++
@@ -94,6 +97,7 @@ export class LoadChecker {
     const { origin, now, goOn, isCalmSince, fail } = this.#init
     if (goOn) return
     for (const load of origin.running) {
+      if (this.#retries.has(load)) continue
       if (load.with.some(key => (this.#waiting.get(key) ?? 0) > 0) || !isCalmSince(load.beganAt)) {
         load.unwantedSince = undefined
       } else load.unwantedSince ??= now()
@@ -104,6 +108,14 @@ export class LoadChecker {
         )
       }
     }
+  }
+
+  /** Whether a load begins without a caller, after the key's last load at that process has failed or timed out. */
+  #isRetry (load: Load): boolean {
+    const { key, node } = load
+    const last = this.#init.origin.loads.findLast(other => other !== load && other.key === key && other.node === node)
+    const hasTimedOut = (last?.signal.reason as Error | undefined)?.name === 'TimeoutError'
+    return (this.#waiting.get(key) ?? 0) === 0 && (last?.failed === true || hasTimedOut)
   }
 
   /** Which tags a value will have is not known before, so removals by tag touch all loads. */
