@@ -61,7 +61,7 @@ export class PreviousValues {
   probeAll (now: number): boolean {
     const { view, clock } = this.#context
     const { sources } = this.#group
-    for (const id of sources.keys()) if (now > sources.expiresAt || !view.has(id)) sources.delete(id)
+    for (const id of sources.keys()) if (sources.hasExpired(id, now) || !view.has(id)) sources.delete(id)
     const uncertain = [...sources].filter(([id, isCertain]) => !isCertain && this.#mayAsk(id))
     if (uncertain.length > 0 && now >= sources.probeAt) {
       sources.probeAt = now + ++sources.probes * PROBE_BACKOFF

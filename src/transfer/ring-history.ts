@@ -18,6 +18,8 @@ export class RingHistory {
   /** The latest first. */
   #past: PastRing[] = []
   #joinedAt = -Infinity
+  /** When this member last joined, or took another position. */
+  #placedAt = -Infinity
 
   constructor (self: string) {
     this.#self = self
@@ -29,6 +31,7 @@ export class RingHistory {
    */
   record (ring: HashRing, now: number, hasJoined: boolean): void {
     if (hasJoined) this.#joinedAt = now
+    if (hasJoined || ring.idsNotOn(this.current).includes(this.#self)) this.#placedAt = now
     this.#past = [{ ring: this.current, until: now }, ...this.#recent(now)].slice(0, MAX_PAST_RINGS)
     this.current = ring
   }
@@ -52,9 +55,22 @@ export class RingHistory {
     return at
   }
 
-  /** The members on the present ring and on the recent ones. */
-  get members (): string[] {
-    return this.#rings.flatMap(ring => ring.ids)
+  /**
+   * The members that may hold values for this one because of the last change. If every member asked every other, a
+   * change would cost requests with the square of the cluster. But keys do not move between two members that both keep
+   * their positions. So all are asked only by a member that is new itself, or that may have to look for replicas.
+   *
+   * @param now - the time of that change
+   */
+  possibleHolders (copies: 1 | 2, now: number): string[] {
+    const [ring, before = ring] = this.#rings as [HashRing, HashRing?]
+    const all = this.#rings.flatMap(({ ids }) => ids)
+    if (now === this.#placedAt) return all
+    // they may have been alone or cut off, and have loaded any key
+    const added = ring.idsNotOn(before)
+    if (before.idsNotOn(ring).length === 0) return added
+    const isNew = now - this.#placedAt <= TAKE_OVER_WINDOW
+    return isNew || copies === 2 ? all : [...added, ...this.#past.flatMap(past => past.ring.idsNotOn(ring))]
   }
 
   /** The past rings whose values may still be on their way. */

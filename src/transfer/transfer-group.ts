@@ -74,20 +74,21 @@ export class TransferGroup {
     return isUnknown ? 2 : this.copies
   }
 
-  /** This member may have gained keys, whose values any member of the recent rings may hold. */
-  #expectValues (): void {
-    const { view: { self }, clock } = this.#context
-    this.sources = new ValueSources()
+  /** Other members may hold values of this member's keys, since the change of the ring at `now`. */
+  #expectValues (now: number): void {
+    const { self } = this.#context.view
+    this.sources = this.sources.carriedOver(now)
     // a client-only member asks them too: that is how a store learns the group's name, and restores it from its folder
-    for (const id of this.history.members) if (id !== self) this.sources.add(id, clock.now(), false)
+    for (const id of this.history.possibleHolders(this.copies, now)) if (id !== self) this.sources.add(id, now, false)
   }
 
   /** This member begins the group, and takes its keys over from the others, as one that joins does. */
   begin (): void {
     const { view, clock } = this.#context
-    this.history.record(view.ringOf(this.name).current, clock.now(), true)
+    const now = clock.now()
+    this.history.record(view.ringOf(this.name).current, now, true)
     this.#readTerms()
-    this.#expectValues()
+    this.#expectValues(now)
   }
 
   #readTerms (): void {
@@ -106,12 +107,13 @@ export class TransferGroup {
     this.#readTerms()
     if (ring === before && !hasJoined) return false
     const wasOnlyOwner = before.ids.every(id => id === view.self)
-    this.history.record(ring, clock.now(), hasJoined || wasOnlyOwner)
+    const now = clock.now()
+    this.history.record(ring, now, hasJoined || wasOnlyOwner)
     this.receivers = undefined
     this.#group.onRingChange()
     // when other members are replaced, no value moves to or from this one, and its loads wait for nobody
     const keepsKeys = !hasJoined && ring.keepsKeys(view.self, before)
-    if (!keepsKeys) this.#expectValues()
+    if (!keepsKeys) this.#expectValues(now)
     this.#reassign(ring, this.mayHaveMoving && before.ids.some(id => !view.has(id)))
     this.mayHaveMoving ||= view.size > 1 && (!keepsKeys || this.copies === 2)
     return true

@@ -5,8 +5,6 @@ import { TAKE_OVER_WINDOW } from '../util/time-windows.js'
 
 /** The sources after one change of the ring: by id, whether the member has said that it holds some values. */
 export class ValueSources extends Map<string, boolean> {
-  /** After this {@link Clock.now}, no member holds any. */
-  expiresAt = -Infinity
   /** How often those that have not answered were asked, and when they may be asked again. */
   probes = 0
   probeAt = -Infinity
@@ -16,9 +14,24 @@ export class ValueSources extends Map<string, boolean> {
   readonly probing = new Map<string, Promise<void>>()
   /** Those that have answered, but could not say what they hold, because their ring differs. */
   readonly undecided = new Set<string>()
+  /** By id, the {@link Clock.now} after which the member holds none. */
+  readonly #expiresAt = new Map<string, number>()
 
   add (id: string, now: number, isCertain: boolean): void {
     this.set(id, isCertain)
-    this.expiresAt = now + TAKE_OVER_WINDOW
+    this.#expiresAt.set(id, now + TAKE_OVER_WINDOW)
+  }
+
+  hasExpired (id: string, now: number): boolean {
+    return now > (this.#expiresAt.get(id) ?? -Infinity)
+  }
+
+  /** The sources that remain after another change of the ring. Their answers so far no longer count. */
+  carriedOver (now: number): ValueSources {
+    const next = new ValueSources()
+    for (const [id, expiresAt] of this.#expiresAt) {
+      if (this.has(id) && now <= expiresAt) next.set(id, false).#expiresAt.set(id, expiresAt)
+    }
+    return next
   }
 }

@@ -59,6 +59,7 @@ async function grow (by: number): Promise<WorkerProcess[]> {
       return await worker.call('connections') === running().length - 1
     }
     await until(isConnected, { timeout: CONNECTED_WITHIN, what: `${worker.name} is connected to all` })
+    await worker.call('ready', running().length)
   }
   return added
 }
