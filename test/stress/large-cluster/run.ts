@@ -18,6 +18,8 @@ const READS = { perSecond: 2, tick: 500, isZipf: true }
 const WRITE_INTERVAL = 500
 /** Frequent questions would take CPU time from the handshakes. */
 const POLL_INTERVAL = 100
+/** The processes begin to read one by one, because each compiles the read path first. */
+const RAMP_INTERVAL = 700
 const CONNECTED_WITHIN = 180_000
 
 const { values } = parseArgs({
@@ -65,8 +67,10 @@ async function grow (by: number): Promise<WorkerProcess[]> {
 }
 
 async function startReads (readers: readonly WorkerProcess[]): Promise<void> {
-  await Promise.all(readers.map(worker =>
-    worker.call('startTraffic', { seed: SEED + workers.indexOf(worker), ...READS })))
+  for (const worker of readers) {
+    await worker.call('startTraffic', { seed: SEED + workers.indexOf(worker), ...READS })
+    await sleep(RAMP_INTERVAL)
+  }
 }
 
 /** Replaces the last process, while the others go on writing. */
