@@ -1,7 +1,10 @@
 // A large cluster of real processes on this machine, with reads, writes of all kinds and a replacement. It fails on a
 // stale or failed read, a rejected write, or a death. Each process takes about 100 MB.
 //
-//     npm run large-cluster -- --members 64 --at-once 1 --seconds 15 [--quorum 33]
+//     npm run large-cluster -- --members 64 --at-once 1 --seconds 15 [--quorum 33] [--light]
+//
+// Probes and the leases of local copies alone keep two cores busy among 64 processes. With --light, the members use the
+// preset `wan`, and keep local copies for two seconds.
 
 import { randomUUID } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -27,6 +30,7 @@ const { values } = parseArgs({
     members: { type: 'string', default: '64' },
     'at-once': { type: 'string', default: '1' },
     seconds: { type: 'string', default: '15' },
+    light: { type: 'boolean' },
     quorum: { type: 'string' }
   }
 })
@@ -39,6 +43,7 @@ function count (flag: keyof typeof values): number {
 
 const [size, atOnce, phase] = [count('members'), count('at-once'), 1_000 * count('seconds')]
 const quorum = values.quorum === undefined ? {} : { quorum: count('quorum') }
+const light = values.light === true && { membership: { preset: 'wan' as const }, group: { hot: { ttl: 2_000 } } }
 const cluster = randomUUID()
 const origin = await Origin.start()
 const updates = new Updates(seeded(SEED))
@@ -53,7 +58,7 @@ async function grow (by: number): Promise<WorkerProcess[]> {
   const added = Array.from({ length: by }, (_, i) => new WorkerProcess(`p${workers.length + i}`))
   workers.push(...added)
   const [addresses = []] = await Promise.all(added.map(worker =>
-    worker.call('start', { name: worker.name, cluster, discovery, origin: origin.path, ...quorum })))
+    worker.call('start', { name: worker.name, cluster, discovery, origin: origin.path, ...quorum, ...light })))
   if (discovery.length === 0) discovery = addresses
   for (const worker of added) {
     const isConnected = async (): Promise<boolean> => {
