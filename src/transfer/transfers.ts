@@ -105,10 +105,11 @@ export class Transfers {
 
   /** @param isNewer - the member has started after this node, and makes contact by itself */
   onJoin (id: string, isNewer: boolean): void {
-    const { network, groups } = this.#context
+    const { view, network, groups } = this.#context
     this.#receiver.onJoin(id)
     this.#replication.onJoin(id)
-    if (isNewer && groups().every(({ memory }) => memory.size === 0)) return
+    const mayGetValues = view.get(id)?.weight !== 0 && groups().some(({ memory }) => memory.size > 0)
+    if (isNewer && !mayGetValues) return
     // this node may serve values whose keys go to the new member only while it is in contact with that member
     void network.peer(id).touch().then(() => { for (const { memory } of groups()) memory.inTouch() })
   }
