@@ -35,6 +35,7 @@ export interface Calls {
   ready (members: number): Promise<void>
   addresses (): string[]
   members (): string[]
+  ownerCount (): number
   connections (): number
   get (key: string): Promise<string>
   /** Gets all of them, a hundred at a time. */

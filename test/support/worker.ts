@@ -79,6 +79,7 @@ const calls: Calls = {
   },
   addresses: () => started().node.multiaddrs.map(String),
   members: () => started().node.members.map(member => member.name).sort(),
+  ownerCount: () => started().node.members.filter(({ weight }) => weight > 0).length,
   connections: () => started().node.stats().connections,
   get: key => started().group.get(key),
   async getAll (keys) {

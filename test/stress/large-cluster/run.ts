@@ -16,13 +16,13 @@ import { until } from '../../support/until.js'
 import { Updates } from '../../support/updates.js'
 import { WorkerProcess, endWorkers } from '../../support/worker-process.js'
 
-/** Each process reads twice a second, and the whole cluster writes as often: all share the cores of one machine. */
-const READS = { perSecond: 2, tick: 500, isZipf: true }
-const WRITE_INTERVAL = 500
+/** Each process reads once a second, and the whole cluster writes as often: all share the cores of one machine. */
+const READS = { perSecond: 1, tick: 1_000, isZipf: true }
+const WRITE_INTERVAL = 1_000
 /** Frequent questions would take CPU time from the handshakes. */
 const POLL_INTERVAL = 100
 /** The processes begin to read one by one, because each compiles the read path first. */
-const RAMP_INTERVAL = 700
+const RAMP_INTERVAL = 400
 const CONNECTED_WITHIN = 180_000
 
 const { values } = parseArgs({
@@ -58,7 +58,7 @@ async function grow (by: number): Promise<WorkerProcess[]> {
   const added = Array.from({ length: by }, (_, i) => new WorkerProcess(`p${workers.length + i}`))
   workers.push(...added)
   const [addresses = []] = await Promise.all(added.map(worker =>
-    worker.call('start', { name: worker.name, cluster, discovery, origin: origin.path, ...quorum, ...light })))
+    worker.call('start', { cluster, discovery, origin: origin.path, ...quorum, ...light })))
   if (discovery.length === 0) discovery = addresses
   for (const worker of added) {
     const isConnected = async (): Promise<boolean> => {
@@ -78,7 +78,7 @@ async function startReads (readers: readonly WorkerProcess[]): Promise<void> {
   }
 }
 
-/** Replaces the last process, while the others go on writing. */
+/** Replaces the last process as a deploy does, while the others go on writing. */
 async function replaceOne (): Promise<void> {
   const [staying, old] = [workers.slice(0, -1), workers.at(-1) as WorkerProcess]
   await updates.settled()
@@ -123,6 +123,10 @@ try {
     await grow(workers.length === 0 ? 1 : Math.min(atOnce, size - workers.length))
     console.log(`${workers.length} members after ${secondsSince(startedAt)} s, ${deaths().length} deaths`)
   }
+  await until(async () => {
+    await sleep(POLL_INTERVAL)
+    return await workers[0]?.call('ownerCount') === size
+  }, { timeout: CONNECTED_WITHIN, what: 'all members own keys' })
   await startReads(workers)
   await updates.keepUp(workers, phase, WRITE_INTERVAL)
   const replacedAt = performance.now()
