@@ -1,4 +1,4 @@
-// Counts how often the members of a cluster ask each other for values after a change of the ring.
+// Counts the requests and connections that a change of the ring causes.
 
 import { expect } from 'chai'
 import { PULL } from '../../src/rpc/messages/transfer.js'
@@ -29,4 +29,20 @@ describe('members that keep their positions do not ask each other for values', (
       }
     }, 1, 'no violation'))
   }
+})
+
+describe('a newcomer without keys', () => {
+  it('is not dialled at once by all members that hold values or hear of a removal', () => expectOutcome({
+    guardsAgainst: 'stale read',
+    async script (world) {
+      const members = await world.cluster(SIZE)
+      const [owner] = members
+      await owner.get(world.keys)
+      const newcomer = world.process(undefined, { isClient: true })
+      newcomer.start()
+      for (const member of members.slice(1)) member.hearOf(newcomer)
+      await owner.remove(owner.ownKeys)
+      expect(members.flatMap(({ id }) => world.network.endsBetween(id, newcomer.id))).to.have.length(0)
+    }
+  }, 1, 'no violation'))
 })
