@@ -31,9 +31,9 @@ export function specsOf (copy: string, pattern: RegExp): string[] {
   return files.filter(file => file.endsWith('.spec.js') && pattern.test(file)).sort().map(file => join('test', file))
 }
 
-/** Runs all tests of the specs, which have to pass, and returns which of them reach which probe. */
+/** Runs the specs' short tests, which have to pass, and returns which of them reach which probe. */
 export async function findReach (copy: string, specs: readonly string[], env: Record<string, string>): Promise<Reach> {
-  const failure = await run(copy, specs, env, MOST_TIME / 1_000)
+  const failure = await run(copy, ['--fgrep', '[long]', '--invert', ...specs], env, MOST_TIME / 1_000)
   if (failure !== undefined) {
     throw new Error(`expected the specs to pass without a fault, but this failed: ${failure.title}`)
   }
