@@ -52,6 +52,15 @@ for (const owner of ['a', 'b'] as const) {
       expect([await a.getOrSet(key, () => 'later'), calls]).to.deep.equal(['later', 0])
     })
 
+    it('a claim that has waited for a result with a ttl of 0 gets the lock, and not that result', async () => {
+      const { a, c, key } = await start()
+      const making = c.getOrSet(key, async ({ setTtl }) => { setTtl(0); await sleep(100); return 'not kept' })
+      await sleep(10)
+      const held = await claim(a, key)
+      await held.set('kept')
+      expect([await making, await c.get(key)]).to.deep.equal(['not kept', 'kept'])
+    })
+
     it('a result with a ttl of 0 is shared by local callers, is not kept, and displaces no set', async () => {
       const { a, c, key } = await start({ staleWhileRevalidate: 60_000 })
       let calls = 0

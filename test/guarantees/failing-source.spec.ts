@@ -80,6 +80,19 @@ describe('a source that is down', () => {
     expect(database.queries).to.be.within(1, gets / 10)
   })
 
+  it('gets one probe for a burst of keys, once many have failed', async () => {
+    const [database, keys] = [new Database(), keysOf(60)]
+    const { a } = await (await sharedCluster('a')).group({ load: database.load, ...STALE_IF_ERROR })
+    await a.getMany(keys)
+    await sleep(1_000)
+    database.state = 'down'
+    await a.getMany(keys.slice(0, 10))
+    await sleep(1_000)
+    database.queries = 0
+    await a.getMany(keys.slice(10))
+    expect(database.queries).to.equal(1)
+  })
+
   it('is asked for one key with growing back-off, and the value is fresh a second after its return', async () => {
     const database = new Database()
     const { a } = await (await sharedCluster('a')).group({ load: database.load, ...STALE_WHILE_REVALIDATE })

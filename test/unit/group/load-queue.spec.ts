@@ -93,6 +93,15 @@ describe('the load queue', () => {
     expect([line.done.length, line.refused.length]).to.deep.equal([length + 1, refusedBefore])
   })
 
+  it('stays short if it empties only for a moment during an overload', async () => {
+    const line = new Line(10, 50)
+    await line.keepComing(10, 5, 6_000)
+    await line.clock.advance(OVERLOADED_WAIT + 2 * line.took)
+    expect(line.queue.size).to.equal(0)
+    line.come(2_000)
+    expect(line.queue.size).to.be.within(1, 10 * OVERLOADED_WAIT / line.took)
+  })
+
   it('takes a burst as before once the overload is over', async () => {
     const line = new Line(10, 50)
     await line.keepComing(10, 5, 6_000)
