@@ -18,7 +18,7 @@ const HEAD_START = { perMember: 200, few: 8, max: 10_000 }
 interface ConnectorContext extends MembershipContext {
   table: Pick<MemberTable, 'isMember' | 'presentCount'>
   states: Pick<MemberStates, 'declareDead'>
-  detector: Pick<Detector, 'probe'>
+  detector: Pick<Detector, 'probe' | 'onRefused'>
   /** Called after a failed dial: that member may have to hear of this node by gossip. */
   onUnreached: (id: string) => void
 }
@@ -75,6 +75,7 @@ export class Connector {
       const report = outcome === 'connected' ? 'heard' : await transport.unreached(id)
       // the member may have dialled this node while this node's own dial was still waiting for an answer
       if (isWanted()) {
+        if (outcome === 'refused' && report === 'unknown') detector.onRefused(id)
         // if its host refuses connections and no other member reaches it, its process is gone
         if (outcome === 'refused' && report === 'silent') states.declareDead(id, true)
         else void detector.probe(id)

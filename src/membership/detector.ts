@@ -66,6 +66,11 @@ export class Detector {
     }
   }
 
+  /** A member's host has refused a connection. Unlike silence, that is not caused by this process's lack of time. */
+  onRefused (id: string): void {
+    this.#excusedSince.set(id, -Infinity)
+  }
+
   /**
    * A process that is behind with its handshakes cannot tell who is silent. If it declared members dead, all would have
    * to connect and catch up once more.

@@ -28,6 +28,18 @@ const PROBE_TIMEOUT = 600
  * probes.
  */
 const SEARCHES = { burst: 50, perSecond: 5 }
+/**
+ * After a search without a result, the next one waits `perMember` milliseconds for each member beyond a `few`, at most
+ * `max`. All members search for one that was killed, and if they repeated that at once, their answers would stay late.
+ */
+const PAUSE = { perMember: 150, few: 8, max: 3_000 }
+
+interface Searches {
+  readonly count: LeakyCount
+  last: IndirectReport | undefined
+  /** No search begins before this {@link Clock.now}. */
+  pausedUntil: number
+}
 
 export interface ReachabilityInit {
   clock: Clock
@@ -49,7 +61,7 @@ export class Reachability {
    * For each member that the others were asked about: how often recently, and their answer if the last search found no
    * relay. At most MAX_MEMBERS.
    */
-  readonly #searches = new Map<string, { readonly count: LeakyCount, last: IndirectReport | undefined }>()
+  readonly #searches = new Map<string, Searches>()
 
   constructor (init: ReachabilityInit) {
     this.#init = init
@@ -100,13 +112,18 @@ export class Reachability {
 
   /** Yields the members that reach `id`, as their answers arrive. Returns 'silent' if all say that they do not. */
   async * relaysTo (id: string): AsyncGenerator<string, IndirectReport> {
-    const now = this.#init.clock.now()
-    const searches = this.#searches.get(id) ?? { count: new LeakyCount(SEARCHES.perSecond), last: undefined }
+    const { clock, others } = this.#init
+    const now = clock.now()
+    const searches = this.#searches.get(id) ??
+      { count: new LeakyCount(SEARCHES.perSecond), last: undefined, pausedUntil: -Infinity }
     putLast(this.#searches, id, searches, MAX_MEMBERS)
+    if (now < searches.pausedUntil) return 'unknown'
     if (searches.last !== undefined && searches.count.left(now) > SEARCHES.burst - 1) return searches.last
     searches.count.add(1, now, SEARCHES.burst)
     searches.last = undefined
     searches.last = yield * this.#search(id)
+    const pause = Math.min(PAUSE.max, PAUSE.perMember * (others().length - PAUSE.few))
+    searches.pausedUntil = searches.last === 'unknown' ? clock.now() + pause : -Infinity
     return searches.last
   }
 
