@@ -22,8 +22,13 @@ export interface TaggedCache extends Pick<Cache, 'handOver' | 'stop'> {
   write<T> (change: () => Promise<T>, tags: string[]): Promise<T>
 }
 
-export async function withGroupcache (settings: CacheSettings, verify: number): Promise<TaggedCache> {
+/** Milliseconds within which all processes have to find each other. */
+const FLEET_TIMEOUT = 120_000
+
+export async function withGroupcache (settings: CacheSettings, verify: number, members: number): Promise<TaggedCache> {
   const cache = await startGroupcache(settings)
+  // a fleet that starts all at once would otherwise spend the warm-up on its handshakes, and be measured cold
+  await cache.ready({ members, signal: AbortSignal.timeout(FLEET_TIMEOUT) })
   cache.addEventListener('group:mismatch', ({ detail }) => { process.send?.(detail.group) })
   return {
     memoize: (name, query, { own }) =>

@@ -9,7 +9,7 @@ export interface Switches { verify: number, forgetsRemoval: boolean }
 
 await runShop(async (settings: ShopSettings & Switches) => {
   const cache = settings.cache === 'groupcache'
-    ? await withGroupcache(settings, settings.verify)
+    ? await withGroupcache(settings, settings.verify, settings.workers)
     : await withBentocache(settings)
   return { cache, app: createShop(cache, new Database(settings.databaseUrl), settings.forgetsRemoval) }
 })
