@@ -86,6 +86,18 @@ describe('a node that catches up on missed removals', () => {
     expect(catchUp.emptiedAt).to.equal(100)
   })
 
+  it('asks which removals are too old only of the members that it knew when it took over values', async () => {
+    const { network, catchUp } = start()
+    catchUp.start()
+    catchUp.onJoin('b')
+    catchUp.onTakeOver()
+    catchUp.onJoin('late')
+    for (const id of ['b', 'late']) await catchUp.syncOrDrop(id)
+    network.onCatchUp = async () => [announced(keys('k'))]
+    await catchUp.syncOrDrop('c')
+    expect(network.done.filter(line => line.startsWith('heard'))).to.deep.equal(['heard b'])
+  })
+
   it('asks for the whole time without contact, even if it has dropped all values meanwhile', async () => {
     const { clock, network, catchUp } = start()
     network.contacts.set('b', 0)

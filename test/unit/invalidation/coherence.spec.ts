@@ -77,6 +77,31 @@ describe('a process that resumes after a freeze', () => {
     coherence.stop()
   })
 
+  it('retries an unreachable member no more often after further freezes', async () => {
+    const { clock, asked, coherence } = await wake(Infinity)
+    const retries = async (): Promise<number> => {
+      await clock.advance(2 * CATCH_UP_TIMEOUT + 100)
+      const { length } = asked('b')
+      await clock.advance(LEASE)
+      return asked('b').length - length
+    }
+    const first = await retries()
+    await clock.sleep(FROZEN)
+    expect(await retries()).to.be.within(1, first)
+    coherence.stop()
+  })
+
+  it('can still report the removals from before a freeze of an hour', async () => {
+    const { clock, coherence } = await wake(0)
+    const [hour, before] = [3_600_000, announced(keys('before'))]
+    coherence.log.add(before)
+    await clock.sleep(hour)
+    await clock.advance(LEASE)
+    coherence.log.add(announced(keys('after')))
+    expect(coherence.log.missedIn(hour + LEASE).missed).to.include(before)
+    coherence.stop()
+  })
+
   it('relies on the log of another member while one is unreachable, and keeps retrying that one', async () => {
     const { clock, group, network, isBack, asked, coherence } = await wake(CATCH_UP_TIMEOUT + 1_000)
     await clock.advance(CATCH_UP_TIMEOUT)

@@ -98,6 +98,9 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       case 'catch_up':
         this.done.push(`catch-up ${id} ${question as number}`)
         return { missed: await this.onCatchUp(id), ages: [], forgotten: [], witnessedFor: Infinity, isResyncing: false }
+      case 'heard':
+        this.done.push(`heard ${id}`)
+        return []
       case 'lift': return undefined
       case 'is_awaited': return true
       case 'remove':

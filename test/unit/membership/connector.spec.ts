@@ -37,7 +37,7 @@ function start (): Started {
   const connector = new Connector({
     table: { isMember: id => isPresent(members.get(id)), presentCount: 18 },
     states: { declareDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) } },
-    detector: { probe: async id => { said.push(`unreachable ${id}`) } },
+    detector: { onRefused: () => {}, probe: async id => { said.push(`unreachable ${id}`) } },
     onUnreached: () => {},
     ...contextOf(clock, seeded(9), {
       connect: async id => {

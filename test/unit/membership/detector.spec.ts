@@ -99,6 +99,14 @@ describe('a probe', () => {
     expect(silent).to.deep.equal(['x'])
   })
 
+  it('that fails raises a suspicion despite queued handshakes if the host refuses connections', async () => {
+    const { clock, detector, silent, behaviour } = start(['x', 'a'], {}, true)
+    behaviour.set('x', 'silent')
+    detector.onRefused('x')
+    await Promise.all([detector.probe('x'), clock.advance(TIMEOUT)])
+    expect(silent).to.deep.equal(['x'])
+  })
+
   it('that is answered promptly involves no other member', async () => {
     const { clock, detector, heard, silent, asked, behaviour } = start(['x', 'a', 'b'])
     behaviour.set('x', { after: 0.4 * TIMEOUT - 1 })

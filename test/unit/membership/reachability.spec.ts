@@ -65,6 +65,16 @@ describe('a member that refuses a connection', () => {
     expect([await reach.unreached('x'), asked.length]).to.deep.equal(['unknown', 6])
   })
 
+  it('is not searched for again at once among many members, if their answers were late', async () => {
+    const says: Record<string, Said> = Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`m${i}`, 'unheard']))
+    const { clock, reach, asked } = start(says)
+    expect([await reach.unreached('x'), await reach.unreached('x'), asked.length])
+      .to.deep.equal(['unknown', 'unknown', 6])
+    for (const id of Object.keys(says)) says[id] = 'gone'
+    clock.jump(3_000)
+    expect(await reach.unreached('x')).to.equal('silent')
+  })
+
   it('may be healthy if another member gets neither an answer nor a refusal from it', async () => {
     expect(await start({ a: 'gone', b: 'silent' }).reach.unreached('x')).to.equal('unknown')
   })
