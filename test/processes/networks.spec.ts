@@ -220,9 +220,12 @@ describe('members whose network breaks while they run', function () {
     const hosts = [lan.addHost(at), lan.addHost(at), lan.addHost(at)] as [Host, Host, Host]
     const workers = await startOn(hosts)
     lan.separateWholly(hosts[1], hosts[2])
-    await busyAndRight({ workers, ms: 8_000 })
-    expect(workers.some(({ said }) => /shop-[23] cannot reach shop-[23] at [\d.:]+, though shop-1 can/.test(said)))
-      .to.equal(true)
+    const begin = systemClock.now()
+    // the warning follows a dial that has timed out, which begins only when the old connection is given up
+    const warning = /shop-[23] cannot reach shop-[23] at [\d.:]+, though shop-1 can/
+    const warned = until(() => workers.some(({ said }) => warning.test(said)), { timeout: 30_000, what: 'a warning' })
+      .then(() => { console.log(`    the warning came after ${Math.round(systemClock.now() - begin)} ms`) })
+    await Promise.all([busyAndRight({ workers, ms: 8_000 }), warned])
   })
 
   it('replace idle connections that a firewall has dropped, also with manual membership', async () => {
