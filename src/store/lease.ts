@@ -32,6 +32,8 @@ export interface NewRing {
   lease (id: string): Lease | undefined
   /** Whether this member is trying to get in contact with another one, and has neither an answer nor a failure yet. */
   isSought (id: string): boolean
+  /** Whether another member may have removed values while this one was alone, and has not reported that yet. */
+  mayHaveMissed (id: string): boolean
   /** Whether a process has left the cluster or died. False for one that the user removed, which may still run. */
   hasLeft (id: string): boolean
   /** The state of the inquiry into the removals since a time. If it is pending, it will reach back that far. */
@@ -225,7 +227,8 @@ export class MovingLease extends NewOwnerLease {
   }
 
   override allowsServing (now: number): boolean {
-    return this.hasContact(now) || (this.wereOwned && this.expectsContact(now))
+    const isNotified = this.hasContact(now) || (this.wereOwned && this.expectsContact(now))
+    return isNotified && !this.change.ring.mayHaveMissed(this.peer)
   }
 
   /** Whether contact with the new owner has ended, or did not begin in time. */
@@ -244,7 +247,9 @@ export class MovingLease extends NewOwnerLease {
    */
   override fate (owner: string, change: Change, now: number): Fate {
     const { ring } = change
-    const isCurrent = this.hasContact(now) || (owner !== ring.self && (this.peer === NOBODY || this.isInWindow(now)))
+    const isCurrent = owner === ring.self
+      ? this.hasContact(now) && !ring.mayHaveMissed(this.peer)
+      : this.hasContact(now) || this.peer === NOBODY || this.isInWindow(now)
     if (isCurrent) return 'own'
     if (this.peer === NOBODY || !ring.hasLeft(this.peer)) return 'gone'
     const fates: Record<InquiryState, Fate> = { pending: this, complete: 'own', incomplete: 'gone' }

@@ -19,6 +19,8 @@ export interface GroupContext {
   readonly clock: Clock
   /** Whether a process has left the cluster or died. False for a member that the user removed, which may still run. */
   readonly hasLeft: (id: string) => boolean
+  /** Whether a peer has reported which removals this member missed. */
+  readonly hasSyncedWith: (id: string) => boolean
 }
 
 export class TransferGroup {
@@ -46,6 +48,8 @@ export class TransferGroup {
   readonly #context: GroupContext
   readonly #group: GroupParts
   #wasAlone: boolean
+  /** Moving values may date from when this member was alone, and nobody notified it of removals. */
+  #hasLoneValues = false
 
   constructor (context: GroupContext, group: GroupParts) {
     this.#context = context
@@ -128,10 +132,9 @@ export class TransferGroup {
 
   /** @param mayDoubt - the store must report its values in doubt at once */
   #reassign (ring: HashRing, mayDoubt: boolean, inquiry: InquiryState = 'pending'): void {
-    const { view, network, hasLeft } = this.#context
+    const { view, network, hasLeft, hasSyncedWith } = this.#context
     const { memory } = this
-    // nobody notifies a member that is alone of removals, so it must hear from a new owner before it serves its values
-    const wasAlone = this.#wasAlone
+    this.#hasLoneValues ||= this.#wasAlone && memory.size > 0
     this.#wasAlone = view.size <= 1
     memory.sweep()
     this.doubtSince = Infinity
@@ -140,7 +143,8 @@ export class TransferGroup {
       members: view.ids,
       owners: ring,
       lease: id => network.peer(id).lease,
-      isSought: id => !wasAlone && network.peer(id).isSought,
+      isSought: id => network.peer(id).isSought,
+      mayHaveMissed: id => this.#hasLoneValues && !hasSyncedWith(id),
       hasLeft,
       inquire: since => {
         if (inquiry === 'pending') this.doubtSince = Math.min(this.doubtSince, since)
@@ -168,6 +172,7 @@ export class TransferGroup {
   /** The ring has been stable for so long that no value moves any more. */
   settle (): void {
     const { self } = this.#context.view
+    this.#hasLoneValues = false
     this.mayHaveMoving = false
     this.receivers = new Set()
     this.memory.endTakeOver(key => placement(this.history.current, hash32(key), 2)[1] === self)

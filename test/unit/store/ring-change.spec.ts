@@ -48,6 +48,17 @@ describe('when the ring changes, a store', () => {
     expect(owned('k')).to.not.equal(undefined)
   })
 
+  it('takes a moving value back only if it has missed no removal of the owner in between', () => {
+    for (const mayHaveMissed of [false, true]) {
+      const { store, putOwned, owned } = start()
+      putOwned('k')
+      for (const owner of [others, mine]) {
+        store.reassign({ ...ring(owner, endless), mayHaveMissed: () => mayHaveMissed })
+      }
+      expect(owned('k') === undefined).to.equal(mayHaveMissed)
+    }
+  })
+
   describe('keeps copies whose keys went to another owner', () => {
     const owners: Record<string, string | undefined> = {
       stays: 'a',

@@ -108,6 +108,7 @@ export function ring (
     owners: { owner: hash => owner(stored.get(hash) as string) },
     lease,
     isSought: () => false,
+    mayHaveMissed: () => false,
     hasLeft: () => false,
     inquire: () => 'pending'
   }
