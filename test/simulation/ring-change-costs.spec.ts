@@ -32,7 +32,7 @@ describe('members that keep their positions do not ask each other for values', (
 })
 
 describe('a newcomer without keys', () => {
-  it('is dialled at once only if it has to be notified of a removal', () => expectOutcome({
+  it('is not dialled at once by all members that hold values or hear of a removal', () => expectOutcome({
     guardsAgainst: 'stale read',
     async script (world) {
       const members = await world.cluster(SIZE)
@@ -41,11 +41,8 @@ describe('a newcomer without keys', () => {
       const newcomer = world.process(undefined, { isClient: true })
       newcomer.start()
       for (const member of members.slice(1)) member.hearOf(newcomer)
-      const connections = () => members.flatMap(({ id }) => world.network.endsBetween(id, newcomer.id))
-      await world.wait(100)
-      expect(connections()).to.have.length(0)
       await owner.remove(owner.ownKeys)
-      expect(connections()).to.have.length.of.at.least(SIZE - 1)
+      expect(members.flatMap(({ id }) => world.network.endsBetween(id, newcomer.id))).to.have.length(0)
     }
   }, 1, 'no violation'))
 })
