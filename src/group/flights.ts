@@ -6,6 +6,7 @@
 
 import { AbortError } from '@libp2p/interface'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
+import { ANY_TAG } from '../util/constants.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Content } from '../store/types.js'
 import type { QueuedLoad } from './load-queue.js'
@@ -148,7 +149,8 @@ export class Flight extends Cancellation {
     for (let entry = this.log.next; entry !== undefined && entry.serial <= until; entry = entry.next) {
       removals.push(entry.removal as Removal)
     }
-    return removals.filter(removal => removal.kind !== 'tag' || tags?.includes(removal.tag) !== false)
+    if (tags === undefined || tags.includes(ANY_TAG)) return removals
+    return removals.filter(removal => removal.kind !== 'tag' || tags.includes(removal.tag))
   }
 
   /**

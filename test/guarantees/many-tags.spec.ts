@@ -1,6 +1,7 @@
 // How many tags a value may have, and what they may contain.
 
 import { expect } from 'chai'
+import { memoizeAll } from '../support/memoized.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
@@ -57,6 +58,30 @@ describe('the tags of a value', () => {
     expect(warnings[0]).to.include('1025 tags, so it is not cached: the limit is 1024')
     expect((await rejection(a.set(key, 0, { tags }))).message).to.include('expected at most 1024 tags')
   })
+
+  for (const way of ['load', 'memoize', 'a value that is built from it'] as const) {
+    it(`may be more than 1,024, and no caller gets it after one was removed: ${way}`, async () => {
+      const [cluster, tags] = [await sharedCluster('a', 'b', 'c'), tagsOf(1_025)]
+      let version = 1
+      const query = (): Promise<number> => Promise.resolve(version).finally(() => sleep(100))
+      const groups = await cluster.group<number>({ load: (_key, { setTags }) => { setTags(tags); return query() } })
+      const list = memoizeAll(cluster, query, { tags: () => tags })
+      const page = memoizeAll(cluster, (id, member) => list[member](id), { staleWhileRevalidate: 60_000 })
+      const key = cluster.key('b')
+      const read = (member: 'a' | 'b' | 'c'): Promise<number> =>
+        way === 'load' ? groups[member].get(key) : (way === 'memoize' ? list : page)[member](key)
+      await warningsOf('GROUPCACHE_TOO_MANY_TAGS', async () => {
+        const early = read('a')
+        await sleep(30)
+        // the first removal comes during a load, and the second after one
+        for (version of [2, 3]) {
+          await cluster.member('c').removeByTag('t1024')
+          expect(await Promise.all(cluster.names.map(read))).to.deep.equal([version, version, version])
+        }
+        await early
+      })
+    })
+  }
 
   it('may have any length, and differ only at their end', async () => {
     const [cluster, long] = [await sharedCluster('a', 'b', 'c'), `x${'🍵'.repeat(90)}`]
