@@ -6,7 +6,6 @@
 
 import { AbortError } from '@libp2p/interface'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
-import { ANY_TAG } from '../util/constants.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type { Content } from '../store/types.js'
 import type { QueuedLoad } from './load-queue.js'
@@ -137,11 +136,14 @@ export class Flight extends Cancellation {
   }
 
   /**
-   * Whether a waiter has arrived after a removal that concerns the outcome. A failure has no tags, so any tag counts.
+   * Whether a waiter has arrived after a removal that concerns the outcome. Any tag concerns a failure, which has no
+   * tags, and a result with a ttl of 0: its maker need not name them, or had too many.
+   *
    * @param arrival - {@link Flights.serial} when the waiter arrived
    */
   isTooOldFor (arrival: number, result: FlightResult | undefined): boolean {
-    return arrival >= this.serial && this.removalsOf(result?.tags, arrival).length > 0
+    const tags = result === undefined || result.ttl === 0 ? undefined : result.tags
+    return arrival >= this.serial && this.removalsOf(tags, arrival).length > 0
   }
 
   private removalsOf (tags: readonly string[] | undefined, until: number): Removal[] {
@@ -149,8 +151,7 @@ export class Flight extends Cancellation {
     for (let entry = this.log.next; entry !== undefined && entry.serial <= until; entry = entry.next) {
       removals.push(entry.removal as Removal)
     }
-    if (tags === undefined || tags.includes(ANY_TAG)) return removals
-    return removals.filter(removal => removal.kind !== 'tag' || tags.includes(removal.tag))
+    return removals.filter(removal => removal.kind !== 'tag' || tags?.includes(removal.tag) !== false)
   }
 
   /**

@@ -3,7 +3,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { Dependencies, recording } from '../base/dependencies.js'
 import { LoadError, rootCauseOf, show } from '../base/errors.js'
-import { ANY_TAG, MAX_TAGS, UNSET_TTL } from '../util/constants.js'
+import { MAX_TAGS, UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { warnOfLoader } from './loader-warnings.js'
 import type { Abortable } from '../util/cancellation.js'
@@ -133,11 +133,12 @@ export class LoadRun<V> {
       const subject = this.group.isMemoized ? 'a result' : show(key)
       const problem = `gave ${subject} ${tags.length} tags, so it is not cached: the limit is ${MAX_TAGS}`
       warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', name, problem)
-      tags = [ANY_TAG]
+      ttl = 0
+      tags = NO_TAGS
     }
+    const isUncacheable = ttl === 0
     tags = this.dependencies?.tagsWith(tags, name) ?? tags
-    const isUncacheable = ttl === 0 || tags.includes(ANY_TAG)
-    if (isUncacheable || this.dependencies?.isStale === true) ttl = 0
+    if (this.dependencies?.isStale === true) ttl = 0
     return { bytes, ttl: jittered(ttl ?? settings.ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0 }
   }
 

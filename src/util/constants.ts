@@ -75,8 +75,6 @@ export const MAX_WAITING_GETS = 65_536
 export const UNSET_TTL = Number.MAX_VALUE
 /** Tags of one value. */
 export const MAX_TAGS = 1_024
-/** Stands for the tags of a result that has too many. It is never stored, and the removal of any tag concerns it. */
-export const ANY_TAG = 'groupcache:too-many-tags'
 /** A tag travels with an 8-bit length. */
 export const MAX_TAG_BYTES = 255
 

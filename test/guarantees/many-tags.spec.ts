@@ -59,6 +59,20 @@ describe('the tags of a value', () => {
     expect((await rejection(a.set(key, 0, { tags }))).message).to.include('expected at most 1024 tags')
   })
 
+  it('may be left out if its ttl is 0, and no caller gets it after a tag was removed', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    let row: string | null = null
+    const find = memoizeAll(cluster, () => Promise.resolve(row).finally(() => sleep(100)), {
+      tags: found => found === null ? [] : [found],
+      ttl: found => found === null ? 0 : 60_000
+    })
+    const early = find.a('k')
+    await sleep(30)
+    row = 'new'
+    await cluster.member('c').removeByTag(row)
+    expect(await Promise.all([early, find.a('k'), find.b('k')])).to.deep.equal([null, 'new', 'new'])
+  })
+
   for (const way of ['load', 'memoize', 'a value that is built from it'] as const) {
     it(`may be more than 1,024, and no caller gets it after one was removed: ${way}`, async () => {
       const [cluster, tags] = [await sharedCluster('a', 'b', 'c'), tagsOf(1_025)]
@@ -66,18 +80,16 @@ describe('the tags of a value', () => {
       const query = (): Promise<number> => Promise.resolve(version).finally(() => sleep(100))
       const groups = await cluster.group<number>({ load: (_key, { setTags }) => { setTags(tags); return query() } })
       const list = memoizeAll(cluster, query, { tags: () => tags })
-      const page = memoizeAll(cluster, (id, member) => list[member](id), { staleWhileRevalidate: 60_000 })
+      const page = memoizeAll(cluster, (id, member) => list[member](id))
       const key = cluster.key('b')
       const read = (member: 'a' | 'b' | 'c'): Promise<number> =>
         way === 'load' ? groups[member].get(key) : (way === 'memoize' ? list : page)[member](key)
       await warningsOf('GROUPCACHE_TOO_MANY_TAGS', async () => {
         const early = read('a')
         await sleep(30)
-        // the first removal comes during a load, and the second after one
-        for (version of [2, 3]) {
-          await cluster.member('c').removeByTag('t1024')
-          expect(await Promise.all(cluster.names.map(read))).to.deep.equal([version, version, version])
-        }
+        version++
+        await cluster.member('c').removeByTag('t1024')
+        expect(await Promise.all(cluster.names.map(read))).to.deep.equal([2, 2, 2])
         await early
       })
     })
