@@ -83,6 +83,27 @@ export function describeKeyv (version: 5 | 6, load: () => typeof Keyv): void {
       }
     })
 
+    it('wrap() shares a running function with later callers, unless the key was removed before they came', async () => {
+      for (const isRemoved of [false, true]) {
+        const key = String(isRemoved)
+        runs = 0
+        const early = wrap(a, key, make)
+        await sleep(100)
+        if (isRemoved) await b.delete(key)
+        expect(await Promise.all([early, wrap(a, key, make), wrap(a, key, make)]))
+          .to.deep.equal(isRemoved ? [1, 2, 2] : [1, 1, 1])
+      }
+    })
+
+    it("wrap() does not undo a removal with a refresh that outlasts the old value's ttl", async () => {
+      await a.set('k', 'old', 1_000)
+      await wrap(a, 'k', make, { refreshThreshold: 2_000 })
+      await sleep(100)
+      await b.delete('k')
+      await sleep(2_000)
+      expect([runs, await b.get('k')]).to.deep.equal([1, undefined])
+    })
+
     it('wrap() keeps the value when a refresh fails, even if nobody listens for errors', async () => {
       await a.set('k', 'old', 60_000)
       for (const run of [1, 2]) {

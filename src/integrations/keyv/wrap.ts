@@ -24,8 +24,13 @@ export interface WrapOptions {
 
 interface FoundEntry { readonly value: unknown, readonly expires?: number | null | undefined }
 
-/** Callers that come after `until`, by `performance.now()`, do not join this call: it may hang. */
-interface SharedCall { readonly value: Promise<unknown>, readonly until: number }
+interface SharedCall {
+  readonly value: Promise<unknown>
+  /** Callers that come after this `performance.now()` do not join the call: it may hang. */
+  readonly until: number
+  /** The call has its lock, so its value may be older than a removal that comes from now on. */
+  hasBegun: boolean
+}
 
 /** The values that callers of this process are making or waiting for, by group and name. */
 const inProgress = new WeakMap<object, Map<string, SharedCall>>()
@@ -58,15 +63,16 @@ export async function wrap<T> (
   const begin = async (): Promise<WrapClaim | undefined> => await store.begin(key).catch(() => undefined)
 
   /**
-   * Whether the old value is unchanged, or has merely expired. If it was removed meanwhile, the new one may come from
-   * the same old data, and is not kept.
+   * Whether the old value is still there. If it was removed meanwhile, the new one may come from the same old data, and
+   * is not kept. Once it has expired, nobody can tell.
    */
   async function isUnchanged (old?: FoundEntry): Promise<boolean> {
-    return old === undefined || Number(old.expires) <= Date.now() || (await read())?.expires === old.expires
+    return old === undefined || (await read())?.expires === old.expires
   }
 
-  async function makeWithLock (old?: FoundEntry): Promise<T> {
+  async function makeWithLock (old: FoundEntry | undefined, onLocked: () => void): Promise<T> {
     const lock = await group.claim(name).catch(() => undefined)
+    onLocked()
     try {
       const found = await read()
       if (found !== undefined && (old === undefined || found.expires !== old.expires)) return found.value as T
@@ -84,20 +90,30 @@ export async function wrap<T> (
     }
   }
 
-  async function makeOnce (old?: FoundEntry): Promise<T> {
+  function joinOrStart (old?: FoundEntry): SharedCall {
     const calls = inProgress.get(group) ?? new Map<string, SharedCall>()
     inProgress.set(group, calls)
     const running = calls.get(name)
-    if (running !== undefined && performance.now() < running.until) return await running.value as T
-    const value = makeWithLock(old).finally(() => { if (calls.get(name)?.value === value) calls.delete(name) })
-    calls.set(name, { value, until: performance.now() + MAX_WAIT })
-    return await value
+    if (running !== undefined && performance.now() < running.until) return running
+    const value = makeWithLock(old, () => { call.hasBegun = true })
+      .finally(() => { if (calls.get(name) === call) calls.delete(name) })
+    const call: SharedCall = { value, until: performance.now() + MAX_WAIT, hasBegun: false }
+    calls.set(name, call)
+    return call
+  }
+
+  /** Callers that come late take the value only if it was kept. Otherwise they share one more call. */
+  async function makeOnce (): Promise<unknown> {
+    const { value, hasBegun } = joinOrStart()
+    if (!hasBegun) return await value
+    await value
+    return (await read() ?? joinOrStart()).value
   }
 
   const found = await read()
-  if (found === undefined) return await makeOnce()
+  if (found === undefined) return await makeOnce() as T
   if (typeof found.expires === 'number' && found.expires - Date.now() < refreshThreshold) {
-    makeOnce(found).catch((err: unknown) => {
+    joinOrStart(found).value.catch((err: unknown) => {
       emitError(store, err)
     })
   }
