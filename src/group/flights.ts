@@ -137,12 +137,13 @@ export class Flight extends Cancellation {
 
   /**
    * Whether a waiter has arrived after a removal that concerns the outcome. Any tag concerns a failure, which has no
-   * tags, and a result with a ttl of 0: its maker need not name them, or had too many.
+   * tags, and a new result with a ttl of 0: its maker need not name them, or had too many.
    *
    * @param arrival - {@link Flights.serial} when the waiter arrived
+   * @param err - if there is a result too, that is the stale value
    */
-  isTooOldFor (arrival: number, result: FlightResult | undefined): boolean {
-    const tags = result === undefined || result.ttl === 0 ? undefined : result.tags
+  isTooOldFor (arrival: number, result: FlightResult | undefined, err?: unknown): boolean {
+    const tags = result?.ttl === 0 && err === undefined ? undefined : result?.tags
     return arrival >= this.serial && this.removalsOf(tags, arrival).length > 0
   }
 

@@ -137,7 +137,7 @@ export class Loads<V> {
     const isOwnTry = result === undefined &&
       (err === FAILED || (canMake && flight.source === 'loader' && err !== STALLED))
     const isUnmade = result === undefined ? isOwnTry || typeof err === 'symbol' : canMake && result === NOTHING
-    const isTooOld = flight.isTooOldFor(arrival, result) && (result !== undefined || !this.failsOver(request, err))
+    const isTooOld = flight.isTooOldFor(arrival, result, err) && (result !== undefined || !this.failsOver(request, err))
     const isUsable = !isUnmade && !isTooOld && (mode !== 'lock' || (result?.ttl ?? 0) > 0)
     if (isUsable || flight.reason !== undefined) {
       done(result, err)
