@@ -74,7 +74,7 @@ groups:
 
       - alert: GroupcacheGetsSlow
         expr: >
-          (sum by (job) (rate(groupcache_get_wait_seconds_count[5m])) - sum by (job) (rate(groupcache_get_wait_seconds_bucket{le="1"}[5m]))) / job:groupcache_gets:rate5m > 0.01
+          (sum by (job) (rate(groupcache_get_wait_seconds_count[5m])) - sum by (job) (rate(groupcache_get_wait_seconds_bucket{le=~"1|1[.]0"}[5m]))) / job:groupcache_gets:rate5m > 0.01
           unless on (job) job:groupcache_failed_gets:ratio5m > 0.01
           unless on (job) job_group:groupcache_loaded_again:ratio15m > 0.1
         for: 10m

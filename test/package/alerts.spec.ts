@@ -105,7 +105,11 @@ describe('Prometheus', () => {
         [of('groupcache_failed_gets_total', ',group="users"'), counter(6, [[...outage, 600]])],
         [of('groupcache_get_wait_seconds_count'), counter(700)],
         // loads hang in the outage, and wait for their turn where the memory is too small
-        [of('groupcache_get_wait_seconds_bucket', ',le="1"'), counter(700, [[...outage, 100], [...small, 300]])],
+        [
+          // Prometheus 3 stores the bound as "1.0", and version 2 as it was scraped
+          of('groupcache_get_wait_seconds_bucket', i === 0 ? ',le="1"' : ',le="1.0"'),
+          counter(700, [[...outage, 100], [...small, 300]])
+        ],
         [
           of('groupcache_members', ',state="alive"'),
           gauge(3, [
