@@ -96,7 +96,7 @@ spec:
             requests:
               cpu: 100m
               memory: 256Mi
-            # the maxBytes of all groups, plus what Node.js and the app need
+            # 1.6 times the maxBytes of all groups, plus what Node.js and the app need
             limits:
               memory: 512Mi
           securityContext:
