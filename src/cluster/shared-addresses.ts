@@ -2,6 +2,7 @@
 // Otherwise two members whose first connections led back to themselves would stay alone forever, and four that met in
 // pairs would stay two clusters.
 
+import { backoff } from '../util/backoff.js'
 import { getOrInsert } from '../util/limits.js'
 import { Timers } from '../util/timers.js'
 import { hostAndPort } from '../transport/addresses.js'
@@ -9,9 +10,8 @@ import type { View } from './view.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { ClusterContext } from './context.js'
 
-/** The first and the longest delay before an address is dialled again, in milliseconds. It doubles each time. */
-const FIRST_DELAY = 500
-const MAX_DELAY = 60_000
+/** Milliseconds before an address is dialled again. The delay grows with each dial, whether or not it succeeds. */
+const REDIAL_BACKOFF = { first: 650, max: 80_000 }
 /** The most addresses that are tracked. More than this is a list of members, not a shared address. */
 const MAX_TRACKED = 64
 /** After this many failures in a row, an address is left to the discovery sources. */
@@ -20,7 +20,7 @@ const MAX_FAILURES = 5
 interface SharedAddress {
   /** The ids of the members that have answered there. At most two, which prove that the address is shared. */
   readonly answered: Set<string>
-  delay: number
+  dials: number
   failures: number
 }
 
@@ -44,8 +44,7 @@ export class SharedAddresses {
     const { view, warn } = this.#node
     const text = address.toString()
     if (!this.#entries.has(text) && this.#entries.size >= MAX_TRACKED) return
-    const entry = getOrInsert(this.#entries, text, () =>
-      ({ answered: new Set<string>(), delay: FIRST_DELAY, failures: 0 }))
+    const entry = getOrInsert(this.#entries, text, () => ({ answered: new Set<string>(), dials: 0, failures: 0 }))
     const { answered } = entry
     entry.failures = 0
     if (answered.size < 2) {
@@ -72,7 +71,7 @@ export class SharedAddresses {
   #schedule (address: Multiaddr, entry: SharedAddress): void {
     const { random, dial, view } = this.#node
     if (this.#timers.has(entry)) return
-    this.#timers.after(entry.delay * (0.75 + random() / 2), () => {
+    this.#timers.after(backoff(++entry.dials, random, REDIAL_BACKOFF), () => {
       // if the dial reaches a member or this node, note() schedules the next one
       dial(address).catch(() => {
         if (this.#entries.get(address.toString()) !== entry) return
@@ -80,6 +79,5 @@ export class SharedAddresses {
         else this.#entries.delete(address.toString())
       })
     }, entry)
-    entry.delay = Math.min(MAX_DELAY, 2 * entry.delay)
   }
 }

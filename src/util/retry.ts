@@ -1,10 +1,7 @@
 // The one way to retry: with exponential back-off and jitter, for as long as the caller says.
 
-import { backoff } from './backoff.js'
+import { backoff, type Schedule } from './backoff.js'
 import { pause, type Clock } from './clock.js'
-
-/** Milliseconds before the second attempt, and the most between two; see {@link backoff}. */
-export interface Schedule { readonly first: number, readonly max: number }
 
 /**
  * Calls `attempt` until it resolves.

@@ -9,7 +9,8 @@
 import { LRUCache } from 'lru-cache'
 import { messageOf } from '../../base/errors.js'
 import { messagePack } from '../../index.js'
-import { pause, systemClock, within } from '../../util/clock.js'
+import { systemClock, within } from '../../util/clock.js'
+import { retry } from '../../util/retry.js'
 import { warn } from '../../util/warnings.js'
 import type { Member } from '../../base/types/group.js'
 import type { Channel, InternalCache } from '../internals.js'
@@ -23,12 +24,12 @@ const MAX_TAGS = 50_000
 const MAX_SERVED_STALE = 10_000
 const SERVED_STALE_TTL = 600_000
 /**
- * Milliseconds: a member has ANSWER_TIMEOUT to answer. While it remains a member, it is asked again after each
- * RETRY_DELAY, for RETRY_FOR in all.
+ * Milliseconds: a member has ANSWER_TIMEOUT to answer. While it remains a member, it is asked again with
+ * RETRY_BACKOFF, for RETRY_FOR in all.
  */
 const ANSWER_TIMEOUT = 2_000
 const RETRY_FOR = 15_000
-const RETRY_DELAY = 50
+const RETRY_BACKOFF = { first: 50, max: 100 }
 
 /**
  * Milliseconds since 1970. Entries made up to `expired` are gone. Entries made up to `stale` are served while they are
@@ -264,18 +265,18 @@ export class Revalidations {
   /** @returns undefined when the member has left, or runs no Next.js */
   async #ask (member: Member, question: TagQuestion): Promise<TagAnswer | undefined> {
     const deadline = systemClock.now() + RETRY_FOR
-    while (this.#cache.members.some(each => each.peerId.equals(member.peerId))) {
-      try {
-        return await this.#channel?.(member, question, ANSWER_TIMEOUT)
-      } catch (err) {
-        if ((err as Error).name === 'NotStartedError') break
-        if (systemClock.now() > deadline) {
-          warn('GROUPCACHE_NEXT', `member ${member.name} could not be notified of a revalidation: ${messageOf(err)}`)
-          break
-        }
+    const isMember = (): boolean => this.#cache.members.some(each => each.peerId.equals(member.peerId))
+    const attempt = async (): Promise<TagAnswer | undefined> =>
+      isMember() ? this.#channel?.(member, question, ANSWER_TIMEOUT) : undefined
+    const isStopped = (err: unknown): boolean => (err as Error).name === 'NotStartedError'
+    const mayRetry = (err: unknown): boolean => !isStopped(err) && systemClock.now() <= deadline
+    try {
+      return await retry({ clock: systemClock, random: Math.random }, RETRY_BACKOFF, attempt, mayRetry)
+    } catch (err) {
+      if (!isStopped(err)) {
+        warn('GROUPCACHE_NEXT', `member ${member.name} could not be notified of a revalidation: ${messageOf(err)}`)
       }
-      await pause(systemClock, RETRY_DELAY)
+      return undefined
     }
-    return undefined
   }
 }
