@@ -2,7 +2,7 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { untilAborted } from '../util/abort-signal.js'
-import { rightAfter, type Clock } from '../util/clock.js'
+import { oncePerTick, type Clock } from '../util/clock.js'
 import { Search } from '../discovery/search.js'
 import type { NameCheck } from './name-check.js'
 import type { View } from './view.js'
@@ -14,7 +14,6 @@ export class Readiness {
   readonly search: Search
   readonly #node: Observed
   readonly #waiters = new Set<ReadyWaiter>()
-  #isCheckScheduled = false
 
   constructor (node: Observed, clock: Clock) {
     this.#node = node
@@ -58,20 +57,15 @@ export class Readiness {
    * Checks the waiters once the running code has finished: a member table adds one member after the other, and the last
    * one may have this node's name.
    */
-  readonly recheck = (): void => {
-    if (this.#isCheckScheduled || this.#waiters.size === 0) return
-    this.#isCheckScheduled = true
-    rightAfter(() => {
-      this.#isCheckScheduled = false
-      for (const { isDone, resolve, reject } of this.#waiters) {
-        try {
-          if (isDone()) resolve()
-        } catch (err) {
-          reject(err)
-        }
+  readonly recheck = oncePerTick(() => {
+    for (const { isDone, resolve, reject } of this.#waiters) {
+      try {
+        if (isDone()) resolve()
+      } catch (err) {
+        reject(err)
       }
-    })
-  }
+    }
+  })
 
   /** Rejects all waiters. */
   fail (reason: Error): void {

@@ -1,7 +1,7 @@
 // Keeps this node's view up to date: the members that the membership reports, minus those that the user removed.
 // Reports each change of the members and of the ring.
 
-import { rightAfter } from '../util/clock.js'
+import { oncePerTick, rightAfter } from '../util/clock.js'
 import { MAX_MEMBERS } from '../util/constants.js'
 import { View } from './view.js'
 import { dropOldest } from '../util/limits.js'
@@ -20,14 +20,13 @@ export class Roster {
   readonly #node: RosterContext
   /** Members that the user removed, whatever the others say. */
   readonly #excluded = new Set<string>()
-  #isRingChanging = false
 
   constructor (node: RosterContext) {
     const { self, mayReplace } = this.#node = node
     this.view = new View(self.id, {
       ...node,
       mayBeOffRing: self.weight === 0 || mayReplace,
-      onGroupsChanged: () => { this.#ringChanged() }
+      onGroupsChanged: this.#ringChanged
     })
     this.view.put(self)
   }
@@ -80,12 +79,5 @@ export class Roster {
    * Reports all changes of a tick at once: one member table may bring many changes, and each report makes the groups
    * reassign their values.
    */
-  #ringChanged (): void {
-    if (this.#isRingChanging) return
-    this.#isRingChanging = true
-    rightAfter(() => {
-      this.#isRingChanging = false
-      this.#node.events.emit('ring')
-    })
-  }
+  readonly #ringChanged = oncePerTick(() => { this.#node.events.emit('ring') })
 }

@@ -9,6 +9,7 @@ import { TableExchange } from '../rpc/table-exchange.js'
 import { PathProbe } from '../rpc/path-probe.js'
 import { VERSIONS, requestProtocols } from '../rpc/wire/frames.js'
 import { handOver, sayGoodbye } from './leave.js'
+import { oncePerTick } from '../util/clock.js'
 import { PROTOCOL_VERSION } from '../util/constants.js'
 import { warnOnce } from '../util/warnings.js'
 import { Admission } from '../cluster/admission.js'
@@ -67,7 +68,6 @@ export class Cluster {
   #topology: string | undefined
   #handingOver: Promise<void> | undefined
   #isStarted = false
-  #isAnnouncementDue = false
 
   constructor (host: ClusterHost) {
     const { components, settings, displayName, clock, random, log, warn } = host
@@ -178,16 +178,13 @@ export class Cluster {
   }
 
   /** Announces this node's groups and their current settings, once for all changes of this tick. */
-  announceGroups (): void {
-    if (this.#isAnnouncementDue) return
-    this.#isAnnouncementDue = true
-    void Promise.resolve().then(() => { this.#announceNow() })
+  readonly announceGroups = oncePerTick(() => {
     void this.core.lease.update()
-  }
+    this.#announceNow()
+  })
 
   #announceNow (): void {
     const { groups, settings } = this.#host
-    this.#isAnnouncementDue = false
     // a store announces no groups, so all members assume that it has every group
     if (settings.store || this.#gossip === undefined) return
     const announcement = encodeGroups(groups)

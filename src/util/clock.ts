@@ -58,6 +58,19 @@ export function rightAfter (task: () => void): void {
   void RESOLVED.then(task)
 }
 
+/** Batches work: the returned function runs `task` {@link rightAfter} its call, once for all calls until then. */
+export function oncePerTick (task: () => void): () => void {
+  let isDue = false
+  return () => {
+    if (isDue) return
+    isDue = true
+    rightAfter(() => {
+      isDue = false
+      task()
+    })
+  }
+}
+
 /**
  * Call this from a promise callback: the task runs when no promise callback is left. Promises that settle together
  * finish one after the other, and {@link rightAfter} would run between two of them.
