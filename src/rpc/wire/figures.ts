@@ -59,7 +59,10 @@ const OF_GROUP = [
   'loads',
   'loadErrors',
   'peerErrors',
+  'hedgedGets',
   'serverGets',
+  'verified',
+  'mismatches',
   'evictions',
   'items',
   'bytes',
@@ -92,10 +95,6 @@ const waits = list(list(number)) as Validator<WaitCounts>
 export type GroupFigures = Valid<typeof isGroup>
 const isGroup = object(OF_GROUP, {
   name: text,
-  /** Version 0.2 does not report this. */
-  hedgedGets: optional(number),
-  verified: optional(number),
-  mismatches: optional(number),
   /** Version 0.4 reports neither: the mismatches of the last half minute, and the callers who got no value. */
   recentMismatches: optional(number),
   emptyGets: optional(number),
@@ -181,11 +180,11 @@ export interface FiguresQuestion {
   readonly keys: readonly KeyOfGroup[]
 }
 
-/** The bits of a question's first byte. Version 0.2 refuses a question without the last one. */
-const Wanted = { past: 1, news: 2, day: 4, messagePack: 8 } as const
+/** The bits of a question's first byte. Others are ignored. */
+const Wanted = { past: 1, news: 2, day: 4 } as const
 
 export function writeQuestion (fields: FieldWriter, { past, news = false, day = false, keys }: FiguresQuestion): void {
-  fields.u8(Wanted.messagePack | (past ? Wanted.past : 0) | (news ? Wanted.news : 0) | (day ? Wanted.day : 0))
+  fields.u8((past ? Wanted.past : 0) | (news ? Wanted.news : 0) | (day ? Wanted.day : 0))
   fields.u8(keys.length)
   for (const { group, key } of keys) fields.shortText(group).text(key)
 }
