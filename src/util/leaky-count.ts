@@ -16,11 +16,9 @@ export class LeakyCount {
     return Math.max(0, this.#amount - (now - this.#at) * this.#perSecond / 1_000)
   }
 
-  /** @param most - cap of the count; the excess is not added @returns whether all of `amount` was added */
-  add (amount: number, now: number, most = Infinity): boolean {
-    const sum = this.left(now) + amount
-    this.#amount = Math.min(most, sum)
+  /** @param most - cap of the count; the excess is not added */
+  add (amount: number, now: number, most = Infinity): void {
+    this.#amount = Math.min(most, this.left(now) + amount)
     this.#at = now
-    return sum <= most
   }
 }

@@ -6,23 +6,19 @@ import { putLast } from '../../src/util/limits.js'
 describe('a leaky bucket', () => {
   it('drains at its rate, down to zero', () => {
     const count = new LeakyCount(4)
-    expect([
-      count.left(0),
-      count.add(3, 1_000),
-      count.left(1_000),
-      count.left(1_250),
-      count.left(1_750),
-      count.left(9_000)
-    ]).to.deep.equal([0, true, 3, 2, 0, 0])
+    expect(count.left(0)).to.equal(0)
+    count.add(3, 1_000)
+    expect([1_000, 1_250, 1_750, 9_000].map(now => count.left(now))).to.deep.equal([3, 2, 0, 0])
     count.add(1, 9_000)
     expect(count.left(9_000)).to.equal(1)
   })
 
-  it('reports an overflow, and stays at its capacity', () => {
+  it('stays at its capacity', () => {
     const count = new LeakyCount(1)
-    expect([count.add(5, 0, 5), count.add(1, 0, 5), count.left(0)]).to.deep.equal([true, false, 5])
+    count.add(5, 0, 5)
+    count.add(1, 0, 5)
     // no debt: a second later there is room for one
-    expect([count.add(1, 1_000, 5), count.add(0.5, 1_000, 5)]).to.deep.equal([true, false])
+    expect([count.left(0), count.left(1_000)]).to.deep.equal([5, 4])
   })
 
   it('admits any traffic within its burst and its rate', () => {
@@ -32,7 +28,9 @@ describe('a leaky bucket', () => {
         let [now, granted] = [0, 0]
         for (const [pause, amount] of steps) {
           now += pause
-          if (count.add(amount, now, 50)) granted += amount
+          if (count.left(now) + amount > 50) continue
+          count.add(amount, now)
+          granted += amount
         }
         expect(granted).to.be.at.most(50 + now / 100 + 1e-6)
       })
