@@ -23,7 +23,7 @@ import type { GroupRegistry } from './group-registry.js'
 const OPTIONS = ['key', 'tags', 'errors', 'context', ...GROUP_OPTIONS.filter(name => name !== 'privateKeys')] as
   Array<keyof MemoizeOptions<unknown[], unknown>>
 
-/** The `this` of a get by key, which fails if the function uses it. */
+/** The `this` of a method in a get by key, which fails if the method uses it. */
 const NO_THIS = new Proxy({}, { get () { throw new UnknownArgumentsError() } })
 
 /** See Groupcache.memoize. */
@@ -77,7 +77,8 @@ export function memoize<V> (
       // a get by key lacks the context of a call
       const args = customKey === undefined && !isInContext ? decodeArguments(key) : undefined
       if (args === undefined) throw new UnknownArgumentsError()
-      return own.run(NO_THIS, args, context)
+      const mayBeMethod = hasManyThis || onlyThis !== undefined || mentionsThis(fn)
+      return own.run(mayBeMethod ? NO_THIS : undefined, args, context)
     }
   }, own)
   const state = GroupHandle.stateOf(group)
@@ -193,6 +194,11 @@ function signalOf (args: unknown[]): AbortSignal | undefined {
   const signal = signals.length > 1 ? firstOf(...signals) : signals[0] as AbortSignal
   if (signal.aborted) throw abortReason(signal)
   return signal
+}
+
+/** Outside strict mode, a missing `this` becomes the global object, so a method would return a wrong result. */
+function mentionsThis (fn: (...args: never[]) => unknown): boolean {
+  return /\bthis\.[\w$#]/.test(Function.prototype.toString.call(fn))
 }
 
 function warnOfAmbiguous (name: string, className: string): void {
