@@ -33,61 +33,107 @@ export interface PendingCall<V> {
   readonly verifier: Verifier | false
 }
 
-export async function finishCall<V> (group: CacheGroup<V>, call: PendingCall<V>): Promise<V> {
-  const { reader, gets, host } = group
-  const { key, begunAt, cached, report, wait, writes, verifier } = call
-  const maker = call.maker instanceof Promise ? await call.maker : call.maker
-  let isWaiting = true
-  const { make, makeInBackground } = maker
-  if (makeInBackground === undefined) maker.make = makeWhileWaiting
-  /** For a renewal or a check. */
-  const forUpkeep = (): Maker<V> & Taker<V> => ({ ...maker, make: makeInBackground ?? maker.make, purpose: 'renew' })
+export function finishCall<V> (group: CacheGroup<V>, call: PendingCall<V>): Promise<V> {
+  const { maker } = call
+  return maker instanceof Promise
+    ? maker.then(maker => new Call(group, call, maker).finish())
+    : new Call(group, call, maker).finish()
+}
 
-  function get (maker: Maker<V>, wait?: WaitOptions, report?: GetReport): Promise<V> {
-    return new Batch(reader, [key], 'value', report, maker).run(wait, begunAt) as Promise<V>
+/** A miss is the common case, so it passes through no async function: each would add two promises. */
+class Call<V> {
+  private readonly group: CacheGroup<V>
+  private readonly call: PendingCall<V>
+  private readonly maker: Maker<V>
+  private isWaiting = true
+
+  constructor (group: CacheGroup<V>, call: PendingCall<V>, maker: Maker<V>) {
+    this.group = group
+    this.call = call
+    this.maker = maker
+    const { make } = maker
+    if (this.needsRequest) maker.make = (context, unshare) => this.makeWhileWaiting(make, context, unshare)
+  }
+
+  private get needsRequest (): boolean {
+    return this.maker.makeInBackground === undefined
+  }
+
+  finish (): Promise<V> {
+    const { group, maker, call: { key, cached, report, wait, verifier } } = this
+    const verifying = verifier && verifier.check(group, key, this.forUpkeep())
+    const getting = cached === MISS ? this.get(maker, wait, report) : Promise.resolve(cached)
+    return getting.then(value => {
+      if (verifying !== false || report.isRenewable === true) return this.keepUp(value, verifying)
+      this.isWaiting = false
+      return value
+    }, (err: unknown) => {
+      this.isWaiting = false
+      throw maker.errors === 'original' && err instanceof LoadError ? err.cause : err
+    })
+  }
+
+  private get (maker: Maker<V>, wait?: WaitOptions, report?: GetReport): Promise<V> {
+    const { key, begunAt } = this.call
+    return new Batch(this.group.reader, [key], 'value', report, maker).run(wait, begunAt) as Promise<V>
   }
 
   /** Does not begin after the caller has left, and gives nobody a result after that. */
-  async function makeWhileWaiting (context: LoadContext<V>, unshare: () => void): Promise<V> {
-    let mayFinish = false
-    try {
-      if (!isWaiting) throw new AbortError('the caller has stopped waiting')
-      mayFinish = maker.mayFinishAlone === true
-      return await make(context, unshare)
-    } catch (err) {
+  private makeWhileWaiting (make: Maker<V>['make'], context: LoadContext<V>, unshare: () => void): Promise<V> {
+    const { key, wait, writes } = this.call
+    const mayFinish = this.isWaiting && this.maker.mayFinishAlone === true
+    const end = (): void => {
+      if (!this.isWaiting && !mayFinish) unshare()
+      // the request may be in a write that has lost its context
+      writes.recordStored(this.group.name, key, 'made')
+    }
+    const fail = (err: unknown): never => {
       // the maker may have passed its caller's signal to the query
       if (wait?.signal?.aborted === true) unshare()
+      end()
       throw err
+    }
+    try {
+      if (!this.isWaiting) throw new AbortError('the caller has stopped waiting')
+      return Promise.resolve(make(context, unshare)).then(value => {
+        end()
+        return value
+      }, fail)
+    } catch (err) {
+      return fail(err)
+    }
+  }
+
+  /** Renews a stale value, and waits for a check, as far as these need the request. */
+  private async keepUp (value: V, verifying: Promise<void> | false): Promise<V> {
+    const { group, call: { report, wait } } = this
+    try {
+      // a loader renews its values itself
+      if (report.isRenewable === true && !group.isReadThrough) {
+        if (this.needsRequest) return await this.renew(value, wait)
+        outsideButTraced()(() => { void this.renew(value) })
+      }
+      // the caller has its value, so its timeout or signal only ends the check
+      if (verifying !== false && this.needsRequest) await patiently(group, verifying, wait).catch(() => {})
+      return value
     } finally {
-      if (!isWaiting && !mayFinish) unshare()
-      // the request may be in a write that has lost its context
-      writes.recordStored(group.name, key, 'made')
+      this.isWaiting = false
     }
   }
 
   /** Only one caller of this node renews a value. All others have the stale one, as this one has if that fails. */
-  async function renew (stale: V, wait?: WaitOptions): Promise<V> {
-    if (gets.joinable(key, 'renew') !== undefined) return stale
-    return get(forUpkeep(), wait).catch((err: unknown) => {
+  private async renew (stale: V, wait?: WaitOptions): Promise<V> {
+    const { gets, host } = this.group
+    if (gets.joinable(this.call.key, 'renew') !== undefined) return stale
+    return this.get(this.forUpkeep(), wait).catch((err: unknown) => {
       host.log('a stale value could not be renewed - %e', err)
       return stale
     })
   }
 
-  try {
-    const verifying = verifier && verifier.check(group, key, forUpkeep())
-    const value = cached === MISS ? await get(maker, wait, report) : cached
-    // a loader renews its values itself
-    if (report.isRenewable === true && !group.isReadThrough) {
-      if (makeInBackground === undefined) return await renew(value, wait)
-      outsideButTraced()(() => { void renew(value) })
-    }
-    // the caller has its value, so its timeout or signal only ends the check
-    if (verifying !== false && makeInBackground === undefined) await patiently(group, verifying, wait).catch(() => {})
-    return value
-  } catch (err) {
-    throw maker.errors === 'original' && err instanceof LoadError ? err.cause : err
-  } finally {
-    isWaiting = false
+  /** The maker for a renewal or a check. */
+  private forUpkeep (): Maker<V> & Taker<V> {
+    const { maker } = this
+    return { ...maker, make: maker.makeInBackground ?? maker.make, purpose: 'renew' }
   }
 }

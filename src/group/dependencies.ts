@@ -41,14 +41,17 @@ export function isRecording (): boolean {
 export function noteValue (
   source: Reads, reader: Dependencies | undefined, value: { tags: readonly string[], ttl?: number } | undefined
 ): void {
-  reader?.addSource(source)
-  if (value === undefined) return
-  const { tags, ttl } = value
-  if (ttl === 0) {
-    noteValue(source, reader, { tags: [BRIEF_TAG] })
+  if (value?.ttl === 0) {
+    noteTags(source, reader, [BRIEF_TAG])
     // a result that is not to be cached need not name its tags
-    if (tags.length === 0 && source.hasTags) noteValue(source, reader, { tags: [ANY_TAG] })
+    if (value.tags.length === 0 && source.hasTags) noteTags(source, reader, [ANY_TAG])
   }
+  noteTags(source, reader, value?.tags ?? [])
+}
+
+/** As {@link noteValue}, for a fresh value. */
+export function noteTags (source: Reads, reader: Dependencies | undefined, tags: readonly string[]): void {
+  reader?.addSource(source)
   if (tags.length === 0) return
   if (!source.hasTags && tags.at(-1) !== BRIEF_TAG) source.noteTags()
   if (!context.isEnabled) return
@@ -95,6 +98,8 @@ export class Dependencies {
     for (const source of strayed) if (source !== own && source.strayAt >= this.#serial) addAll(source)
     this.#state = hasFailed ? 'failed' : 'returned'
     context.release()
+    // only loads that were running at a stray read depend on it
+    if (!context.isEnabled && strayed.size > 0) strayed.clear()
   }
 
   #onStrayRead (source: Reads): void {

@@ -16,7 +16,7 @@ import { LOAD, RPC } from '../base/tracing.js'
 import { MISS } from '../store/group-store.js'
 import { rightAfter } from '../util/clock.js'
 import { DEFAULT_HEDGE, MAX_ASKED, MAX_BATCH_KEYS, VERDICTS_WITHIN } from '../util/constants.js'
-import { isRecording, noteValue, type Dependencies } from './dependencies.js'
+import { isRecording, noteTags, noteValue, type Dependencies } from './dependencies.js'
 import { isGone, nextAttempt, withoutLoader, type GetAttempt } from './failover.js'
 import { NOTHING, type OnResult } from './flights.js'
 import { Gathering } from './gathering.js'
@@ -73,17 +73,17 @@ export class GroupReader<V> implements ReadHandler<V> {
     } catch (cause) {
       throw new CodecError({ action: 'decode', ...group.subject(key), cause })
     }
-    if (isWatched) {
-      const ttl = memory.hit === 'stale' ? 0 : Infinity
-      noteValue(reads, dependencies, value === MISS ? undefined : { tags: memory.hitTags, ttl })
+    if (value === MISS) {
+      dependencies?.addSource(reads)
+      return value
     }
-    if (value === MISS) return value
     if (memory.hit === 'copy') counts.hotHits++
     else counts.mainHits++
     if (memory.hit === 'stale') {
       counts.staleHits++
+      if (isWatched) noteValue(reads, dependencies, { tags: memory.hitTags, ttl: 0 })
       if (!group.isMemoized) this.loads.refresh(key)
-    }
+    } else if (isWatched) noteTags(reads, dependencies, memory.hitTags)
     return value
   }
 

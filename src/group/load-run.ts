@@ -48,7 +48,7 @@ export class LoadRun<V> {
   /** Milliseconds that the loader took for each of its keys. */
   private took = 0
   /** This member has no earlier value of the first key, which stands for all keys. */
-  private readonly isNew: boolean
+  readonly isNew: boolean
   /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
   private controller: AbortController | undefined = undefined
   /** What the loader has read from the cache, if the group inherits tags. All keys of the run inherit all of it. */

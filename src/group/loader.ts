@@ -81,7 +81,8 @@ export class Loader<V> {
           setTtl: ms => { row.ttl = lifetime('setTtl', ms) },
           setTags: tags => { row.tags = tagsOption('setTags', tags, Infinity) }
         } satisfies Omit<LoadContext<V>, 'signal'>)
-        const entry = task.previous?.() ?? group.memory.peek(key, group.clock.now(), 'expired')
+        const entry = task.previous?.() ??
+          (run.isNew ? undefined : group.memory.peek(key, group.clock.now(), 'expired'))
         // a value that was built from a stale one has to be built again, even if its own source is unchanged
         if (entry === undefined || entry.tags[0] === BRIEF_TAG) return make(context)
         const previous = {

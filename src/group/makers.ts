@@ -127,19 +127,23 @@ export class Makers<V> {
       return
     }
     if (run.isUnshared || made === NOTHING) turn.release()
-    else await this.deliver(run, turn, made)
+    else if (grantor === undefined) void this.settle(turn, made)
+    else await this.deliver(run, turn, grantor, made)
     if (run.isUnshared) run.settle(undefined, new Unshared(maker, made))
     else run.settle(made)
   }
 
-  /** Settles a turn, so that all members find the value once its caller has it, and keeps a local copy. */
-  private async deliver (run: RunFlight, turn: Turn, made: FlightResult): Promise<void> {
+  private settle (turn: Turn, made: FlightResult): ReturnType<Turn['settle']> {
+    return turn.settle(Object.assign(made, { format: this.group.encoder.format }))
+  }
+
+  /** Settles another member's turn, so that all find the value once its caller has it, and keeps a local copy. */
+  private async deliver (run: RunFlight, turn: Turn, grantor: string, made: FlightResult): Promise<void> {
     const { group } = this
-    const { memory, encoder, clock, settings: { hot } } = group
-    const { grantor, lease } = turn
+    const { memory, clock, settings: { hot } } = group
+    const { lease } = turn
     const madeAt = clock.now()
-    const settling = turn.settle(Object.assign(made, { format: encoder.format }))
-    if (grantor === undefined || await group.unlessStalled(grantor, Promise.resolve(settling)) !== 'here') return
+    if (await group.unlessStalled(grantor, Promise.resolve(this.settle(turn, made))) !== 'here') return
     // the lease is as old as the turn, so while it runs, every removal since then has reached the flight
     const mayCopy = run.mayKeep(made.tags) && group.ring.owner(run.key) === grantor
     if (mayCopy && group.hasLoader && hot !== false && hot.promote === 'always') {

@@ -6,8 +6,9 @@ import { AsyncResource } from 'node:async_hooks'
 import { isMap } from 'node:util/types'
 
 type Resource = AsyncResource & Record<symbol, unknown>
+type Namespaces = Record<string, { active: unknown } | null>
 
-/** Runs work in some async context, after the present task. `work` must not throw. */
+/** Runs work in some async context, at once or after the present task. `work` must not throw. */
 export type Enter = (work: () => void) => void
 
 /** The symbols under which Node.js keeps the stores of AsyncLocalStorage on a resource. Other runtimes have none. */
@@ -85,17 +86,23 @@ export function outsideButTraced (): Enter {
 export function thisContext (): Enter {
   // AsyncResource.bind() costs as much as a load
   const resource = new AsyncResource('groupcache')
-  return work => { schedule(() => { resource.runInAsyncScope(work) }) }
+  const enter: Enter = work => { resource.runInAsyncScope(work) }
+  // a resource replaces every AsyncLocalStorage, but not a namespace that its creator was outside of
+  return clsNamespaces() === undefined ? enter : work => { schedule(() => { enter(work) }) }
+}
+
+/** Present once cls-hooked has been loaded. */
+function clsNamespaces (): Namespaces | undefined {
+  return (process as { namespaces?: Namespaces }).namespaces
 }
 
 /** Whether an AsyncLocalStorage or a namespace of cls-hooked has a value here. */
 export function hasContext (): boolean {
   const resource = new AsyncResource('groupcache') as Resource
-  const { namespaces = {} } = process as { namespaces?: Record<string, { active: unknown } | null> }
   return storeSymbolsOf(resource)
     .map(symbol => resource[symbol])
     // from Node.js 24 on, one Map holds all stores
     .flatMap(store => isMap(store) && store.constructor.name === 'AsyncContextFrame' ? [...store.values()] : [store])
-    .concat(Object.values(namespaces).map(namespace => namespace?.active ?? undefined))
+    .concat(Object.values(clsNamespaces() ?? {}).map(namespace => namespace?.active ?? undefined))
     .some(store => store !== undefined)
 }
