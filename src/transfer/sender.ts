@@ -118,7 +118,7 @@ export class Sender {
     }
     return {
       unheard: tickets.filter(ticket => !log.has(ticket)),
-      inProgress: batch === undefined ? [] : bars.all().map(({ ticket }) => ticket),
+      inProgress: batch === undefined && mark === 0 ? [] : bars.all().map(({ ticket }) => ticket),
       holding: mark === 0 ? 'unknown' : groupNamed(group)?.holding(asker, mark) ?? 'none',
       format: offer?.transfer.group.encoder.format ?? '',
       records: batch?.bytes ?? NO_RECORDS

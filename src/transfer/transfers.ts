@@ -11,6 +11,7 @@ import { SETTLE_PATIENCE } from '../util/constants.js'
 import { LEASE, TAKE_OVER_WINDOW } from '../util/time-windows.js'
 import { OFFER, PULL, WARM_UP } from '../rpc/messages/transfer.js'
 import { HandOver } from './hand-over.js'
+import { PreviousSets } from './previous-sets.js'
 import { PreviousValues } from './previous-values.js'
 import { Receiver } from './receiver.js'
 import { ReplicaLeases } from './replica-leases.js'
@@ -59,12 +60,14 @@ export class Transfers {
   open (parts: GroupParts): TransferHooks {
     const group = new TransferGroup(this.#context, parts)
     const previous = this.#previousValues(group)
+    const sets = new PreviousSets(this.#context, this.#receiver, group)
     this.#groups.set(parts, group)
     return {
       isSettled: () => group.sources.size === 0 && group.sources.firstProbes === undefined && group.memory.isSettled,
       fetch: (keys, now, stalled) => previous.fetch(keys, now, stalled),
       serve: (request, now) => previous.serve(request, now),
       stored: key => { this.#replication.stored(group, key) },
+      beforeSetOf: key => sets.before(key),
       backupsOf: key => this.#replication.backupsOf(group, key).concat(this.handOver.replacement ?? []),
       keep: (from, newValue) => this.#receiver.keep(group, from, newValue),
       replicated: (...args) => this.#replication.replicated(group, ...args),

@@ -14,6 +14,9 @@ export class ValueSources extends Map<string, boolean> {
   readonly probing = new Map<string, Promise<void>>()
   /** Those that have answered, but could not say what they hold, because their ring differs. */
   readonly undecided = new Set<string>()
+  /** The previous owners that sets are waiting for, and those that they need not wait for; see previous-sets.ts. */
+  readonly hearingSets = new Map<string, Promise<void>>()
+  readonly setsHeard = new Set<string>()
   /** By id, the {@link Clock.now} after which the member holds none. */
   readonly #expiresAt = new Map<string, number>()
 

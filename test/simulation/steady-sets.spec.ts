@@ -26,7 +26,6 @@ async function rollingRestart (delay: number): Promise<{ loaded: string[], slowe
   cluster.slowDown(LATENCY)
 
   const calls = new Map<Promise<unknown>, SimNode>()
-  const beingSet = new Set<string>()
   let slowest = 0
   const popularKey = (): string => KEYS[Math.floor(KEYS.length ** random()) - 1] as string
   function call (work: (node: SimNode) => Promise<unknown>): void {
@@ -42,10 +41,7 @@ async function rollingRestart (delay: number): Promise<{ loaded: string[], slowe
     for (const end = cluster.now + ms; cluster.now < end && !until(); await cluster.run(INTERVAL)) {
       call(({ group }) => group.get(popularKey()))
       const key = popularKey()
-      // two sets of a key at once may remove each other's value
-      if (beingSet.has(key)) continue
-      beingSet.add(key)
-      call(({ group }) => group.set(key, { key, version: 0, source: 0 }).then(() => beingSet.delete(key)))
+      call(({ group }) => group.set(key, { key, version: 0, source: 0 }))
     }
   }
 
@@ -56,10 +52,13 @@ async function rollingRestart (delay: number): Promise<{ loaded: string[], slowe
     void old.leave()
     await traffic(SETTLED, () => !old.isUp)
     await traffic(500)
+    if (delay > 0) await cluster.done(Promise.all(calls.keys()))
     const restarted = cluster.withNewId(old)
     restarted.start([...serving].map(({ id }) => id))
     const slow = [...serving].at(-1) as SimNode
-    await traffic(SETTLED, () => restarted.sees().includes(slow.id))
+    const haveMet = (): boolean => restarted.sees().includes(slow.id) && slow.sees().includes(restarted.id)
+    // a broadcast that began before its leader knew that the new process has no lease would wait for that process
+    await (delay > 0 ? cluster.run(SETTLED, haveMet) : traffic(SETTLED, haveMet))
     const release = cluster.cut([restarted], [slow])
     await traffic(delay)
     release()

@@ -1,7 +1,8 @@
 // Decides when the owner stores the value of a set, and whether it still may. Two rules order the value among the
 // removals of its key:
 //
-// - The owner first catches up, so that it does not hear of an earlier removal after it has stored the value.
+// - The owner first catches up, also on the sets of the key's previous owner, so that it does not hear of an earlier
+//   removal after it has stored the value.
 // - It stores the value only while the caller still waits. Until the set has resolved, no removal is later than it.
 
 import { IS_AWAITED, type Setting } from '../../rpc/messages/invalidation.js'
@@ -50,27 +51,35 @@ export class SetGate {
     return done
   }
 
-  /** Runs {@link SetOwner.store}. @throws Error if the value may be old by now */
-  readonly store = async (sender: RequestOrigin, setting: Setting): Promise<void> => {
-    const { view, network, clock } = this.#ports
+  /**
+   * Runs {@link SetOwner.store}.
+   * @param waitsSince - when the set arrived, if it has waited here for a previous owner
+   * @throws Error if the value may be old by now
+   */
+  readonly store = async (sender: RequestOrigin, setting: Setting, waitsSince?: number): Promise<void> => {
+    const { view, network, clock, groups } = this.#ports
     const { log, owner, catchUp, fence } = this.#parts
-    const { ticket, newValue: { group, key, tags } } = setting
+    const { ticket, hop, newValue: { group, key, tags } } = setting
     const from = sender.peer
-    const arrivedAt = clock.now()
+    const now = clock.now()
+    const arrivedAt = waitsSince ?? now
     // a resync covers only the members that were known when it began
-    const catchingUp = fence.isOpen(arrivedAt)
+    const catchingUp = fence.isOpen(now)
       ? catchUp.beforeValuesOf(from)
       : fence.resync().then(() => catchUp.beforeValuesOf(from))
     if (catchingUp !== undefined) await catchingUp
     // nobody gives up on a member within MAX_STANDSTILL of having answered it
-    const isPrompt = catchingUp === undefined && !log.has(ticket) &&
+    const isPrompt = catchingUp === undefined && waitsSince === undefined && !log.has(ticket) &&
       (from === view.self || arrivedAt < (network.peer(from).lease?.knownUntil ?? -Infinity) + MAX_STANDSTILL)
     const since = arrivedAt - 2 * INVALIDATION_TIMEOUT
     const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since || !log.isCurrent(group, key, tags, since, () => false))
     if (mayBeOld && !await this.#ask(from, ticket)) throw new Error('nobody waits for the set any more')
+    const isOwner = view.ringOf(group).owner(key) === view.self
+    // this comes last, because the key may have moved here during any of the waits above
+    const takingOver = isOwner || hop === 'forwarded' ? groups.get(group)?.transfer.beforeSetOf(key) : undefined
+    if (takingOver !== undefined) return takingOver.then(() => this.store(sender, setting, arrivedAt))
     const store = (): Promise<void> => owner.store(sender, setting)
     // only a member that does not own the key forwards the set, and is asked about it
-    const isOwner = view.ringOf(group).owner(key) === view.self
     return isOwner ? store() : this.sending(ticket, () => this.#ask(from, ticket), store)
   }
 

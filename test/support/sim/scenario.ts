@@ -422,6 +422,12 @@ export class Process {
     return this.#write('set', keys, () => Promise.all(keys.map(key => this.#node.group.set(key, database.read(key)))))
   }
 
+  /** Calls `set` with the database's present values, so that none of several concurrent sets is outdated. */
+  store (keys: readonly string[]): Promise<void> {
+    const { database } = this.#world
+    return this.#call('set', () => Promise.all(keys.map(key => this.#node.group.set(key, database.read(key)))))
+  }
+
   #get (key: string): Promise<Versioned> {
     const { scenario, database } = this.#world
     const node = this.#node

@@ -124,7 +124,9 @@ export const keys = (...keys: string[]): Removal => ({ kind: 'keys', group: 'g',
 export class FakeGroup implements InvalidatedGroup {
   readonly done: string[] = []
   hasAnswered = true
-  transfer = { backupsOf: () => [], keep: () => false, replicated: async () => {} }
+  transfer = {
+    beforeSetOf: () => undefined, backupsOf: () => [], keep: () => false, replicated: async () => {}
+  }
 
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
