@@ -105,16 +105,17 @@ export abstract class Traffic {
 
   async #ask (method: 'GET' | 'PUT', path: string, body: string | null): Promise<string> {
     try {
-      return await this.#send(method, path, body)
+      return await this.#send(this.#connection(), method, path, body)
     } catch (err) {
       if (!CLOSED.includes((err as { code?: string }).code ?? '')) throw err
       this.#visits.retried++
-      return this.#send(method, path, body)
+      // a kept connection may lead to the same worker
+      return this.#send(this.#newConnection(), method, path, body)
     }
   }
 
-  async #send (method: 'GET' | 'PUT', path: string, body: string | null): Promise<string> {
-    const client = this.#connection()
+  async #send (client: Client, method: 'GET' | 'PUT', path: string, body: string | null): Promise<string> {
+    this.#busy.add(client)
     try {
       const response = await client.request({
         method,
@@ -135,10 +136,10 @@ export abstract class Traffic {
   /** The one that has waited longest, so that requests are spread over all workers. */
   #connection (): Client {
     const isFull = this.#free.length + this.#busy.size >= this.#kept
-    const client =
-      (isFull ? this.#free.shift() : undefined) ??
-      new Client(this.#origin, { headersTimeout: TIMEOUT, bodyTimeout: TIMEOUT })
-    this.#busy.add(client)
-    return client
+    return (isFull ? this.#free.shift() : undefined) ?? this.#newConnection()
+  }
+
+  #newConnection (): Client {
+    return new Client(this.#origin, { headersTimeout: TIMEOUT, bodyTimeout: TIMEOUT })
   }
 }
