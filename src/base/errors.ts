@@ -304,7 +304,8 @@ export class InvalidationIncompleteError extends Error {
   constructor (init: { group: string; members: readonly PeerId[]; target?: string; cause?: unknown }) {
     const members = init.target ?? (init.members.join(', ') || 'any store')
     const where = init.group === '' ? 'every group' : `group ${show(init.group)}`
-    super(`a removal in ${where} did not reach ${members}: ${messageOf(init.cause)}`, causeOf(init))
+    const reason = init.cause === undefined ? 'no acknowledgement came in time' : messageOf(init.cause)
+    super(`a removal in ${where} did not reach ${members}: ${reason}`, causeOf(init))
     this.group = init.group
     this.members = init.members
   }

@@ -176,6 +176,11 @@ describe('an error', () => {
       .to.have.property('members').that.has.length(2)
   })
 
+  it('says why a removal did not reach a member that was only slow', () => {
+    expect(new errors.InvalidationIncompleteError({ group: 'g', members: [PEER_ID] }).message)
+      .to.match(/: no acknowledgement came in time$/)
+  })
+
   it('shows a long key by its length: it may be of 64 KiB', () => {
     expect(new errors.LoadError({ group: 'g', key: 'k'.repeat(60_000), cause }).message)
       .to.equal('loading a string of 60000 characters of group "g" failed: the cause')
