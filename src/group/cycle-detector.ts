@@ -8,6 +8,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError, LoadError } from '../base/errors.js'
 import { BLOCKERS, WAITS, type KeyOfGroup } from '../rpc/messages/read.js'
+import { Concurrency } from '../util/concurrency.js'
 import { addTo, deleteFrom } from '../util/limits.js'
 import type { Logger } from '@libp2p/interface'
 import type { Clock } from '../util/clock.js'
@@ -51,8 +52,11 @@ export interface WatchedLoad {
 
 /** Cycle detection is disabled for a loader after this many loads in a row without a nested get. */
 const QUIET_LOADS = 20
-/** Milliseconds that a loader waits for a flight before this member looks for a cycle through other processes. */
-const FOLLOW_AFTER = 100
+/**
+ * Milliseconds that a loader waits for a flight before this member looks for a cycle through other processes. Each
+ * search that finds none doubles that: a slow source, or a slow cluster, would otherwise cause more searches than gets.
+ */
+const FOLLOW_AFTER = { first: 100, max: 5_000 }
 /** Limits the keys in one answer, and the keys that one search visits. */
 const MAX_WAITS = 256
 
@@ -78,6 +82,9 @@ export function isWaiting (load: WatchedLoad): boolean {
 export class CycleDetector {
   private readonly group: DetectedGroup
   private loadsToWatch = QUIET_LOADS
+  private followAfter = FOLLOW_AFTER.first
+  /** One at a time, so that they become rarer when members answer slowly. */
+  private readonly searches = new Concurrency(1)
 
   constructor (group: DetectedGroup) {
     this.group = group
@@ -115,7 +122,7 @@ export class CycleDetector {
    * Records a loader's wait, and looks for a cycle through other processes at doubling intervals. One fails the flight,
    * but only if two searches in a row find one.
    */
-  follow (load: WatchedLoad, flight: Flight, ms = FOLLOW_AFTER): void {
+  follow (load: WatchedLoad, flight: Flight, ms = this.followAfter): void {
     const { clock, log } = this.group.host
     const target = this.keyOf(flight.key)
     // this drops the waits that are over
@@ -124,9 +131,14 @@ export class CycleDetector {
     const search = async (): Promise<ClusterKey[] | undefined> =>
       flight.isOver ? undefined : this.search(load, isKeyOf(load), WAITS, [target])
     const look = async (): Promise<void> => {
-      const cycle = await search() && await search()
-      if (cycle !== undefined) flight.settle(undefined, this.error(flight.key, cycle))
-      else if (!flight.isOver) this.follow(load, flight, 2 * ms)
+      if (flight.isOver) return
+      const cycle = await this.searches.run(async () => await search() && await search())
+      if (cycle !== undefined) {
+        flight.settle(undefined, this.error(flight.key, cycle))
+        return
+      }
+      this.followAfter = Math.min(FOLLOW_AFTER.max, Math.max(this.followAfter, 2 * ms))
+      if (!flight.isOver) this.follow(load, flight, 2 * ms)
     }
     const timer = clock.setTimeout(() => {
       look().catch((err: unknown) => { log('what a load waits for could not be followed - %e', err) })

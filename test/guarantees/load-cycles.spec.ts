@@ -1,4 +1,6 @@
 import { expect } from 'chai'
+import { WAITS } from '../../src/rpc/messages/read.js'
+import { countRequests } from '../support/sim/requests.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import type { Group } from '../../src/index.js'
@@ -38,6 +40,37 @@ describe('loaders that wait for each other', () => {
   it('are not confused with two loaders that wait for the same key', async () => {
     const { get } = await chain({ a: 'c', b: 'c' })
     expect(await Promise.all([get('a'), get('b')])).to.deep.equal(['end', 'end'])
+  })
+
+  describe('are searched for less often', () => {
+    /** Each page at a gets a row at b, which takes `ms` to load. Counts the requests that search for a cycle. */
+    async function pagesOfRows (ms: number) {
+      const cluster = await sharedCluster('a', 'b', 'c')
+      const rows = await cluster.group(() => ({
+        load: key => new Promise<string>(resolve => { setTimeout(resolve, ms, key) })
+      }))
+      const [pageKeys, rowKeys] = [cluster.keys(100, 'a'), cluster.keys(100, 'b')]
+      const unread = [...pageKeys]
+      const pages = await cluster.group(name => ({
+        load: key => rows[name].get(rowKeys[pageKeys.indexOf(key)] as string)
+      }))
+      const searchesFor = (count: number): Promise<number> => countRequests(async () => {
+        await Promise.all(unread.splice(0, count).map(key => pages.a.get(key)))
+      }, new Set([WAITS]))
+      return { cluster, searchesFor }
+    }
+
+    it('once long waits have turned out to be no cycle', async () => {
+      const { searchesFor } = await pagesOfRows(350)
+      expect([await searchesFor(1), await searchesFor(50)]).to.deep.equal([2, 0])
+    })
+
+    it('while a member does not answer', async () => {
+      const { cluster, searchesFor } = await pagesOfRows(0)
+      expect(await searchesFor(1)).to.equal(0)
+      setTimeout(cluster.hold('b', 'a'), 250)
+      expect(await searchesFor(50)).to.equal(1)
+    })
   })
 
   it('go undetected after 100 loads without a nested get, but only until a load times out', async () => {
