@@ -36,12 +36,12 @@ export interface PendingCall<V> {
 export function finishCall<V> (group: CacheGroup<V>, call: PendingCall<V>): Promise<V> {
   const { maker } = call
   return maker instanceof Promise
-    ? maker.then(maker => new Call(group, call, maker).finish())
-    : new Call(group, call, maker).finish()
+    ? maker.then(maker => new RunningCall(group, call, maker).finish())
+    : new RunningCall(group, call, maker).finish()
 }
 
 /** A miss is the common case, so it passes through no async function: each would add two promises. */
-class Call<V> {
+class RunningCall<V> {
   private readonly group: CacheGroup<V>
   private readonly call: PendingCall<V>
   private readonly maker: Maker<V>
