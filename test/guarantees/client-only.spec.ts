@@ -1,6 +1,7 @@
 // Members of weight 0 without an open port, such as serverless functions, next to stores.
 
 import { expect } from 'chai'
+import { GroupHandle } from '../../src/api/group-handle.js'
 import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { duration, eventually, sleep } from '../support/virtual-time.js'
@@ -15,6 +16,9 @@ describe('a client-only member', () => {
   describe('that has the only loader', () => {
     it('does not run it for the has() of a member that has not heard of that loader yet', async () => {
       const cluster = await startCluster(['store', 'web', 'worker'], byName)
+      // two client-only members have no connection, so only gossip tells the worker that web announces its groups
+      const { ring } = GroupHandle.stateOf(cluster.member('worker').group('other') as GroupHandle<unknown>)
+      await eventually(() => ring.mayLoad().length > 0)
       const loads: string[] = []
       const web = cluster.member('web').group('g', { load: key => loads.push(key) })
       const worker = cluster.member('worker').group('g')
