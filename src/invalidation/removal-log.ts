@@ -43,6 +43,8 @@ const KEPT_WHEN_FULL = 63 / 64
 
 export interface WideRemoval { readonly ago: number, readonly removal: Exclude<Removal, { kind: 'keys' }> }
 
+export type IsOlder = (ticket: Ticket, position: number) => boolean
+
 interface Logged {
   readonly at: number
   readonly announced: Announced
@@ -170,20 +172,14 @@ export class RemovalLog {
 
   /**
    * Whether a value is newer than all its removals, by key, tag or group, that were active here at `since` or later.
-   * @param isOlder - whether a removal is known to be older than the value
+   * @param isOlder - whether a removal, which was active at a {@link position}, is known to be older than the value
    */
-  isCurrent (
-    group: string,
-    key: string,
-    tags: readonly string[],
-    since: number,
-    isOlder: (ticket: Ticket) => boolean
-  ): boolean {
+  isCurrent (group: string, key: string, tags: readonly string[], since: number, isOlder: IsOlder): boolean {
     const areOlder = (kind: Removal['kind'], group: string, name: string): boolean => {
       const rows = this.#byName
       const hash = hashOf(kind, group, name)
       for (let row = rows.find(hash); row > 0 && rows.get(row, TIME) >= since; row = rows.find(hash, row)) {
-        if (!isOlder(rows.get(row, VALUE))) return false
+        if (!isOlder(rows.get(row, VALUE), row)) return false
       }
       return true
     }
@@ -194,7 +190,7 @@ export class RemovalLog {
   }
 
   /** As {@link isCurrent}, for the removals of {@link addForgotten}, and so for all values at once. */
-  areForgottenOlder (since: number, isOlder: (ticket: Ticket) => boolean): boolean {
+  areForgottenOlder (since: number, isOlder: IsOlder): boolean {
     return this.isCurrent(ANY_VALUE.group, '', [], since, isOlder)
   }
 
@@ -203,14 +199,18 @@ export class RemovalLog {
     return this.#byName.last
   }
 
-  /** Returns the removals that were active here at `since` or later, and after `position`; the newest first. */
-  ticketsSince (since: number, position: number): Ticket[] {
+  /**
+   * Yields the removals that were active here at `since` or later, and after `position`; the newest first. One that was
+   * active several times may come more than once.
+   */
+  * ticketsSince (since: number, position: number): Generator<Ticket> {
     const rows = this.#byName
-    const tickets = new Set<Ticket>()
+    let previous: Ticket | undefined
     for (let row = rows.last; row > position && row >= rows.first && rows.get(row, TIME) >= since; row--) {
-      tickets.add(rows.get(row, VALUE))
+      const ticket = rows.get(row, VALUE)
+      if (ticket !== previous) yield ticket
+      previous = ticket
     }
-    return [...tickets]
   }
 
   // ---- the text ----

@@ -217,13 +217,13 @@ export class PreviousValues {
       const check = this.#receiver.checks.get(id)
       if (check === undefined) return
       catchUp.onTakeOver()
-      const request = check.begin()
+      const confirmed = check.begin()
       const askedAt = clock.now()
       // the next keys need not be asked for there if the member has sent everything by now
       if (isFirst && this.#group.sources.has(id)) void this.#probe(id)
       const answers = await this.#get(id, keys, mode, waits)
       if (!this.#mayAsk(id)) return
-      const isCurrent = check.of(request, name)
+      const isCurrent = check.of(confirmed, name)
       keys = keys.filter((key, i) => {
         const value = answers[i]
         if (value === undefined || !encoder.isReadable(value.format, value.bytes)) return false

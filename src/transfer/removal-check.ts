@@ -18,7 +18,7 @@
 
 import { getOrInsert } from '../util/limits.js'
 import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../util/time-windows.js'
-import type { RemovalLog } from '../invalidation/removal-log.js'
+import type { IsOlder, RemovalLog } from '../invalidation/removal-log.js'
 import type { Ticket } from '../rpc/wire/removal.js'
 import type { Clock } from '../util/clock.js'
 
@@ -26,10 +26,24 @@ import type { Clock } from '../util/clock.js'
 export type IsCurrent = (value: { readonly key: string, readonly tags: readonly string[] }, movedAt: number) => boolean
 
 /**
- * What was unconfirmed at the moment when values were requested. Requests share the map: under steady writes it has
- * thousands of tickets until the first answer, and every get after a change of the ring makes a request.
+ * The removals that a sender has confirmed: all up to a position of the log, with a few exceptions. Under steady writes
+ * tens of thousands are unconfirmed when the ring changes, and listing them for every member would block the process.
  */
-export interface Request { readonly unconfirmed: ReadonlyMap<Ticket, number>, readonly position: number }
+export interface Confirmed {
+  readonly position: number
+  /** The exceptions, each with the time of the question that last found it active here. */
+  readonly unheard: ReadonlyMap<Ticket, number>
+}
+
+/** The removals that a PULL asks about: those up to a position of the log that were not confirmed at a time. */
+export interface Question {
+  readonly position: number
+  readonly at: number
+  /** Those that were active here after the confirmed position. */
+  readonly added: readonly Ticket[]
+  readonly repeated: ReadonlyArray<[ticket: Ticket, at: number]>
+  readonly tickets: readonly Ticket[]
+}
 
 /** Checks the values of one sender. */
 export class RemovalCheck {
@@ -37,9 +51,7 @@ export class RemovalCheck {
   readonly #clock: Clock
   /** The sender has caught up with this member on the removals before it joined, and they are not compared. */
   readonly #joinedAt: number
-  /** When each unconfirmed removal was copied from the log, the oldest first. */
-  #unconfirmed = new Map<Ticket, number>()
-  #position = 0
+  #confirmed: Confirmed = { position: 0, unheard: new Map() }
 
   constructor (log: RemovalLog, clock: Clock) {
     this.#log = log
@@ -47,26 +59,27 @@ export class RemovalCheck {
     this.#joinedAt = clock.now()
   }
 
-  /** Call this right before values are requested. */
-  begin (): Request {
-    const now = this.#clock.now()
-    const since = this.#since()
-    const unconfirmed = this.#unconfirmed
-    for (const [ticket, at] of unconfirmed) {
-      if (at >= since) break
-      unconfirmed.delete(ticket)
-    }
-    for (const ticket of this.#log.ticketsSince(since, this.#position)) unconfirmed.set(ticket, now)
-    this.#position = this.#log.position
-    return { unconfirmed, position: this.#position }
+  /** Call this right before values are requested. Later confirmations do not count for them. */
+  begin (): Confirmed {
+    return this.#confirmed
   }
 
-  /** Records the sender's answer, for later requests only. @returns the `tickets` that it has heard of */
-  confirm (tickets: readonly Ticket[], unheard: readonly Ticket[]): Ticket[] {
-    const heard = new Set(tickets)
-    for (const ticket of unheard) heard.delete(ticket)
-    this.#unconfirmed = new Map([...this.#unconfirmed].filter(([ticket]) => !heard.has(ticket)))
-    return [...heard]
+  /** Lists the removals that the sender has not confirmed. */
+  question (): Question {
+    const since = this.#since()
+    const added = [...this.#log.ticketsSince(since, this.#confirmed.position)]
+    const repeated = [...this.#confirmed.unheard].filter(([, at]) => at >= since)
+    const tickets = added.concat(repeated.map(([ticket]) => ticket))
+    return { position: this.#log.position, at: this.#clock.now(), added, repeated, tickets }
+  }
+
+  /** Records the sender's answer, for later requests only. Answers may come in any order. */
+  confirm ({ position, at, added, repeated }: Question, lacking: readonly Ticket[]): void {
+    if (position < this.#confirmed.position) return
+    const lacks = new Set(lacking)
+    const unheard = new Map(repeated.filter(([ticket]) => lacks.has(ticket)))
+    for (const ticket of added) if (lacks.has(ticket)) unheard.set(ticket, at)
+    this.#confirmed = { position, unheard }
   }
 
   /**
@@ -75,13 +88,11 @@ export class RemovalCheck {
    * @param heard - further removals that the sender had heard of when it read the values
    * @returns undefined = all values are current
    */
-  of ({ unconfirmed, position }: Request, group: string, heard?: readonly Ticket[]): IsCurrent | undefined {
-    const later = new Set(this.#log.ticketsSince(this.#since(), position))
+  of (confirmed: Confirmed, group: string, heard?: readonly Ticket[]): IsCurrent | undefined {
     const named = new Set(heard)
-    const has = (ticket: Ticket): boolean => named.has(ticket) || !(later.has(ticket) || unconfirmed.has(ticket))
-    if (unconfirmed.size <= named.size && [...later, ...unconfirmed.keys()].every(has) && this.isPossible()) {
-      return undefined
-    }
+    if (this.#isAllAmong(named, confirmed) && this.isPossible()) return undefined
+    const has: IsOlder = (ticket, position) =>
+      named.has(ticket) || (position <= confirmed.position && !confirmed.unheard.has(ticket))
     // there may be thousands of forgotten removals, and few different times
     const isPossibleAt = new Map<number, boolean>()
     return ({ key, tags }, movedAt) => {
@@ -89,6 +100,14 @@ export class RemovalCheck {
       return getOrInsert(isPossibleAt, movedAt, () => this.#log.areForgottenOlder(since, has)) &&
         this.#log.isCurrent(group, key, tags, since, has)
     }
+  }
+
+  /** Whether all removals that were not confirmed are among `named`. */
+  #isAllAmong (named: ReadonlySet<Ticket>, { position, unheard }: Confirmed): boolean {
+    const since = this.#since()
+    for (const ticket of this.#log.ticketsSince(since, position)) if (!named.has(ticket)) return false
+    for (const [ticket, at] of unheard) if (at >= since && !named.has(ticket)) return false
+    return true
   }
 
   /** False if this member has missed removals that nobody could report, or its log has overflowed: no value passes. */

@@ -1,8 +1,10 @@
 // Counts the requests and connections that a change of the ring causes.
 
 import { expect } from 'chai'
-import { PULL } from '../../src/rpc/messages/transfer.js'
+import { PULL, type Pull } from '../../src/rpc/messages/transfer.js'
+import { Peer } from '../../src/rpc/peer.js'
 import { TAKE_OVER_WINDOW } from '../../src/util/time-windows.js'
+import { patch } from '../support/patch.js'
 import { countRequests } from '../support/sim/requests.js'
 import { MOMENT, SETTLED, expectOutcome, type Process, type World, type Scenario } from '../support/sim/scenario.js'
 
@@ -29,6 +31,34 @@ describe('members that keep their positions do not ask each other for values', (
       }
     }, 1, 'no violation'))
   }
+})
+
+describe('a change of the ring after thousands of removals', () => {
+  const REMOVALS = 2_000
+
+  it('names each removal to the previous owner only once', () => expectOutcome({
+    guardsAgainst: 'second load',
+    isUnnamed: true,
+    async script (world) {
+      const [previous] = await world.cluster(1)
+      const next = world.process()
+      next.start(previous)
+      // it waits a minute for a member to replace, and then takes a position of its own
+      await world.wait(3 * SETTLED)
+      for (let i = 0; i < REMOVALS; i++) await previous.remove([`other${i}`])
+      await previous.get(world.keys)
+      let named = 0
+      const undo = patch(Peer, 'call', original => function (this: Peer, ...args) {
+        if (args[0] === PULL) named += (args[1] as Pull).tickets.length
+        return original.apply(this, args) as never
+      })
+      next.delay(PULL, previous, MOMENT)
+      await world.until(() => next.seesPositionOf(next))
+        .then(() => Promise.all([next.store(next.ownKeys.slice(0, 1)), next.expectCached(next.ownKeys.slice(1))]))
+        .finally(undo)
+      expect(named).to.be.within(REMOVALS, 1.1 * REMOVALS)
+    }
+  }, 1, 'no violation'))
 })
 
 describe('a newcomer that is slow to meet the cluster', () => {

@@ -18,6 +18,11 @@ export class FieldWriter {
     return this.view
   }
 
+  /** How many bytes were written. */
+  get length (): number {
+    return this.end
+  }
+
   /** Starts again. A frame may still refer to long contents, so their buffer is not reused. */
   clear (): this {
     if (this.end > MAX_PACKED_BYTES) this.use(Buffer.allocUnsafe(FIRST_BYTES))

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { RemovalLog } from '../../../src/invalidation/removal-log.js'
 import { RemovalCheck } from '../../../src/transfer/removal-check.js'
-import { MISSED_MARGIN } from '../../../src/util/time-windows.js'
+import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import type { IsCurrent } from '../../../src/transfer/removal-check.js'
 
@@ -22,11 +22,36 @@ describe('the check of values from another member', () => {
   it('refuses a removed value, and asks about its removal, only until the sender acknowledges that removal', () => {
     remove(1, 'a')
     remove(2, 'b')
-    const first = check.begin()
-    expect(refused(check.of(first, 'g', check.confirm([1, 2], [2])))).to.deep.equal(['b'])
-    const second = check.begin()
-    expect([...second.unconfirmed.keys()]).to.deep.equal([2])
-    expect(check.of(second, 'g', check.confirm([2], []))).to.equal(undefined)
+    check.confirm(check.question(), [2])
+    expect(refused(check.of(check.begin(), 'g'))).to.deep.equal(['b'])
+    const second = check.question()
+    expect(second.tickets).to.deep.equal([2])
+    check.confirm(second, [])
+    expect(check.of(check.begin(), 'g')).to.equal(undefined)
+  })
+
+  it('keeps a removal in doubt if the answer to an earlier question comes last', () => {
+    const first = check.question()
+    remove(1, 'a')
+    check.confirm(check.question(), [1])
+    check.confirm(first, [])
+    expect([refused(check.of(check.begin(), 'g')), check.question().tickets]).to.deep.equal([['a'], [1]])
+  })
+
+  it('asks about a removal that the sender never hears of until it has been inactive for the whole window', () => {
+    const removal = { kind: 'keys', group: 'g', keys: ['a'] } as const
+    const askAfter = (ms: number): readonly number[] => {
+      clock.jump(ms)
+      const question = check.question()
+      check.confirm(question, [1])
+      return question.tickets
+    }
+    log.add({ ticket: 1, removal })
+    askAfter(0)
+    clock.jump(TAKE_OVER_WINDOW)
+    log.touch({ ticket: 1, removal })
+    askAfter(0)
+    expect([askAfter(TAKE_OVER_WINDOW), askAfter(2 * MISSED_MARGIN)]).to.deep.equal([[1], []])
   })
 
   it('refuses a value that was removed after the request, unless the sender names that removal', () => {
@@ -39,8 +64,7 @@ describe('the check of values from another member', () => {
   it('does not apply a confirmation to values that were requested before it', () => {
     remove(1, 'a')
     const request = check.begin()
-    check.begin()
-    check.confirm([1], [])
+    check.confirm(check.question(), [])
     expect(refused(check.of(request, 'g'))).to.deep.equal(['a'])
   })
 

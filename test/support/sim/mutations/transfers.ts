@@ -73,15 +73,9 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'only the removals since the request for a value are checked',
     scenario: transfers.senderLacksRemoval,
-    apply: () =>
-      patch(
-        RemovalCheck,
-        'begin',
-        original =>
-          function (this: RemovalCheck) {
-            return { ...original.call(this), unconfirmed: new Map() }
-          }
-      )
+    apply: () => patch(RemovalCheck, 'begin', () => function (this: RemovalCheck) {
+      return { position: this.question().position, unheard: new Map() }
+    })
   },
   {
     name: 'a value is used after its lease has ended, though no other member has confirmed it',
