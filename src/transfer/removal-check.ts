@@ -26,8 +26,8 @@ import type { Clock } from '../util/clock.js'
 export type IsCurrent = (value: { readonly key: string, readonly tags: readonly string[] }, movedAt: number) => boolean
 
 /**
- * The removals that a sender has confirmed: all up to a position of the log, with a few exceptions. Under steady writes
- * tens of thousands are unconfirmed when the ring changes, and listing them for every member would block the process.
+ * The removals that a sender has confirmed: all up to a position of the log, except those that it lacked. Under steady
+ * writes, tens of thousands are unconfirmed when the ring changes. A map of those for each member would be slow.
  */
 export interface Confirmed {
   readonly position: number
@@ -35,13 +35,16 @@ export interface Confirmed {
   readonly unheard: ReadonlyMap<Ticket, number>
 }
 
-/** The removals that a PULL asks about: those up to a position of the log that were not confirmed at a time. */
+/** The removals that a PULL asks about. */
 export interface Question {
+  /** The position of the log, and the time, when they were listed. */
   readonly position: number
   readonly at: number
   /** Those that were active here after the confirmed position. */
   readonly added: readonly Ticket[]
+  /** The entries of {@link Confirmed.unheard} that still matter. */
   readonly repeated: ReadonlyArray<[ticket: Ticket, at: number]>
+  /** Both together. */
   readonly tickets: readonly Ticket[]
 }
 
@@ -75,8 +78,9 @@ export class RemovalCheck {
 
   /** Records the sender's answer, for later requests only. Answers may come in any order. */
   confirm ({ position, at, added, repeated }: Question, lacking: readonly Ticket[]): void {
-    if (position < this.#confirmed.position) return
-    const lacks = new Set(lacking)
+    const before = this.#confirmed
+    if (position < before.position) return
+    const lacks = new Set(position > before.position ? lacking : lacking.filter(ticket => before.unheard.has(ticket)))
     const unheard = new Map(repeated.filter(([ticket]) => lacks.has(ticket)))
     for (const ticket of added) if (lacks.has(ticket)) unheard.set(ticket, at)
     this.#confirmed = { position, unheard }

@@ -38,6 +38,14 @@ describe('the check of values from another member', () => {
     expect([refused(check.of(check.begin(), 'g')), check.question().tickets]).to.deep.equal([['a'], [1]])
   })
 
+  it('keeps a removal confirmed if the answer to an earlier question comes last', () => {
+    remove(1, 'a')
+    const first = check.question()
+    check.confirm(check.question(), [])
+    check.confirm(first, [1])
+    expect(check.of(check.begin(), 'g')).to.equal(undefined)
+  })
+
   it('asks about a removal that the sender never hears of until it has been inactive for the whole window', () => {
     const removal = { kind: 'keys', group: 'g', keys: ['a'] } as const
     const askAfter = (ms: number): readonly number[] => {
