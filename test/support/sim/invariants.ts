@@ -35,11 +35,7 @@ function breachAt (
   // in a partition, the leader may take a process for dead, or for a newcomer. That is an exception to the guarantee
   const isMistaken = leader.core.network.peer(process.id).isGone || leader.membership.get(process.id)?.lease === 'none'
   const since = process.network.scheduler.now - LEASE
-  // a newcomer that has joined the far side of a partition had its lease confirmed only there
-  const isOnFarSide = [...process.network.processes.values()].some(other => other.isUp && other !== leader &&
-    other !== process && process.core.view.has(other.id) && !leader.core.view.has(other.id) &&
-    process.network.wasCut(leader, other, since))
-  const isApart = isOnFarSide || process.network.wasCut(leader, process, since) || !process.core.view.has(leader.id)
+  const isApart = process.network.wasCut(leader, process, since) || !process.core.view.has(leader.id)
   if (isMistaken && isApart) return undefined
   if (acknowledged.includes(hash32(process.id))) return 'has acknowledged a removal that it has not applied'
   // a lease may be that of an earlier process with the same id, or have been given after the broadcast began
