@@ -106,7 +106,7 @@ export class Cluster {
       network,
       log,
       protocol: `${prefix}/members/${PROTOCOL_VERSION}`,
-      records: () => this.#membership.records(),
+      records: peer => this.#gossip?.tableFor(peer.toString()) ?? this.#membership.records(),
       beforeSending: peer => core.succession.meet(peer.toString()),
       onRecords: (peer, records) => {
         if (refusal(records[0] as MemberRecord) === undefined) this.#gossip?.learn(peer.toString(), records)

@@ -18,8 +18,8 @@ const MAX_WAITING_BYTES = 1024 * 1024
 
 interface TableExchangeInit extends ProtocolInit {
   dialler: Dialler
-  /** What this node sends, its own record first. */
-  records: () => readonly MemberRecord[]
+  /** What this node sends to a peer, its own record first. */
+  records: (peer: PeerId) => readonly MemberRecord[]
   /**
    * Awaited before this node sends its table: what it says of itself may depend on whom it meets first. Never rejects.
    */
@@ -56,7 +56,7 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
     try {
       return await abortOnFailure(stream, silence, async () => {
         const answer = recordsOf(stream)
-        await this.sendRecords(stream)
+        await this.sendRecords(stream, peer)
         const records = await readRecords(answer, peer)
         this.init.onRecords(peer, records)
         return records[0] as MemberRecord
@@ -70,8 +70,8 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
     }
   }
 
-  private async sendRecords (stream: Stream): Promise<void> {
-    await sendMessages(stream, this.init.records().map(encodeRecord))
+  private async sendRecords (stream: Stream, peer: PeerId): Promise<void> {
+    await sendMessages(stream, this.init.records(peer).map(encodeRecord))
     await stream.close()
   }
 
@@ -83,7 +83,7 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
         const records = await readRecords(recordsOf(stream), peer)
         await beforeSending(peer)
         onRecords(peer, records)
-        await this.sendRecords(stream)
+        await this.sendRecords(stream, peer)
       })
     } catch (err) {
       network.peer(peer).logViolation(err)

@@ -236,7 +236,7 @@ export class SimTransport {
     if (end === undefined) throw named('ConnectionClosedError')
     const { clock, membership } = this.#node
     const { promise, resolve, reject } = Promise.withResolvers<void>()
-    const mine = membership.records().map(copy)
+    const mine = membership.tableFor(id).map(copy)
     const timer = clock.setTimeout(() => { if (!this.isCrowded) end.abort() }, EXCHANGE_TIMEOUT)
     const stay = end.onClose(() => {
       clock.clearTimeout(timer)
@@ -245,7 +245,7 @@ export class SimTransport {
     const answer = async (there: SimNode): Promise<void> => {
       await there.core.succession.meet(this.#node.id)
       there.membership.learn(this.#node.id, mine)
-      const theirs = there.membership.records().map(copy)
+      const theirs = there.membership.tableFor(this.#node.id).map(copy)
       end.other.transmit(() => {
         clock.clearTimeout(timer)
         stay()

@@ -9,6 +9,7 @@ import { Broadcaster } from '../../../../src/invalidation/broadcast/broadcaster.
 import { Completer } from '../../../../src/invalidation/writes/completer.js'
 import { Remover } from '../../../../src/invalidation/writes/remover.js'
 import { Flights } from '../../../../src/group/flights.js'
+import { Membership } from '../../../../src/membership/membership.js'
 import { hash32 } from '../../../../src/ring/hash-ring.js'
 import { BAR } from '../../../../src/rpc/messages/invalidation.js'
 import { Peer } from '../../../../src/rpc/peer.js'
@@ -129,6 +130,11 @@ export const mutations: readonly Mutation[] = [
     name: 'a member passes no removal on to a newcomer that loads its key',
     scenario: removals.ownerHasNotMetNewcomer,
     apply: passesNothingOn
+  },
+  {
+    name: 'a newcomer announces its lease only to the members that it knows',
+    scenario: removals.leaseIsTakenDuringExchange,
+    apply: () => patch(Membership, 'tableFor', () => function (this: Membership) { return this.records() })
   },
   {
     name: 'a member that hears late of a clear does not notify the others',

@@ -1,5 +1,6 @@
 // Scenarios in which a removal has to reach a member that is slow, frozen, cut off or new.
 
+import { CATCH_UP } from '../../../../src/rpc/messages/invalidation.js'
 import { LEASE } from '../../../../src/util/time-windows.js'
 import { MOMENT, SETTLED } from '../scenario.js'
 import type { Process, Scenario, World } from '../scenario.js'
@@ -193,6 +194,36 @@ export const ownerHasNotMetNewcomer: Scenario = {
     const late = newcomer.expectCurrent(keys)
     endLoads()
     await Promise.all([early, late])
+  }
+}
+
+/**
+ * 1. A newcomer joins one side of a partition; 2. it sends its table to a member of the other side, which reads it
+ * late; 3. the first side confirms its lease; 4. it takes copies from that member, which then removes their keys.
+ */
+export const leaseIsTakenDuringExchange: Scenario = {
+  guardsAgainst: 'stale read',
+  async script (world) {
+    const [sponsor] = await world.cluster(1)
+    const [owner, other] = await world.cluster(2)
+    world.cut(sponsor, owner, other)
+    await owner.get(world.keys)
+    const newcomer = world.process()
+    world.cut(newcomer, other)
+    for (const member of [sponsor, owner, other, newcomer]) member.findNoRelay()
+    newcomer.delay(CATCH_UP, sponsor, MOMENT / 2)
+    owner.holdNews(2 * MOMENT)
+    newcomer.start(sponsor)
+    await world.until(() => newcomer.sees(sponsor))
+    await newcomer.join(owner)
+    // gossip or a later exchange would repair the record
+    for (const member of [owner, other]) member.holdNews(SETTLED)
+    await world.wait(LEASE + 10 * MOMENT)
+    const keys = newcomer.keysOf(owner)
+    await newcomer.get(keys)
+    void world.wait(MOMENT).then(world.hold(owner, newcomer))
+    await owner.remove(keys)
+    await newcomer.expectCurrent(keys)
   }
 }
 
