@@ -98,6 +98,10 @@ export class Cluster {
       clock,
       log,
       protocol: `${prefix}/passage/1.2.0`,
+      mayBeJoining: id => {
+        const record = membership().get?.(id)
+        return record?.lease === 'none' && record.addresses.length > 0
+      },
       onLargeLost: id => { warnOfLostPackets({ view, dialler, displayName, warn }, id) }
     })
     this.#exchange = new TableExchange({

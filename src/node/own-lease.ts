@@ -2,14 +2,11 @@
 // values: as a newcomer that is still connecting to the cluster, or as a client-only member without local copies.
 
 import { pause } from '../util/clock.js'
-import { HANDSHAKE_TIMEOUT, SETTLE_PATIENCE } from '../util/constants.js'
+import { HANDSHAKE_TIMEOUT, MAX_JOINING, SETTLE_PATIENCE } from '../util/constants.js'
 import { LEASE } from '../util/time-windows.js'
 import { waitUntil } from '../util/wait.js'
 import type { CoreContext } from '../cluster/context.js'
 import type { Coherence } from '../invalidation/coherence.js'
-
-/** Milliseconds after which a newcomer that has met few of the members begins to keep values all the same. */
-const MAX_JOINING = 30_000
 
 export class OwnLease {
   /** Defined while this member is a newcomer. It resolves when the member may keep values, or has stopped. */

@@ -9,7 +9,7 @@
 
 import { uint32Bytes } from '../util/bytes.js'
 import { pause, type Clock } from '../util/clock.js'
-import { BRIEF_FALLBACK } from '../util/constants.js'
+import { BRIEF_FALLBACK, MAX_JOINING } from '../util/constants.js'
 import { ConnectionLostError } from '../base/errors.js'
 import { hangUp } from '../transport/yamux.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
@@ -24,6 +24,8 @@ interface PathProbeInit extends ProtocolInit {
   protocol: string
   dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo' | 'isCrowded'>
   network: Pick<Network, 'peer' | 'reach'>
+  /** Whether a member's record is like that of a newcomer: it has an address, and no lease. */
+  mayBeJoining: (id: string) => boolean
   onLargeLost: (id: string) => void
   clock: Clock
 }
@@ -48,6 +50,7 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
     const { dialler, log, onLargeLost } = this.init
     // a further handshake would only delay those that this process is behind with
     if (dialler.isCrowded || this.checking.has(peer.id) || this.checking.size >= MAX_CHECKS) return
+    if (this.isNewcomer(peer)) return
     this.checking.add(peer.id)
     try {
       const fresh = await this.reconnect(peer)
@@ -64,6 +67,16 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
     } finally {
       this.checking.delete(peer.id)
     }
+  }
+
+  /**
+   * A newcomer is silent because it is busy with its handshakes, and a second one with each member would keep it so.
+   * A client-only member may have the same record for good, so the connection has to be new as well.
+   */
+  private isNewcomer ({ id, peerId }: Peer): boolean {
+    const { dialler, mayBeJoining } = this.init
+    const isNew = ({ timeline }: Connection): boolean => Date.now() < timeline.open + MAX_JOINING
+    return mayBeJoining(id) && dialler.connectionsTo(peerId).every(isNew)
   }
 
   /** @returns the connection that has replaced the silent ones; undefined = none has */

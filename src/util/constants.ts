@@ -14,6 +14,8 @@ export const CONNECT_TIMEOUT = 5_000
  * lack CPU time would otherwise discard their handshakes, and begin them again.
  */
 export const HANDSHAKE_TIMEOUT = 30_000
+/** Milliseconds after which a newcomer that has met few of the members begins to keep values all the same. */
+export const MAX_JOINING = 30_000
 /** After a failed connect a peer is not tried again for this long, so that a burst of gets makes one attempt. */
 export const CONNECT_PAUSE = 100
 

@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { PathProbe } from '../../../src/rpc/path-probe.js'
-import { BRIEF_FALLBACK } from '../../../src/util/constants.js'
+import { BRIEF_FALLBACK, MAX_JOINING } from '../../../src/util/constants.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
@@ -25,6 +25,9 @@ interface Situation {
   wasBusy?: boolean
   /** Milliseconds of a fallback that the far end is asked for, in place of what a member asks for. */
   asksFor?: number
+  mayBeJoining?: boolean
+  /** Milliseconds for which the silent connection has been open. */
+  age?: number
 }
 
 /** @returns the connections that are left, and for how long each end avoids what is large */
@@ -33,7 +36,9 @@ async function look ({
   losesLarge = false,
   report = 'unknown',
   wasBusy = false,
-  asksFor
+  asksFor,
+  mayBeJoining = false,
+  age = 0
 }: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
   const avoids = { near: [] as number[], far: [] as number[] }
   const lost: string[] = []
@@ -46,6 +51,7 @@ async function look ({
     const connection = {
       name,
       remotePeer: FAR,
+      timeline: { open: Date.now() - age },
       newStream: async () => {
         isSilent = !wasBusy
         const ends = FakeStream.pair()
@@ -97,6 +103,7 @@ async function look ({
       unhandle: async () => {}
     },
     network: { peer: () => peerOf(at, other), reach: { unreached: async () => report } } as never,
+    mayBeJoining: () => mayBeJoining,
     onLargeLost: id => { lost.push(id) },
     clock,
     log: fakeLog()
@@ -137,5 +144,13 @@ describe('a silent peer', () => {
   it('is left alone when it was only busy', async () => {
     const { left, avoids } = await look({ wasBusy: true })
     expect([left, avoids.near]).to.deep.equal([['old 1'], []])
+  })
+
+  it('is left alone while it is a newcomer', async () => {
+    expect((await look({ mayBeJoining: true })).left).to.deep.equal(['old 1'])
+  })
+
+  it('gets a new connection if it has been without a lease for longer than a newcomer is', async () => {
+    expect((await look({ mayBeJoining: true, age: MAX_JOINING })).left).to.deep.equal(['new 1'])
   })
 })
