@@ -41,9 +41,7 @@ const SETS = {
   },
   gate: () => {
     process.env.SEEDS ??= '60'
-    process.env.FLEET_SIZES ??= '64'
-    const names = ['simulation/starvation', 'simulation/coherence', 'cluster', 'package']
-    mocha(names, [...WITHOUT_LONG, '--ignore', `${compiled}/test/package/*/*`])
+    mocha(['simulation/coherence', 'package', 'cluster'], [...WITHOUT_LONG, '--ignore', `${compiled}/test/package/*/*`])
     processes(ONLY_GATE)
   },
   all: () => {
@@ -56,7 +54,7 @@ const SETS = {
 }
 const USAGE = `node scripts/test.mjs [--jobs N] [--short] [what]
   quick       ${QUICK.join(', ')}, without the tests marked [long]; npm test runs this
-  gate        what .ci/run adds: more seeds and members, cluster, package, documents, and the processes marked [gate]
+  gate        what .ci/run adds: more seeds, cluster, package, documents, and the processes marked [gate]
   all         every spec; npm run test:all begins with this
   FOLDER...   some of ${folders.join(' ')}
   --jobs N    files at a time; with 1 the tests run in one process, and a leaked handle fails the run

@@ -5,7 +5,7 @@ import { Fleet } from '../support/sim/fleet.js'
 import { countRequests } from '../support/sim/requests.js'
 
 const SEED = Number(process.env['SEED'] ?? 1)
-/** The gate and `npm run test:all` run 64 members, which take a minute. */
+/** `npm run test:all` also runs 64 members, which take minutes. */
 const SIZES = (process.env['FLEET_SIZES'] ?? '16').split(',').map(Number)
 /** Milliseconds of the shortage, and of the recovery. Requests are counted in windows of the latter length. */
 const [SHORTAGE, RECOVERY] = [20_000, 5_000]
