@@ -7,10 +7,11 @@ import { ProductsController } from './products.controller'
 import { ProductsService } from './products.service'
 
 const { DATABASE_URL: url, CACHE_SECRET: secret, CACHE } = process.env
+const cache = { cluster: 'nestjs-shop', secret, discovery: [host()], listen: ['127.0.0.1:0'] }
 
 @Module({
   imports: [
-    ...CACHE === 'off' ? [] : [GroupcacheModule.forRoot({ secret, discovery: [host()], listen: ['127.0.0.1:0'] })],
+    ...CACHE === 'off' ? [] : [GroupcacheModule.forRoot(cache)],
     TypeOrmModule.forRoot({ type: 'postgres', url, entities: [Product, Seller], logging: ['query'] }),
     TypeOrmModule.forFeature([Product])
   ],
