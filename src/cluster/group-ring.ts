@@ -111,7 +111,7 @@ export class GroupRing {
       .filter(({ isOnlyNamed, makesValues }) => isOnlyNamed !== true || makesValues === true)
     const first =
       all.find(({ hasLoader }) => hasLoader) ?? all.find(({ isOnlyNamed }) => isOnlyNamed !== true) ?? all[0]
-    // members of earlier releases do not announce `copies`
+    // two copies are kept if any member wants them
     return first && { ...first, copies: all.some(({ copies }) => copies === 2) ? 2 : 1 }
   }
 

@@ -22,7 +22,7 @@ export type Refusal = (record: MemberRecord) => string | undefined
 export function refusalOf (node: RefusalContext, { id, name, app, protocol }: MemberRecord): string | undefined {
   const { self: { app: own }, roster, view, network, dialler, displayName, warn } = node
   // the earliest releases announce no protocol
-  const isOutdated = protocol === undefined || protocol.localeCompare(VERSIONS[1], 'en', { numeric: true }) < 0
+  const isOutdated = VERSIONS.every(version => (protocol ?? '').localeCompare(version, 'en', { numeric: true }) < 0)
   roster.refused.delete(id)
   if (!isOutdated && (own === undefined || app === undefined || app === own)) return undefined
   dropOldest(roster.refused.add(id), MAX_MEMBERS)
@@ -30,7 +30,7 @@ export function refusalOf (node: RefusalContext, { id, name, app, protocol }: Me
     warn(
       'GROUPCACHE_MEMBER_TOO_OLD',
       `${displayName} refuses ${name}, whose release of groupcache is too old: ` +
-        'upgrade all members one release at a time; this version works with 0.4'
+        'upgrade all members one release at a time; this version works with 0.5'
     )
     // such a peer would take this node for a member as soon as it got a table or gossip from it
     dialler.abort(view.peerId(id), new PeerUnreachableError(id, 'its release is too old'))

@@ -141,7 +141,7 @@ export class LoadRun<V> {
     const bytes = encoder.encode(key, row.value as V)
     const tags = this.withInherited(row.tags ?? NO_TAGS)
     const isBrief = tags[0] === BRIEF_TAG
-    const isUncacheable = row.ttl === 0 || ((isBrief || tags.includes(ANY_TAG)) && this.hasLegacyMember())
+    const isUncacheable = row.ttl === 0
     const ttl = isUncacheable ? 0 : Math.min(row.ttl ?? settings.ttl, isBrief ? BRIEF_TTL : Infinity)
     return { bytes, ttl: jittered(ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0 }
   }
@@ -164,12 +164,6 @@ export class LoadRun<V> {
     const problem = 'made a value with too many tags, its own or inherited, so the removal of any tag removes it'
     warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', this.group.name, problem)
     return [...new Set([...first, ANY_TAG, ...own.length < MAX_TAGS - 1 ? own : []])]
-  }
-
-  /** A member of version 0.4 would take a reserved tag for an ordinary one. */
-  private hasLegacyMember (): boolean {
-    const { self, members, network } = this.group.peers
-    return members.ids.some(id => id !== self && network.peer(id).isLegacy)
   }
 
   /** @param hasValues - the run has brought some values in spite of its failure */

@@ -45,8 +45,6 @@ export interface ReachabilityInit {
   /** Probes a member, as this node does when another one asks it to. */
   probe: (id: string) => Promise<ProbeResult>
   transport: Pick<MembershipTransport, 'connect' | 'isConnected' | 'pingBy'> & {
-    /** Whether a member is connected, and knows the request of {@link pollBy}. */
-    canPoll: (id: string) => boolean
     /** Calls {@link Reachability.poll} at `via`. Resolves with undefined if `via` does not answer; never rejects. */
     pollBy: (via: string, id: string, timeout: number) => Promise<readonly PollAnswer[] | undefined>
   }
@@ -189,7 +187,7 @@ export class Reachability {
   async #collect (id: string): Promise<readonly PollAnswer[]> {
     const { self, others, transport } = this.#init
     for (const via of others().filter(other => other < self && other !== id).sort()) {
-      if (!transport.canPoll(via)) continue
+      if (!transport.isConnected(via)) continue
       const answers = await transport.pollBy(via, id, POLL_TIMEOUT)
       if (answers !== undefined) return answers
       // no other collector would hear it either, unless it has died as well

@@ -16,8 +16,7 @@ import type { LoadOutcome, Observer } from '../base/tracing.js'
 import type { CounterGroup, HistogramGroup, Metrics } from '@libp2p/interface'
 import type { Histogram as PrometheusHistogram, Registry } from 'prom-client'
 
-type GroupNumbers =
-  GroupStats & Omit<GroupFigures, 'name' | 'slowest' | 'failure' | 'emptyGets' | 'recentMismatches'>
+type GroupNumbers = GroupStats & Omit<GroupFigures, 'name' | 'slowest' | 'failure'>
 type MetricTable = Partial<Record<keyof GroupNumbers, [name: string, help: string]>>
 type MetricValues = Readonly<Record<string, number>>
 

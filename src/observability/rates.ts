@@ -32,7 +32,7 @@ type Totals = typeof ZERO
 
 export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
   const total = { ...ZERO }
-  for (const { gets, mainHits, hotHits, loads, emptyGets = 0, loadErrors, unreached } of groups) {
+  for (const { gets, mainHits, hotHits, loads, emptyGets, loadErrors, unreached } of groups) {
     total.gets += gets
     total.hits += mainHits + hotHits
     total.loads += loads
@@ -52,7 +52,7 @@ export class RateSum {
   /** @param seconds - the time from `from` to `to` */
   add (from: Omit<PastFigures, 'ago'>, to: Omit<PastFigures, 'ago'>, seconds: number): void {
     this.isEmpty = false
-    for (const name of NAMES) this.rates[name] += Math.max(0, (to[name] ?? 0) - (from[name] ?? 0)) / seconds
+    for (const name of NAMES) this.rates[name] += Math.max(0, to[name] - from[name]) / seconds
     this.rates.cached += to.cached
     const before = new Map(from.waits)
     for (const [bucket, count] of to.waits) {

@@ -58,7 +58,6 @@ export class Network {
         connect: id => dialler.tryConnect(this.peer(id).peerId),
         isConnected: id => dialler.isConnected(this.peer(id).peerId),
         pingBy: (via, id, timeout) => this.peer(via).tryCall(PROBE, id, timeout, 'unheard'),
-        canPoll: id => dialler.isConnected(this.peer(id).peerId) && !this.peer(id).isLegacy,
         pollBy: (via, id, timeout) => this.peer(via).tryCall(POLL, id, timeout, undefined)
       }
     })
@@ -138,9 +137,6 @@ export class Network {
   async push (id: string, record: MemberRecord): Promise<boolean> {
     const peer = this.peer(id)
     if (!peer.isAsked && !this.init.dialler.isConnected(peer.peerId)) return false
-    // the peer's record may not have arrived, and then only a stream shows which version it speaks
-    if (!peer.isAsked) await peer.call(PING, undefined, { timeout: CONNECT_TIMEOUT })
-    if (peer.isLegacy) return false
     return peer.call(RECORD, record, { timeout: CONNECT_TIMEOUT })
   }
 

@@ -49,8 +49,6 @@ const MAX_SLOTS = 2 ** (32 - INDEX_BITS)
 
 export class Requester implements Watched {
   readonly contact: Contact
-  /** The protocol id of the stream. */
-  readonly protocol: string
   /** How many answers are outstanding, including those whose caller has left: their ids are taken until they come. */
   pending = 0
   /** {@link Clock.now} when the last bytes arrived. */
@@ -79,7 +77,6 @@ export class Requester implements Watched {
     const { stream, peer } = this.init = init
     const { clock, timeout, outgoing, incoming } = this.settings = settings
     this.usedAt = clock.now()
-    this.protocol = stream.protocol
     this.contact = new Contact(peer.toString(), timeout)
     this.watchdog = new Watchdog(this, clock, timeout)
     this.outbox = new Outbox(stream, this, outgoing, clock)

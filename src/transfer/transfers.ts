@@ -9,7 +9,7 @@
 import { waitUntil } from '../util/wait.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
 import { LEASE, TAKE_OVER_WINDOW } from '../util/time-windows.js'
-import { OFFER, PULL, WARM_UP } from '../rpc/messages/transfer.js'
+import { OFFER, PULL } from '../rpc/messages/transfer.js'
 import { HandOver } from './hand-over.js'
 import { PreviousSets } from './previous-sets.js'
 import { PreviousValues } from './previous-values.js'
@@ -90,7 +90,6 @@ export class Transfers {
     answerers
       .on(OFFER, (peer, offer) => this.#receiver.receive(peer, offer))
       .on(PULL, (peer, pull) => this.#sender.serve(peer, pull))
-      .on(WARM_UP, () => {})
   }
 
   stop (): void {

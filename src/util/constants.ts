@@ -253,7 +253,7 @@ export const DEFAULT_HAND_OVER_TIMEOUT = 5_000
 /**
  * The groups through which HTTP servers relay requests (integrations/http-server/origin/owner-relay.ts) and lock keys.
  * They cache nothing, and are left out of all figures. Their names do not depend on a server's options, because the
- * servers of a member may serve different groups; members of version 0.4 use the same names.
+ * servers of a member may serve different groups; members of the last release use the same names.
  */
 export const RELAY_GROUP = 'side door: questions'
 export const LOCKS_GROUP = 'side door: turns'

@@ -57,24 +57,32 @@ describe('in a cluster with a member of the last release,', function () {
     expect(keys).to.have.members(both)
   })
 
-  it('a get that times out cancels its load at that member, which knows no other way', async () => {
+  it('a get that times out leaves its load running at that member, for the next caller', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })
     const discovery = [bootstrap(node.multiaddrs.map(String))]
     const { createGroupcache } = await importReleased()
     released = await createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
     const signals: AbortSignal[] = []
-    const [group] = [node, released].map(cache => cache.group('g', {
-      load: (_key, { signal }) => new Promise(() => { signals.push(signal) })
-    })) as [Group<unknown>]
+    const row = Promise.withResolvers<string>()
+    const [group, old] = [node, released].map(cache => cache.group('g', {
+      load: (_key, { signal }) => { signals.push(signal); return row.promise }
+    })) as [Group<string>, Group<string>]
     await Promise.all([node, released].map(each => each.ready({ members: 2 })))
     const caller = new AbortController()
-    const getting = rejection(group.get(keyOwnedBy('old', group), { signal: caller.signal }))
+    const key = keyOwnedBy('old', group)
+    const getting = rejection(group.get(key, { signal: caller.signal }))
     await until(() => signals.length === 1)
     const streams = node.libp2p.getConnections().flatMap(({ streams }) => streams)
       .filter(({ protocol }) => protocol.includes('/rpc/'))
     caller.abort(new DOMException('too slow', 'TimeoutError'))
-    await Promise.all([getting, until(() => signals[0]?.aborted === true)])
+    await getting
+    // this get follows the notice of the timeout on the same stream
+    const next = group.get(key)
+    await until(() => old.stats().serverGets === 2)
+    expect(signals.map(({ aborted }) => aborted)).to.deep.equal([false])
+    row.resolve('loaded')
+    expect(await next).to.equal('loaded')
     // a frame that it does not know would have ended the stream
     expect(streams.filter(({ status }) => status !== 'open')).to.deep.equal([])
   })

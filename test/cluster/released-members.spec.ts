@@ -74,7 +74,7 @@ describe('members of the last release and of today', function () {
     for (const { group } of members) expect(await group.getMany(keys)).to.deep.equal(expected)
   }
 
-  it('cache no value whose tags are too many, because only today\'s members would remove it', async () => {
+  it('remove a value whose tags are too many by any of them', async () => {
     const members = [await join('released', 'a'), await join('new', 'b')] as const
     let version = 1
     const tags = Array.from({ length: 1_100 }, (_, i) => `row:${i}`)
@@ -232,7 +232,7 @@ describe('a member of an earlier release', function () {
   before(function () { if (!hasReleased()) this.skip() })
   afterEach(() => Promise.all([stopNodes(), old?.stop()]))
 
-  for (const commit of ['34048f29', '372fcf3b', '7643954b']) {
+  for (const commit of ['34048f29', '372fcf3b', '7643954b', '90caded8']) {
     it(`is refused with one warning, whichever side dials: ${commit}`, async () => {
       const cluster = randomUUID()
       const node = await startNode({ cluster, name: 'new' })
@@ -251,7 +251,7 @@ describe('a member of an earlier release', function () {
         expect((await rejection(node.addPeer(addressOf(other)))).message).to.include('too old')
       })
       expect(warnings).to.have.length(1)
-      expect(warnings[0]).to.include('refuses old').and.include('works with 0.4')
+      expect(warnings[0]).to.include('refuses old').and.include('works with 0.5')
       expect(joined).to.deep.equal([])
       expect(await node.group('g', { load: key => key }).getMany(KEYS)).to.deep.equal(KEYS)
     })

@@ -8,7 +8,9 @@ import { execute } from '../support/installed.js'
 import { leaveOut } from '../support/leave-out.js'
 import { hasReleased } from '../support/released.js'
 
-const RELEASES = [['0.1', '34048f29'], ['0.2', '372fcf3b'], ['0.3', '7643954b'], ['0.4', '90caded8']] as const
+const RELEASES = [
+  ['0.1', '34048f29'], ['0.2', '372fcf3b'], ['0.3', '7643954b'], ['0.4', '90caded8'], ['0.5', '6cce9cf1']
+] as const
 /** The examples that need no packages but the project's. */
 const EXAMPLES = [
   'demo', 'fastify-postgres', 'kubernetes', 'libp2p-service', 'opentelemetry-prometheus', 'three-nodes', 'undici'
@@ -27,7 +29,9 @@ async function node (...args: string[]): Promise<string> {
 
 async function extractPrograms (commit: string, folder: string): Promise<void> {
   const archive = join(folder, 'release.tar')
-  await execute('git', ['archive', '-o', archive, commit, 'examples', 'docs/testing.md', TYPED_PROGRAM], { cwd: ROOT })
+  // some examples import helpers from scripts/
+  const paths = ['examples', 'scripts', 'docs/testing.md', TYPED_PROGRAM]
+  await execute('git', ['archive', '-o', archive, commit, ...paths], { cwd: ROOT })
   await execute('tar', ['-xf', archive, '-C', folder])
   const typed = await readFile(join(folder, TYPED_PROGRAM), 'utf8')
   await writeFile(join(folder, 'typed.ts'), typed.replaceAll('../../src/index.js', 'groupcache'))

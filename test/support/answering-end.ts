@@ -5,16 +5,17 @@ import { FairTurns } from '../../src/rpc/fair-turns.js'
 import { RequestQuota } from '../../src/rpc/request-quota.js'
 import { Answerers } from '../../src/rpc/answerers.js'
 import { Responder } from '../../src/rpc/responder.js'
-import { CATCH_UP, INVALIDATE, REMOVE, SET, type Report } from '../../src/rpc/messages/invalidation.js'
+import { BAR, CATCH_UP, STORE, SUBMIT, type BroadcastEnd, type Report } from '../../src/rpc/messages/invalidation.js'
 import { PROBE } from '../../src/rpc/messages/cluster.js'
 import { Cancellation } from '../../src/util/cancellation.js'
 import { plain } from './asking-end.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
+import { COMPLETED } from './removal-requests.js'
 import type { Probed } from '../../src/rpc/messages/cluster.js'
 import type { GetHandler } from '../../src/rpc/served-get.js'
-import type { Announced, Hop, Removal, NewValue, Ticket } from '../../src/rpc/wire/removal.js'
+import type { Announced, Hop, NewValue, Ticket } from '../../src/rpc/wire/removal.js'
 import type { Abortable } from '../../src/util/cancellation.js'
 import type { Ask, Value } from '../../src/rpc/wire/ask.js'
 import type { FakeLog } from './fake-log.js'
@@ -61,28 +62,28 @@ export function perKey (handle: KeyHandler): GetHandler {
 /** What a member does when it is asked. */
 export interface Handlers {
   get: KeyHandler
-  remove: (peer: string, ticket: Ticket, removal: Removal, hop: Hop) => Promise<number>
-  forget: (peer: string, ticket: Ticket, removal: Removal) => void | Promise<void>
-  set: (peer: string, ticket: Ticket, newValue: NewValue, hop: Hop) => Promise<number>
+  submit: (peer: string, removals: readonly Announced[]) => Promise<BroadcastEnd>
+  bar: (peer: string, removals: readonly Announced[]) => void | Promise<void>
+  store: (peer: string, ticket: Ticket, newValue: NewValue, hop: Hop) => Promise<void>
   probe: (peer: string, member: string) => Promise<Probed>
   catchUp: (peer: string, elapsed: number) => Announced[] | 'all'
 }
 
 /** Answers of a member that has every key in memory, the key being the value, unless `handlers` has something else. */
 export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
-  const { get, remove, forget, set, probe, catchUp }: Handlers = {
+  const { get, submit, bar, store, probe, catchUp }: Handlers = {
     get: (_peer, _group, key) => plain(Buffer.from(key)),
-    remove: () => Promise.resolve(0),
-    forget: () => {},
-    set: () => Promise.resolve(0),
+    submit: () => Promise.resolve(COMPLETED),
+    bar: () => {},
+    store: () => Promise.resolve(),
     catchUp: () => [],
     probe: () => Promise.resolve('answers'),
     ...handlers
   }
   return new Answerers(perKey(get))
-    .on(REMOVE, (peer, { ticket, removal, hop }) => remove(peer, ticket, removal, hop))
-    .on(INVALIDATE, (peer, { ticket, removal }) => forget(peer, ticket, removal))
-    .on(SET, (peer, { ticket, newValue, hop }) => set(peer, ticket, newValue, hop))
+    .on(SUBMIT, (peer, { removals }) => submit(peer, removals))
+    .on(BAR, (peer, { removals }) => bar(peer, removals))
+    .on(STORE, (peer, { ticket, newValue, hop }) => store(peer, ticket, newValue, hop))
     .on(PROBE, probe)
     .on(CATCH_UP, (peer, elapsed) => reportOf(catchUp(peer, elapsed)))
 }

@@ -6,7 +6,7 @@ import { plain, startAskingEnd } from './asking-end.js'
 import { settled } from './fake-clock.js'
 import { written } from './fake-stream.js'
 import { getOn } from './get-on.js'
-import { DIGEST, writeFrame } from '../../src/rpc/messages/message.js'
+import { DONE, writeFrame } from '../../src/rpc/messages/message.js'
 import { PING } from '../../src/rpc/messages/cluster.js'
 import type { Value } from '../../src/rpc/wire/ask.js'
 import type { AskingEnd } from './asking-end.js'
@@ -44,7 +44,7 @@ export async function advanceAnswering (end: AskingEnd, ms: number, seen = new S
     for (const [nth, id] of pings(end).entries()) {
       if (seen.has(nth)) continue
       seen.add(nth)
-      end.stream.receive(written(frames => { writeFrame(frames, id, DIGEST, 0) }))
+      end.stream.receive(written(frames => { writeFrame(frames, id, DONE, undefined) }))
     }
   }
 }

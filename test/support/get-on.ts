@@ -16,7 +16,7 @@ export function getOn (
   waits?: GetReceiver['waits']
 ): Promise<Value | undefined> {
   return new Promise((resolve, reject) => {
-    const request = new PendingGet({ id: 'peer', isLegacy: false }, group, [key], ask, {
+    const request = new PendingGet('peer', group, [key], ask, {
       answered: (_index, value) => {
         resolve(value)
       },

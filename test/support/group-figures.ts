@@ -28,6 +28,7 @@ export const NO_FIGURES: GroupFigures = {
   loadedAgain: 0,
   failedAgo: 0,
   failedGets: 0,
+  emptyGets: 0,
   unreached: 0,
   failedKeys: 0,
   running: 0,
@@ -39,6 +40,7 @@ export const NO_FIGURES: GroupFigures = {
   recentFailed: 0,
   recentEvictions: 0,
   recentAgain: 0,
+  recentMismatches: 0,
   slowest: [],
   failure: ''
 }

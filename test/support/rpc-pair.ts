@@ -16,8 +16,7 @@ const NO_OTHERS = {
   others: () => [],
   probe: async () => 'gone' as const,
   random: Math.random,
-  isWelcome: () => true,
-  isLegacy: () => false
+  isWelcome: () => true
 }
 
 export const NEAR = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
@@ -44,16 +43,10 @@ export interface RpcPairInit {
   near?: Partial<Handlers>
   far?: Partial<Handlers>
   timeout?: number
-  protocol?: string
 }
 
 /** Two of them, started. */
-export async function startRpcPair ({
-  near = {},
-  far = {},
-  timeout = 10_000,
-  protocol = '/test/rpc/1.6.0'
-}: RpcPairInit = {}): Promise<RpcPair> {
+export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: RpcPairInit = {}): Promise<RpcPair> {
   const clock = new FakeClock()
   const ends: RpcEnd[] = []
   const end = (self: PeerId, handler: Partial<Handlers>, other: () => RpcEnd): RpcEnd => {
@@ -73,7 +66,6 @@ export async function startRpcPair ({
           openStream: async (): Promise<Stream> => {
             await made.dial?.()
             const pair = FakeStream.pair()
-            for (const stream of pair) stream.protocol = protocol
             made.streams.push(pair)
             other().accept(pair[1], self)
             return pair[0].stream

@@ -3,7 +3,6 @@
 import {
   BAR, FIRST_BAR, LIFT, SUBMIT, type BarRequest, type BroadcastEnd, type Submission
 } from '../../rpc/messages/invalidation.js'
-import { PING } from '../../rpc/messages/cluster.js'
 import { inFrames, newTicket, weightOf, type Announced } from '../../rpc/wire/removal.js'
 import { untilNextRound } from '../../util/clock.js'
 import { STALL_TIME } from '../../util/constants.js'
@@ -12,7 +11,6 @@ import { Timers } from '../../util/timers.js'
 import { Delivery, type Courier } from './delivery.js'
 import { gathering, type Submit } from './gatherer.js'
 import { Leader, type Confirm } from './leader.js'
-import { barAtLegacy, liftAtLegacy } from './legacy.js'
 import { Machine, isOfKeys, type Host, type RequestOrigin } from './machine.js'
 import { Takeover } from './takeover.js'
 import type { Answerers } from '../../rpc/answerers.js'
@@ -115,10 +113,8 @@ export class Broadcaster {
       .on(SUBMIT, (_peer, submission) => this.#lead(submission))
       .on(FIRST_BAR, (peer, request, stream) => onBar(request, { peer, stream }, true))
       .on(BAR, async (peer, request, stream) => { await onBar(request, { peer, stream }, false) })
-      .on(LIFT, (_peer, request) => { this.onLift(request) })
+      .on(LIFT, (_peer, request) => { this.#machine.onLift(request) })
   }
-
-  readonly onLift: Machine['onLift'] = request => { this.#machine.onLift(request) }
 
   /** @param lost - the member that left, if nothing else has changed */
   onRingChange (lost?: string): void {
@@ -206,7 +202,7 @@ export class Broadcaster {
     let chosen = (isAmongAll ? !isOutsider : this.#leader.outcomes.size > 0) ? view.self : undefined
     for (const id of candidates) {
       const peer = network.peer(id)
-      const mayLead = view.has(id) && !isClientOnly(id) && !peer.isLegacy && (isRecovery ? !peer.isGone : peer.isAsked)
+      const mayLead = view.has(id) && !isClientOnly(id) && (isRecovery ? !peer.isGone : peer.isAsked)
       if (mayLead && (chosen === undefined || id < chosen)) chosen = id
     }
     return chosen ?? view.self
@@ -222,18 +218,12 @@ export class Broadcaster {
 
   readonly #sendBar: Courier['send'] = (id, request, isFirst) => {
     const peer = this.#ports.network.peer(id)
-    const send = (): Promise<number[]> => isFirst && !peer.isLegacy
-      ? peer.call(FIRST_BAR, request)
-      : (peer.isLegacy ? barAtLegacy(peer, request) : peer.call(BAR, request)).then(() => [])
-    // only a stream shows for certain which version a peer speaks
-    return peer.isAsked ? send() : peer.call(PING, undefined, { evenIfGivenUp: true }).then(send)
+    return isFirst ? peer.call(FIRST_BAR, request) : peer.call(BAR, request).then(() => [])
   }
 
   /** A peer that misses this has lost its stream, and takes over. */
   readonly #sendLift: Host['lift'] = (id, request) => {
-    const peer = this.#ports.network.peer(id)
-    if (peer.isLegacy) liftAtLegacy(peer, request, this.#ports.log)
-    else peer.post(LIFT, request)
+    this.#ports.network.peer(id).post(LIFT, request)
   }
 
   /**

@@ -173,13 +173,12 @@ export class Resync {
 
   /**
    * The members to ask first. A removal completes without this process only when all that acknowledge it have given it
-   * up. So if a few have been running, and have not, it has missed none, and need not ask the others. That does not
-   * hold for the keys that a member of version 0.4 removes.
+   * up. So if a few have been running, and have not, it has missed none, and need not ask the others.
    */
   #sampleAfter (since: number, hasGivenUp: (id: string) => boolean): string[] {
-    const { view, network, random, lacksLease } = this.#ports
+    const { view, random, lacksLease } = this.#ports
     const others = view.others()
-    const isSimple = this.#lostAt < since && !lacksLease(view.self) && !others.some(id => network.peer(id).isLegacy)
+    const isSimple = this.#lostAt < since && !lacksLease(view.self)
     const ids = others.filter(id => !lacksLease(id) && !hasGivenUp(id))
     if (!isSimple || ids.length <= SAMPLE.among) return []
     return ids.splice(Math.floor(random() * (ids.length - SAMPLE.size)), SAMPLE.size)

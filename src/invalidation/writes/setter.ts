@@ -129,7 +129,7 @@ export class Setter {
     if (id === view.self) return this.#parts.gate.store({ peer: id, stream: { isClosed: false } }, setting)
     // the broadcast has to wait for the owner, but the healthy members need not serve the old value meanwhile
     const stopWatching = network.peer(id).stalls.watch(STALL_TIME, () => {
-      for (const peer of network.asked()) if (!peer.isLegacy) peer.post(DROP, setting.newValue)
+      for (const peer of network.asked()) peer.post(DROP, setting.newValue)
     })
     try {
       await network.peer(id).call(STORE, setting, PATIENTLY)

@@ -2,7 +2,7 @@
 // of each area. Only GET, with CANCEL and TRACE, is in wire/frames.ts instead: each of its keys is answered separately.
 //
 // To add a kind:
-// 1. Declare it. A member ends the stream when it gets an unknown kind, so check `peer.isLegacy` before sending it.
+// 1. Declare it. A member ends the stream when it gets an unknown kind, so never send it to the last release.
 // 2. Answer it with `answerers.on(KIND, …)`, next to the other handlers of its area.
 // 3. Send it with `peer.call(KIND, question)`.
 
@@ -70,8 +70,6 @@ export function done<T> (toNumber: (value: T) => number, of: (code: number) => T
 export const DONE = done<void>(() => 0, () => {})
 /** For a message that is sent with `peer.post`, and never answered. */
 export const NO_ANSWER = { ...DONE }
-/** A DONE whose number is a digest of the members that have acknowledged. */
-export const DIGEST = done<number>(digest => digest, digest => digest)
 export const WHETHER = done<boolean>(Number, code => code === 1)
 
 /** Declares an ANSWER, whose fields depend on the request. */

@@ -1,9 +1,8 @@
 // The requests that move values and ring positions between members.
 
 import { MAX_NAME_BYTES } from '../../util/constants.js'
-import { readKeys, writeKeys } from '../wire/frames.js'
 import { f64, numbers, oneOf, shortText, struct, whole } from './layout.js'
-import { DONE, WHETHER, answer, done, type Message } from './message.js'
+import { WHETHER, answer, done, type Message } from './message.js'
 import type { Lease } from '../../store/lease.js'
 import type { Ticket } from '../wire/removal.js'
 
@@ -87,16 +86,6 @@ export const PULL: Message<Pull, Pulled> = {
   }),
   quota: 'requests',
   awaitsCatchUp: true,
-  mayBeLarge: () => true
-}
-
-/** A stopping member of version 0.4 names its hottest local copies to its replacement, which ignores them. */
-export const WARM_UP: Message<{ readonly group: string, readonly keys: readonly string[] }, void> = {
-  name: 'warm_up',
-  type: 42,
-  ...struct({ group: shortText, keys: { write: writeKeys, read: readKeys } }),
-  answer: DONE,
-  quota: 'requests',
   mayBeLarge: () => true
 }
 

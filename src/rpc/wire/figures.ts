@@ -36,7 +36,9 @@ function object<const Names extends readonly string[], T> (
 }
 
 /** Counts of the last half minute. */
-const RECENT = ['recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain'] as const
+const RECENT = [
+  'recentMs', 'recentGets', 'recentLoads', 'recentFailed', 'recentEvictions', 'recentAgain', 'recentMismatches'
+] as const
 /**
  * Figures of the process: cached bytes, their limit, and resident bytes; members that it sees; the longest delay of its
  * event loop in the last second; CPU time that it has used; gets of the last half minute that took longer than a
@@ -46,10 +48,10 @@ const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', '
 /**
  * Figures of a group. `loadMs` is the total time of all finished loads, and `loadsEnded` their number; `maxBytes` is
  * the group's limit, and `loadedAgain` counts loads of values that it had evicted. `failedAgo` is the age of `failure`,
- * and `failedGets` counts callers who got an error. `unreached` counts requests to other members that were not
- * answered, while `peerErrors` has those as well that were answered with an error. `failedKeys` have failed in an
- * outage, and `running` loads have no answer; for `unanswered` milliseconds no load has returned a value, where
- * `missed` values would have come at the earlier rate. The others are those of GroupStats.
+ * `failedGets` counts callers who got an error, and `emptyGets` those who got no value. `unreached` counts requests to
+ * other members that were not answered, while `peerErrors` has those as well that were answered with an error.
+ * `failedKeys` have failed in an outage, and `running` loads have no answer; for `unanswered` milliseconds no load has
+ * returned a value, where `missed` values would have come at the earlier rate. The others are those of GroupStats.
  */
 const OF_GROUP = [
   'gets',
@@ -76,6 +78,7 @@ const OF_GROUP = [
   'loadedAgain',
   'failedAgo',
   'failedGets',
+  'emptyGets',
   'unreached',
   'failedKeys',
   'running',
@@ -84,9 +87,9 @@ const OF_GROUP = [
   ...RECENT
 ] as const
 /** Totals of all groups, as they were `ago` milliseconds ago. `peerErrors` is the sum of their `unreached`. */
-const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'] as const
+const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'misses', 'loadErrors', 'peerErrors', 'cached'] as const
 
-export type RecentCounts = Numbers<[...typeof RECENT, 'recentMismatches']>
+export type RecentCounts = Numbers<typeof RECENT>
 
 /** Counts of waits, by histogram bucket; see usage/usage.ts. */
 export type WaitCounts = ReadonlyArray<readonly [bucket: number, count: number]>
@@ -95,9 +98,6 @@ const waits = list(list(number)) as Validator<WaitCounts>
 export type GroupFigures = Valid<typeof isGroup>
 const isGroup = object(OF_GROUP, {
   name: text,
-  /** Version 0.4 reports neither: the mismatches of the last half minute, and the callers who got no value. */
-  recentMismatches: optional(number),
-  emptyGets: optional(number),
   /** The slowest loads of the last ten minutes, slowest first. */
   slowest: list(object(['ms'], { key: text })),
   /** The error of the last failed load in the last ten minutes; '' = none failed. */
@@ -165,7 +165,7 @@ const isFigures = object([], {
   /** What the member holds for each key of the question, in the same order. */
   held: list(optional(isHeld)),
   /** The oldest first. */
-  past: list(object(OF_PAST, { waits, misses: optional(number) })),
+  past: list(object(OF_PAST, { waits })),
   /** Present if the question asked for news. */
   news: optional(isNews)
 })

@@ -83,10 +83,6 @@ export class ProcessTransport implements MembershipTransport {
     })
   }
 
-  canPoll (id: string): boolean {
-    return this.isConnected(id)
-  }
-
   pollBy (via: string, id: string, timeout: number): Promise<PollAnswer[] | undefined> {
     return this.#ask<PollAnswer[] | undefined>(via, timeout, undefined, undefined, (end, answer) => {
       this.#network.send(end, () => {

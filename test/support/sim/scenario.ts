@@ -301,7 +301,7 @@ export class Process {
   /** Its gets at another process fail from now on, while other requests arrive. */
   failGetsAt (other: Process): void {
     this.#node.core.network.peer(other.id).get = (...args) => {
-      const request = new PendingGet({ id: other.id, isLegacy: false }, ...args)
+      const request = new PendingGet(other.id, ...args)
       queueMicrotask(() => { request.fail(new Error('the stream broke')) })
       return request
     }

@@ -9,8 +9,6 @@ interface Circumstances {
   apart?: Record<string, 'refused' | 'failed'>
   /** What all say of a member other than 'x'. */
   ofEachOther?: ProbeResult
-  /** Members of version 0.4. */
-  legacy?: string[]
 }
 
 interface Cluster {
@@ -23,7 +21,7 @@ interface Cluster {
 /** Members that say this of 'x', which none of them is connected to. 'unheard' = the member answers nothing. */
 function start (
   says: Record<string, ProbeResult>,
-  { apart = {}, ofEachOther = 'gone', legacy = [] }: Circumstances = {}
+  { apart = {}, ofEachOther = 'gone' }: Circumstances = {}
 ): Cluster {
   const requests: string[] = []
   const told: string[] = []
@@ -43,7 +41,6 @@ function start (
       transport: {
         isConnected: id => obstacle(id) === undefined,
         connect: async id => obstacle(id) ?? 'connected',
-        canPoll: id => obstacle(id) === undefined && !legacy.includes(id),
         pingBy: (via, id) => {
           if (id === 'x') requests.push(`${self} probes ${via}`)
           return probe(via, id)
@@ -81,12 +78,6 @@ describe('a member that refuses a connection', () => {
     const { at, requests } = start({ a: 'gone', b: 'gone', c: 'gone' })
     expect(await Promise.all(['a', 'b', 'c', 'c'].map(id => at(id).hasEnded('x')))).to.not.include(false)
     expect(requests).to.have.members(['b polls a', 'c polls a', 'a probes b', 'a probes c'])
-  })
-
-  it('is probed through members of version 0.4 too, which collect no answers', async () => {
-    const { at, requests } = start({ a: 'gone', b: 'gone', c: 'gone' }, { legacy: ['a'] })
-    expect(await at('c').hasEnded('x')).to.equal(true)
-    expect(requests).to.have.members(['c polls b', 'b probes a', 'b probes c'])
   })
 
   it('may be healthy if a member that the collector does not reach hears it', async () => {

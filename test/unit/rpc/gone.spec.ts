@@ -7,7 +7,8 @@ import { PeerUnreachableError } from '../../../src/base/errors.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
+import { BAR } from '../../../src/rpc/messages/invalidation.js'
+import { barOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { Network } from '../../../src/rpc/network.js'
 import type { Ticket } from '../../../src/rpc/wire/removal.js'
@@ -84,12 +85,14 @@ describe('a member', () => {
   //    arrives. Taken for dead, it would answer with the value
   it('is redialled for a removal that was called after a refused dial had begun', async () => {
     const told: Ticket[] = []
-    const pair = await startRpcPair({ far: { forget: async (_peer, ticket) => { told.push(ticket) } } })
+    const pair = await startRpcPair({
+      far: { bar: async (_peer, removals) => { told.push(...removals.map(({ ticket }) => ticket)) } }
+    })
     const refused = Promise.withResolvers<never>()
     pair.near.dial = () => refused.promise
     const asked = rejection(pair.near.network.peer(FAR).connect())
     await pair.clock.advance(10)
-    const removed = pair.near.network.peer(FAR).call(INVALIDATE, { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    const removed = pair.near.network.peer(FAR).call(BAR, barOf(7, { kind: 'all', group: 'g' }))
     pair.near.dial = undefined
     refused.reject(refusal())
     expect(await asked).to.be.instanceOf(PeerUnreachableError)

@@ -7,7 +7,8 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { CATCH_UP, INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
+import { BAR, CATCH_UP } from '../../../src/rpc/messages/invalidation.js'
+import { barOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 
 const [near, far] = [NEAR.toString(), FAR.toString()]
@@ -192,19 +193,19 @@ describe('a member that is cut off', () => {
 
   it('is still notified of removals, and is asked again once it acknowledges one', async () => {
     const told: unknown[] = []
-    const pair = await startRpcPair({ far: { forget: (...args) => { told.push(args) } } })
+    const pair = await startRpcPair({ far: { bar: (...args) => { told.push(args) } } })
     const { network } = pair.near
     await network.peer(FAR).call(PING, undefined)
     network.peer(FAR).cutOff(new Error('it did not confirm'))
     const gate = Promise.withResolvers<void>()
     pair.near.dial = () => gate.promise
-    const forgot = network.peer(FAR).call(INVALIDATE, { ticket: 7, removal: { kind: 'all', group: 'g' } })
+    const forgot = network.peer(FAR).call(BAR, barOf(7, { kind: 'all', group: 'g' }))
     await settled()
     expect(await rejection(network.peer(FAR).fetch('g', 'k', 'get')), 'while it is being reached')
       .to.be.instanceOf(PeerUnreachableError)
     gate.resolve()
     await forgot
-    expect(told).to.deep.equal([[near, 7, { kind: 'all', group: 'g' }]])
+    expect(told).to.deep.equal([[near, [{ ticket: 7, removal: { kind: 'all', group: 'g' } }]]])
     await network.peer(FAR).call(PING, undefined)
   })
 

@@ -11,7 +11,8 @@ import { settled } from '../../support/fake-clock.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
-import { INVALIDATE, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
+import { BAR, STORE, SUBMIT } from '../../../src/rpc/messages/invalidation.js'
+import { barOf, submissionOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { answer } from '../../../src/rpc/messages/message.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
@@ -64,13 +65,13 @@ describe('requests between two members', () => {
       new InvalidationIncompleteError({ group: 'g', members: [NEAR, FAR] })
     ]
     const fail = async (): Promise<never> => { throw errors.shift() ?? new Error('no error left') }
-    const pair = await startRpcPair({ far: { get: fail, remove: fail } })
+    const pair = await startRpcPair({ far: { get: fail, submit: fail } })
     const { network } = pair.near
     const first = await rejection(network.peer(FAR).fetch('g', 'k', 'get'))
     expect(first).to.be.instanceOf(ValueTooLargeError)
     expect([first.bytes, first.limit]).to.deep.equal([12, 3])
     expect((await rejection(network.peer(FAR).fetch('g', 'k', 'get'))).name).to.equal('AbortError')
-    const incomplete = await rejection(network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }))
+    const incomplete = await rejection(network.peer(FAR).call(SUBMIT, submissionOf(1, REMOVAL)))
     expect(incomplete).to.be.instanceOf(InvalidationIncompleteError)
     expect(String(incomplete.members)).to.equal([near, far].join(','))
   })
@@ -105,20 +106,20 @@ describe('requests between two members', () => {
     const pair = await startRpcPair({
       far: {
         get: () => new Promise(() => {}),
-        remove: () => new Promise(() => {}),
-        set: () => new Promise(() => {}),
-        forget: () => new Promise(() => {})
+        submit: () => new Promise(() => {}),
+        store: () => new Promise(() => {}),
+        bar: () => new Promise(() => {})
       }
     })
     const { network, streams } = pair.near
     const options = { timeout: 100 }
     const answers = [
       network.peer(FAR).fetch('g', 'k', 'moved', options),
-      network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }, options),
-      network.peer(FAR).call(INVALIDATE, { ticket: 1, removal: REMOVAL }, options),
+      network.peer(FAR).call(SUBMIT, submissionOf(1, REMOVAL), options),
+      network.peer(FAR).call(BAR, barOf(1, REMOVAL), options),
       network
         .peer(FAR)
-        .call(SET, { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Buffer.of(1)) }, hop: 'owner' }, options)
+        .call(STORE, { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Buffer.of(1)) }, hop: 'owner' }, options)
     ].map(rejection)
     await pair.clock.advance(100)
     expect((await Promise.all(answers)).map(({ name, message }) => `${name}: ${message}`))
@@ -177,7 +178,7 @@ describe('requests between two members', () => {
     pair.near.dial = () => dial.promise
     const answers = [
       network.peer(FAR).fetch('g', 'k', 'get'),
-      network.peer(FAR).call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
+      network.peer(FAR).call(SUBMIT, submissionOf(1, REMOVAL)),
       network.peer(FAR).call(PING, undefined)
     ].map(rejection)
     const reason = new PeerUnreachableError(far, 'it was given up')
@@ -247,15 +248,4 @@ describe('a new kind of request', () => {
     const { far: { answers } } = await startRpcPair()
     expect(() => answers.on({ ...ECHO, type: PING.type }, (_peer, text) => text)).to.throw('echo and ping')
   })
-})
-
-describe('a peer', () => {
-  for (const [version, isLegacy] of [['1.5.0', true], ['1.6.0', false]] as const) {
-    it(`is ${isLegacy ? '' : 'not '}legacy once it has a stream of version ${version}`, async () => {
-      const peer = (await startRpcPair({ protocol: `/test/rpc/${version}` })).near.network.peer(FAR)
-      expect(peer.isLegacy).to.equal(false)
-      await peer.connect()
-      expect(peer.isLegacy).to.equal(isLegacy)
-    })
-  }
 })

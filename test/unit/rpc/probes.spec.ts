@@ -2,13 +2,13 @@
 
 import { expect } from 'chai'
 import { PeerUnreachableError } from '../../../src/base/errors.js'
-import { readFailure } from '../../../src/rpc/wire/frames.js'
+import { HEAD_BYTES, readFailure } from '../../../src/rpc/wire/frames.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { FAR, startRpcPair } from '../../support/rpc-pair.js'
 import { framesIn, written } from '../../support/fake-stream.js'
 import { rejection } from '../../support/thrown.js'
-import { DIGEST, readFrame } from '../../../src/rpc/messages/message.js'
+import { DONE } from '../../../src/rpc/messages/message.js'
 import { PROBE } from '../../../src/rpc/messages/cluster.js'
 import type { Probed } from '../../../src/rpc/messages/cluster.js'
 
@@ -20,7 +20,7 @@ const probe = (id: number, member: Uint8Array | string): Uint8Array =>
 describe('a member that is asked for a probe', () => {
   const answersOf = (sends: readonly Uint8Array[]): unknown[] => framesIn(...sends).map(({ type, id, rest }) => {
     const frame = Buffer.concat([Buffer.of(type, 0, 0, 0, 0), rest])
-    return [id, type === DIGEST.type ? readFrame(DIGEST, frame) : readFailure(frame)]
+    return [id, type === DONE.type ? frame.readUInt32BE(HEAD_BYTES) : readFailure(frame)]
   })
 
   it('answers 1 if the target responds, 2 if it is silent, and 0 if its host refuses', async () => {

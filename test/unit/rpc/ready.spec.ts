@@ -6,7 +6,8 @@ import { answersOf, startAnsweringEnd } from '../../support/answering-end.js'
 import { plain } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
-import { CATCH_UP, INVALIDATE, REMOVE } from '../../../src/rpc/messages/invalidation.js'
+import { BAR, CATCH_UP, SUBMIT } from '../../../src/rpc/messages/invalidation.js'
+import { barOf, submissionOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { writeFrame } from '../../../src/rpc/messages/message.js'
 import type { AnsweringEnd } from '../../support/answering-end.js'
@@ -60,12 +61,12 @@ describe('a responder that has not caught up yet', () => {
     const end = start()
     end.stream.receive(written(frames => {
       writeFrame(frames, 1, PING, undefined)
-      writeFrame(frames, 2, INVALIDATE, { ticket: 2, removal: { kind: 'all', group: 'g' } })
+      writeFrame(frames, 2, BAR, barOf(2, { kind: 'all', group: 'g' }))
       writeFrame(frames, 3, CATCH_UP, 5)
-      writeFrame(frames, 4, REMOVE, { ticket: 4, removal: { kind: 'all', group: 'g' }, hop: 'owner' })
+      writeFrame(frames, 4, SUBMIT, submissionOf(4, { kind: 'all', group: 'g' }))
     }))
     await settled()
-    expect(seen(end)).to.deep.equal([[131, 1], [131, 2], [134, 3], [131, 4]])
+    expect(seen(end)).to.deep.equal([[131, 1], [131, 2], [134, 3], [134, 4]])
   })
 
   it('keeps other requests for values waiting too: they may have been removed', async () => {

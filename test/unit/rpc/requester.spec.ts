@@ -12,8 +12,9 @@ import { written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
 import { reportOf } from '../../support/answering-end.js'
-import { CATCH_UP, INVALIDATE, REMOVE, SET } from '../../../src/rpc/messages/invalidation.js'
-import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
+import { BAR, CATCH_UP, STORE, SUBMIT, type Setting } from '../../../src/rpc/messages/invalidation.js'
+import { COMPLETED, barOf, submissionOf } from '../../support/removal-requests.js'
+import { DONE, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING, PROBE } from '../../../src/rpc/messages/cluster.js'
 import type { AskingEnd } from '../../support/asking-end.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
@@ -21,6 +22,7 @@ import type { Removal } from '../../../src/rpc/wire/removal.js'
 import type { Requester } from '../../../src/rpc/requester.js'
 
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
+const SETTING: Setting = { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'owner' }
 
 describe('a requester', () => {
   it('sends the gets of one tick in one write', async () => {
@@ -41,9 +43,9 @@ describe('a requester', () => {
     for (const refused of [
       getOn(requester, 'g', `${longest}k`, 'get'),
       getOn(requester, 'g'.repeat(256), 'k', 'get'),
-      requester.call(REMOVE, { ticket: 1, removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) }, hop: 'owner' }),
-      requester.call(INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }),
-      requester.call(SET, {
+      requester.call(SUBMIT, submissionOf(1, { kind: 'tag', group: 'g', tag: 't'.repeat(256) })),
+      requester.call(BAR, barOf(1, { kind: 'keys', group: 'g', keys: [] })),
+      requester.call(STORE, {
         ticket: 1,
         newValue: { group: 'g', key: `${longest}k`, ...plain(Uint8Array.of(1)) },
         hop: 'owner'
@@ -60,8 +62,8 @@ describe('a requester', () => {
       const { stream, requester, closed, clock } = start()
       const answers = [
         getOn(requester, 'g', 'a', 'get'),
-        requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
-        requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }),
+        requester.call(SUBMIT, submissionOf(1, REMOVAL)),
+        requester.call(BAR, barOf(1, REMOVAL)),
         requester.call(CATCH_UP, 1),
         requester.call(PING, undefined)
       ].map(rejection)
@@ -76,7 +78,7 @@ describe('a requester', () => {
   }
 
   const garbage: Array<[string, Uint8Array]> = [
-    ['an answer to an unknown id', written(frames => { writeFrame(frames, 99, DIGEST, 0) })],
+    ['an answer to an unknown id', written(frames => { writeFrame(frames, 99, DONE, undefined) })],
     ['a request', written(frames => { frames.get(1, 'get', 'g', ['k']) })],
     ['an impossible length', Buffer.alloc(8, 0xff)],
     ['a failure without a status', Buffer.from('0000000584' + '00000000', 'hex')],
@@ -102,14 +104,9 @@ describe('a requester', () => {
   describe('checks the type of each answer:', () => {
     const asks: Record<string, (requester: Requester) => Promise<unknown>> = {
       get: requester => getOn(requester, 'g', 'k', 'get'),
-      remove: requester => requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' }),
-      forget: requester => requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL }),
-      set: requester =>
-        requester.call(SET, {
-          ticket: 1,
-          newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) },
-          hop: 'owner'
-        }),
+      submit: requester => requester.call(SUBMIT, submissionOf(1, REMOVAL)),
+      bar: requester => requester.call(BAR, barOf(1, REMOVAL)),
+      store: requester => requester.call(STORE, SETTING),
       'catch up': requester => requester.call(CATCH_UP, 1),
       ping: requester => requester.call(PING, undefined),
       probe: requester => requester.call(PROBE, 'm')
@@ -117,10 +114,11 @@ describe('a requester', () => {
     const answers: Record<string, (frames: FrameWriter) => void> = {
       value: frames => { frames.value(0, plain(Uint8Array.of(1))) },
       miss: frames => { frames.frame(FrameType.miss, 0) },
-      done: frames => { writeFrame(frames, 0, DIGEST, 0) },
+      done: frames => { writeFrame(frames, 0, DONE, undefined) },
+      ended: frames => { writeFrame(frames, 0, SUBMIT.answer, COMPLETED) },
       missed: frames => { writeFrame(frames, 0, CATCH_UP.answer, reportOf([])) }
     }
-    const right: Record<string, string[]> = { get: ['value', 'miss'], 'catch up': ['missed'] }
+    const right: Record<string, string[]> = { get: ['value', 'miss'], submit: ['ended'], 'catch up': ['missed'] }
     for (const [asked, ask] of Object.entries(asks)) {
       for (const [answered, answer] of Object.entries(answers)) {
         const isRight = (right[asked] ?? ['done']).includes(answered)
@@ -172,7 +170,7 @@ describe('a requester', () => {
         const end = start(10_000, undefined, true)
         const keys = new Array<string>(MAX_SERVED_REQUESTS).fill('k')
         end.requester.send(
-          new PendingGet({ id: 'peer', isLegacy: false }, 'g', keys, 'get', {
+          new PendingGet('peer', 'g', keys, 'get', {
             answered: () => {}, failed: () => {}, flush: () => {}
           })
         )
@@ -186,10 +184,10 @@ describe('a requester', () => {
         for (const key of ['first', 'second']) void getOn(requester, 'g', key)
         caller.abort(new Error('not wanted'))
         await cancelled
-        void requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' })
+        void requester.call(STORE, SETTING)
         await settled()
         const sent = stream.frames.length
-        expect(stream.frames.at(-1)?.type).to.equal(REMOVE.type)
+        expect(stream.frames.at(-1)?.type).to.equal(STORE.type)
         stream.receive(written(frames => { for (const id of [0, 1]) frames.frame(FrameType.miss, id) }))
         await settled()
         expect([stream.frames.length - sent, requester.pending]).to.deep.equal([1, MAX_SERVED_REQUESTS])
@@ -209,22 +207,21 @@ describe('a requester', () => {
     it('still sends pings, probes, invalidations and catch-ups when its queue is full', async () => {
       const { stream, requester } = start()
       for (let i = 0; i < MAX_PENDING_REQUESTS; i++) void getOn(requester, 'g', 'k', 'get')
-      expect(await rejection(requester.call(REMOVE, { ticket: 1, removal: REMOVAL, hop: 'owner' })))
-        .to.be.instanceOf(OverloadedError)
-      void requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL })
+      expect(await rejection(requester.call(STORE, SETTING))).to.be.instanceOf(OverloadedError)
+      void requester.call(BAR, barOf(1, REMOVAL))
       void requester.call(CATCH_UP, 1)
       void requester.call(PING, undefined)
       void requester.call(PROBE, 'x')
       await settled()
       expect(stream.frames.slice(-4).map(({ type }) => type))
-        .to.deep.equal([INVALIDATE.type, CATCH_UP.type, PING.type, PROBE.type])
+        .to.deep.equal([BAR.type, CATCH_UP.type, PING.type, PROBE.type])
     })
 
     it('refuses requests while too many bytes wait', async () => {
       const { stream, requester } = start()
       stream.writeBufferLength = MAX_OUTBOX_BYTES + 1
       expect(await rejection(getOn(requester, 'g', 'k', 'get'))).to.be.instanceOf(OverloadedError)
-      expect(await rejection(requester.call(INVALIDATE, { ticket: 1, removal: REMOVAL })))
+      expect(await rejection(requester.call(BAR, barOf(1, REMOVAL))))
         .to.be.instanceOf(OverloadedError)
       void requester.call(PING, undefined)
       expect(requester.pending).to.equal(1)

@@ -5,8 +5,9 @@ import { startAnsweringEnd as start } from '../../support/answering-end.js'
 import { settled } from '../../support/fake-clock.js'
 import type { FakeStream } from '../../support/fake-stream.js'
 import { written } from '../../support/fake-stream.js'
-import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
-import { INVALIDATE } from '../../../src/rpc/messages/invalidation.js'
+import { DONE, writeFrame } from '../../../src/rpc/messages/message.js'
+import { BAR } from '../../../src/rpc/messages/invalidation.js'
+import { barOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
 
@@ -28,7 +29,7 @@ describe('a responder at its limits', () => {
     expect(stream.sends).to.have.length(0)
     stream.receive(Buffer.concat([get(90_001), ping(90_002)]))
     expect(stream.frames.map(({ type, id }) => [type, id]))
-      .to.deep.equal([[FrameType.failed, 90_001], [DIGEST.type, 90_002]])
+      .to.deep.equal([[FrameType.failed, 90_001], [DONE.type, 90_002]])
     expect(failures(stream)[0]?.status).to.equal(Status.overloaded)
     waiting[0]?.()
     await settled()
@@ -38,16 +39,16 @@ describe('a responder at its limits', () => {
   })
 
   it('still accepts invalidations, which have their own limit', async () => {
-    const { stream, caughtUp } = start({ get: () => new Promise(() => {}), forget: () => new Promise(() => {}) })
-    const forget = (id: number): Uint8Array =>
+    const { stream, caughtUp } = start({ get: () => new Promise(() => {}), bar: () => new Promise(() => {}) })
+    const bar = (id: number): Uint8Array =>
       written(frames => {
-        writeFrame(frames, id, INVALIDATE, { ticket: id, removal: REMOVAL })
+        writeFrame(frames, id, BAR, barOf(id, REMOVAL))
       })
     stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => get(i))))
-    stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => forget(100_000 + i))))
+    stream.receive(Buffer.concat(Array.from({ length: MAX_SERVED_REQUESTS }, (_, i) => bar(100_000 + i))))
     await caughtUp()
     expect(stream.sends).to.have.length(0)
-    stream.receive(forget(1))
+    stream.receive(bar(1))
     expect(failures(stream).map(({ status }) => status)).to.deep.equal([Status.overloaded])
   })
 

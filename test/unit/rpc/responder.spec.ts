@@ -12,8 +12,9 @@ import { settled } from '../../support/fake-clock.js'
 import { plain } from '../../support/asking-end.js'
 import { written } from '../../support/fake-stream.js'
 import { ODD_THROWS } from '../../support/thrown.js'
-import { MISSED, REMOVE } from '../../../src/rpc/messages/invalidation.js'
-import { DIGEST, writeFrame } from '../../../src/rpc/messages/message.js'
+import { MISSED, SUBMIT, type BroadcastEnd } from '../../../src/rpc/messages/invalidation.js'
+import { COMPLETED, submissionOf } from '../../support/removal-requests.js'
+import { DONE, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { SERVE } from '../../../src/base/tracing.js'
 import type { RpcTrace } from '../../../src/base/tracing.js'
@@ -28,7 +29,7 @@ const get = (id: number, key = 'k'): Uint8Array => written(frames => { frames.ge
 const ping = (id: number): Uint8Array => written(frames => { writeFrame(frames, id, PING, undefined) })
 const remove = (id: number, key = 'k'): Uint8Array =>
   written(frames => {
-    writeFrame(frames, id, REMOVE, { ticket: id, removal: { ...REMOVAL, keys: [key] }, hop: 'owner' })
+    writeFrame(frames, id, SUBMIT, submissionOf(id, { ...REMOVAL, keys: [key] }))
   })
 
 function failures (stream: FakeStream): Array<{ status: number, message: string }> {
@@ -130,16 +131,17 @@ describe('a responder', () => {
     }
 
     it('reports a failed removal, and acknowledges another only when it is done', async () => {
-      const removal = Promise.withResolvers<number>()
+      const removal = Promise.withResolvers<BroadcastEnd>()
       const { stream } = start({
-        remove: (_peer, ticket) => ticket === 1 ? Promise.reject(new Error('no')) : removal.promise
+        submit: (_peer, [first]) => first?.ticket === 1 ? Promise.reject(new Error('no')) : removal.promise
       })
       stream.receive(Buffer.concat([remove(1), remove(2)]))
       await settled()
       expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1]])
-      removal.resolve(1)
+      removal.resolve(COMPLETED)
       await settled()
-      expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[FrameType.failed, 1], [DIGEST.type, 2]])
+      expect(stream.frames.map(({ type, id }) => [type, id]))
+        .to.deep.equal([[FrameType.failed, 1], [SUBMIT.answer.type, 2]])
     })
   })
 
@@ -152,11 +154,11 @@ describe('a responder', () => {
     stream.receive(Buffer.concat([get(1, 'sync'), get(2, 'async'), ping(3)]))
     await settled()
     expect(stream.frames.map(({ type, id }) => [type, id]))
-      .to.deep.equal([[FrameType.failed, 1], [DIGEST.type, 3], [FrameType.failed, 2]])
+      .to.deep.equal([[FrameType.failed, 1], [DONE.type, 3], [FrameType.failed, 2]])
   })
 
   describe('on malformed input', () => {
-    for (const type of [0, 10, 128, FrameType.value, FrameType.miss, DIGEST.type, FrameType.failed, MISSED.type, 255]) {
+    for (const type of [0, 12, 128, FrameType.value, FrameType.miss, DONE.type, FrameType.failed, MISSED.type, 255]) {
       it(`cuts off a peer that sends a frame of type ${type}, and says so in the log`, () => {
         const { stream, log, closed } = start()
         stream.receive(Buffer.from([0, 0, 0, 5, type, 0, 0, 0, 1]))

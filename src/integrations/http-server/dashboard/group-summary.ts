@@ -46,9 +46,9 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
   })))
   return Array.from(groupBy(reports, ({ name }) => name), ([name, parts]) => {
     type Counter = Exclude<keyof GroupFigures, 'name' | 'slowest' | 'failure'>
-    const sum = (field: Counter): number => sumBy(parts, part => part[field] ?? 0)
-    const rate = (field: Counter): number => sumBy(parts, ({ before, seconds, [field]: count = 0 }) =>
-      before === undefined || seconds <= 0 ? 0 : Math.max(0, count - (before[field] ?? 0)) / seconds)
+    const sum = (field: Counter): number => sumBy(parts, part => part[field])
+    const rate = (field: Counter): number => sumBy(parts, ({ before, seconds, [field]: count }) =>
+      before === undefined || seconds <= 0 ? 0 : Math.max(0, count - before[field]) / seconds)
     const [lastFailed] = parts.filter(({ failure }) => failure !== '').sort((a, b) => a.failedAgo - b.failedAgo)
     const summary = {
       name,

@@ -41,10 +41,10 @@ export const clock = orNone(at => new Date(at).toLocaleTimeString('en-GB'))
 /** @param {number} number @param {string} noun */
 export const plural = (number, noun) => `${count(number)} ${noun}${count(number) === '1' ? '' : 's'}`
 
-/** @typedef {Record<'gets' | 'loads', number | null> & { misses?: number | null }} Rates version 0.4 has no misses */
+/** @typedef {Record<'gets' | 'loads' | 'misses', number | null>} Rates */
 
 /** How often the source is asked: by a loader, or by the application after a miss. @param {Rates} rates */
-export const sourceLoad = ({ loads, misses }) => Number(loads) + (misses ?? 0)
+export const sourceLoad = ({ loads, misses }) => Number(loads) + Number(misses)
 
 /** The share of the gets that the cache answered without the source. @param {Rates} rates */
 export const hitRate = rates => rates.gets ? Math.max(0, 1 - sourceLoad(rates) / rates.gets) : null

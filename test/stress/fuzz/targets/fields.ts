@@ -7,8 +7,8 @@ import {
 } from '../../../../src/rpc/wire/frames.js'
 import { mutated } from '../mutate.js'
 import { VIOLATION, must, tried } from '../target.js'
-import { KINDS, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
-import { DIGEST, readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { KINDS, NUMBERED, bytesOf, writeAnswer, writeRequest } from './valid-frames.js'
+import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import type { FrameBody } from '../../../../src/rpc/messages/message.js'
 import type { Target } from '../target.js'
@@ -38,17 +38,17 @@ const WAYS: ReadonlyArray<readonly [number, Way]> = [
   [FrameType.trace, frame => { readTrace(frame); return undefined }],
   [FrameType.value, (frame, id) => {
     const value = readValue(frame)
-    // the last release names no format where a value is only looked for, and that reads as ''
+    // a frame that names no format reads as ''
     return value.format === '' ? undefined : frames => { frames.value(id, value, value.age) }
   }],
   [FrameType.failed, (frame, id) => {
     const { status, message, details } = readFailure(frame)
     return frames => { frames.failed(id, { status, message, details }) }
   }],
-  way(DIGEST),
+  way(NUMBERED),
   ...KINDS.map(({ message, isOpen }) => way(message, isOpen)),
   // that something was done is said with one number, of which not all kinds read all
-  ...KINDS.filter(({ message }) => message.answer.type !== DIGEST.type).map(({ message, isOpen }) =>
+  ...KINDS.filter(({ message }) => message.answer.type !== NUMBERED.type).map(({ message, isOpen }) =>
     way(message.answer, isOpen)
   )
 ]

@@ -102,7 +102,7 @@ function ask (requester: Requester, asked: Asked, outcome: Outcome): Cancellatio
     Object.assign(outcome, how, { count: (outcome.count ?? 0) + 1 })
   }
   if (asked === 'get') {
-    const request = new PendingGet({ id: 'peer', isLegacy: false }, 'g', ['k'], 'get', {
+    const request = new PendingGet('peer', 'g', ['k'], 'get', {
       answered: (_index, value) => {
         settle({ value })
       },

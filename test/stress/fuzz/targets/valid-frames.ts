@@ -2,8 +2,8 @@
 
 import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { FrameType, Status } from '../../../../src/rpc/wire/frames.js'
-import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
-import { MISSED, SET, type LiftRequest } from '../../../../src/rpc/messages/invalidation.js'
+import { done, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { MISSED, STORE, type LiftRequest } from '../../../../src/rpc/messages/invalidation.js'
 import { alive } from '../../../support/records.js'
 import { idOf } from '../../../support/sim/ids.js'
 import type { Ask } from '../../../../src/rpc/wire/ask.js'
@@ -16,6 +16,9 @@ const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'look',
 const HOPS: readonly Hop[] = ['owner', 'forwarded']
 const PROBE_RESULTS = ['gone', 'answers', 'silent', 'unheard'] as const
 const GROUPS = ['g', 'users', 'ü', 'nowhere']
+
+/** A DONE with any number. */
+export const NUMBERED = done<number>(code => code, code => code)
 
 // one for all cases: its buffer is used on, and nothing else is left in it once all was taken
 const writer = new FrameWriter()
@@ -78,7 +81,6 @@ const aSet = (random: Random): { hop: Hop, ticket: number, newValue: NewValue } 
   hop: random.pick(HOPS),
   newValue: { ...aNewValue(random), format: random.pick(['', 'json', random.text(12)]) }
 })
-const aRemove = (random: Random): Announced & { hop: Hop } => ({ ...announced(random), hop: random.pick(HOPS) })
 const aKey = (random: Random): { group: string, key: string } => ({ group: random.pick(GROUPS), key: random.text() })
 
 type Declared = typeof messages
@@ -96,11 +98,6 @@ interface Samples<M extends { read: (...args: never[]) => unknown, answer: { rea
  * Questions and answers of each kind that rpc/messages/ declares: without those of a new kind, this does not compile.
  */
 const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
-  REMOVE: { question: aRemove, answer: random => random.u32() },
-  EXPIRE: { question: aRemove, answer: random => random.u32() },
-  INVALIDATE: { question: announced, answer: () => {} },
-  INVALIDATE_EXPIRED: { question: announced, answer: () => {} },
-  SET: { question: aSet, answer: random => random.u32() },
   STORE: { question: aSet, answer: () => {} },
   SETTLE: {
     question: random => ({
@@ -169,10 +166,6 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
       format: random.text(12),
       records: random.bytes(random.size(100))
     })
-  },
-  WARM_UP: {
-    question: random => ({ group: random.pick(GROUPS), keys: [random.text(), ...random.list(4, () => random.text())] }),
-    answer: () => {}
   },
   FIGURES: {
     isOpen: true,
@@ -254,7 +247,6 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     answer: random => random.chance(0.5)
   },
   LIFT: { question: aLift, answer: () => {} },
-  ANSWERED_LIFT: { question: aLift, answer: () => {} },
   REPLACE: { question: aSet, answer: random => random.chance(0.5) },
   IS_AWAITED: { question: aTicket, answer: random => random.chance(0.5) },
   HEARD: {
@@ -331,7 +323,7 @@ export function writeAnswer (frames: FrameWriter, random: Random, id = anId(rand
       }
     ],
     [1, () => { frames.frame(FrameType.miss, id) }],
-    [2, () => { writeFrame(frames, id, DIGEST, random.u32()) }],
+    [2, () => { writeFrame(frames, id, NUMBERED, random.u32()) }],
     [2, () => {
       const { message, answer } = random.pick(KINDS)
       writeFrame(frames, id, message.answer, answer(random))
@@ -355,7 +347,7 @@ export function writeLong (frames: FrameWriter, random: Random): void {
   if (random.chance(0.5)) {
     frames.value(anId(random), { bytes, ttl: 1, tags: [], format: 'messagepack', mayKeep: true, isPopular: false })
   } else {
-    writeFrame(frames, anId(random), SET, {
+    writeFrame(frames, anId(random), STORE, {
       ticket: 1,
       newValue: { group: 'g', key: 'k', bytes, ttl: 1, tags: [], format: 'messagepack' },
       hop: 'owner'

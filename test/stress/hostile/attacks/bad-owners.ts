@@ -4,7 +4,7 @@ import { FrameSink } from '../../../support/frame-sink.js'
 import { FrameType, idOf, readGet } from '../../../../src/rpc/wire/frames.js'
 import { MIB, bytesOf, send } from '../frames.js'
 import { CATCH_UP } from '../../../../src/rpc/messages/invalidation.js'
-import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { DONE, writeFrame } from '../../../../src/rpc/messages/message.js'
 import type { Stream } from '@libp2p/interface'
 import type { Attack } from '../attack.js'
 
@@ -48,7 +48,7 @@ const badOwner = (name: string, mayHold: Attack['mayHold'], reply: Reply, more: 
           send(
             stream,
             bytesOf(frames => {
-              writeFrame(frames, id, DIGEST, 0)
+              writeFrame(frames, id, DONE, undefined)
             })
           )
         }
@@ -93,7 +93,7 @@ export const badOwners: Attack[] = [
     'an owner that answers with the wrong types',
     { bytes: 96 * MIB, because: 'nothing is held' },
     (stream, id) => {
-      send(stream, bytesOf(frames => { writeFrame(frames, id, DIGEST, 0) }))
+      send(stream, bytesOf(frames => { writeFrame(frames, id, DONE, undefined) }))
     },
     { isLogged: /cutting off/ }
   ),

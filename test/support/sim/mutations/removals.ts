@@ -25,7 +25,7 @@ const missesNothing: CatchUp['syncOrDrop'] = async () => ({
   isResyncing: false
 })
 
-/** As in a removal by a member of version 0.4, which raises no bar over keys. */
+/** A removal of keys raises no bar over them. */
 export function barsNoKeys (): () => void {
   return patch(Bars, 'over', original => function (this: Bars, group) { return original.call(this, group) })
 }

@@ -12,11 +12,14 @@ import {
 import { FieldWriter } from '../../../../src/rpc/wire/field-writer.js'
 import { plain, withoutLease } from '../../../support/asking-end.js'
 import { allOf, framesIn, written } from '../../../support/fake-stream.js'
-import { DIGEST, readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
-import { SET } from '../../../../src/rpc/messages/invalidation.js'
+import { done, readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { STORE } from '../../../../src/rpc/messages/invalidation.js'
 import { PING } from '../../../../src/rpc/messages/cluster.js'
 import type { Ask, Value } from '../../../../src/rpc/wire/ask.js'
 import * as fc from 'fast-check'
+
+/** A DONE with any number. */
+const NUMBERED = done<number>(code => code, code => code)
 
 const id = fc.nat({ max: 0xffffffff })
 const ask = fc.constantFrom<Ask>('get', 'forwarded', 'moved', 'look', 'outdated', 'load', 'reload')
@@ -58,9 +61,9 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   })),
   fc.record({ id, digest: id }).map(({ id, digest }): Step => ({
     write: frames => {
-      writeFrame(frames, id, DIGEST, digest)
+      writeFrame(frames, id, NUMBERED, digest)
     },
-    seen: [[DIGEST.type, id, digest]]
+    seen: [[NUMBERED.type, id, digest]]
   })),
   fc.record({ id, value }).map(({ id, value }): Step => ({
     write: frames => {
@@ -72,9 +75,9 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     .record({ id, parts: fc.array(fc.uint8Array({ maxLength: 5_000 }), { maxLength: 3 }) })
     .map(({ id, parts }): Step => ({
       write: frames => {
-        frames.frame(SET.type, id, ...parts)
+        frames.frame(STORE.type, id, ...parts)
       },
-      seen: [[SET.type, id, Buffer.concat(parts)]]
+      seen: [[STORE.type, id, Buffer.concat(parts)]]
     })),
   fc.record({ id, status: fc.nat({ max: 127 }), message: key }).map(({ id, status, message }): Step => ({
     write: frames => {
@@ -93,8 +96,8 @@ function read (chunks: readonly Uint8Array[]): Seen[] {
       keys.forEach((key, i) => { seen.push([type, (id + i) >>> 0, { ask, group, key }]) })
     } else if (type === FrameType.failed) seen.push([type, id, readFailure(frame)])
     else if (type === FrameType.value) seen.push([type, id, withoutLease(readValue(frame))])
-    else if (type === DIGEST.type) seen.push([type, id, readFrame(DIGEST, frame)])
-    else if (type === SET.type) seen.push([type, id, Buffer.from(frame.subarray(HEAD_BYTES))])
+    else if (type === NUMBERED.type) seen.push([type, id, readFrame(NUMBERED, frame)])
+    else if (type === STORE.type) seen.push([type, id, Buffer.from(frame.subarray(HEAD_BYTES))])
     else {
       readBare(frame)
       seen.push([type, id])
@@ -157,7 +160,7 @@ describe('frames', () => {
     expect(hex(frames => { frames.failed(2, { status: 1, message: 'no', details: Uint8Array.of(0x80) }) }))
       .to.equal('0000000b' + '84' + '00000002' + '81' + '0002' + '6e6f' + '80')
     expect(hex(frames => { frames.frame(FrameType.miss, 2) })).to.equal('00000005' + '82' + '00000002')
-    expect(hex(frames => { writeFrame(frames, 2, DIGEST, 0xfffefdfc) }))
+    expect(hex(frames => { writeFrame(frames, 2, NUMBERED, 0xfffefdfc) }))
       .to.equal('00000009' + '83' + '00000002' + 'fffefdfc')
     expect(hex(frames => { frames.failed(2, { status: 5, message: 'no' }) }))
       .to.equal('00000008' + '84' + '00000002' + '05' + '6e6f')
@@ -171,7 +174,7 @@ describe('frames', () => {
     const frames = new FrameWriter()
     frames.value(1, plain(largest))
     expect(() => { frames.value(2, plain(new Uint8Array(MAX_VALUE_BYTES + 1))) }).to.throw(RangeError)
-    expect(() => { frames.frame(SET.type, 2, new Uint8Array(MAX_FRAME_BYTES - HEAD_BYTES + 1)) }).to.throw(RangeError)
+    expect(() => { frames.frame(STORE.type, 2, new Uint8Array(MAX_FRAME_BYTES - HEAD_BYTES + 1)) }).to.throw(RangeError)
     expect([frames.byteLength, frames.long.byteLength]).to.deep.equal([0, HEAD_BYTES + 5 + MAX_VALUE_BYTES])
     let seen = 0
     const reader = new FrameSink(frame => { seen += frame.length })

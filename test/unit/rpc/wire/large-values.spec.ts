@@ -10,7 +10,7 @@ import { settled } from '../../../support/fake-clock.js'
 import { written } from '../../../support/fake-stream.js'
 import { getOn } from '../../../support/get-on.js'
 import { until } from '../../../support/until.js'
-import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { DONE, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { PING } from '../../../../src/rpc/messages/cluster.js'
 
 const PARTS = 10
@@ -34,10 +34,10 @@ describe('a large value', () => {
     expect(stream.sends.length).to.be.within(1, 3)
     stream.receive(ping(2))
     await until(() => stream.frames.length === 2, { what: 'both answers' })
-    expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[DIGEST.type, 2], [FrameType.value, 1]])
+    expect(stream.frames.map(({ type, id }) => [type, id])).to.deep.equal([[DONE.type, 2], [FrameType.value, 1]])
     const types = typesIn(stream.sends)
     expect(types.filter(type => type === FrameType.part)).to.have.length(PARTS)
-    expect(types.indexOf(DIGEST.type)).to.be.lessThan(4)
+    expect(types.indexOf(DONE.type)).to.be.lessThan(4)
   })
 
   it('waits while the other side is slow', async () => {
@@ -75,7 +75,7 @@ describe('a large value', () => {
       await clock.advance(900)
       for (const { type, id } of stream.requests.slice(answered)) {
         expect(type).to.equal(PING.type)
-        stream.receive(written(frames => { writeFrame(frames, id, DIGEST, 0) }))
+        stream.receive(written(frames => { writeFrame(frames, id, DONE, undefined) }))
         answered++
       }
       stream.receive(bytes.subarray(at, at + 4 + bytes.readUInt32BE(at)))

@@ -12,8 +12,8 @@ import {
 } from '../../../../src/rpc/wire/frames.js'
 import { plain, withoutLease } from '../../../support/asking-end.js'
 import { allOf, framesIn } from '../../../support/fake-stream.js'
-import { DIGEST, writeFrame } from '../../../../src/rpc/messages/message.js'
-import { SET } from '../../../../src/rpc/messages/invalidation.js'
+import { DONE, writeFrame } from '../../../../src/rpc/messages/message.js'
+import { STORE } from '../../../../src/rpc/messages/invalidation.js'
 
 /** So many bytes that a piece in the wrong place shows. */
 const content = (length: number, seed = 0): Buffer =>
@@ -70,10 +70,10 @@ describe('long frames', () => {
     for (let id = 1; id <= 3; id++) frames.value(id, large)
     const longBytes = frames.long.byteLength
     expect(() => { frames.value(4, large) }).to.throw(OverloadedError, String(longBytes))
-    expect(() => { frames.frame(SET.type, 4, large.bytes) }).to.throw(OverloadedError)
+    expect(() => { frames.frame(STORE.type, 4, large.bytes) }).to.throw(OverloadedError)
     expect([frames.long.byteLength, frames.byteLength]).to.deep.equal([longBytes, 0])
     frames.value(4, plain(content(MAX_UNCUT_BYTES), 5))
-    writeFrame(frames, 5, DIGEST, 0)
+    writeFrame(frames, 5, DONE, undefined)
     expect(frames.long.byteLength).to.be.greaterThan(longBytes)
   })
 })

@@ -9,9 +9,9 @@ import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { written } from '../../../support/fake-stream.js'
 import { thrownBy } from '../../../support/thrown.js'
-import { CATCH_UP, INVALIDATE, MISSED, REMOVE, SET } from '../../../../src/rpc/messages/invalidation.js'
+import { BAR, CATCH_UP, MISSED, STORE, SUBMIT, type BarRequest } from '../../../../src/rpc/messages/invalidation.js'
+import { barOf, submissionOf } from '../../../support/removal-requests.js'
 import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
-import { WARM_UP } from '../../../../src/rpc/messages/transfer.js'
 import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { Figures, GroupFigures } from '../../../../src/rpc/wire/figures.js'
@@ -49,10 +49,9 @@ function frameOf (write: (frames: FrameWriter) => void): Buffer {
 const hex = (write: (frames: FrameWriter) => void): string => frameOf(write).toString('hex')
 
 describe('frames for many keys', () => {
+  const barOfKeys = (group: string, keys: string[]): BarRequest => barOf(1, { kind: 'keys', group, keys })
   const asking = (group: string, keys: string[]): Buffer =>
-    frameOf(frames => {
-      writeFrame(frames, 1, WARM_UP, { group, keys })
-    })
+    frameOf(frames => { writeFrame(frames, 1, BAR, barOfKeys(group, keys)) })
 
   it('preserve group names and keys, in ASCII or not', () => {
     const ascii = fc.string({ unit: 'binary-ascii', maxLength: 40 })
@@ -61,31 +60,31 @@ describe('frames for many keys', () => {
         fc.oneof(ascii, name),
         fc.oneof(fc.array(ascii, { minLength: 1 }), fc.array(name, { minLength: 1 })),
         (group, keys) => {
-          const read = readFrame(WARM_UP, asking(group, keys))
-          expect([read.group, read.keys]).to.deep.equal([group, keys])
+          expect(readFrame(BAR, asking(group, keys))).to.deep.equal(barOfKeys(group, keys))
         }
       )
     )
   })
 
   it('do not confuse a UTF-8 name with a previous name that is its Latin-1 reading', () => {
-    expect(['Ã©', 'é'].map(group => readFrame(WARM_UP, asking(group, ['k'])).group)).to.deep.equal(['Ã©', 'é'])
+    expect(['Ã©', 'é'].map(group => readFrame(BAR, asking(group, ['k'])).removals[0]?.removal.group))
+      .to.deep.equal(['Ã©', 'é'])
   })
 
   it('are refused where the keys are cut off, or are not UTF-8', () => {
     const cut = asking('g', ['one', 'two']).subarray(0, -1)
     for (const frame of [cut, Buffer.concat([cut, Buffer.of(0xe9)])]) {
-      expect(() => readFrame(WARM_UP, frame)).to.throw(ProtocolViolationError)
+      expect(() => readFrame(BAR, frame)).to.throw(ProtocolViolationError)
     }
   })
 
   it('keep their keys when the next request is written before they leave', () => {
     for (const length of [10, 16_300, 16_400, 20_000]) {
       const frame = frameOf(frames => {
-        writeFrame(frames, 1, WARM_UP, { group: 'g', keys: ['a'.repeat(length)] })
-        writeFrame(new FrameWriter(), 2, WARM_UP, { group: 'g', keys: ['b'.repeat(length)] })
+        writeFrame(frames, 1, BAR, barOfKeys('g', ['a'.repeat(length)]))
+        writeFrame(new FrameWriter(), 2, BAR, barOfKeys('g', ['b'.repeat(length)]))
       })
-      expect(readFrame(WARM_UP, frame).keys).to.deep.equal(['a'.repeat(length)])
+      expect(readFrame(BAR, frame)).to.deep.equal(barOfKeys('g', ['a'.repeat(length)]))
     }
   })
 })
@@ -99,11 +98,11 @@ describe('frames of removals', () => {
 
   it('survive a round trip', () => {
     fc.assert(fc.property(removal, hop, ticket, newValue, (removal, hop, ticket, newValue) => {
-      expect(readFrame(REMOVE, frameOf(frames => { writeFrame(frames, 1, REMOVE, { ticket, removal, hop }) })))
-        .to.deep.equal({ hop, ticket, removal })
-      expect(readFrame(INVALIDATE, frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket, removal }) })))
-        .to.deep.equal({ ticket, removal })
-      expect(readFrame(SET, frameOf(frames => { writeFrame(frames, 1, SET, { ticket, newValue, hop }) })))
+      const [submission, bar] = [submissionOf(ticket, removal), barOf(ticket, removal)]
+      expect(readFrame(SUBMIT, frameOf(frames => { writeFrame(frames, 1, SUBMIT, submission) })))
+        .to.deep.equal(submission)
+      expect(readFrame(BAR, frameOf(frames => { writeFrame(frames, 1, BAR, bar) }))).to.deep.equal(bar)
+      expect(readFrame(STORE, frameOf(frames => { writeFrame(frames, 1, STORE, { ticket, newValue, hop }) })))
         .to.deep.equal({ hop, ticket, newValue })
     }))
     fc.assert(fc.property(fc.array(fc.record({ ticket, removal }), { maxLength: 8 }), missed => {
@@ -115,28 +114,29 @@ describe('frames of removals', () => {
   it('match the test vectors of the protocol', () => {
     const [ticketHex, keysHex] = ['433fffffffffffff', '00' + '0167' + '0002' + '0003' + '6bc3a9' + '0000']
     const keys: Removal = { kind: 'keys', group: 'g', keys: ['ké', ''] }
+    const barHex = '35' + '00000001' + '3ff0000000000000' + '0000' + '0001' + '00'
     expect(
       hex(frames => {
-        writeFrame(frames, 258, REMOVE, { ticket: Number.MAX_SAFE_INTEGER, removal: keys, hop: 'forwarded' })
+        writeFrame(frames, 258, SUBMIT, submissionOf(Number.MAX_SAFE_INTEGER, keys))
       })
-    ).to.equal('02' + '00000102' + '01' + ticketHex + keysHex)
+    ).to.equal('42' + '00000102' + '00' + '0001' + '00' + ticketHex + keysHex)
     expect(
       hex(frames => {
-        writeFrame(frames, 1, INVALIDATE, { ticket: 0, removal: { kind: 'tag', group: 'g', tag: 't' } })
+        writeFrame(frames, 1, BAR, barOf(0, { kind: 'tag', group: 'g', tag: 't' }))
       })
-    ).to.equal('04' + '00000001' + '0000000000000000' + '01' + '0167' + '0174')
-    expect(hex(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'all', group: 'g' } }) }))
-      .to.equal('04' + '00000001' + '3ff0000000000000' + '02' + '0167')
+    ).to.equal(barHex + '0000000000000000' + '01' + '0167' + '0174')
+    expect(hex(frames => { writeFrame(frames, 1, BAR, barOf(1, { kind: 'all', group: 'g' })) }))
+      .to.equal(barHex + '3ff0000000000000' + '02' + '0167')
     expect(
       hex(frames => {
-        writeFrame(frames, 1, SET, {
+        writeFrame(frames, 1, STORE, {
           ticket: 1,
           newValue: { group: 'g', key: 'k', bytes: Uint8Array.of(0xc0), ttl: Infinity, tags: ['t'], format: 'f' },
           hop: 'owner'
         })
       })
     ).to.equal(
-      '0a' + '00000001' + '0166' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0'
+      '0c' + '00000001' + '0166' + '00' + '3ff0000000000000' + 'ffffffff' + '0167' + '00016b' + '01' + '0174' + 'c0'
     )
     expect(hex(frames => { writeFrame(frames, 1, CATCH_UP, 258) })).to.equal('39' + '00000001' + '00000102')
     expect(
@@ -186,12 +186,12 @@ describe('frames of removals', () => {
       [frame(MAX_REMOVAL_BYTES / 64 - 1), true]
     ] as const) {
       const ways = [
-        () => readFrame(INVALIDATE, frameOf(frames => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal }) })),
+        () => readFrame(BAR, frameOf(frames => { writeFrame(frames, 1, BAR, barOf(1, removal)) })),
         () =>
           readFrame(
-            REMOVE,
+            SUBMIT,
             frameOf(frames => {
-              writeFrame(frames, 1, REMOVE, { ticket: 1, removal, hop: 'owner' })
+              writeFrame(frames, 1, SUBMIT, submissionOf(1, removal))
             })
           )
       ]
@@ -202,9 +202,9 @@ describe('frames of removals', () => {
   it('with a ticket that is no whole number below 2⁵³ are a protocol violation', () => {
     for (const ticket of [-1, -0, 0.5, NaN, Infinity, -Infinity, 2 ** 53]) {
       const frame = frameOf(frames => {
-        writeFrame(frames, 1, INVALIDATE, { ticket, removal: { kind: 'all', group: 'g' } })
+        writeFrame(frames, 1, BAR, barOf(ticket, { kind: 'all', group: 'g' }))
       })
-      expect(() => readFrame(INVALIDATE, frame), String(ticket)).to.throw(ProtocolViolationError, 'ticket')
+      expect(() => readFrame(BAR, frame), String(ticket)).to.throw(ProtocolViolationError, 'ticket')
     }
   })
 
@@ -217,54 +217,46 @@ describe('frames of removals', () => {
       tags: Array<string>(MAX_TAGS).fill('t'.repeat(MAX_TAG_BYTES)),
       format: 'f'.repeat(MAX_NAME_BYTES)
     }
-    const frame = frameOf(frames => { writeFrame(frames, 1, SET, { ticket: 1, newValue: largest, hop: 'owner' }) })
+    const frame = frameOf(frames => { writeFrame(frames, 1, STORE, { ticket: 1, newValue: largest, hop: 'owner' }) })
     expect(frame.length).to.equal(MAX_FRAME_BYTES)
-    expect(readFrame(SET, frame).newValue.bytes.length).to.equal(MAX_VALUE_BYTES)
+    expect(readFrame(STORE, frame).newValue.bytes.length).to.equal(MAX_VALUE_BYTES)
   })
 
   it('that cannot be written leave the writer as it was', () => {
     const frames = new FrameWriter()
     const good: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: 5, tags: [], format: 'messagepack' }
     const bad: Array<() => void> = [
-      () => { writeFrame(frames, 1, INVALIDATE, { ticket: 1, removal: { kind: 'keys', group: 'g', keys: [] } }) },
+      () => { writeFrame(frames, 1, BAR, barOf(1, { kind: 'keys', group: 'g', keys: [] })) },
       () => {
-        writeFrame(frames, 1, INVALIDATE, {
-          ticket: 1,
-          removal: { kind: 'keys', group: 'g', keys: Array<string>(MAX_BATCH_KEYS + 1).fill('') }
-        })
+        const keys = Array<string>(MAX_BATCH_KEYS + 1).fill('')
+        writeFrame(frames, 1, BAR, barOf(1, { kind: 'keys', group: 'g', keys }))
       },
       () => {
-        writeFrame(frames, 1, INVALIDATE, {
-          ticket: 1,
-          removal: { kind: 'keys', group: 'g', keys: Array<string>(1_100).fill('k'.repeat(MAX_KEY_BYTES)) }
-        })
+        const keys = Array<string>(1_100).fill('k'.repeat(MAX_KEY_BYTES))
+        writeFrame(frames, 1, BAR, barOf(1, { kind: 'keys', group: 'g', keys }))
       },
       () => {
-        writeFrame(frames, 1, REMOVE, {
-          ticket: 1,
-          removal: { kind: 'tag', group: 'g', tag: 't'.repeat(256) },
-          hop: 'owner'
-        })
+        writeFrame(frames, 1, SUBMIT, submissionOf(1, { kind: 'tag', group: 'g', tag: 't'.repeat(256) }))
       },
       () => {
-        writeFrame(frames, 1, REMOVE, { ticket: 1, removal: { kind: 'all', group: 'é'.repeat(128) }, hop: 'owner' })
+        writeFrame(frames, 1, SUBMIT, submissionOf(1, { kind: 'all', group: 'é'.repeat(128) }))
       },
       () => {
-        writeFrame(frames, 1, SET, {
+        writeFrame(frames, 1, STORE, {
           ticket: 1,
           newValue: { ...good, bytes: new Uint8Array(MAX_VALUE_BYTES + 1) },
           hop: 'owner'
         })
       },
       () => {
-        writeFrame(frames, 1, SET, {
+        writeFrame(frames, 1, STORE, {
           ticket: 1,
           newValue: { ...good, tags: Array<string>(MAX_TAGS + 1).fill('') },
           hop: 'owner'
         })
       },
       () => {
-        writeFrame(frames, 1, SET, {
+        writeFrame(frames, 1, STORE, {
           ticket: 1,
           newValue: { ...good, key: 'k'.repeat(MAX_KEY_BYTES + 1) },
           hop: 'owner'
@@ -357,7 +349,9 @@ describe('figures of a member', () => {
         { maxLength: 3 }
       ),
       past: fc.array(
-        fc.record({ ...numbers('ago', 'gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'), waits }),
+        fc.record({
+          ...numbers('ago', 'gets', 'hits', 'loads', 'misses', 'loadErrors', 'peerErrors', 'cached'), waits
+        }),
         { maxLength: 3 }
       ),
       news: fc.record({
