@@ -113,6 +113,7 @@ export class GroupRegistry {
       observer: monitor.metrics,
       memory,
       hasPrivateKeys: monitor.hasPrivateKeys,
+      onTerms: cluster.announceGroups,
       onStale: monitor.staleReporter(name),
       usage: HTTP_SERVER_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
     })

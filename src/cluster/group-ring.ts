@@ -43,6 +43,7 @@ export class GroupRing {
   private loaderTerms: GroupTerms | undefined
   private lastMemoized: GroupTerms['memoized']
   private wasPrivate = false
+  private wasPreviousRead = false
 
   constructor (view: RingSource, group: string) {
     this.view = view
@@ -66,6 +67,12 @@ export class GroupRing {
   get hasPrivateKeys (): boolean {
     if (this.version !== this.view.version) this.update()
     return this.wasPrivate
+  }
+
+  /** See {@link GroupTerms.readsPrevious}. It stays when the member leaves: the next one runs the same code. */
+  get readsPrevious (): boolean {
+    if (this.version !== this.view.version) this.update()
+    return this.wasPreviousRead
   }
 
   /** The member that is responsible for a key; undefined when no member is, not even this node. */
@@ -192,6 +199,7 @@ export class GroupRing {
     this.loaderTerms = terms?.hasLoader === true ? terms : undefined
     const all = [view.self, ...view.others()].map(id => this.termsOf(id))
     this.wasPrivate ||= all.some(terms => terms?.privateKeys)
+    this.wasPreviousRead ||= all.some(terms => terms?.readsPrevious)
     const loaders = all.filter(terms => terms?.hasLoader)
     if (loaders.length > 0) this.lastMemoized = loaders.find(terms => terms?.memoized)?.memoized
     const next = view.subRing(

@@ -29,6 +29,7 @@ const BY_VALUE = 'f'
 const ONLY_NAMED = 'o'
 const NAMED_AND_MAKING = 'm'
 const PRIVATE_KEYS = 'p'
+const READS_PREVIOUS = 'r'
 /** The terms of most groups. They are not written out. */
 const DEFAULT_TERMS = decodeTerms('')
 
@@ -101,15 +102,17 @@ function encodeTerms (terms: GroupTerms): string {
     terms.loadTimeout === DEFAULT_LOAD_TIMEOUT ? '' : terms.loadTimeout ?? '',
     terms.isOnlyNamed !== true ? '' : terms.makesValues === true ? NAMED_AND_MAKING : ONLY_NAMED,
     terms.hedge ?? '',
-    terms.privateKeys === true && terms.memoized === undefined ? PRIVATE_KEYS : ''
+    terms.privateKeys === true && terms.memoized === undefined ? PRIVATE_KEYS : '',
+    terms.readsPrevious === true ? READS_PREVIOUS : ''
   ]
   const count = fields.findLastIndex(field => field !== '') + 1
   return fields.slice(0, count).join(BETWEEN)
 }
 
 function decodeTerms (fields: string): GroupTerms {
-  const [loader, ttl, staleWhileRevalidate, staleIfError, format = '', copies, timeout, named, hedge, privacy] =
-    fields.split(BETWEEN)
+  const [
+    loader, ttl, staleWhileRevalidate, staleIfError, format = '', copies, timeout, named, hedge, privacy, previous
+  ] = fields.split(BETWEEN)
   const memoized = (['arguments', 'custom'] as const).find(keys => keys[0] === loader)
   return {
     hasLoader: loader !== 'n',
@@ -123,6 +126,7 @@ function decodeTerms (fields: string): GroupTerms {
     ...isDelay(hedge) && { hedge: Number(hedge) },
     ...hedge === 'false' && { hedge: false },
     ...(privacy === PRIVATE_KEYS || memoized !== undefined) && { privateKeys: true },
+    ...previous === READS_PREVIOUS && { readsPrevious: true },
     ...named === ONLY_NAMED && { isOnlyNamed: true },
     ...named === NAMED_AND_MAKING && { isOnlyNamed: true, makesValues: true }
   }

@@ -43,6 +43,8 @@ interface GroupHost {
   readonly observer?: Observer | undefined
   /** Whether the group of this name has private keys. */
   readonly hasPrivateKeys?: (group: string) => boolean
+  /** Called when the group has changed its terms by itself. */
+  readonly onTerms?: () => void
   /** The limit for all groups of the node. */
   readonly memory?: NodeMemory | undefined
   /** Called when the group begins to answer with stale values because loading fails, and with undefined at the end. */
@@ -99,6 +101,8 @@ export class GroupState<V> {
   readonly times = new LoadTimes()
   /** The group was closed for good. */
   isEnded = false
+  /** See {@link GroupTerms.readsPrevious}. */
+  readsPrevious = false
 
   constructor (name: string, settings: GroupSettings<V>, peers: Peers, host: GroupHost) {
     this.name = name
@@ -116,6 +120,7 @@ export class GroupState<V> {
       clock: host.clock,
       node: host.memory,
       fence: peers.fence,
+      keepsExpired: () => this.readsPrevious || this.ring.readsPrevious,
       onOwned: key => { this.transfer.stored(key) },
       onDropped: (key, freshUntil) => { this.times.evicted.add(key, freshUntil, this.memory.size) }
     })
@@ -146,6 +151,13 @@ export class GroupState<V> {
 
   get hasPrivateKeys (): boolean {
     return this.settings.privateKeys || this.ring.hasPrivateKeys
+  }
+
+  /** Call when a loader reads `previous`, whether or not there is such a value. */
+  notePreviousRead (): void {
+    if (this.readsPrevious) return
+    this.readsPrevious = true
+    this.host.onTerms?.()
   }
 
   /** How an error names a key. */

@@ -38,7 +38,7 @@ export function jittered (ttl: number, random: number): number {
 
 export class LoadRun<V> {
   abortedWith: Error | undefined = undefined
-  private readonly group: GroupState<V>
+  readonly group: GroupState<V>
   readonly keys: readonly string[]
   private readonly rows = new Map<string, LoadedRow>()
   private readonly callers: Abortable
@@ -184,17 +184,25 @@ export class LoadRun<V> {
   }
 }
 
+interface ContextRun { readonly signal: AbortSignal, readonly group: Pick<GroupState<unknown>, 'notePreviousRead'> }
+
 /**
  * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one
  * getter: with a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each load.
  */
 class WithSignal {
   declare readonly signal: AbortSignal
-  readonly #run: Pick<LoadRun<unknown>, 'signal'>
+  readonly #run: ContextRun
 
-  constructor (run: Pick<LoadRun<unknown>, 'signal'>) {
+  constructor (run: ContextRun) {
     this.#run = run
     Object.defineProperty(this, 'signal', WithSignal.#SIGNAL)
+  }
+
+  /** An own property replaces this if there is a previous value. */
+  get previous (): undefined {
+    this.#run.group.notePreviousRead()
+    return undefined
   }
 
   static readonly #SIGNAL: PropertyDescriptor = {

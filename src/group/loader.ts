@@ -88,11 +88,12 @@ export class Loader<V> {
         const previous = {
           age: entry.age,
           get value () {
+            group.notePreviousRead()
             run.reuse(row, entry.tags)
             return group.decode(key, entry)
           }
         }
-        return make(Object.assign(context, { previous }))
+        return make(Object.defineProperty(context, 'previous', { value: previous, enumerable: true }))
       },
       collect: (run, value) => {
         if (value === undefined && source !== undefined) warnOfMissingReturn(group.name, source)

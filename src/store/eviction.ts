@@ -1,10 +1,11 @@
 // Decides what a full cache drops first. One group at its own limit, and all groups at the limit of the process, use
 // the same order:
 //
-//   1. decoded values that were not read lately: decoding them again needs no load
-//   2. moving values that their new owner has received, then replicas: another member has them too
-//   3. copies and fallback values, while they take more than an eighth of what owned values take
-//   4. owned and moving values
+//   1. values that have expired, and may not be served as stale ones either; see expiry.ts
+//   2. decoded values that were not read lately: decoding them again needs no load
+//   3. moving values that their new owner has received, then replicas: another member has them too
+//   4. copies and fallback values, while they take more than an eighth of what owned values take
+//   5. owned and moving values
 //
 // Most loaded values are never asked for again, and in an LRU each of them evicts one that is. So owned values are in
 // two lists, each in the order of use. An entry starts as "new", and new entries get a share of the room. The least
@@ -14,12 +15,14 @@
 // 2023), but with lists in the order of use, with counts that outlast their entries, and with a share that adapts to
 // the keys that return: see ghost-table.ts.
 
-import { COPY, DELIVERED, FALLBACK, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
+import { COPY, DELIVERED, FALLBACK, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
+import { Expiry, type ExpiryInit } from './expiry.js'
 import { GhostTable, MAX_USES } from './ghost-table.js'
 import type { NodeMemory } from './node-memory.js'
 import type { StoreSettings } from './types.js'
+import type { Clock } from '../util/clock.js'
 
-/** What may be dropped to make room. Decoded values that were not read lately, and delivered values, always may. */
+/** What may be dropped to make room. Expired values, unread decoded values and delivered values always may. */
 export type Victims = 'unneeded' | 'replicas' | 'any'
 
 /** As in groupcache: in a full cache, copies give way once they take more than this part of what owned values take. */
@@ -34,8 +37,6 @@ const SAME_USE = 0.1
  * far more than decoding a value again.
  */
 const RECENT = 0.01
-/** Slots that each eviction first checks for a value that is too old to serve. */
-const CHECKED_FOR_EXPIRY = 4
 /** Decoded values that are checked before an entry is evicted. */
 const CHECKED_DECODED = 8
 /**
@@ -57,21 +58,25 @@ const SPARE = [[DELIVERED], [REPLICA]] as const
 const ONLY_NEW = [NEW]
 const OTHERS = [PROVEN, ...HOT]
 
+export interface EvictionInit extends ExpiryInit {
+  /** Called for each owned or moving value that is evicted. */
+  onDropped?: ((key: string, freshUntil: number) => void) | undefined
+}
+
 /** The eviction state of one group. */
 export class Eviction<V> {
   /** Counts the evicted values that gets were answered with. */
   count = 0
   /** The store sets them before it stores anything. */
   settings!: Omit<StoreSettings<never>, 'codec'>
-  /** Values that were fresh until before this time are too old to serve. */
-  expiredBefore = -Infinity
   readonly table: EntryTable<V>
+  readonly expiry: Expiry
+  private readonly clock: Clock
   private readonly node: NodeMemory
-  private readonly onDropped: ((key: string, freshUntil: number) => void) | undefined
+  private readonly onDropped: EvictionInit['onDropped']
   private readonly alone = [this]
   private readonly ghosts = new GhostTable()
-  /** The slot, and the index of the decoded value, that were checked last. */
-  private checkedSlot = FIRST_SLOT
+  /** The index of the decoded value that was checked last. */
   private checkedDecoded = 0
   /** The entry whose decoded value needs the room. It is not evicted for that. */
   private pinned = NONE
@@ -84,11 +89,12 @@ export class Eviction<V> {
   private usual = 0
   private loads = 0
 
-  /** @param onDropped - called for each owned or moving value that is evicted */
-  constructor (table: EntryTable<V>, node: NodeMemory, onDropped?: (key: string, freshUntil: number) => void) {
+  constructor (table: EntryTable<V>, node: NodeMemory, init: EvictionInit) {
     this.table = table
     this.node = node
-    this.onDropped = onDropped
+    this.clock = init.clock
+    this.onDropped = init.onDropped
+    this.expiry = new Expiry(table, init, slot => { this.delete(slot) })
     this.onRingChange()
   }
 
@@ -214,7 +220,7 @@ export class Eviction<V> {
     while (!(hasRoom = this.hasRoom(bytes))) {
       const groups =
         this.table.bytes + bytes > this.settings.maxBytes ? this.alone : this.node.groups as Set<Eviction<V>>
-      if (!this.dropOne(groups, victims)) break
+      if (!this.dropExpired(groups) && !this.dropOne(groups, victims)) break
     }
     this.pinned = NONE
     return hasRoom
@@ -230,6 +236,18 @@ export class Eviction<V> {
     const hasRoom = this.makeRoom(bytes)
     this.keepsUsedAfter = Infinity
     return hasRoom
+  }
+
+  /** @returns false = these groups have no expired value */
+  private dropExpired (groups: Iterable<Eviction<unknown>>): boolean {
+    let now: number | undefined
+    for (const { expiry } of groups) {
+      if (expiry.earliest === Infinity) continue
+      // the pinned entry may have expired since it was found
+      now ??= Math.min(this.clock.now(), this.pinned === NONE ? Infinity : this.expiry.deadlineOf(this.pinned) - 1)
+      if (expiry.freeSome(now)) return true
+    }
+    return false
   }
 
   /** @returns false = these groups have nothing that may be dropped */
@@ -271,7 +289,7 @@ export class Eviction<V> {
     if (victim === undefined) return false
     const decoded = this.pinned !== NONE && this.isRecent(usedAt) ? victim.nextDecoded() : NONE
     if (decoded !== NONE) victim.table.dropDecoded(decoded)
-    else if ((victim.table.list[slot] as number) > PROVEN || !victim.evictExpired()) victim.evict(slot)
+    else victim.evict(slot)
     return true
   }
 
@@ -291,22 +309,6 @@ export class Eviction<V> {
       ;(table.chances[slot] as number)--
       table.touch(slot)
     }
-  }
-
-  /**
-   * Checks a few slots, further ones on each call, and evicts a value that is too old to serve. If the ttl is about as
-   * long as entries stay, many would otherwise take up room until their turn.
-   */
-  private evictExpired (): boolean {
-    const { table } = this
-    for (let i = 0; i < CHECKED_FOR_EXPIRY; i++) {
-      const slot = this.checkedSlot = this.checkedSlot + 1 < table.end ? this.checkedSlot + 1 : FIRST_SLOT
-      if (table.list[slot] === NONE || slot === this.pinned) continue
-      if ((table.freshUntil[slot] as number) >= this.expiredBefore) continue
-      this.evict(slot, false)
-      return true
-    }
-    return false
   }
 
   /** Checks a few decoded values, further ones on each call, and drops one that was not read again recently. */

@@ -53,7 +53,7 @@ export interface Entry extends Description { bytes: Uint8Array }
  * - `servable`: as `fresh`, or an owned one within `staleWhileRevalidate`.
  * - `fresh`: a fresh one that is owned, or whose lease allows serving.
  * - `owned`: a fresh one that is owned.
- * - `expired`: a stale one that is owned, however old, for the caller that renews it.
+ * - `expired`: a stale one that is owned and was not freed yet, for the caller that renews it.
  * - `ifError`: a stale one that is owned and within `staleIfError`.
  * - `forOwner`: for the key's new owner, a fresh one that is owned or moving, whatever its lease says. Else a fresh
  *   replica, unless its owner may have removed it without notifying this member.
