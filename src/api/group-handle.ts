@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util'
 import { GET, GET_MANY, traced, tracedRemoval, type GetTrace } from '../base/tracing.js'
-import { Batch, getOne, reportHit, type GetReport, type WaitOptions } from '../group/batch.js'
+import { Batch, getOne, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/batch.js'
 import { currentDependencies, noteValue } from '../group/dependencies.js'
 import { jittered } from '../group/load-run.js'
 import { ageOf, keysOf, locate } from '../group/locate.js'
@@ -13,7 +13,7 @@ import { hasContext } from '../util/outside.js'
 import { detached } from '../util/strings.js'
 import { show } from '../base/errors.js'
 import {
-  checkKey, durationOption, functionOption, lifetime, lifetimeOption, oneOf, optionsObject, refuse, signalOption,
+  checkKey, durationOption, lifetime, lifetimeOption, oneOf, optionsObject, refuseKey, signalOption,
   tagOption, tagsOption
 } from '../base/validation.js'
 import { finishCall } from './call.js'
@@ -64,6 +64,17 @@ export class GroupHandle<V> implements Group<V> {
     return this.#host.writes.isInside
   }
 
+  /** See integrations/internals.ts. */
+  readonly steps = {
+    get: async (key: string, counted: Counted): Promise<V> => {
+      if (counted === 'get') return this.#getReported(key, undefined, { counted })
+      const { reader, clock } = this.#group
+      return this.peek(key) ?? await new Batch(reader, [key], 'value', { counted }).run(undefined, clock.now()) as V
+    },
+    claim: (key: string, options?: GetOptions) => this.#claim(key, options, { counted: 'nothing' }),
+    countMiss: (): void => { this.#group.times.emptyGets++ }
+  }
+
   // ---- for memoized functions ----
 
   static stateOf<V> (handle: GroupHandle<V>): CacheGroup<V> {
@@ -93,7 +104,7 @@ export class GroupHandle<V> implements Group<V> {
   /** Not async: an async function would add half the cost of a hit. */
   #get (key: string, options: GetOptions | undefined, report?: GetReport): Promise<V> {
     try {
-      checkKey(key)
+      checkKey(key, this.#group)
       const wait = waitOptions(options)
       if (this.#group.settings.verify > 0) this.#verifyLoaded(key)
       return this.#group.isMemoized ? this.#getByKey(key, wait, report) : getOne(this.#group.reader, key, wait, report)
@@ -127,7 +138,7 @@ export class GroupHandle<V> implements Group<V> {
     const { reader, settings, clock } = this.#group
     return traced(GET_MANY, () => {
       try {
-        checkKeys(keys)
+        checkKeys(keys, this.#group)
         const wait = waitOptions(options)
         const all = [...keys]
         if (this.#group.isMemoized) {
@@ -151,7 +162,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   async getEntry (key: string, options?: GetOptions): Promise<{ value: V, age: number, ttl: number | undefined }> {
-    checkKey(key)
+    checkKey(key, this.#group)
     const group = this.#group
     const { clock } = group
     const begunAt = clock.now()
@@ -175,7 +186,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   async has (key: string): Promise<boolean> {
-    checkKey(key)
+    checkKey(key, this.#group)
     const group = this.#group
     group.checkOpen()
     const known = await ageOf(group, key)
@@ -190,7 +201,7 @@ export class GroupHandle<V> implements Group<V> {
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {
     const { prefix = '' } = optionsObject('options', options, ['prefix'])
-    if (typeof prefix !== 'string') refuse('prefix', 'a string', prefix)
+    if (typeof prefix !== 'string') refuseKey('prefix', 'a string', prefix, this.#group)
     this.#group.checkOpen()
     yield * keysOf(this.#group, prefix)
   }
@@ -208,8 +219,8 @@ export class GroupHandle<V> implements Group<V> {
   #getOrSet (
     key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions
   ): V | Promise<V> {
-    checkKey(key)
-    functionOption('load', load)
+    checkKey(key, this.#group)
+    if (typeof load !== 'function') refuseKey('load', 'a function', load, this.#group)
     const wait = waitOptions(options, ['ttl', 'tags'])
     const makerOf = (): Maker<V> => {
       this.#host.onMake()
@@ -254,19 +265,26 @@ export class GroupHandle<V> implements Group<V> {
     return finishCall(group, { key, begunAt, maker: makerOf(), cached, report, wait, writes, verifier })
   }
 
-  async claim (key: string, options?: GetOptions): Promise<{ value: V } | Claim<V>> {
-    checkKey(key)
+  claim (key: string, options?: GetOptions): Promise<{ value: V } | Claim<V>> {
+    return this.#claim(key, options)
+  }
+
+  async #claim (key: string, options?: GetOptions, report?: GetReport): Promise<{ value: V } | Claim<V>> {
+    checkKey(key, this.#group)
     const wait = waitOptions(options)
     const group = this.#group
     group.checkOpen()
     this.#host.onMake()
     const now = group.clock.now()
-    if (group.memory.describe(key, now, 'fresh') === undefined) group.counts.gets++
-    else return { value: group.reader.lookUp(key, now, currentDependencies()) as V }
+    const isCounted = report?.counted !== 'nothing'
+    if (group.memory.describe(key, now, 'fresh') !== undefined) {
+      return { value: (isCounted ? group.reader.lookUp(key, now, currentDependencies()) : this.peek(key)) as V }
+    }
+    if (isCounted) group.counts.gets++
     let claim: Claim<V> | undefined
     const { isInWrite } = this
     const hold = (turn: Turn): void => { claim = this.#claimOf(key, turn, isInWrite) }
-    const batch = new Batch(group.reader, [key], 'value', undefined, { purpose: 'lock', hold })
+    const batch = new Batch(group.reader, [key], 'value', report, { purpose: 'lock', hold })
     const value = await batch.run(wait, now) as V
     return claim ?? { value }
   }
@@ -299,7 +317,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   peek (key: string): V | undefined {
-    checkKey(key)
+    checkKey(key, this.#group)
     const group = this.#group
     const { memory } = group
     const now = group.clock.now()
@@ -324,7 +342,7 @@ export class GroupHandle<V> implements Group<V> {
 
   /** @param isOrdered - see {@link Remover.set} */
   async #set (key: string, value: V, options: SetOptions = {}, isOrdered = false): Promise<void> {
-    checkKey(key)
+    checkKey(key, this.#group)
     checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
     const { name: group, encoder, peers } = this.#group
     const { ttl, tags } = this.#valueOptions(key, options)
@@ -345,13 +363,14 @@ export class GroupHandle<V> implements Group<V> {
       typeof (entries as Partial<Iterable<unknown>> | null | undefined)?.[Symbol.iterator] !== 'function' ||
       typeof entries === 'string'
     ) {
-      refuse('entries', 'pairs of key and value, such as a Map', entries)
+      refuseKey('entries', 'pairs of key and value, such as a Map', entries, this.#group)
     }
     // if a key occurs twice, its last value counts
     const all = new Map<string, V>()
     for (const entry of entries) {
-      if (!Array.isArray(entry) || entry.length !== 2) refuse('entries', 'pairs of key and value', entry)
-      checkKey(entry[0])
+      const isPair = Array.isArray(entry) && entry.length === 2
+      if (!isPair) refuseKey('entries', 'pairs of key and value', entry, this.#group)
+      checkKey(entry[0], this.#group)
       all.set(entry[0], entry[1])
     }
     const failures = new Map<string, unknown>()
@@ -395,8 +414,8 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   async removeMany (keys: readonly string[], options?: SignalOptions): Promise<void> {
-    checkKeys(keys)
-    for (const key of keys) checkKey(key)
+    checkKeys(keys, this.#group)
+    for (const key of keys) checkKey(key, this.#group)
     // one misspelt key must not leave the others stale
     const misspelt = new Set(this.#group.ring.memoized === 'arguments' ? keys.filter(key => !isCallKey(key)) : [])
     const valid = keys.filter(key => !misspelt.has(key))
@@ -412,7 +431,7 @@ export class GroupHandle<V> implements Group<V> {
     const { name, ring, isOnlyNamed, makesValues } = this.#group
     const areCalls = ring.memoized === 'arguments'
     for (const key of keys) {
-      checkKey(key)
+      checkKey(key, this.#group)
       if (areCalls) checkCallKey(name, key)
     }
     const mayBeCalls = isOnlyNamed && !makesValues && ring.termsElsewhere() === undefined && ring.mayLoad().length > 0
@@ -446,20 +465,20 @@ export class GroupHandle<V> implements Group<V> {
   // ---- looking ----
 
   owner (key: string): Member {
-    checkKey(key)
+    checkKey(key, this.#group)
     const { peers, ring } = this.#group
     return this.#group.member(ring.owner(key) ?? peers.self)
   }
 
   async locate (key: string, options?: GetOptions): Promise<Located> {
-    checkKey(key)
+    checkKey(key, this.#group)
     const { signal, timeout } = waitOptions(options) ?? {}
     this.#group.checkOpen()
     return untilAborted(signal, locate(this.#group, key, timeout))
   }
 
   successor (key: string): Member | undefined {
-    checkKey(key)
+    checkKey(key, this.#group)
     const [, successor] = this.#group.ring.owners(key, 2)
     return successor === undefined ? undefined : this.#group.member(successor)
   }
@@ -499,6 +518,6 @@ function waitOptions (options?: GetOptions, more?: ReadonlyArray<keyof GetOrSetO
   return { signal, timeout: timeout === undefined ? undefined : durationOption('timeout', timeout, 0, 0) }
 }
 
-function checkKeys (keys: unknown): asserts keys is readonly unknown[] {
-  if (!Array.isArray(keys)) refuse('keys', 'an array of strings', keys)
+function checkKeys<V> (keys: unknown, group: CacheGroup<V>): asserts keys is readonly unknown[] {
+  if (!Array.isArray(keys)) refuseKey('keys', 'an array of strings', keys, group)
 }

@@ -22,6 +22,8 @@ const UNESCAPED = /^[ !#-[\]-~]*$/
 /** A string, with the colon that makes it a property name; or any other scalar. */
 const TOKEN = /"(?:[^"\\]|\\.)*":?|[^,[\]{}]+/g
 const STRING_OR_CLASS = /("(?:[^"\\]|\\.)*")|<[^>]*>/g
+/** The property names that errors show. Others may be data, as in an object of users by their e-mail addresses. */
+const FIELD_NAME = /^[a-z_$]{1,24}$/i
 const CONSTANTS: Readonly<Record<string, unknown>> = { true: true, false: false, null: null, undefined }
 
 /** A value that cannot be part of a key. The path to it is collected while the recursion unwinds. */
@@ -160,7 +162,8 @@ export class KeyEncoder {
       try {
         text += this.#encode(property, depth + 1)
       } catch (err) {
-        if (err instanceof Unidentifiable) err.path.unshift(`${name}`)
+        const shown = typeof name === 'number' || FIELD_NAME.test(name) ? `${name}` : '…'
+        if (err instanceof Unidentifiable) err.path.unshift(shown)
         throw err
       }
     }

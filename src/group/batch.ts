@@ -29,8 +29,15 @@ export interface WaitOptions extends SignalOptions {
   timeout?: number | undefined
 }
 
+/**
+ * How a read counts that is only one step of a call. 'get': as a get, but the caller reports whether it has asked the
+ * source. 'nothing': an earlier step has counted the call.
+ */
+export type Counted = 'get' | 'nothing'
+
 /** Receives the details of a get of one key. */
 export interface GetReport {
+  counted?: Counted
   trace?: GetTrace
   found?: 'fresh' | 'stale' | 'nothing'
   /** The value is stale, and was served although nobody has tried to renew it. */
@@ -110,9 +117,10 @@ export class Batch<V> {
     this.report = report
     this.maker = maker
     this.enter = maker && contextOf(maker)
-    this.isCounted = maker?.purpose !== 'renew'
+    const isRenewal = maker?.purpose === 'renew'
+    this.isCounted = !isRenewal && report?.counted !== 'nothing'
     // if only other members have a loader, that comes before the caller's function
-    if (maker !== undefined && (!this.isCounted || this.group.hasLoader || this.group.ring.mayLoad().length === 0)) {
+    if (maker !== undefined && (isRenewal || this.group.hasLoader || this.group.ring.mayLoad().length === 0)) {
       this.purpose = maker.purpose ?? 'make'
     }
     this.values = new Array<V>(keys.length)
@@ -156,7 +164,7 @@ export class Batch<V> {
       if (index === undefined) break
       try {
         const key = this.keys[index]
-        checkKey(key)
+        checkKey(key, this.group)
         const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, this.dependencies)
         if (value === MISS) {
           missing.push(index)
@@ -235,7 +243,7 @@ export class Batch<V> {
     if (result !== undefined) {
       if (this.window < MAX_BATCH_KEYS) this.window++
       noteValue(this.group.reads, this.dependencies, result)
-      if (result === NOTHING) this.group.times.emptyGets++
+      if (result === NOTHING && this.report?.counted === undefined) this.group.times.emptyGets++
       if (this.report !== undefined) {
         this.report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
         this.report.isRenewable = result.isRenewable

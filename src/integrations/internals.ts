@@ -2,10 +2,14 @@
 // only the public API, base/ and util/. The dashboard also uses the pure rules by which members compute their figures.
 
 import type { GroupcacheService } from '../api/groupcache-service.js'
+import type { GroupHandle } from '../api/group-handle.js'
 import type { Group } from '../base/types/group.js'
 import type { Groupcache } from '../base/types/groupcache.js'
 
 export { deleteSavedValues } from '../transfer/folder/forget.js'
+export { checkCallKey, spellingsOf } from '../api/memoize-key.js'
+export { groupSettings } from '../group/settings.js'
+export type { Counted } from '../group/batch.js'
 export type { Channel } from '../rpc/channel.js'
 
 /**
@@ -14,8 +18,13 @@ export type { Channel } from '../rpc/channel.js'
  */
 type MemberInternals = Partial<Pick<GroupcacheService, 'openChannel' | 'lapses' | 'monitor' | 'store' | 'isRunning'>>
 
-/** The view of a group that integrations hold. `isInWrite`: the current call may be part of a `cache.write`. */
-export type InternalGroup<V> = Group<V, undefined> & { readonly isInWrite?: boolean }
+/** The view of a group that integrations hold. */
+export type InternalGroup<V> = Group<V, undefined> & {
+  /** The current call may be part of a `cache.write`. */
+  readonly isInWrite?: boolean
+  /** For a call that takes several steps, and should count as one get. `countMiss`: it asks the source. */
+  readonly steps?: GroupHandle<V>['steps']
+}
 
 /** The view of a member that integrations hold. */
 export type InternalCache = Groupcache & MemberInternals

@@ -50,9 +50,10 @@ describe('arguments:', () => {
     it(`${name} refuses invalid options and an aborted signal, ` +
       'and takes options that are empty or undefined', async () => {
       const callWith = (options: unknown) => () => call(group, 'k' as never, options as never)
-      for (const options of [null, 5, 'x', [], AbortSignal.abort()]) {
+      for (const options of [null, 5, [], AbortSignal.abort()]) {
         await expectInvalid(callWith(options), 'options', options)
       }
+      expect((await refusal(callWith('x'))).message).to.equal('options: expected an object, got a string')
       for (const signal of [null, {}, 'x', new AbortController()]) {
         await expectInvalid(callWith({ signal }), 'signal', signal)
       }

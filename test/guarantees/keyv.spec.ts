@@ -4,11 +4,13 @@ import { createCache, type Cache } from 'cache-manager'
 import { expect } from 'chai'
 import { Keyv } from 'keyv'
 import { createHook } from 'node:async_hooks'
-import { wrap } from '../../src/integrations/keyv/index.js'
+import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.js'
 import { setRealTimeout } from '../../src/util/clock.js'
-import { atBoth, describeKeyv, fail, make, runs, useTwoMembers } from '../support/keyv-suite.js'
+import { atBoth, countsOfPage, describeKeyv, fail, make, runs, useTwoMembers } from '../support/keyv-suite.js'
 import { rejection } from '../support/thrown.js'
+import { startCluster } from '../support/virtual-cluster.js'
 import { duration, sleep } from '../support/virtual-time.js'
+import { warningsOf } from '../support/warnings.js'
 
 /** Ways to run a task so that Node.js resumes its promises from its own functions, which are then in the stack. */
 const TURNS: Readonly<Record<string, (task: () => void) => void>> = {
@@ -36,6 +38,27 @@ describe('groupcache/keyv', () => {
 
   it('wrap() refuses a Keyv with another store', async () => {
     expect((await rejection(wrap(new Keyv(), 'k', make))).name).to.equal('InvalidParametersError')
+  })
+
+  it('wrap() refuses an unknown option', async () => {
+    const [keyv] = atBoth(store => new Keyv({ store }))
+    expect((await rejection(wrap(keyv, 'k', make, { tll: 5 } as never))).message).to.include('did you mean `ttl`?')
+  })
+
+  it('ignores no option of a second store of a group silently', async () => {
+    const cache = (await startCluster(['a'])).member('a')
+    const first = new KeyvGroupcache(cache, { hedge: '1s', maxValueBytes: 50 })
+    await first.set('kept', 1)
+    expect(() => new KeyvGroupcache(cache, { privatKeys: true } as never)).to.throw('did you mean `privateKeys`?')
+    expect(() => new KeyvGroupcache(cache, { copies: 3 as never })).to.throw('copies: expected')
+    const warnings = await warningsOf('GROUPCACHE_SHARED_STORE', () =>
+      [{}, { hedge: 1_000, copies: 1 }, { privateKeys: true }, { hedge: '50ms', copies: 2 }]
+        .map(options => new KeyvGroupcache(cache, options as never)))
+    expect(warnings).to.have.length(1)
+    expect(warnings[0]).to.include('ignores its hedge, copies,')
+    const err = await rejection(first.set('token', 'x'.repeat(99)))
+    expect([err.name, err.message.includes('token')]).to.deep.equal(['ValueTooLargeError', false])
+    expect(await first.get('kept')).to.equal(1)
   })
 
   describe('with cache-manager', () => {
@@ -73,6 +96,11 @@ describe('groupcache/keyv', () => {
       } finally {
         Object.defineProperty(Error, 'prepareStackTrace', original)
       }
+    })
+
+    it('wrap() counts each call as one get, and as a miss only if it runs its function', async () => {
+      for (const key of ['k1', 'k2', 'k3', 'k1']) await Promise.all([a, b].map(cache => cache.wrap(key, make)))
+      expect([await countsOfPage(), runs]).to.deep.equal([{ gets: 8, misses: 3 }, 3])
     })
 
     it('wrap() lets another member try at once when a function has failed and is called again', async () => {

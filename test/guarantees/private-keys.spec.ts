@@ -23,6 +23,29 @@ describe('a private key', () => {
     }
   })
 
+  it('is in no error about a wrong argument', async () => {
+    const cluster = await startCluster(['a'])
+    const { a } = await cluster.group({ privateKeys: true })
+    const user = cluster.member('a').memoize('user', (_query: object) => 1)
+    const [token, number, malformed] = ['tok4711', 4711, 'tok4711\ud800'] as [never, never, never]
+    const calls: Array<() => Promise<unknown>> = [
+      ...[number, malformed].flatMap(key =>
+        [() => a.get(key), () => a.getMany([key]), () => a.set(key, ''), () => a.remove(key), () => a.has(key)]),
+      () => a.getMany(token),
+      () => a.removeMany(token),
+      () => a.setMany(token),
+      () => a.setMany([token]),
+      () => a.remove('first', token),
+      () => a.getOrSet('first', token),
+      () => user.group.get(number),
+      () => user({ [token]: () => {} })
+    ]
+    for (const call of calls) {
+      const err = await rejection(call())
+      expect([err.name, err.message.includes('4711')], String(call)).to.deep.equal(['InvalidParametersError', false])
+    }
+  })
+
   it('is in no error of a get or set without a loader', async () => {
     const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
     const { a } = await cluster.group<unknown>({ load: undefined, privateKeys: true, maxValueBytes: 50 })

@@ -7,6 +7,7 @@ import { rejection } from './thrown.js'
 import { sharedCluster, useVirtualTime, type VirtualCluster } from './virtual-cluster.js'
 import { duration, sleep } from './virtual-time.js'
 import { warningsOf } from './warnings.js'
+import type { InternalCache } from '../../src/integrations/internals.js'
 import type { Keyv } from 'keyv'
 
 let cluster: VirtualCluster<string>
@@ -27,6 +28,19 @@ const store = (member: string): KeyvGroupcache => new KeyvGroupcache(cluster.mem
 export const atBoth = <T>(create: (store: KeyvGroupcache) => T): [T, T] => [create(store('a')), create(store('b'))]
 export const make = (): Promise<number> => sleep(1_500).then(() => ++runs)
 export const fail = (): Promise<never> => sleep(50).then(() => { throw new Error(`failure ${++runs}`) })
+
+/** What the live page adds up for the group of the current test. */
+export async function countsOfPage (): Promise<{ gets: number, misses: number }> {
+  const counts = { gets: 0, misses: 0 }
+  for (const name of cluster.names) {
+    const { monitor, peerId } = cluster.member(name) as InternalCache
+    const figures = await monitor?.figuresOf(String(peerId), { past: false, keys: [] })
+    const { gets = 0, emptyGets = 0 } = figures?.groups.find(group => group.name === `g${tests}`) ?? {}
+    counts.gets += gets
+    counts.misses += emptyGets
+  }
+  return counts
+}
 
 export function describeKeyv (version: 5 | 6, load: () => typeof Keyv): void {
   describe(`groupcache/keyv with Keyv ${version}`, () => {
@@ -67,6 +81,11 @@ export function describeKeyv (version: 5 | 6, load: () => typeof Keyv): void {
         await sleep(pause)
       }
       expect(await all({})).to.deep.equal([3, 3, 3])
+    })
+
+    it('wrap() counts each call as one get, and as a miss only if it runs its function', async () => {
+      for (const key of ['k1', 'k2', 'k3', 'k1']) await Promise.all([a, b, a].map(keyv => wrap(keyv, key, make)))
+      expect([await countsOfPage(), runs]).to.deep.equal([{ gets: 12, misses: 3 }, 3])
     })
 
     it('wrap() refreshes while the caller of its function waits, and no other caller of that process', async () => {

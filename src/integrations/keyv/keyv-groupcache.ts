@@ -6,6 +6,9 @@ import { show } from '../../base/errors.js'
 import { ofProcess } from '../../util/of-process.js'
 import { warn } from '../../util/warnings.js'
 import { isForWrap, mayBeFromWrap, withMoreTime } from './cache-manager.js'
+import { openSharedGroup } from './shared-group.js'
+import { takeCounted } from './wrap-reads.js'
+import type { InternalGroup } from '../internals.js'
 import type { Claim, Group, GroupOptions } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
@@ -34,12 +37,13 @@ export interface KeyvGroupcacheOptions extends Pick<
   GroupOptions<unknown>,
   'maxBytes' | 'maxValueBytes' | 'hot' | 'copies' | 'hedge' | 'privateKeys'
 > {
-  /** Name of the group. Stores with the same name share their values. @default 'keyv' */
+  /**
+   * Name of the group. Stores with the same name share their values, and the options of the first of them. A later one
+   * can add `privateKeys`, and warns of other options that differ.
+   * @default 'keyv'
+   */
   group?: string | undefined
 }
-
-/** The groups, by cache and name: several stores, each with its namespace, share one group. */
-const groups = ofProcess('keyv stores', () => new WeakMap<object, Map<string, Group<unknown, undefined>>>())
 
 /** All stores of this process, also those of other copies of this package. */
 const stores = ofProcess('keyv instances', () => new WeakSet())
@@ -77,7 +81,7 @@ export interface WrapClaim {
 export class KeyvGroupcache extends EventEmitter {
   /** Keyv 5 has an iterator only for the stores that it knows by name. */
   readonly opts = { dialect: 'redis' }
-  readonly #group: Group<unknown, undefined>
+  readonly #group: InternalGroup<unknown>
   /** The namespaces of the Keyvs that use this store. */
   #namespaces: Array<string | undefined> = []
   /** A Keyv has taken the store, and is about to set its namespace. */
@@ -93,14 +97,14 @@ export class KeyvGroupcache extends EventEmitter {
   /** `clear()` has warned that it empties several namespaces. */
   #isWarned = false
 
-  /** @throws DuplicateGroupError when the application has a group of this name */
+  /**
+   * @throws InvalidParametersError for a wrong option
+   * @throws DuplicateGroupError when the application has a group of this name
+   */
   constructor (cache: Pick<Groupcache, 'group'>, { group: name = 'keyv', ...options }: KeyvGroupcacheOptions = {}) {
     super()
     stores.add(this)
-    const known = groups.get(cache) ?? new Map<string, Group<unknown, undefined>>()
-    groups.set(cache, known)
-    this.#group = known.get(name) ?? cache.group<unknown>(name, { loadTimeout: MAX_WAIT, ...options })
-    known.set(name, this.#group)
+    this.#group = openSharedGroup(cache, name, options, { loadTimeout: MAX_WAIT })
   }
 
   /** Only Keyv 6 reads this, when it is given the store. It then treats the store as one written for Keyv 6. */
@@ -148,7 +152,11 @@ export class KeyvGroupcache extends EventEmitter {
       const isLocal = isOwner && this.#group.peek(id) !== undefined
       // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
       const isWrap = !isLocal && !this.#isForKeyv6 && isForWrap(this.get)
-      const found = await this.#group.get(id) ?? (isWrap ? await this.#claim(id) : undefined)
+      const { steps } = this.#group
+      const counted = takeCounted(this, key) ?? (isWrap ? 'get' : undefined)
+      const reading = counted === undefined || steps === undefined ? this.#group.get(id) : steps.get(id, counted)
+      const found = await reading ?? (isWrap ? await this.#claim(id) : undefined)
+      if (isWrap && found === undefined) steps?.countMiss()
       // the key's owner should renew the value, so other members see more time left
       return isWrap && !isOwner && found !== undefined ? withMoreTime(found) : found
     })
@@ -164,7 +172,7 @@ export class KeyvGroupcache extends EventEmitter {
     const timeout = Math.min(MAX_WAIT, Math.max(MIN_WAIT, WAIT_FACTOR * (this.#durations.get(id) ?? 0)))
     let found
     try {
-      found = await this.#group.claim(id, { timeout })
+      found = await (this.#group.steps ?? this.#group).claim(id, { timeout })
     } catch (err) {
       if ((err as Error).name !== 'TimeoutError') throw err
       this.#timedOut.set(id, true)
@@ -190,7 +198,7 @@ export class KeyvGroupcache extends EventEmitter {
         ? key
         : `${namespace}:${key}`
     )
-    const claim = await this.#group.claim(id)
+    const claim = await (this.#group.steps ?? this.#group).claim(id)
     if ('value' in claim) return undefined
     const held: HeldClaim = { claim, since: performance.now(), isMade: false }
     this.#claims.set(id, held)

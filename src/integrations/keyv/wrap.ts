@@ -3,10 +3,11 @@
 
 import { rootCauseOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
-import { lifetime, lifetimeOption, refuse } from '../../base/validation.js'
+import { countedAs } from './wrap-reads.js'
+import { lifetime, lifetimeOption, optionsObject, refuse } from '../../base/validation.js'
 import { warn } from '../../util/warnings.js'
 import type { Duration } from '../../index.js'
-import type { InternalGroup } from '../internals.js'
+import type { Counted, InternalGroup } from '../internals.js'
 
 /** A Keyv 5 or 6, or one of the `stores` of cache-manager. */
 export interface Wrapped {
@@ -49,6 +50,7 @@ export async function wrap<T> (
   make: () => T | Promise<T>,
   options: WrapOptions = {}
 ): Promise<T> {
+  optionsObject('options', options, ['ttl', 'refreshThreshold'])
   const ttl = typeof options.ttl === 'string' ? lifetime('ttl', options.ttl) : options.ttl
   const refreshThreshold = lifetimeOption('refreshThreshold', options.refreshThreshold, 0)
   const { store } = keyv
@@ -60,8 +62,13 @@ export async function wrap<T> (
   inProgress.set(group, calls)
 
   /** A failed read counts as a miss: Keyv emits the error. */
-  const read = async (): Promise<FoundEntry | undefined> =>
-    (await keyv.getRaw(key).catch(() => undefined)) as FoundEntry | undefined
+  const read = async (counted: Counted = 'nothing'): Promise<FoundEntry | undefined> =>
+    (await countedAs(counted, store, key, () => keyv.getRaw(key)).catch(() => undefined)) as FoundEntry | undefined
+
+  const query = (): T | Promise<T> => {
+    group.steps?.countMiss()
+    return make()
+  }
 
   /** If the claim fails, the value is made anyway. */
   const begin = async (): Promise<WrapClaim | undefined> => await store.begin(key).catch(() => undefined)
@@ -75,7 +82,7 @@ export async function wrap<T> (
   }
 
   async function makeWithLock (old: FoundEntry | undefined, onLocked: () => void): Promise<T> {
-    const lock = await group.claim(name).catch(() => undefined)
+    const lock = await (group.steps ?? group).claim(name).catch(() => undefined)
     onLocked()
     try {
       const found = await read()
@@ -83,7 +90,7 @@ export async function wrap<T> (
       // an old value stays for the others until there is a new one
       const claim = found === undefined ? await begin() : undefined
       try {
-        const value = await make()
+        const value = await query()
         if (claim?.made() ?? await isUnchanged(found)) await keyv.set(key, value, ttl)
         return value
       } finally {
@@ -112,9 +119,9 @@ export async function wrap<T> (
     return (await read() ?? joinOrStart()).value
   }
 
-  const found = await read()
+  const found = await read('get')
   // in a write, `make` may read uncommitted rows, which are for its caller alone
-  if (group.isInWrite === true) return found === undefined ? await make() : found.value as T
+  if (group.isInWrite === true) return found === undefined ? await query() : found.value as T
   if (found === undefined) return await makeOnce() as T
   if (typeof found.expires === 'number' && found.expires - Date.now() < refreshThreshold) {
     const running = calls.get(name)

@@ -1,0 +1,56 @@
+// Opens the group of a store. Several stores, each with its namespace, share one group, and so its options.
+
+import { isDeepStrictEqual } from 'node:util'
+import { show } from '../../base/errors.js'
+import { defined } from '../../base/validation.js'
+import { ofProcess } from '../../util/of-process.js'
+import { warnOnce } from '../../util/warnings.js'
+import { groupSettings } from '../internals.js'
+import type { Group, GroupOptions } from '../../base/types/group.js'
+import type { Groupcache } from '../../base/types/groupcache.js'
+
+type Options = GroupOptions<unknown>
+
+/** The groups, by cache and name. */
+const groups = ofProcess('keyv stores', () => new WeakMap<object, Map<string, Group<unknown, undefined>>>())
+/** The options of each group. One that an older copy of this package has opened is missing here. */
+const optionsOf = ofProcess('keyv options', () => new WeakMap<object, Options>())
+
+/**
+ * The first store sets the options of the group. A later one can make its keys private, and warns of any other option
+ * that differs: applying it would change the limits of the stores that exist.
+ *
+ * @param defaults - apply unless the first store has other options
+ * @throws InvalidParametersError for a wrong option
+ * @throws DuplicateGroupError when the application has a group of this name
+ */
+export function openSharedGroup (
+  cache: Pick<Groupcache, 'group'>, name: string, options: Options, defaults: Options
+): Group<unknown, undefined> {
+  const known = groups.get(cache) ?? new Map<string, Group<unknown, undefined>>()
+  let group = known.get(name)
+  if (group === undefined) {
+    group = cache.group<unknown>(name, { ...defaults, ...options })
+    groups.set(cache, known.set(name, group))
+    optionsOf.set(group, { ...defaults, ...options })
+    return group
+  }
+  const wanted = groupSettings(options)
+  let present = optionsOf.get(group) ?? defaults
+  if (wanted.privateKeys && present.privateKeys !== true && optionsOf.has(group)) {
+    optionsOf.set(group, present = { ...present, privateKeys: true })
+    cache.group<unknown>(name, { ...present, replace: true })
+  }
+  const settings = groupSettings(present)
+  // the same option may be spelled in two ways, such as '1s' and 1_000
+  const differs = (option: string): boolean =>
+    !isDeepStrictEqual(Reflect.get(options, option), Reflect.get(present, option)) &&
+    !(option in wanted && isDeepStrictEqual(Reflect.get(wanted, option), Reflect.get(settings, option)))
+  const ignored = Object.keys(defined(options)).filter(differs)
+  if (ignored.length > 0) {
+    const message = `a KeyvGroupcache ignores its ${ignored.join(', ')}, because it shares the group ${show(name)} ` +
+      "with an earlier store that has other options. Give it a group of its own, as in `{ group: 'tokens' }`"
+    warnOnce('GROUPCACHE_SHARED_STORE', message, message)
+  }
+  return group
+}
