@@ -288,14 +288,14 @@ export class SimNode implements Host {
     this.#end()
     if (isCurrent) await this.#kept.finish(others, { end, maxBytes: Infinity })
     else this.hasLeftNothing = true
-    this.cacheGroup.close()
+    for (const group of this.core.context.groups.values()) group.close()
   }
 
   /** As the service does it. */
   stop (): void {
     if (!this.isUp) return
     this.#end()
-    this.cacheGroup.close()
+    for (const group of this.core.context.groups.values()) group.close()
   }
 
   #end (): void {
