@@ -44,9 +44,9 @@ export class GroupRegistry {
     const { settings, groups, cluster: { view } } = node
     this.#node = node
     this.#verifier = new Verifier(node.monitor.onMismatch)
-    node.events.on('ring', () => { this.#compareSettings() }).on('groups', this.#onAnnouncement)
+    node.events.on('ring', this.#onRing).on('groups', this.#onAnnouncement)
     if (settings.store) {
-      groups.makeOnDemand(name => this.#create(name, storeSettings(view.ringOf(name).termsElsewhere()), true))
+      groups.makeOnDemand(name => this.#create(name, storeSettings(view.ringOf(name).lastTerms), true))
     }
   }
 
@@ -74,15 +74,27 @@ export class GroupRegistry {
     if (!settings.store) warnOfDifferences(cluster.view, groups, this.#warnOnce)
   }
 
+  readonly #onRing = (): void => {
+    this.#compareSettings()
+    for (const group of this.#node.groups.values()) this.#adoptPrivacy(group)
+  }
+
+  /** A member that only names a group announces that its keys are private, for the member that will replace it. */
+  #adoptPrivacy<V> (group: CacheGroup<V>): void {
+    if (!group.isOnlyNamed || group.settings.privateKeys || !group.hasPrivateKeys) return
+    group.settings.privateKeys = true
+    this.#node.cluster.announceGroups()
+  }
+
   /** The groups that other members announce have changed. A store adopts their settings. */
   readonly #onAnnouncement = (): void => {
-    const { groups, cluster: { view } } = this.#node
-    this.#compareSettings()
+    const { groups, cluster: { view, announceGroups } } = this.#node
+    this.#onRing()
     for (const group of groups.values()) group.adoptTtl()
     if (!this.#node.settings.store) return
+    announceGroups()
     for (const [name, group] of groups) {
-      const terms = group.isOnlyNamed ? view.ringOf(name).termsElsewhere() : undefined
-      // a store outlives its applications: while none has the group, the last settings stay
+      const terms = group.isOnlyNamed ? view.ringOf(name).lastTerms : undefined
       if (terms === undefined) continue
       const settings = storeSettings(terms, group.settings)
       if (ADOPTED.some(option => settings[option] !== group.settings[option])) group.configure(settings)
@@ -121,6 +133,7 @@ export class GroupRegistry {
     groups.set(name, group as CacheGroup<unknown>)
     cluster.begin(name, settings.source)
     group.adoptTtl()
+    this.#adoptPrivacy(group)
     this.#compareSettings(group)
     folder?.restore(name)
     return group

@@ -32,6 +32,9 @@ export interface RingSource {
   groupsChanged (): void
 }
 
+/** Terms that have come through a store name no format. */
+export type LastTerms = Omit<GroupTerms, 'format'> & Partial<Pick<GroupTerms, 'format'>>
+
 export class GroupRing {
   private readonly view: RingSource
   private readonly group: string
@@ -44,6 +47,7 @@ export class GroupRing {
   private lastMemoized: GroupTerms['memoized']
   private wasPrivate = false
   private wasPreviousRead = false
+  private last: LastTerms | undefined
 
   constructor (view: RingSource, group: string) {
     this.view = view
@@ -67,6 +71,22 @@ export class GroupRing {
   get hasPrivateKeys (): boolean {
     if (this.version !== this.view.version) this.update()
     return this.wasPrivate
+  }
+
+  /** For keys that were private when they were saved to a folder. */
+  markPrivate (): void {
+    if (this.hasPrivateKeys) return
+    this.wasPrivate = true
+    this.view.groupsChanged()
+  }
+
+  /**
+   * As {@link termsElsewhere}, but they stay while no application runs. Stores announce them to each other, because one
+   * may be replaced during that time.
+   */
+  get lastTerms (): LastTerms | undefined {
+    if (this.version !== this.view.version) this.update()
+    return this.last
   }
 
   /** See {@link GroupTerms.readsPrevious}. It stays when the member leaves: the next one runs the same code. */
@@ -198,14 +218,26 @@ export class GroupRing {
     const terms = loading ?? this.termsElsewhere()
     this.loaderTerms = terms?.hasLoader === true ? terms : undefined
     const all = [view.self, ...view.others()].map(id => this.termsOf(id))
-    this.wasPrivate ||= all.some(terms => terms?.privateKeys)
-    this.wasPreviousRead ||= all.some(terms => terms?.readsPrevious)
+    // a member with options of its own does not go by those of an earlier application
+    const adopted = all[0] === undefined || all[0].isOnlyNamed === true
+      ? view.others().flatMap(id => view.groupsOf(id)?.adopted?.get(this.tag) ?? [])
+      : []
+    this.wasPrivate ||= [...all, ...adopted].some(terms => terms?.privateKeys)
+    this.wasPreviousRead ||= [...all, ...adopted].some(terms => terms?.readsPrevious)
+    if (view.own.isStore === true) this.last = this.termsElsewhere() ?? this.last ?? withoutFormat(adopted[0])
     const loaders = all.filter(terms => terms?.hasLoader)
     if (loaders.length > 0) this.lastMemoized = loaders.find(terms => terms?.memoized)?.memoized
+    else this.lastMemoized ??= adopted[0]?.memoized
     const next = view.subRing(
       holders.filter(({ id }) => loading === undefined || this.termsOf(id)?.hasLoader !== false)
     )
     const before = this.ring.peers
     if (next.size !== before.length || next.peers.some((peer, i) => peer !== before[i])) this.ring = next
   }
+}
+
+function withoutFormat (terms: GroupTerms | undefined): LastTerms | undefined {
+  if (terms === undefined) return undefined
+  const { format: _format, ...rest } = terms
+  return rest
 }

@@ -2,6 +2,7 @@
 
 import { decodeGroups, tagOf } from './group-terms.js'
 import type { GroupTerms } from '../group/peers.js'
+import type { MemberRecord } from '../membership/member-record.js'
 
 /**
  * What this node assumes of a member's group, in addition to its announcement.
@@ -18,7 +19,10 @@ export class MemberGroups {
   readonly assumed = new Map<string, Assumption>()
   /** See {@link decodeGroups}; undefined = the member announces nothing, and is taken to have every group. */
   announced: ReadonlyMap<string, GroupTerms | undefined> | undefined
+  /** The terms that a store has adopted, by tag; see {@link GroupRing.lastTerms}. */
+  adopted: ReadonlyMap<string, GroupTerms | undefined> | undefined
   #text: string | undefined
+  #adoptedText: string | undefined
 
   /** Whether the member has a group, which has this tag in announcements. */
   has (group: string, tag: string): boolean {
@@ -36,8 +40,11 @@ export class MemberGroups {
   }
 
   /** Records the groups in the member's record. @returns whether they have changed */
-  announce (text: string | undefined): boolean {
-    if (text === this.#text) return false
+  announce ({ groups: text, adopted }: Pick<MemberRecord, 'groups' | 'adopted'>): boolean {
+    if (text === this.#text && adopted === this.#adoptedText) return false
+    this.#adoptedText = adopted
+    this.adopted = adopted === undefined ? undefined : decodeGroups(adopted)
+    if (text === this.#text) return true
     this.#text = text
     this.announced = text === undefined ? undefined : decodeGroups(text)
     for (const [group, assumed] of this.assumed) {

@@ -3,11 +3,14 @@
 
 import { AnyCodec } from '../store/codec/any-codec.js'
 import { groupSettings, type GroupSettings } from '../group/settings.js'
-import { announcedFormat } from './group-terms.js'
-import type { GroupTerms } from '../group/peers.js'
+import { DEFAULT_FORMAT } from '../util/constants.js'
+import { announcedFormat, encodeGroups } from './group-terms.js'
+import type { LastTerms } from './group-ring.js'
+import type { View } from './view.js'
 
 /** More groups than a service has. Beyond this, the store answers that it lacks the group. */
 const MAX_GROUPS = 10_000
+const NO_TERMS: LastTerms = { hasLoader: false, ttl: Infinity, staleWhileRevalidate: 0, staleIfError: 0, copies: 1 }
 
 /** A node's groups by name. In a store, `get` creates a missing group. */
 export class Groups<G> extends Map<string, G> {
@@ -27,7 +30,7 @@ export class Groups<G> extends Map<string, G> {
  * @param terms - those of a member that loads it; undefined = none has announced any yet
  * @param before - the store's settings until now
  */
-export function storeSettings (terms: GroupTerms | undefined, before?: GroupSettings<unknown>): GroupSettings<unknown> {
+export function storeSettings (terms: LastTerms | undefined, before?: GroupSettings<unknown>): GroupSettings<unknown> {
   const { ttl = Infinity, copies = 1, format, loadTimeout, hedge } = terms ?? {}
   // 'by value' stands for a function of the loading members. A store has one only for the groups of its HTTP server
   const of = (option: 'staleWhileRevalidate' | 'staleIfError'): GroupSettings<unknown>[typeof option] | undefined =>
@@ -44,7 +47,19 @@ export function storeSettings (terms: GroupTerms | undefined, before?: GroupSett
       loadTimeout,
       hedge
     }),
+    privateKeys: before?.privateKeys ?? false,
     maxBytes: before?.maxBytes ?? Infinity,
     codec: isSame ? codec : new AnyCodec(isExpected)
   }
+}
+
+/** What a store tells other stores of its groups; undefined = nothing. */
+export function encodeAdopted (view: View, groups: Iterable<string>): string | undefined {
+  const adopted = [...groups].flatMap(name => {
+    const { lastTerms, hasPrivateKeys: privateKeys, readsPrevious } = view.ringOf(name)
+    if (lastTerms === undefined && !privateKeys) return []
+    const terms = { ...NO_TERMS, ...lastTerms, format: DEFAULT_FORMAT, privateKeys, readsPrevious }
+    return [[name, { terms }] as const]
+  })
+  return adopted.length === 0 ? undefined : encodeGroups(adopted)
 }

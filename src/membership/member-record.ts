@@ -29,6 +29,10 @@ export interface MemberRecord {
    * The member's groups, as the cluster layer writes them; absent = it is assumed to have every group.
    */
   readonly groups?: string
+  /** Of a store: the settings that it has adopted for its groups, written like {@link groups}. */
+  readonly adopted?: string
+  /** While the member waits for a ring position: the weight that it will then have, for display. */
+  readonly pendingWeight?: string | undefined
   /** The part of the network that the member runs in, as the user named it. */
   readonly zone?: string
   /** The same for all processes of one machine. */
@@ -48,6 +52,8 @@ export interface MemberRecord {
 const METADATA = {
   app: MAX_NAME_BYTES,
   groups: MAX_RECORD_BYTES,
+  adopted: MAX_RECORD_BYTES,
+  pendingWeight: MAX_NAME_BYTES,
   zone: MAX_NAME_BYTES,
   machine: MAX_NAME_BYTES,
   label: MAX_NAME_BYTES,

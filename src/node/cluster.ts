@@ -14,6 +14,7 @@ import { PROTOCOL_VERSION } from '../util/constants.js'
 import { warnOnce } from '../util/warnings.js'
 import { Admission } from '../cluster/admission.js'
 import { connectionGuard, type ConnectionGuard } from '../cluster/connection-guard.js'
+import { encodeAdopted } from '../cluster/store-groups.js'
 import { encodeGroups, hasTerms } from '../cluster/group-terms.js'
 import { LocalCaches } from '../cluster/local-caches.js'
 import { thisMachine } from '../cluster/machine.js'
@@ -189,8 +190,13 @@ export class Cluster {
 
   #announceNow (): void {
     const { groups, settings } = this.#host
+    if (this.#gossip === undefined) return
     // a store announces no groups, so all members assume that it has every group
-    if (settings.store || this.#gossip === undefined) return
+    if (settings.store) {
+      const adopted = encodeAdopted(this.view, groups.keys())
+      if (adopted !== this.#gossip.self.adopted) this.#gossip.setGroups(adopted, 'adopted')
+      return
+    }
     const announcement = encodeGroups(groups)
     this.#gossip.setGroups(announcement)
     if (hasTerms(announcement)) return

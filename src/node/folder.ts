@@ -29,6 +29,7 @@ export function valuesOfMember (core: RingCore, { hasSearched, ...folder }: Memb
         }
       }
     },
+    markPrivate: group => { view.ringOf(group).markPrivate() },
     others: () => view.others(),
     isDead: async id => await network.peer(id).touch() === 'dead',
     hasLooked: () => hasSearched() || view.others().length > 0,

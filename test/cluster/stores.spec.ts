@@ -9,6 +9,7 @@ import { newsTopicOf } from '../../src/rpc/news-topic.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { StandaloneGroupcache } from '../../src/index.js'
+import type { InternalCache } from '../../src/integrations/internals.js'
 import type { GossipSub } from '@libp2p/gossipsub'
 
 const KEYS = Array.from({ length: 200 }, (_, i) => `k${i}`)
@@ -42,6 +43,22 @@ describe('a store with a folder', () => {
       await store.stop()
     }
     expect(loads).to.have.length(KEYS.length)
+  })
+
+  it('keeps restored keys private, although no member says so any more', async () => {
+    const options = { folder: join(folder, 'private') }
+    const old = await startNode({ ...options, store: true })
+    const app = await startNode({ ...options, weight: 0, discovery: [bootstrap([addressOf(old)])] })
+    const sessions = app.group('sessions', { privateKeys: true })
+    await app.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
+    await sessions.set('token', 1)
+    await until(() => (old as InternalCache).monitor?.hasPrivateKeys('sessions') === true)
+    await app.stop()
+    await old.stop()
+    const fresh = await startNode({ ...options, store: true })
+    const restored = fresh.group('sessions')
+    await until(() => restored.stats().items === 1, { what: 'the value is restored' })
+    expect((fresh as InternalCache).monitor?.hasPrivateKeys('sessions')).to.equal(true)
   })
 })
 

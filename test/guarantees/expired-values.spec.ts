@@ -64,6 +64,18 @@ describe('an expired value', () => {
     })
   }
 
+  it('stays for staleIfError at a store that is replaced while no client runs', async () => {
+    const cluster = await startCluster<'old' | 'fresh' | 'a'>(['old', 'a'], name =>
+      name === 'a' ? { weight: 0 } : { store: true })
+    const { a } = await cluster.group(name => name === 'a' ? { ttl: 5_000, staleIfError: '1h' } : undefined)
+    await a.get('k')
+    await cluster.stop('a')
+    await cluster.add('fresh')
+    await cluster.stop('old')
+    await sleep(5_000 + FREED_AFTER)
+    expect(cluster.member('fresh').stats().groups.g1?.items).to.equal(1)
+  })
+
   it('stays for a loader that reads `previous`, also at a store', async () => {
     const load = (_key: string, { previous }: LoadContext<number>): number => (previous?.value ?? 0) + 1
     for (const hasStore of [false, true]) {

@@ -4,6 +4,8 @@ import { expect } from 'chai'
 import { inspect } from 'node:util'
 import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { sleep } from '../support/virtual-time.js'
+import type { InternalCache } from '../../src/integrations/internals.js'
 
 describe('a private key', () => {
   useVirtualTime()
@@ -45,6 +47,32 @@ describe('a private key', () => {
       expect([err.name, err.message.includes('4711')], String(call)).to.deep.equal(['InvalidParametersError', false])
     }
   })
+
+  for (const store of [true, false]) {
+    it(`stays private while no client runs, and its ${store ? 'store' : 'owner'} is replaced twice`, async () => {
+      type Name = 'first' | 'second' | 'third' | 'client'
+      const cluster = await startCluster<Name>(['first', 'client'], name =>
+        name === 'client' ? { weight: 0 } : { store })
+      const names = ['sessions', 'user', 'public']
+      const open = (name: Name): unknown => store || names.map(group => cluster.member(name).group(group))
+      open('first')
+      const client = cluster.member('client')
+      const sessions = client.group('sessions', { privateKeys: true })
+      const [user, other] = [client.memoize('user', (email: string) => email), client.group('public', { ttl: '1h' })]
+      await sleep(1_000)
+      await Promise.all([sessions.set('token', 1), user('ada@example.com'), other.set('k', 1)])
+      await cluster.stop('client')
+      for (const [old, fresh] of [['first', 'second'], ['second', 'third']] as const) {
+        await cluster.add(fresh)
+        open(fresh)
+        await sleep(1_000)
+        await cluster.stop(old)
+      }
+      const last = cluster.member('third') as InternalCache
+      expect(names.map(name => [last.stats().groups[name]?.items, last.monitor?.hasPrivateKeys(name)]))
+        .to.deep.equal([[1, true], [1, true], [1, false]])
+    })
+  }
 
   it('is in no error of a get or set without a loader', async () => {
     const cluster = await startCluster(['a', 'b'], { membership: 'manual' })

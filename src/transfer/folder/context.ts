@@ -15,7 +15,9 @@ export interface SavedValuesInit extends Pick<PeersSeenInit, 'isDead'> {
   self: string
   storage: Storage
   keys: readonly FolderKey[]
-  groups: ReadonlyMap<string, { readonly format: string }>
+  groups: ReadonlyMap<string, { readonly format: string, readonly hasPrivateKeys?: boolean }>
+  /** Called before values are restored whose keys were private. */
+  markPrivate?: (group: string) => void
   /**
    * The fresh values that this process owns or has handed over, the most recently used first. Each is valid until the
    * next.

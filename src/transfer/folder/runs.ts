@@ -47,6 +47,8 @@ export interface ShutdownRecord {
   readonly completeFor: number
   /** Groups of which it left values. */
   readonly groups: readonly string[]
+  /** Those of them whose keys are private. Earlier releases did not write it. */
+  readonly privateGroups?: readonly string[]
   /** Milliseconds before its end when it began to write them: their ttls count from then. Absent = 0. */
   readonly writtenFor?: number
   /** When it stopped. */

@@ -56,6 +56,7 @@ export async function saveRun (init: SavedValuesInit, saving: Saving, isRetry = 
       met: { since, lives: met },
       ...removals(),
       groups: [...files.keys()],
+      privateGroups: [...files.keys()].filter(group => groups.get(group)?.hasPrivateKeys),
       writtenFor: clock.now() - writtenAt,
       at: moment()
     } satisfies ShutdownRecord)

@@ -96,6 +96,7 @@ export class SavedValues {
     const { runs, removed } = await this.#restorable ?? NOTHING
     for (const run of runs) {
       if (this.#isStopped || !this.#init.groups.has(group)) return
+      if (run.privateGroups?.includes(group) === true) this.#init.markPrivate?.(group)
       const restoring = { run, group, removed, since: this.#since.now, isStopped: () => this.#isStopped }
       await restoreGroup(this.#init, restoring).catch((err: unknown) => {
         if (!this.#hasFailedToRead) {

@@ -49,7 +49,10 @@ describe('a record from the network', () => {
   })
 
   const wrong: Record<
-    Exclude<keyof MemberRecord, 'app' | 'groups' | 'zone' | 'machine' | 'label' | 'lease' | 'protocol'>,
+    Exclude<
+      keyof MemberRecord,
+      'app' | 'groups' | 'adopted' | 'pendingWeight' | 'zone' | 'machine' | 'label' | 'lease' | 'protocol'
+    >,
     unknown[]
   > = {
     id: ['', 'x'.repeat(129), 5, null, undefined, {}],
