@@ -1,15 +1,19 @@
-// Checks that two processes on Deno and on Bun share a cache as they do on Node.js. Installs both runtimes into a
-// temporary folder, from their npm packages.
+// Checks that two processes on Deno and on Bun share a cache as they do on Node.js, and that a service with the
+// runtime's own web server stops gracefully. Installs both runtimes into a temporary folder, from their npm packages.
 //
 //     npm run runtimes              # both
 //     npm run runtimes -- bun       # one of them
 
+import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
+import { createGroupcache } from '../dist/index.js'
 
 /**
  * By name: the packages, and the command in front of a program. The scripts of the packages are not run: their platform
@@ -21,7 +25,11 @@ const RUNTIMES = {
   node: { command: () => [process.execPath] },
   deno: {
     install: 'deno@2',
-    command: folder => [process.execPath, join(folder, 'node_modules/deno/bin.cjs'), 'run', '--allow-all']
+    // without --allow-sys
+    command: folder => [
+      process.execPath, join(folder, 'node_modules/deno/bin.cjs'), 'run', '--no-prompt',
+      '--allow-net', '--allow-read', '--allow-env', `--allow-write=${folder}`
+    ]
   },
   bun: {
     install: `@oven/bun-${platform}-${bunArch}@1`,
@@ -30,6 +38,7 @@ const RUNTIMES = {
 }
 const TIMEOUT = 120_000
 const MEMBER = fileURLToPath(new URL('runtimes-member.mjs', import.meta.url))
+const SERVICE = fileURLToPath(new URL('runtimes-service.mjs', import.meta.url))
 
 const asked = process.argv.slice(2)
 const unknown = asked.find(name => !(name in RUNTIMES))
@@ -62,6 +71,45 @@ for (const name of names) {
       fail('expected one load for each key, and remote gets that all succeed')
     }
   }
+  if (name !== 'node') await stopDuringRequest(name)
+}
+
+/** Sends SIGTERM to a service while it answers a request, and checks what a member on Node.js is left with. */
+async function stopDuringRequest (name) {
+  const cluster = `runtimes-${process.pid}-${name}-stop`
+  const cache = await createGroupcache({ cluster, listen: ['127.0.0.1:0'], discovery: [], folder: join(folder, name) })
+  const rows = cache.group('rows', { load: key => `${key} from Node.js` })
+  const [program, ...args] = RUNTIMES[name].command(folder)
+  const child = spawn(program, [...args, SERVICE, cluster, String(cache.multiaddrs[0]), join(folder, name)], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: TIMEOUT
+  })
+  const [ended, errors] = [once(child, 'close'), text(child.stderr)]
+  const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
+  const nextLine = async () => (await lines.next()).value ?? fail(`${name} ended early: ${await errors}`)
+  const { pid, port } = JSON.parse(await nextLine())
+  const keys = Array.from({ length: 100 }, (_, i) => String(i))
+  const values = await rows.getMany(keys)
+  const loaded = keys.filter((_, i) => values[i].endsWith('the service'))
+  assert.notEqual(loaded.length, 0, 'the service owns no keys')
+  await rows.set('written', 'old')
+  const response = fetch(`http://127.0.0.1:${port}/`)
+  await nextLine()
+  const { process: figures } = await cache.monitor.figuresOf(String(rows.owner(loaded[0]).peerId), { keys: [] })
+  assert.equal(figures.members, 2, 'the service reports nothing to the live page')
+
+  // the child may be a launcher, which passes no signal on
+  process.kill(pid, 'SIGTERM')
+  const signalledAt = performance.now()
+  assert.equal(await (await response).text(), 'written')
+  await ended
+  const seconds = ((performance.now() - signalledAt) / 1_000).toFixed(1)
+  assert.equal(await rows.get('written'), 'written from Node.js')
+  assert.deepEqual(await rows.getMany(keys), values)
+  assert.deepEqual((await errors).match(/\bGROUPCACHE_\w+/g), ['GROUPCACHE_STOP_FAILED'], await errors)
+  assert.match(await errors, /the queue is gone/)
+  console.log(`${name}: stopped in ${seconds} s, after its request's write, and handed over ${loaded.length} values`)
+  await cache.stop()
 }
 
 /** Runs one member until its process ends by itself. @returns what it reports */

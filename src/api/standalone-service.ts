@@ -7,6 +7,7 @@ import { listenErrorOf } from '../transport/error-texts.js'
 import { GonePeers } from '../transport/gone-peers.js'
 import { clearLeftoverTimer } from '../transport/leftover-timer.js'
 import { EventLoopHold } from '../transport/event-loop-hold.js'
+import { warnOnce } from '../util/warnings.js'
 import { GroupcacheService } from './groupcache-service.js'
 import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from '../base/types/groupcache.js'
 
@@ -64,7 +65,19 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
       } catch (err) {
         throw listenErrorOf(err) ?? err
       }
+      this.#warnIfUnreachable()
     })
+  }
+
+  /** libp2p turns `0.0.0.0` into the addresses of the network interfaces, and into none if it may not list those. */
+  #warnIfUnreachable (): void {
+    const listening = this.#components.addressManager.getListenAddrs()
+    if (listening.length === 0 || this.multiaddrs.length > 0) return
+    warnOnce(
+      'GROUPCACHE_NO_ADDRESS',
+      `this member listens on ${listening.join(', ')}, but finds no address of its own, so others cannot connect to ` +
+        'it. Name an address in `listen` or `announce`, or start Deno with --allow-sys=networkInterfaces'
+    )
   }
 
   override stop (): Promise<void> {

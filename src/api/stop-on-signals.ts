@@ -1,9 +1,11 @@
 // An optional helper that stops a node when the process gets a termination signal.
 
 import { constants } from 'node:os'
+import { messageOf } from '../base/errors.js'
+import { afterPromises } from '../util/clock.js'
 import { warn } from '../util/warnings.js'
 import { ofProcess } from '../util/of-process.js'
-import { endServer, stopOptions, type StopOptions } from './web-server.js'
+import { endServer, endsWithin, stopOptions, type StopOptions } from './web-server.js'
 
 export const SIGNALS: readonly NodeJS.Signals[] = ['SIGTERM', 'SIGINT']
 
@@ -24,13 +26,14 @@ export interface Stoppable {
 }
 
 /**
- * Stops a node when this process gets a signal: the node hands over its values, waits for the server's requests and
- * its own writes, and leaves the cluster. Then the process ends by that signal, unless others listen for it. Another
- * Ctrl-C, a second or more after the first, ends it at once.
+ * Stops a node when this process gets a signal: the node hands over its values, waits for the server's requests, for
+ * `drain` and for its own writes, and leaves the cluster. Then the process ends by that signal, unless others listen
+ * for it. Another Ctrl-C, a second or more after the first, ends it at once. If a step fails, the warning
+ * `GROUPCACHE_STOP_FAILED` says why, and the other steps still run.
  *
  * ```ts
  * const cache = await createGroupcache()
- * stopOnSignals(cache, { server: app.listen(3000) })
+ * stopOnSignals(cache, { server: app.listen(3000), drain: () => worker.close() })
  * ```
  *
  * Give the process 20 s with the default timeouts: Kubernetes waits for 30 s, PM2 for 1.6 s
@@ -41,7 +44,7 @@ export interface Stoppable {
  * @returns a function that removes the signal listeners
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
-  const { signals = SIGNALS, server, timeout, unlessHandled } = stopOptions(options)
+  const { signals = SIGNALS, unlessHandled, ...steps } = stopOptions(options)
   const removeListeners = (): void => { for (const signal of signals) process.off(signal, onSignal) }
   const onSignal = stopListener(signal => {
     // counted now, because other listeners may have been added with `once`
@@ -51,16 +54,11 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
       return
     }
     all.stopping++
-    const stopping = server === undefined
-      ? node.stop()
-      : Promise.all([endServer(server, timeout), node.handOver?.()]).then(() => node.stop())
-    stopping
-      .catch((err: unknown) => { warn('GROUPCACHE_STOP_FAILED', `the node could not be stopped: ${String(err)}`) })
-      .finally(() => {
-        removeListeners()
-        // of several nodes the last one to stop ends the process
-        if (--all.stopping === 0) endBy(signal, !hasOthers)
-      })
+    void stopInOrder(node, steps).then(() => {
+      removeListeners()
+      // of several nodes the last one to stop ends the process
+      if (--all.stopping === 0) endBy(signal, !hasOthers)
+    })
   }, signal => {
     removeListeners()
     endBy(signal)
@@ -69,6 +67,35 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
   // prepended, so that the other listeners are still registered when onSignal counts them
   for (const signal of signals) process.prependListener(signal, onSignal)
   return removeListeners
+}
+
+/** Never rejects. */
+async function stopInOrder (node: Stoppable, steps: ReturnType<typeof stopOptions>): Promise<void> {
+  const { server, drain, timeout } = steps
+  if (server !== undefined || drain !== undefined) {
+    await Promise.all([
+      server && orWarn('the server could not be closed', () => endServer(server, timeout)),
+      drain && orWarn('`drain` failed', async () => {
+        if (!await endsWithin(timeout, drain())) throw new Error(`it took longer than the \`timeout\` of ${timeout} ms`)
+      }),
+      orWarn('the values could not be handed over', () => node.handOver?.())
+    ])
+  }
+  await orWarn('the node could not be stopped', () => node.stop())
+  await warningsPrinted()
+}
+
+async function orWarn (problem: string, step: () => unknown): Promise<void> {
+  try {
+    await step()
+  } catch (err) {
+    warn('GROUPCACHE_STOP_FAILED', `${problem}: ${messageOf(err)}`)
+  }
+}
+
+/** Await this before ending the process: Node.js prints a warning only in the next tick. */
+export function warningsPrinted (): Promise<void> {
+  return new Promise(resolve => { afterPromises(resolve) })
 }
 
 /**

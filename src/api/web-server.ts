@@ -1,7 +1,7 @@
 // Shuts down an application's web server. It has to end before the cache, which its requests need.
 
 import { nextRound } from '../util/clock.js'
-import { booleanOption, durationOption, optionsObject, refuse } from '../base/validation.js'
+import { booleanOption, durationOption, functionOption, optionsObject, refuse } from '../base/validation.js'
 import type { Duration } from '../base/types/group.js'
 import type { Server } from 'node:http'
 import type { Socket } from 'node:net'
@@ -18,21 +18,30 @@ const SHORT_ROUND = 2
 /** Milliseconds. */
 const DEFAULT_TIMEOUT = 5_000
 
+type NodeServer =
+  Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> & Partial<Pick<Server, 'closeAllConnections'>>
+/** What `Bun.serve()` returns. */
+interface BunServer { readonly pendingRequests: number, stop (closeActiveConnections?: boolean): unknown }
+/** What `Deno.serve()` returns. */
+interface DenoServer { readonly finished: Promise<void>, shutdown (): Promise<void> }
+
 export interface StopOptions {
   /** @default ['SIGTERM', 'SIGINT'] */
   signals?: readonly NodeJS.Signals[] | undefined
   /**
-   * This process's web server: one of `node:http`, or that of Express (`app.listen()`), Fastify (`app.server`) or Hono
-   * (`serve()`). It ends before the cache does: it takes no more connections, and answers the requests that it has,
-   * which may still need the cache.
+   * This process's web server: one of `node:http`, or that of Express (`app.listen()`), Fastify (`app.server`), Hono
+   * (`serve()`), `Bun.serve()` or `Deno.serve()`. It ends before the cache does: it takes no more connections, and
+   * answers the requests that it has, which may still need the cache.
    */
-  server?:
-    | (Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> &
-        Partial<Pick<Server, 'closeAllConnections'>>)
-    | undefined
+  server?: NodeServer | BunServer | DenoServer | undefined
   /**
-   * How long these requests may take. Then their connections are closed, and the cache stops. WebSockets and sessions
-   * of HTTP/2 are waited for as long, and stay open.
+   * Ends other work that needs the cache, as `() => worker.close()` does for a queue. It is called at the signal, while
+   * the server ends, and the cache stops when its promise has settled.
+   */
+  drain?: (() => unknown) | undefined
+  /**
+   * How long the requests and `drain` may take. Then the server's connections are closed, and the cache stops.
+   * WebSockets, sessions of HTTP/2 and the connections of `Deno.serve()` are waited for as long, and may stay open.
    * @default 5_000
    */
   timeout?: Duration | undefined
@@ -43,12 +52,41 @@ export interface StopOptions {
 /** @param options - the options, or just the list of signals @throws InvalidParametersError for a wrong option */
 export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): StopOptions & { timeout: number } {
   const given = Array.isArray(options) ? { signals: options } : options as StopOptions
-  const known = optionsObject<StopOptions>('options', given, ['signals', 'server', 'timeout', 'unlessHandled'])
+  const known = optionsObject<StopOptions>('options', given, ['signals', 'server', 'drain', 'timeout', 'unlessHandled'])
   booleanOption('unlessHandled', known.unlessHandled, false)
-  const isServer =
-    known.server === undefined || typeof (known.server as Partial<Server> | null)?.closeIdleConnections === 'function'
-  if (!isServer) refuse('server', 'a web server, as app.listen() returns it', known.server)
+  const { server, drain } = known
+  if (drain !== undefined) functionOption('drain', drain)
+  if (server !== undefined && !isNodeServer(server) && !isBunServer(server) && !isDenoServer(server)) {
+    refuse('server', 'a web server, as app.listen() returns it', server)
+  }
   return { ...known, timeout: durationOption('timeout', known.timeout, DEFAULT_TIMEOUT, 0) }
+}
+
+function hasMethods (value: unknown, ...names: string[]): boolean {
+  return names.every(name => typeof Reflect.get(Object(value) as object, name) === 'function')
+}
+
+function isNodeServer (server: unknown): server is NodeServer {
+  return hasMethods(server, 'prependListener', 'close', 'closeIdleConnections')
+}
+
+function isBunServer (server: unknown): server is BunServer {
+  return hasMethods(server, 'stop') && 'pendingRequests' in (server as object)
+}
+
+function isDenoServer (server: unknown): server is DenoServer {
+  return hasMethods(server, 'shutdown') && 'finished' in (server as object)
+}
+
+/** Waits for `work`, but for `ms` at most. Its timer keeps the process running. @returns whether `work` has ended */
+export async function endsWithin (ms: number, work: unknown): Promise<boolean> {
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise<boolean>(resolve => { timer = setTimeout(resolve, ms, false) })
+  try {
+    return await Promise.race([Promise.resolve(work).then(() => true), late])
+  } finally {
+    clearTimeout(timer)
+  }
 }
 
 /**
@@ -59,6 +97,19 @@ export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): 
  */
 export async function endServer (server: NonNullable<StopOptions['server']>, timeout?: Duration): Promise<void> {
   const ms = stopOptions({ server, timeout }).timeout
+  if (isNodeServer(server)) await endNodeServer(server, ms)
+  else if (isBunServer(server)) await endBunServer(server, ms)
+  // Deno can close a server's connections only through the signal that it was started with
+  else await endsWithin(ms, server.shutdown())
+}
+
+async function endBunServer (server: BunServer, ms: number): Promise<void> {
+  await endsWithin(ms, server.stop())
+  // not awaited: Bun would wait for the handlers that are still running
+  void server.stop(true)
+}
+
+async function endNodeServer (server: NodeServer, ms: number): Promise<void> {
   // a client that keeps its connection open would otherwise keep sending requests
   server.prependListener('request', ({ httpVersionMajor }, response) => {
     if (httpVersionMajor < 2) response.setHeader('connection', 'close')

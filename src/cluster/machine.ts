@@ -1,12 +1,14 @@
 // Names where this process runs: for members, to know which of them die together, and for operators.
 
-import { createHash } from 'node:crypto'
-import { hostname } from 'node:os'
+import { createHash, randomUUID } from 'node:crypto'
+import { hostName } from '../util/system-facts.js'
 import { readSystemFile } from '../util/system-file.js'
 
 /** Linux picks this id at random at each start of the kernel, which all containers of a machine share. */
 const BOOT_ID = '/proc/sys/kernel/random/boot_id'
 const MACHINE_CHARACTERS = 12
+/** A process that cannot tell where it runs counts as a machine of its own. */
+const UNKNOWN_MACHINE = randomUUID()
 
 /**
  * Returns the same id in all processes of a machine, in containers or not. It is a hash, which does not reveal the
@@ -17,7 +19,7 @@ const MACHINE_CHARACTERS = 12
 export function thisMachine (read = readSystemFile): string {
   const id = read(BOOT_ID).trim()
   return createHash('sha256')
-    .update(`groupcache machine ${id === '' ? hostname() : id}`)
+    .update(`groupcache machine ${id === '' ? hostName() ?? UNKNOWN_MACHINE : id}`)
     .digest('base64url')
     .slice(0, MACHINE_CHARACTERS)
 }
@@ -29,5 +31,5 @@ let labels = 0
  * Kubernetes the host is the pod. Further members in the same process are numbered: `web-1[4711]#2`.
  */
 export function nextLabel (): string {
-  return `${hostname()}[${process.pid}]${++labels === 1 ? '' : `#${labels}`}`
+  return `${hostName() ?? 'unknown-host'}[${process.pid}]${++labels === 1 ? '' : `#${labels}`}`
 }

@@ -1,7 +1,7 @@
 // Finds how much memory this process may use, from which the default `maxBytes` follows.
 
-import { totalmem } from 'node:os'
 import { getHeapStatistics } from 'node:v8'
+import { containerMemory, machineMemory } from './system-facts.js'
 import { readSystemFile } from './system-file.js'
 
 /** Share of a cache's bytes that is on V8's heap when all of its values are in use. The rest is encoded, outside it. */
@@ -29,8 +29,8 @@ const LIMIT = /^(?:hierarchical_memory_limit )?(\d+|max)$/m
  * @param container - 0 = there is none
  */
 export function availableMemory ({
-  container = cgroupLimit() ?? process.constrainedMemory(),
-  machine = totalmem(),
+  container = cgroupLimit() ?? containerMemory() ?? 0,
+  machine = machineMemory() ?? Infinity,
   heap = getHeapStatistics().heap_size_limit
 } = {}): number {
   return Math.min(machine, ...[container, heap / ON_HEAP].filter(limit => limit > 0))

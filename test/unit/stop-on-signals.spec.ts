@@ -4,11 +4,11 @@ import { Agent, createServer, request } from 'node:http'
 import { createSecureServer } from 'node:http2'
 import { connect } from 'node:net'
 import { constants } from 'node:os'
-import { stopOnSignals } from '../../src/api/stop-on-signals.js'
+import { stopOnSignals, type Stoppable } from '../../src/api/stop-on-signals.js'
 import { settled } from '../support/fake-clock.js'
 import { patch } from '../support/patch.js'
 import { TimerWatch } from '../support/timers.js'
-import { endServer } from '../../src/api/web-server.js'
+import { endServer, type StopOptions } from '../../src/api/web-server.js'
 import { until } from '../support/until.js'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
@@ -250,6 +250,39 @@ describe('stopping on a signal', () => {
     })
     expect(isStopped).to.equal(true)
   }))
+
+  it('hands over during `drain`, and stops the node after it', () => withoutKilling(async killed => {
+    const steps: string[] = []
+    const drained = Promise.withResolvers<void>()
+    const node = { handOver: async () => { steps.push('hand-over') }, stop: async () => { steps.push('stop') } }
+    stopOnSignals(node, { signals: ['SIGUSR2'], drain: () => drained.promise, timeout: 20_000 })
+    process.emit('SIGUSR2', 'SIGUSR2')
+    await settled()
+    expect(steps).to.deep.equal(['hand-over'])
+    drained.resolve()
+    await until(() => killed.length === 2, { what: 'the process ends' })
+    expect(steps).to.deep.equal(['hand-over', 'stop'])
+  }))
+
+  const fail = (): never => { throw new Error('broken') }
+  const FAILURES: Array<[string, StopOptions, Partial<Stoppable>?]> = [
+    ['`drain` failed: broken', { drain: fail }],
+    ['`drain` failed: it took longer than the `timeout` of 1 ms', { drain: () => new Promise(() => {}), timeout: 1 }],
+    ['the server could not be closed: broken', { server: { pendingRequests: 0, stop: fail } }],
+    ['the values could not be handed over: broken', { drain: () => {} }, { handOver: fail }],
+    ['the node could not be stopped: broken', {}, { stop: fail }]
+  ]
+  for (const [message, options, broken] of FAILURES) {
+    it(`stops the node, and warns before the process ends, if ${message}`, () => withoutKilling(async killed => {
+      const node = { stop: async () => { killed.push('stop') }, ...broken }
+      const onWarning = ({ message }: Error): void => { killed.push(message) }
+      process.on('warning', onWarning)
+      stopOnSignals(node, { ...options, signals: ['SIGUSR2'] })
+      process.emit('SIGUSR2', 'SIGUSR2')
+      await until(() => String(killed.at(-1)).startsWith('exit')).finally(() => process.off('warning', onWarning))
+      expect(killed.slice(0, -2)).to.have.members(broken?.stop === undefined ? ['stop', message] : [message])
+    }))
+  }
 
   it('refuses an object that is not a server, such as an Express app', () => {
     const app = Object.assign(() => {}, { listen: () => {} })

@@ -6,7 +6,7 @@
 
 import { constants } from 'node:os'
 import { messageOf } from '../../base/errors.js'
-import { SIGNALS, hasHandler, stopListener, stopOnSignals } from '../../api/stop-on-signals.js'
+import { SIGNALS, hasHandler, stopListener, stopOnSignals, warningsPrinted } from '../../api/stop-on-signals.js'
 import { warn } from '../../util/warnings.js'
 import type { StandaloneGroupcache } from '../../base/types/groupcache.js'
 
@@ -30,7 +30,7 @@ export function stopAfterServer (cache: StandaloneGroupcache): void {
   }
   let restoreExit: () => void
   const onSignal = stopListener(signal => {
-    restoreExit = beforeExit(() => cache.stop().catch(report))
+    restoreExit = beforeExit(() => cache.stop().catch(report).then(warningsPrinted))
     void cache.ref().handOver().catch(report).then(() => { passOn(signal) })
   }, signal => {
     restoreExit()
