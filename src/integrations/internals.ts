@@ -3,6 +3,7 @@
 
 import type { GroupcacheService } from '../api/groupcache-service.js'
 import type { GroupHandle } from '../api/group-handle.js'
+import type { Monitor } from '../observability/monitor.js'
 import type { Group } from '../base/types/group.js'
 import type { Groupcache } from '../base/types/groupcache.js'
 
@@ -16,7 +17,10 @@ export type { Channel } from '../rpc/channel.js'
  * What a member has beyond its public interface. All of it is absent if an application passes its own implementation of
  * `Groupcache`. The member may come from another copy of this package, so these names have to stay.
  */
-type MemberInternals = Partial<Pick<GroupcacheService, 'openChannel' | 'lapses' | 'monitor' | 'store' | 'isRunning'>>
+type MemberInternals = Partial<Pick<GroupcacheService, 'openChannel' | 'lapses' | 'store' | 'isRunning'>> & {
+  /** A member of version 0.5 lacks the optional methods. */
+  readonly monitor?: GroupcacheService['monitor'] & Partial<Pick<Monitor, 'hasCallKeys' | 'pendingWeightOf'>>
+}
 
 /** The view of a group that integrations hold. */
 export type InternalGroup<V> = Group<V, undefined> & {

@@ -133,6 +133,16 @@ export class Monitor {
   /** Whether any member has declared the keys of a group private. */
   readonly hasPrivateKeys = (group: string): boolean => this.#node.cluster().view.ringOf(group).hasPrivateKeys
 
+  /** Whether the keys of a group are the encoded arguments of a memoized function. */
+  hasCallKeys (group: string): boolean {
+    return this.#node.cluster().view.ringOf(group).memoized === 'arguments'
+  }
+
+  /** The weight that a member will have, while it waits for a ring position. */
+  pendingWeightOf (id: string): number | undefined {
+    return this.#node.cluster().view.pendingWeightOf(id)
+  }
+
   /** Finds up to `limit` values of the cluster that have a tag. */
   searchTag (search: Omit<TaggedQuestion, 'from'>, limit: number): Promise<TagSearch> {
     return searchTag(this.#node, search, limit)

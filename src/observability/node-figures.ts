@@ -8,7 +8,7 @@ import { Timers } from '../util/timers.js'
 import { Day } from './day.js'
 import { figuresOf, heldOf, holdingsOf } from './group-figures.js'
 import { MemberEvents } from './member-events.js'
-import { RateSum, totalOf } from './rates.js'
+import { MAX_GROUPS, RateSum, totalOf } from './rates.js'
 import { Recent, RECENT_SAMPLES, SAMPLE_INTERVAL, type RecentlyServed } from './recent.js'
 import { Usage } from '../usage/usage.js'
 import type { GroupStats } from '../base/types/group.js'
@@ -32,8 +32,6 @@ const WATCHED_FOR = 5_000
 /** Milliseconds between two samples of the event loop's delay, and how many samples the reported maximum covers. */
 const TICK = 100
 const TICKS = 10
-/** Most groups that are reported; those with the most gets, then bytes, come first. */
-const MAX_GROUPS = 100
 const MAX_HOTTEST = 20
 /** Most groups whose memory use is reported in detail, the largest first. */
 const MAX_HOLDINGS = 20

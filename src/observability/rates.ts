@@ -23,6 +23,9 @@ export interface Rates {
   p99: number | null
 }
 
+/** Most groups that a member reports; those with the most gets, then bytes, come first. */
+export const MAX_GROUPS = 100
+
 const ZERO = { gets: 0, hits: 0, loads: 0, misses: 0, loadErrors: 0, peerErrors: 0 }
 const NAMES = Object.keys(ZERO) as Array<keyof Totals>
 /** The rates of a time without gets. */
@@ -43,6 +46,11 @@ export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
   return total
 }
 
+/** A get counts when it begins, and its miss when it ends. So the misses of a period may include earlier gets. */
+export function missesOf (counted: number, gets: number): number {
+  return Math.min(counted, gets)
+}
+
 /** Adds up members' rates, each computed from the member's totals at two moments. */
 export class RateSum {
   readonly rates = { ...NOTHING }
@@ -61,7 +69,8 @@ export class RateSum {
   }
 
   done (): Rates {
-    return { ...this.rates, median: this.#within(0.5), p99: this.#within(0.99) }
+    const { rates } = this
+    return { ...rates, misses: missesOf(rates.misses, rates.gets), median: this.#within(0.5), p99: this.#within(0.99) }
   }
 
   /** Milliseconds within which a share of the callers had their value. */

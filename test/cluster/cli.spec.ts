@@ -108,6 +108,21 @@ describe('the command line', () => {
     expect(await output('remove users absent')).to.equal('found nothing for absent of users\n')
   })
 
+  it('inspect and owner find a memoized key without its quotes, or explain the quotes', async () => {
+    const { cache } = await openServer()
+    const { url } = await openAt(cache, { groups: 'all', token: TOKEN })
+    await Promise.all(['ada', '7'].map(id => cache.memoize(`of-${id}`, (id: string) => id)(id)))
+    for (const name of ['inspect', 'owner']) {
+      for (const id of ['ada', '7']) {
+        expect(await output(`${name} of-${id} ${id} -u ${url}`))
+          .to.include(`key        "${id}"\n`).and.include('(main)')
+      }
+      expect(await output(`${name} of-ada "bob" -u ${url}`)).to.include('in memory  nowhere')
+      const { code, err } = await run(`${name} of-ada bob -u ${url}`)
+      expect([code, err.includes('with strings in quotes')]).to.deep.equal([2, true])
+    }
+  })
+
   it('keys --tag lists more keys than fit into one answer of a member', async () => {
     const keys = Array.from({ length: 100 }, (_, i) => `${i}`.padEnd(40_000, '.')).sort()
     await notes.setMany(keys.map(key => [key, 1]), { tags: ['long'] })

@@ -70,6 +70,51 @@ describe('the live page', () => {
     await eventually(() => page.look.whole.verdict.level === 'well', 40_000)
   })
 
+  it('shows no more misses than gets, and a steady hit rate, if the gets of one second end in the next', async () => {
+    const cluster = await startCluster(['a'])
+    const { a } = await cluster.group<unknown>({ load: undefined })
+    await a.set('cached', 1)
+    let nth = 0
+    const slowly = (): Promise<number> => sleep(1_000).then(() => 1)
+    traffic = setInterval(() => {
+      for (let i = 0; i < 60; i++) void a.getOrSet(i % 2 === 0 ? 'cached' : `k${nth++}`, slowly)
+    }, 2_000)
+    await open(cluster.member('a'))
+    await sleep(5_000)
+    for (let second = 0; second < 5; second++) {
+      const { rates, groups } = page.look.whole
+      for (const row of [rates, groups[0]!]) expect(hitRate(row)).to.be.within(0.2, 0.7)
+      await sleep(1_000)
+    }
+  })
+
+  it('points out a group that mostly misses, without an alarm, until it hits', async () => {
+    const cluster = await startCluster(['a'])
+    let isRepeating = false
+    ask(await cluster.group(), nth => isRepeating ? 'same' : `k${nth}`)
+    await open(cluster.member('a'))
+    const findings = (): unknown => page.look.whole.groups[0]?.findings.map(({ level, text }) => `${level}: ${text}`)
+    expect([findings(), page.look.whole.verdict.level, reasons()])
+      .to.deep.equal([['note: most gets of g1 find no cached value'], 'well', ''])
+    isRepeating = true
+    await sleep(6_000)
+    expect(findings()).to.deep.equal([])
+  })
+
+  it('tells a member that waits for its keys from a client-only one', async () => {
+    const cluster = await startCluster<'old' | 'fresh' | 'client'>(['old'], { name: undefined })
+    await sleep(11_000)
+    await cluster.add('fresh', { weight: 2 })
+    await cluster.add('client', { weight: 0 })
+    await open(cluster.member('old'))
+    const weights = (): unknown => (['fresh', 'client'] as const)
+      .map(name => page.look.members.find(({ peerId }) => peerId === String(cluster.member(name).peerId)))
+      .map(member => [member?.weight, member?.pendingWeight, member?.findings[0]?.text])
+    expect(weights()).to.deep.equal([[0, 2, 'waits for its keys, for up to a minute'], [0, undefined, undefined]])
+    await sleep(60_000)
+    expect(weights()).to.deep.equal([[2, undefined, undefined], [0, undefined, undefined]])
+  })
+
   const readers: Array<[string, (group: Group<unknown>, nth: number) => Promise<unknown>]> = [
     ['gets of different keys', (group, nth) => group.get(nth % 10 === 0 ? 'cached' : `k${nth}`)],
     ['gets of one key at a time', (group, nth) => group.get(nth % 10 === 0 ? 'cached' : 'missing')],

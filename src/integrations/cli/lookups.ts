@@ -7,6 +7,10 @@ import type { Client } from './client.js'
 export interface NamedMember { displayName: string, peerId: string }
 
 export interface KeyLocation {
+  /** For a memoized function, as the cache spells it. */
+  key: string
+  /** Why no call of a memoized function has the key. */
+  problem?: string
   owner: NamedMember
   successor: NamedMember | null
   cachedAt: Array<NamedMember & { where: string }>
@@ -14,7 +18,6 @@ export interface KeyLocation {
 }
 
 export interface Inspection extends KeyLocation {
-  key: string
   /** A ttl of null has no end. */
   held: { bytes: number, age: number, ttl: number | null, tags: string[] } | null
   value?: { text: string | null, isWhole: boolean } | null
@@ -26,6 +29,15 @@ export interface Tagged {
   hasMore: boolean
   /** The names of the members that did not answer. */
   unknown: string[]
+}
+
+/** @throws CliError if the key belongs to a memoized function, and is misspelled */
+export async function locateKey<T extends KeyLocation> (
+  client: Client, operation: 'owner' | 'look', [group = '', key = '']: readonly string[]
+): Promise<T> {
+  const found = await client.get<T>(pathOf(group, operation, { key }))
+  if (found.problem !== undefined) throw new CliError(found.problem)
+  return found
 }
 
 /** @param group - undefined = all groups */

@@ -7,7 +7,9 @@ import { pathOf } from '../http-server/page/events.js'
 import { NONE, duration, percent, plural, size } from '../http-server/page/format.js'
 import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
-import { findTagged, hasKey, hasTag, type Inspection, type KeyLocation, type NamedMember } from './lookups.js'
+import {
+  findTagged, hasKey, hasTag, locateKey, type Inspection, type KeyLocation, type NamedMember
+} from './lookups.js'
 import { jsonOf, table } from './terminal.js'
 import type { MemberView } from '../http-server/dashboard/snapshot.js'
 import type { Command, Parsed } from './command.js'
@@ -18,14 +20,14 @@ const HIDDEN_KEY = "(hidden: see the server's options groups and showValues)"
 function query<T> (
   command: Omit<Command, 'flags' | 'run'> & Partial<Pick<Command, 'flags'>>,
   ask: (client: Awaited<ReturnType<typeof clientOf>>, parsed: Parsed) => T | Promise<T>,
-  linesOf: (result: T) => string[]
+  linesOf: (result: T, parsed: Parsed) => string[]
 ): Command {
   return {
     flags: CLIENT_FLAGS,
     ...command,
     async run (parsed, shell) {
       const result = await ask(await clientOf(parsed, shell), parsed)
-      const lines = parsed.flags.json === true ? [jsonOf(result)] : linesOf(result)
+      const lines = parsed.flags.json === true ? [jsonOf(result)] : linesOf(result, parsed)
       if (lines.length > 0) shell.print(lines.join('\n'))
     }
   }
@@ -65,10 +67,10 @@ export const members = query(
   async client => (await client.get<{ members: MemberView[] }>('v1/members')).members,
   all => [table(['name', 'state', 'keys', 'for', 'weight', 'address'], all.map(member => [
     nameOf(member) + (member.self ? ' *' : ''),
-    member.state,
+    member.state === 'alive' && member.pendingWeight !== undefined ? 'waiting for keys' : member.state,
     percent(member.share),
     duration(member.since),
-    member.weight,
+    member.pendingWeight ?? member.weight,
     member.multiaddrs[0]?.replace(/\/p2p\/\w+$/, '') ?? NONE
   ]))]
 )
@@ -79,9 +81,14 @@ export const owner = query(
     args: '<group> <key>',
     summary: "Shows a key's owner and its successor, and which members have the key in memory. Loads nothing."
   },
-  (client, { args: [group = '', key = ''] }) => client.get<KeyLocation>(pathOf(group, 'owner', { key })),
-  locationLines
+  (client, { args }) => locateKey(client, 'owner', args),
+  (location, parsed) => [...keyLines(location, parsed), ...locationLines(location)]
 )
+
+/** Shows the key if it was found in another spelling. */
+function keyLines ({ key }: KeyLocation, { args: [, typed] }: Parsed): string[] {
+  return key === typed ? [] : [`key        ${escaped(key)}`]
+}
 
 function locationLines ({ owner, successor, cachedAt, unknown }: KeyLocation): string[] {
   return [
@@ -99,8 +106,9 @@ export const inspect = query(
     summary: "Shows a value's tags, age and size, and which members have it. Loads nothing.",
     details: 'The key of a memoized function is its arguments as JSON, such as 7 or \'"ada"\'.'
   },
-  (client, { args: [group = '', key = ''] }) => client.get<Inspection>(pathOf(group, 'look', { key })),
-  ({ held, value, ...location }) => [
+  (client, { args }) => locateKey<Inspection>(client, 'look', args),
+  ({ held, value, ...location }, parsed) => [
+    ...keyLines(location, parsed),
     ...held === null ? [] : heldLines(held),
     ...locationLines(location),
     ...typeof value?.text === 'string' ? [`value      ${escaped(value.text)}${value.isWhole ? '' : '…'}`] : []

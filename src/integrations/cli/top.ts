@@ -92,12 +92,15 @@ function screenOf (
     group.name,
     count(group.gets),
     percent(hitRate(group)),
+    count(group.misses),
     count(group.loads),
     duration(group.loadTime),
     count(group.loadErrors),
     size(group.bytes),
     size(group.maxBytes || null)
   ])
+  // that of the busiest group; the verdict has all worse findings
+  const note = whole.groups.flatMap(({ findings }) => findings).find(({ level }) => level === 'note')
   const sign = { well: '✓', warn: '!', bad: '✕' }[verdict.level]
   const heading = `cluster ${escaped(cluster)}, seen by ${escaped(displayName)} at ${clock(at)}`
   const rateOf = (field: 'gets' | 'loads'): string =>
@@ -112,10 +115,10 @@ function screenOf (
     keyRows.length > 0 && table(['hottest keys', 'group', 'gets/s', 'size', 'owner'], keyRows, MAX_CELL - 8),
     groupRows.length > 0 &&
       table(
-        ['group', 'gets/s', 'hit rate', 'loads/s', 'load time', 'errors/s', 'memory', 'limit'],
+        ['group', 'gets/s', 'hit rate', 'misses/s', 'loads/s', 'load time', 'errors/s', 'memory', 'limit'],
         groupRows,
         MAX_CELL - 10
-      ),
+      ) + (note === undefined ? '' : `\n${wrapped(`${escaped(note.text)}. ${note.advice}`)}`),
     mainMarks(whole.marks, MIN_ROWS)
       .map(mark => `${clock(mark.at)}  ${escaped(describe(mark))}`.slice(0, WIDTH))
       .join('\n')
@@ -124,10 +127,11 @@ function screenOf (
     .join('\n\n')
 }
 
-function memberRow ({ displayName, self, state, share, since, figures }: MemberSummary): string[] {
+function memberRow (member: MemberSummary): string[] {
+  const { displayName, self, state, pendingWeight, share, since, figures } = member
   if (state === 'dead' || state === 'left') return [`${displayName} (${state})`, ...Array<string>(6).fill(NONE)]
   return [
-    `${displayName}${self ? ' *' : ''}`,
+    `${displayName}${self ? ' *' : ''}${pendingWeight === undefined ? '' : ' (waiting)'}`,
     count(figures?.gets),
     percent(share),
     size(figures?.cached),

@@ -10,8 +10,9 @@ import { findGroup, servesKeys, servesValues } from './find-group.js'
 import { getMany } from './get-many.js'
 import { valueOf } from './headers.js'
 import { HttpError } from './http-error.js'
+import { locateKey, type LocatedKey } from './locate-key.js'
 import { deleteValue, forwardToOrigin, getValue, putValue } from './values.js'
-import type { Located, Member } from '../../base/types/group.js'
+import type { Member } from '../../base/types/group.js'
 import type { GroupRequest, KeyRequest, RequestContext, ServerState } from './context.js'
 
 /** Keys that one request may name. */
@@ -30,9 +31,7 @@ const OPERATIONS: Readonly<Record<string, OperationHandler>> = {
   'GET key': keyInQuery(getValue),
   'PUT key': keyInQuery(putValue),
   'DELETE key': keyInQuery(deleteValue),
-  'GET owner': keyInQuery(async request =>
-    request.c.json(locationOf(request, await request.served.group.locate(request.key)))
-  ),
+  'GET owner': keyInQuery(async request => request.c.json(locationOf(request, await locateKey(request)))),
   'GET look': keyInQuery(inspectKey),
   'GET keys': findKeys,
   'GET tagged': ({ server, c, served }) => findTagged(server, c, served.group.name),
@@ -113,11 +112,12 @@ async function keysInBody (c: RequestContext): Promise<string[]> {
 }
 
 /** The JSON of a key's owner, its successor, and the members that have the key in memory. */
-function locationOf ({ served, key }: KeyRequest, located: Located): object {
-  const { owner, successor, cachedAt, replicaAt, unknown } = located
+function locationOf ({ served }: KeyRequest, located: LocatedKey): object {
+  const { key, problem, owner, successor, cachedAt, replicaAt, unknown } = located
   return {
     group: served.group.name,
     key,
+    problem,
     owner: memberJson(owner),
     successor: successor === undefined ? null : memberJson(successor),
     cachedAt: [...cachedAt, ...replicaAt.map(member => ({ member, where: 'second' }))]
@@ -165,9 +165,9 @@ function limitOf (c: RequestContext): number {
 
 /** Responds with all that is known of a key, without loading it. */
 async function inspectKey (request: KeyRequest): Promise<Response> {
-  const { server, c, served: { group }, key } = request
-  const located = await group.locate(key)
-  const { cachedAt, replicaAt } = located
+  const { server, c, served: { group } } = request
+  const located = await locateKey(request)
+  const { key, cachedAt, replicaAt } = located
   const holder = (cachedAt.find(({ where }) => where !== 'hot') ?? cachedAt[0])?.member ?? replicaAt[0]
   const question = { past: false, keys: [{ group: group.name, key }] }
   // a member that has just left reports no figures
@@ -181,7 +181,7 @@ async function inspectKey (request: KeyRequest): Promise<Response> {
     // shows only a fresh value: a get of a stale value would reload it. The value may have gone meanwhile, or may not
     // be an envelope
     value: server.showValues && servesValues(server, group.name) && held?.where === 'main'
-      ? await previewOf(request).catch(() => null)
+      ? await previewOf({ ...request, key }).catch(() => null)
       : undefined
   })
 }

@@ -15,7 +15,7 @@ import { isReady, type ServerState } from '../context.js'
 import { sumBy, topKeys } from './aggregate.js'
 import { summarizeGroups } from './group-summary.js'
 import { HELP, RANKS, SILENT_AFTER, WARM_UP, memberFindings } from './health.js'
-import { HISTORY_SPAN, History, STEP, type Curve } from './history.js'
+import { HISTORY_SPAN, History, STEP, ratesOf, type Curve } from './history.js'
 import { keyUsageOf } from './key-usage.js'
 import { MemberPoller } from './member-poller.js'
 import { pageUrlOf } from './page-url.js'
@@ -133,8 +133,8 @@ export class ClusterMonitor {
     const pollers = [...this.#pollers.values()]
     const answered = this.#answered()
     const hasNewHistory = history.hasNewPast || previous === undefined
-    history.add(at, answered)
-    const rates = history.latest
+    history.add(at, answered.map(({ figures, last }) => ({ figures, before: last })))
+    const rates = ratesOf(answered)
     const local = this.#server.local.snapshot()
     const news = pollers.flatMap(poller => poller.news ?? [])
     const timeline = timelineOf(news, this.#server.cache.members)

@@ -1,17 +1,15 @@
 // Adds up the figures of each group over all members.
 
+import { MAX_GROUPS, missesOf } from '../../../observability/rates.js'
 import { groupBy, sumBy, topKeys } from './aggregate.js'
-import { groupFindings, type Finding, type GroupTotal } from './health.js'
+import { RANKS, groupFindings, type Finding, type GroupTotal } from './health.js'
 import type { FiguresPair } from './history.js'
-import type { GroupFigures } from '../../../rpc/wire/figures.js'
+import type { Figures, GroupFigures } from '../../../rpc/wire/figures.js'
 
 /** A group's figures, summed over all members. Rates are per second. */
 export interface GroupSummary extends GroupTotal {
   findings: Finding[]
-  gets: number
   hits: number
-  loads: number
-  misses: number
   loadErrors: number
   hedgedGets: number
   evictions: number
@@ -25,7 +23,7 @@ export interface GroupSummary extends GroupTotal {
   bytes: number
   /** The group's memory limit; 0 = unknown. */
   maxBytes: number
-  /** The mean milliseconds of the loads that ended in the last second; null = none ended. */
+  /** The mean milliseconds of the loads that ended in the last seconds; null = none ended. */
   loadTime: number | null
   slowest: GroupFigures['slowest']
 }
@@ -41,14 +39,14 @@ const SUMS = [
 export function summarizeGroups (members: readonly FiguresPair[], previous: GroupSummary[] = []): GroupSummary[] {
   const reports = members.flatMap(({ before, figures }) => figures.groups.map(group => ({
     ...group,
-    before: before?.groups.find(({ name }) => name === group.name),
+    before: before && countsOf(group.name, before),
     seconds: (figures.process.uptime - (before?.process.uptime ?? Infinity)) / 1_000
   })))
   return Array.from(groupBy(reports, ({ name }) => name), ([name, parts]) => {
     type Counter = Exclude<keyof GroupFigures, 'name' | 'slowest' | 'failure'>
     const sum = (field: Counter): number => sumBy(parts, part => part[field])
     const rate = (field: Counter): number => sumBy(parts, ({ before, seconds, [field]: count }) =>
-      before === undefined || seconds <= 0 ? 0 : Math.max(0, count - before[field]) / seconds)
+      before === undefined || seconds <= 0 ? 0 : Math.max(0, count - (before[field] ?? 0)) / seconds)
     const [lastFailed] = parts.filter(({ failure }) => failure !== '').sort((a, b) => a.failedAgo - b.failedAgo)
     const summary = {
       name,
@@ -57,7 +55,7 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
       gets: rate('gets'),
       hits: rate('mainHits') + rate('hotHits'),
       loads: rate('loads'),
-      misses: rate('emptyGets'),
+      misses: missesOf(rate('emptyGets'), rate('gets')),
       loadErrors: rate('loadErrors'),
       hedgedGets: rate('hedgedGets'),
       evictions: rate('evictions'),
@@ -74,7 +72,16 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
       recentMs: Math.max(1, ...parts.map(part => part.recentMs))
     }
     return { ...summary, findings: groupFindings(summary, previous.find(group => group.name === name)?.findings) }
-  }).sort((a, b) => b.findings.length - a.findings.length || traffic(b) - traffic(a) || (a.name < b.name ? -1 : 1))
+  }).sort((a, b) => rankOf(a) - rankOf(b) || traffic(b) - traffic(a) || (a.name < b.name ? -1 : 1))
+}
+
+/** A group that is missing has counted nothing yet, unless the member had too many to report all. */
+function countsOf (name: string, { groups }: Figures): Partial<GroupFigures> | undefined {
+  return groups.find(group => group.name === name) ?? (groups.length < MAX_GROUPS ? {} : undefined)
+}
+
+function rankOf ({ findings: [worst] }: GroupSummary): number {
+  return RANKS[worst?.level ?? 'well']
 }
 
 /** Rounds coarsely, so that groups that are about equally busy do not swap rows all the time. */

@@ -3,7 +3,7 @@
 
 import { isPresent } from '../../../membership/member-record.js'
 import { isTooSmall, loaderTrouble, type GroupFacts } from '../../../observability/troubles.js'
-import { count, duration, percent, plural } from '../page/format.js'
+import { count, duration, hitRate, percent, plural } from '../page/format.js'
 import { groupBy, median } from './aggregate.js'
 import type { Member } from '../../../base/types/group.js'
 
@@ -38,6 +38,7 @@ export interface MemberMeasurements {
 }
 
 export interface MemberFacts extends Pick<Member, 'state' | 'weight'> {
+  pendingWeight?: number | undefined
   /** The member died, and is expected back. */
   isMissing: boolean
   /** The member's share of the keys, from 0 to 1. */
@@ -66,6 +67,8 @@ const FAILING = { factor: 3, share: 0.05, count: 10 }
 const BUSY = { factor: 3, gets: 3_000 }
 /** If this share of a group's gets fails, the finding is 'bad'. */
 const BAD_FAILURE_SHARE = 0.1
+/** A group mostly misses from one hit rate down, until it has the other again. It takes some gets in half a minute. */
+const MOSTLY_MISSES = { from: 0.4, until: 0.5, gets: 50 }
 
 /** Advice by the anchor of its section. */
 const help = (manual: string, advice: string): Help => ({ advice, manual })
@@ -95,6 +98,10 @@ export const HELP = {
   ),
   stale: help('a-stale-value-comes-back', 'A write lacks a removal. The log names the field and the tags of a value.'),
   memory: help('too-little-memory', 'Raise its maxBytes, or add members.'),
+  misses: help(
+    'a-group-mostly-misses',
+    'Check that its keys repeat, and that its ttl is longer than the time between two gets of a key.'
+  ),
   gets: help(
     'slow-gets',
     'Their loads are slow: check the slowest loads on the live page, or set staleWhileRevalidate.'
@@ -119,10 +126,12 @@ export function memberFindings (members: readonly MemberFacts[]): (member: Membe
     version: [...groupBy(reports, ({ version }) => version)].sort((a, b) => b[1].length - a[1].length)[0]?.[0]
   }
 
-  function * ofPresence ({ state, weight, share, since, silentFor, measured }: MemberFacts): Generator<Finding> {
+  function * ofPresence (member: MemberFacts): Generator<Finding> {
+    const { state, weight, pendingWeight, share, since, silentFor, measured } = member
     if (silentFor > SILENT_AFTER) yield warning(`has not answered for ${duration(silentFor)}`, HELP.silent)
     // only a note: the member still answers here, and one lost probe is harmless
     else if (state === 'suspect') yield note('did not answer another member in time')
+    if (pendingWeight !== undefined) yield note('waits for its keys, for up to a minute')
     if (since < SETTLED_AFTER) return
     if (share === 0 && weight > 0 && present.some(other => other.share > 0)) {
       yield warning('owns no keys, because another member has its name', HELP.name)
@@ -181,6 +190,10 @@ export interface GroupTotal extends GroupFacts {
   /** The milliseconds over which `recentAgain` was counted. */
   recentMs: number
   recentMismatches: number
+  /** Rates per second. */
+  gets: number
+  loads: number
+  misses: number
 }
 
 /**
@@ -212,6 +225,11 @@ export function groupFindings (group: GroupTotal, previous: readonly Finding[] =
     findings.push(
       warning(`${name} has too little memory: ${rate} values per second are evicted and loaded again`, HELP.memory)
     )
+  }
+  const isMissing = (hitRate(group) ?? 1) < (had(HELP.misses) ? MOSTLY_MISSES.until : MOSTLY_MISSES.from)
+  // only a note, because every cache begins like that. Any other finding explains the misses
+  if (isMissing && recentGets >= MOSTLY_MISSES.gets && findings.length === 0) {
+    findings.push(warning(`most gets of ${name} find no cached value`, HELP.misses, 'note'))
   }
   return findings
 }

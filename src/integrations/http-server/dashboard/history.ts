@@ -10,7 +10,7 @@ type RateSample = Rates & { at: number }
 export type HistoryColumns = Record<keyof RateSample, Curve>
 /** Samples, the oldest first; null = unknown. */
 export type Curve = Array<number | null>
-/** A member's latest figures, and those before them. */
+/** A member's latest figures, and earlier ones. */
 export interface FiguresPair { figures: Figures, before?: Figures | undefined }
 
 export const STEP = 10_000
@@ -20,7 +20,6 @@ export const HISTORY_SPAN = STEP * STEPS
 const BASELINE = 120_000
 
 export class History {
-  latest = NOTHING
   /** A member has reported its past since the last sample, so subscribers need the whole history again. */
   hasNewPast = false
   readonly #startedAt = Date.now()
@@ -51,8 +50,7 @@ export class History {
 
   /** Adds the sample of the last second. */
   add (at: number, members: readonly FiguresPair[]): void {
-    this.latest = ratesOf(members)
-    this.#samples.push({ at, ...this.latest })
+    this.#samples.push({ at, ...ratesOf(members) })
     while ((this.#samples[0]?.at ?? at) < at - HISTORY_SPAN) this.#samples.shift()
     this.hasNewPast = false
   }
@@ -88,7 +86,7 @@ export class History {
   }
 }
 
-/** The rates of some members together, between their last two reports. */
+/** The rates of some members together, each between its two reports. */
 export function ratesOf (members: readonly FiguresPair[]): Rates {
   const sum = new RateSum()
   for (const { figures, before = figures } of members) {

@@ -106,6 +106,7 @@ export class LocalStatus {
         self,
         state,
         weight,
+        pendingWeight: this.#cache.monitor?.pendingWeightOf?.(peerId),
         incarnation,
         multiaddrs: member.multiaddrs.map(String),
         share: shares?.get(peerId) ?? 0,

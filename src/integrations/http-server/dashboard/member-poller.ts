@@ -21,9 +21,16 @@ const MAX_ANSWERS = 30
  */
 const SEES_ANSWERS = 10
 
+/**
+ * Milliseconds over which the current rates are measured. Within a single second, the gets that begin and the
+ * loads and misses that end are too often not the same calls.
+ */
+const RATE_WINDOW = 5_500
+
 export class MemberPoller {
   figures: Figures | undefined
-  before: Figures | undefined
+  /** The earlier answers within RATE_WINDOW, but at least the last one, the oldest first. */
+  #window: Figures[] = []
   /** The keys that `figures.held` describes, in its order. A late member was asked for other keys than the rest. */
   keys: Figures['hottest'] = []
   news: ReceivedNews | undefined
@@ -60,7 +67,9 @@ export class MemberPoller {
         this.news = { news: figures.news, at: Date.now() }
         this.#newsRead = { counter: process.news, at: askedAt }
       }
-      this.before = before
+      if (before !== undefined) {
+        this.#window = [...this.#window.filter(old => old.process.uptime >= process.uptime - RATE_WINDOW), before]
+      }
       this.figures = figures
       this.keys = keys
       this.answeredAt = systemClock.now()
@@ -70,6 +79,16 @@ export class MemberPoller {
       // errors need no handling: the membership shows that a member has left, and `answeredAt` that it is silent
     }
     this.#isAsking = false
+  }
+
+  /** The figures at the start of the window. */
+  get before (): Figures | undefined {
+    return this.#window[0]
+  }
+
+  /** The figures of the answer before the latest. */
+  get last (): Figures | undefined {
+    return this.#window.at(-1)
   }
 
   /** The member's gets per second in the last ten minutes. */
@@ -115,7 +134,7 @@ export class MemberPoller {
     const { version, runtime, process: { uptime, cached, maxBytes, rss, delay } } = figures
     const { gets, hits, loads } = ratesOf([{ figures, before }])
     const elapsed = uptime - (before?.process.uptime ?? uptime)
-    const cpu = elapsed > 0 ? (this.#answers.at(-1)?.cpu ?? 0) / elapsed : 0
+    const cpu = elapsed > 0 ? (figures.process.cpu - (before?.process.cpu ?? 0)) / elapsed : 0
     return { version, runtime, uptime, gets, hits, loads, cached, maxBytes, rss, cpu, delay, took: this.#took }
   }
 }

@@ -17,6 +17,8 @@ export type SendEvent = (event: string, data: unknown) => void
 export interface MemberView extends Required<Omit<Member, 'peerId' | 'multiaddrs'>> {
   peerId: string
   multiaddrs: string[]
+  /** Present while the member waits for its keys: the weight that it will have. Its `weight` is 0 meanwhile. */
+  pendingWeight?: number | undefined
   /** The member's share of the keys, from 0 to 1. */
   share: number
   /** Milliseconds since this server first saw the member, or since the member left or died. */

@@ -53,7 +53,7 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
   const size = missing.length === 0
     ? plural(present.length, 'member')
     : `${present.length} of ${present.length + missing.length} members`
-  const found = groups.flatMap(({ findings }) => findings)
+  const found = groups.flatMap(({ findings }) => findings).filter(({ level }) => level !== 'note')
   if (isStopped === true) {
     found.unshift({ level: 'bad', text: 'this member is stopped, but its HTTP server is still open' })
   }

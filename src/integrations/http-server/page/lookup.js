@@ -17,6 +17,7 @@ import { getJson, latest, request, setToken } from './session.js'
  * @property {Named[]} unknown
  * @property {Held | null} held
  * @property {{ contentType: string | null, text: string | null, isWhole: boolean } | null} [value] with `showValues`
+ * @property {string} [problem] why no call of a memoized function has the key
  */
 /** @typedef {{ where: string, bytes: number, age: number, ttl: number | null, tags: string[] }} Held */
 
@@ -89,7 +90,7 @@ const lifetimeOf = ({ where, ttl }) =>
   where === 'stale' ? 'stale' : ttl === null ? 'no expiry' : `${duration(ttl)} left`
 
 /** @param {Found} found */
-function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, value }) {
+function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, value, problem }) {
   /** @param {Named[]} members */
   const names = members => members.map(({ displayName }) => displayName).join(', ')
   const isCached = cachedAt.length > 0
@@ -125,7 +126,7 @@ function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, val
   const refresh = () => lookUp(group, key)
   return [
     element('h3', {}, labelOf(key)),
-    !isCached && element('p', { class: 'quiet' }, 'No member has it in memory.'),
+    !isCached && element('p', { class: 'quiet' }, problem ?? 'No member has it in memory.'),
     definitions(entries),
     isCached && element('div', { class: 'buttons' },
       changeButton('Expire', `${key} of ${group}`, EXPIRES, () => post(group, 'expire', { key }).then(refresh), ''),

@@ -84,13 +84,15 @@ const showMembers = table('members', [
 /** @param {Member} rendered the member as it was when its button was rendered */
 function showMember (rendered) {
   const member = latest.snapshot?.members.find(({ peerId }) => peerId === rendered.peerId) ?? rendered
-  const { displayName, peerId, multiaddrs, weight, figures, self } = member
+  const { displayName, peerId, multiaddrs, weight, pendingWeight, figures, self } = member
   render('member-title', displayName)
   render('member-details', definitions([
     ['addresses', multiline(multiaddrs.join('\n') || NONE)],
     ['peer id', peerId],
     ['live page', self ? 'this one' : pageLink(member) ?? 'none that is reachable from here'],
-    ['weight', weight === 0 ? '0: client-only, owns no keys' : String(weight)],
+    ['weight', pendingWeight !== undefined
+      ? `${pendingWeight}, once it has its keys`
+      : weight === 0 ? '0: client-only, owns no keys' : String(weight)],
     ['version', figures && `groupcache ${figures.version}, ${figures.runtime}`],
     ['memory', figures && `${size(figures.cached)} cached; the limit for all groups is ${size(figures.maxBytes)}`],
     ['round trip', figures && duration(figures.took)]
@@ -119,7 +121,9 @@ const showGroups = table('groups', /** @type {Array<Column<Snapshot['whole']['gr
       const isNew = failure !== '' && !findings.some(({ text }) => text.endsWith(failure))
       const line = element('span', { class: 'more line1', title: failed }, failed)
       const checks = `verified hits: ${compact(verified)}, mismatches: ${compact(mismatches)}`
-      return [span('name', name), findingsOf(group), isNew && line, verified > 0 && span('more', checks)]
+      // the verdict has the advice for all other findings
+      const advice = findings.map(({ level, advice }) => level === 'note' && advice && span('more', advice))
+      return [span('name', name), findingsOf(group), advice, isNew && line, verified > 0 && span('more', checks)]
     }
   },
   numeric('gets/s', 'gets', compact),

@@ -44,6 +44,7 @@ const textOf = (one: MemberFacts): string => findingsOf(one).map(({ level, text 
 const group = (facts: Partial<GroupTotal>): GroupTotal => ({
   ...NO_FIGURES,
   recentMismatches: 0,
+  misses: 0,
   members: 3,
   name: 'users',
   recentGets: 30_000,

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { History } from '../../../../src/integrations/http-server/dashboard/history.js'
+import { History, rounded } from '../../../../src/integrations/http-server/dashboard/history.js'
 import { Waits } from '../../../../src/usage/waits.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { Figures } from '../../../../src/rpc/wire/figures.js'
@@ -21,7 +21,8 @@ describe('the history of a cluster', () => {
     const before = figuresOf(1_000, { waits: [[10, 5]] })
     const figures = figuresOf(1_200, { process: { uptime: 2_000 }, waits: [[10, 95], [40, 10]] })
     for (let second = 0; second < 700; second++) history.add(second * 1_000, [{ before, figures }, { figures }])
-    expect(history.latest).to.include({ gets: 100, hits: 50, median: 0, p99: Waits.timeOf(40) })
-    expect(history.columns().at).to.have.length(601)
+    const { at, gets, hits, median, p99 } = history.columns()
+    expect([gets, hits, median, p99].map(curve => curve.at(-1))).to.deep.equal([100, 50, 0, rounded(Waits.timeOf(40))])
+    expect(at).to.have.length(601)
   })
 })

@@ -1,0 +1,28 @@
+// Finds the members that have a key which somebody has typed. A shell drops the quotes of a memoized function's key.
+
+import { messageOf } from '../../base/errors.js'
+import { checkCallKey, spellingsOf } from '../internals.js'
+import type { Located } from '../../base/types/group.js'
+import type { KeyRequest } from './context.js'
+
+export interface LocatedKey extends Located {
+  /** The spelling that was found, or else the key as it was typed. */
+  key: string
+  /** Why no call of the group's memoized function has the key. */
+  problem?: string
+}
+
+export async function locateKey ({ server, served: { group }, key: typed }: KeyRequest): Promise<LocatedKey> {
+  const hasCallKeys = server.cache.monitor?.hasCallKeys?.(group.name) === true
+  const spellings = hasCallKeys ? spellingsOf(typed) : [typed]
+  const all = await Promise.all(spellings.map(async key => ({ ...await group.locate(key), key })))
+  const found = all.find(({ cachedAt, replicaAt }) => cachedAt.length + replicaAt.length > 0)
+  const asTyped = all[0] as LocatedKey
+  if (found !== undefined || !hasCallKeys) return found ?? asTyped
+  try {
+    checkCallKey(group.name, typed)
+    return asTyped
+  } catch (err) {
+    return { ...asTyped, problem: messageOf(err) }
+  }
+}
