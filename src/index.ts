@@ -15,6 +15,8 @@
  */
 
 import './util/polyfills.js'
+import { CHECKED_CALLERS, createWithReloadCheck } from './api/reloaded-modules.js'
+import { callersOf } from './util/call-sites.js'
 import { outside } from './util/outside.js'
 import type { GroupcacheOptions, StandaloneGroupcache } from './base/types/groupcache.js'
 import type { ClusterSecurity, ClusterSecurityInit } from './transport/cluster-security.js'
@@ -106,13 +108,17 @@ export type { ClusterSecurity, ClusterSecurityInit }
 // These functions import libp2p lazily, so a process that starts no node does not load it.
 
 /**
- * Starts a member with a libp2p node of its own: TCP, Noise, Yamux, gossipsub.
+ * Starts a member with a libp2p node of its own: TCP, Noise, Yamux, gossipsub. Each call starts another member, so
+ * where a development server evaluates the module again, keep the promise on `globalThis`.
  *
  * @throws InvalidParametersError when an option is wrong
  * @throws ListenError when it cannot listen (a port in use, an address of another host)
  */
 export async function createGroupcache (options?: GroupcacheOptions): Promise<StandaloneGroupcache> {
-  return outside(async () => (await import('./api/standalone-node.js')).createGroupcache(options))
+  const callers = callersOf(createGroupcache, CHECKED_CALLERS)
+  const create = async (): Promise<StandaloneGroupcache> =>
+    (await import('./api/standalone-node.js')).createGroupcache(options)
+  return outside(() => createWithReloadCheck(callers, options, create))
 }
 
 /**

@@ -1,17 +1,13 @@
 // Recognises and steers cache-manager's `wrap()` from within a store, to which Keyv 5 passes only the key.
 
+import { callersOf } from '../../util/call-sites.js'
+
 /**
  * The callers of a store's `get`: Keyv, the function in which `wrap()` looks for a value, and RUNS_ONCE, which runs
  * that once for all callers. A plain look-up has another stack.
  */
 const FRAMES = 3
 const RUNS_ONCE = 'coalesceAsync'
-/**
- * The files of the runtime itself. Their frames stand before the functions that wait, such as RUNS_ONCE after `wrap()`
- * has asked another store first. How many there are depends on the phase of the event loop and on async hooks.
- */
-const RUNTIME_FILE = /^(?:node|ext):/
-const MAX_RUNTIME_FRAMES = 8
 /**
  * When `wrap()` stores its value, RUNS_ONCE is the sixth of the functions that wait for a store's `set`. Other versions
  * may need a few more.
@@ -29,7 +25,7 @@ const TIME_FACTOR = 10
  * @returns false as well if a bundler has renamed the functions
  */
 export function isForWrap (get: (key: string) => unknown): boolean {
-  return callersOf(get, FRAMES)[FRAMES - 1] === RUNS_ONCE
+  return namesOfCallers(get, FRAMES)[FRAMES - 1] === RUNS_ONCE
 }
 
 /**
@@ -40,32 +36,12 @@ export function isForWrap (get: (key: string) => unknown): boolean {
  * @param set - as `get` of {@link isForWrap}
  */
 export function mayBeFromWrap (set: (key: string, value: unknown) => unknown): boolean {
-  const callers = callersOf(set, SET_FRAMES)
+  const callers = namesOfCallers(set, SET_FRAMES)
   return callers.length <= 1 || callers.at(-1) === 'all' || callers.includes(RUNS_ONCE)
 }
 
-/** The names of the functions outside the runtime that have called a running method or wait for it, nearest first. */
-function callersOf (method: (...args: never[]) => unknown, count: number): Array<string | null> {
-  const { stackTraceLimit } = Error
-  // Tracing agents make this an accessor, so the property is swapped whole, without calling their getter or setter.
-  const formatter = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace') ?? { value: undefined, writable: true }
-  const trace: { stack?: unknown } = {}
-  Error.stackTraceLimit = count + MAX_RUNTIME_FRAMES
-  // Ask only for the names: with source maps, formatting a stack trace is slow.
-  Reflect.defineProperty(Error, 'prepareStackTrace', { value: namesOf, configurable: true })
-  try {
-    Error.captureStackTrace(trace, method)
-    return Array.isArray(trace.stack) ? trace.stack.slice(0, count) as Array<string | null> : []
-  } finally {
-    Error.stackTraceLimit = stackTraceLimit
-    Reflect.defineProperty(Error, 'prepareStackTrace', formatter)
-  }
-}
-
-function namesOf (_trace: unknown, callers: NodeJS.CallSite[]): Array<string | null> {
-  return callers
-    .filter(caller => !RUNTIME_FILE.test(caller.getFileName() ?? ''))
-    .map(caller => caller.getFunctionName())
+function namesOfCallers (method: (...args: never[]) => unknown, count: number): Array<string | null> {
+  return callersOf(method, count).map(caller => caller.getFunctionName())
 }
 
 /**
