@@ -5,6 +5,7 @@ import type { Member } from '../base/types/group.js'
 import type { HandOverProgress } from '../base/types/groupcache.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { MemberRecord } from '../membership/member-record.js'
+import type { AwakeClock } from '../util/awake-clock.js'
 import type { Clock } from '../util/clock.js'
 import type { Warn } from '../util/warnings.js'
 import type { OwnGroups } from './group-ring.js'
@@ -39,6 +40,8 @@ export interface NodeContext extends OwnGroups {
   readonly groups: ReadonlyMap<string, CacheGroup<unknown>>
   readonly events: EventEmitter<NodeEvents>
   readonly clock: Clock
+  /** The clock of every wait for a peer. */
+  readonly awake: AwakeClock
   /** From 0 to 1, as Math.random. */
   readonly random: () => number
   readonly log: Logger

@@ -8,7 +8,7 @@ import { dropOldest } from '../util/limits.js'
 import type { MemberChange } from '../membership/member-states.js'
 import type { NodeContext } from './node-context.js'
 
-type RosterContext = Omit<NodeContext, 'clock' | 'random' | 'log'>
+type RosterContext = Omit<NodeContext, 'clock' | 'awake' | 'random' | 'log'>
 
 /** More than anybody removes by hand. */
 const MAX_EXCLUDED = 10 * MAX_MEMBERS

@@ -13,8 +13,8 @@ export class Awareness {
   }
 
   /**
-   * This node stalled, was suspected itself, got a late answer, or hears nothing from the members that it asked for an
-   * indirect probe.
+   * This node was suspected itself, got a late answer, or hears nothing from the members that it asked for an indirect
+   * probe.
    */
   worse (): void {
     this.multiplier = Math.min(MAX_MULTIPLIER, this.multiplier + 1)

@@ -2,11 +2,10 @@
 // name a member that has died since, and on the ring it would own keys that nobody answers for. So such a candidate is
 // dialled first, and becomes a member here when it has sent its own record.
 
+import { STALL_TIME } from '../util/patience.js'
 import { supersedes, type MemberRecord } from './member-record.js'
 import type { MembershipContext } from './context.js'
 
-/** Milliseconds that a connected candidate has to send its record. After that this node asks for its table. */
-const RECORD_TIMEOUT = 500
 /** How many candidates are verified at a time. The next table names the others again. */
 export const MAX_CANDIDATES = 256
 
@@ -27,12 +26,13 @@ export class Candidates {
   }
 
   async #verify (id: string, candidate: { record: MemberRecord }): Promise<void> {
-    const { transport, timers } = this.#context
+    const { transport, waits } = this.#context
     const isPending = (): boolean => this.pending.get(id) === candidate
     this.pending.set(id, candidate)
     const outcome = await transport.connect(id)
-    // also after a failed dial: meanwhile removals keep looking for the candidate, which may be behind a firewall
-    if (isPending()) await timers.sleep(RECORD_TIMEOUT)
+    // A connected candidate sends its record unasked. The wait also follows a failed dial: meanwhile removals keep
+    // looking for the candidate, which may be behind a firewall.
+    if (isPending()) await waits.sleep(STALL_TIME)
     // the transport logs why an exchange fails
     if (outcome === 'connected' && isPending()) await transport.exchange(id).catch(() => {})
     if (isPending()) this.pending.delete(id)

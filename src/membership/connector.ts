@@ -1,14 +1,11 @@
 // Keeps this node connected to all members, and decides what a failed dial means. rpc/dial-queue.ts paces the dials.
 
+import { CONNECT_TIMEOUT, STALL_TIME } from '../util/patience.js'
 import type { MembershipContext } from './context.js'
 import type { Detector } from './detector.js'
 import type { MemberStates } from './member-states.js'
 import type { MemberTable } from './member-table.js'
 
-/** Milliseconds between dials to a member whose connection was lost. */
-const REDIAL_DELAY = 250
-/** Mean milliseconds between dials to a member that could not be reached, but that nobody has declared dead. */
-const RETRY_DELAY = 5_000
 /**
  * A newcomer dials all members, which may take `perMember` milliseconds for each. They wait that long, at most `max`,
  * before they dial it too: if both sides dial, they set up two connections. A request does not wait.
@@ -18,7 +15,7 @@ const HEAD_START = { perMember: 400, max: 10_000 }
 interface ConnectorContext extends MembershipContext {
   table: Pick<MemberTable, 'isMember' | 'presentCount'>
   states: Pick<MemberStates, 'declareDead'>
-  detector: Pick<Detector, 'probe' | 'onRefused'>
+  detector: Pick<Detector, 'probe'>
   /** Called after a failed dial: that member may have to hear of this node by gossip. */
   onUnreached: (id: string) => void
 }
@@ -41,29 +38,30 @@ export class Connector {
     if (!this.isExpected(id)) void this.#keepDialling(id, this.#connecting)
   }
 
-  /** Delays {@link connect} for a member that is about to dial this node, and further while this node is crowded. */
+  /** Delays {@link connect} for a member that is about to dial this node. */
   expect (id: string): void {
-    const { timers, table, transport } = this.#context
-    timers.after(Math.min(HEAD_START.max, HEAD_START.perMember * table.presentCount), () => {
-      if (transport.isCrowded?.() === true && !transport.isConnected(id)) this.expect(id)
-      else this.connect(id)
-    }, `newcomer ${id}`)
+    const { waits, table } = this.#context
+    const delay = Math.min(HEAD_START.max, HEAD_START.perMember * table.presentCount)
+    waits.after(delay, () => { this.connect(id) }, `newcomer ${id}`)
   }
 
   isExpected (id: string): boolean {
-    return this.#context.timers.has(`newcomer ${id}`)
+    return this.#context.waits.has(`newcomer ${id}`)
   }
 
   /** The connection to a member was lost: connects again, or finds that it is dead. */
   reconnect (id: string): void {
-    void this.#keepDialling(id, this.#reconnecting, REDIAL_DELAY)
+    void this.#keepDialling(id, this.#reconnecting, STALL_TIME / 2)
   }
 
   stop (): void {
     this.#isRunning = false
   }
 
-  /** Dials until the member is connected, by either side, or is declared dead. @param delay - default: RETRY_DELAY */
+  /**
+   * Dials until the member is connected, by either side, or is declared dead.
+   * @param delay - milliseconds between two dials. By default about as long as a dial may take
+   */
   async #keepDialling (id: string, dialling: Set<string>, delay?: number): Promise<void> {
     const { transport, timers, random, table, states, detector, onUnreached } = this.#context
     const isWanted = (): boolean => this.#isRunning && table.isMember(id) && !transport.isConnected(id)
@@ -71,22 +69,16 @@ export class Connector {
     dialling.add(id)
     while (isWanted()) {
       const outcome = await transport.connect(id)
-      // a dial that has timed out for lack of CPU time says nothing about the member
-      if (outcome === 'failed' && transport.isCrowded?.() === true) {
-        await timers.sleep(delay ?? RETRY_DELAY * random())
-        continue
-      }
       if (!isWanted()) break
       if (outcome !== 'connected') onUnreached(id)
       const report = outcome === 'connected' ? 'heard' : await transport.unreached(id, outcome === 'refused')
       // the member may have dialled this node while this node's own dial was still waiting for an answer
       if (isWanted()) {
-        if (outcome === 'refused' && report === 'unknown') detector.onRefused(id)
         if (report === 'ended') states.declareDead(id, true)
         else void detector.probe(id)
       }
       // if others reach the member, a firewall is in the way, and that lasts
-      const ms = delay === undefined || report === 'heard' ? RETRY_DELAY * (0.5 + random()) : delay
+      const ms = delay === undefined || report === 'heard' ? CONNECT_TIMEOUT * (0.5 + random()) : delay
       if (isWanted()) await timers.sleep(ms)
     }
     dialling.delete(id)

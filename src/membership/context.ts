@@ -7,8 +7,11 @@ import type { MemberRecord } from './member-record.js'
 
 export interface MembershipContext {
   clock: Clock
-  /** Cleared when the membership stops. */
+  /** The clock of the waits for a member; see util/awake-clock.ts. */
+  awake: Clock
+  /** The timers of the two clocks. They are cleared when the membership stops. */
   timers: Timers
+  waits: Timers
   /** From 0 to 1, as Math.random. */
   random: () => number
   transport: MembershipTransport
@@ -41,11 +44,9 @@ export interface MembershipTransport {
   /** Connects, unless connected. 'refused' = its host answers that nothing listens there, or another peer does. */
   connect (id: string): Promise<'connected' | 'refused' | 'failed'>
   isConnected (id: string): boolean
-  /** Whether this process has more connections to make than it has time for. Absent = never. */
-  isCrowded? (): boolean
   /** See {@link Reachability.unreached}. */
   unreached (id: string, isRefused: boolean): Promise<IndirectReport>
-  /** Whether a member answers within `timeout` milliseconds. Never rejects. */
+  /** Whether a member answers within `timeout` milliseconds of the awake clock. Never rejects. */
   ping (id: string, timeout: number): Promise<boolean>
   /** An indirect probe: has `via` ping another member within `timeout` milliseconds. Never rejects. */
   pingBy (via: string, id: string, timeout: number): Promise<ProbeResult>

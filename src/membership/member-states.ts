@@ -21,7 +21,7 @@ export interface MemberChange {
 interface MemberStatesInit extends MembershipContext {
   self: string
   table: MemberTable
-  detector: Pick<Detector, 'probe' | 'order' | 'awake'>
+  detector: Pick<Detector, 'probe' | 'order'>
   candidates: Pick<Candidates, 'add' | 'pending'>
   onChange: (change: MemberChange) => void
 }
@@ -125,7 +125,7 @@ export class MemberStates {
       this.#suspicions.end(id)
       this.#reported.delete(id)
       this.#lastProbed.delete(id)
-    }
+    } else this.#watchSuspects()
     candidates.pending.delete(id)
     if (is && !was) {
       detector.order.add(id)
@@ -169,7 +169,7 @@ export class MemberStates {
 
   /** Applies the record of a third member, from the table of `from`. @returns whether that member was unknown */
   applyRelayed (from: string, relayed: MemberRecord): boolean {
-    const { self, table, detector, candidates } = this.#init
+    const { self, table, awake, candidates } = this.#init
     const { id, lease } = relayed
     const known = table.get(id)
     // only the member itself sets its metadata
@@ -191,13 +191,13 @@ export class MemberStates {
     }
     const isNew = this.#apply(record)
     // a peer that relays a suspicion is no further accuser
-    if (record.state === 'suspect' && table.get(id) === record) this.#suspicions.begin(id, detector.awake.now())
+    if (record.state === 'suspect' && table.get(id) === record) this.#suspicions.begin(id, awake.now())
     return isNew
   }
 
   /** Applies gossip that a third member is suspect or dead. Ignored if either of the two is not known as a member. */
   applyAccusation (accuser: string, received: MemberRecord): void {
-    const { table, timers, detector, candidates } = this.#init
+    const { table, timers, awake, detector, candidates } = this.#init
     const { id, state, incarnation } = received
     const known = table.get(id)
     if (known === undefined || !table.isMember(accuser)) return
@@ -214,23 +214,23 @@ export class MemberStates {
     } else {
       this.#apply(record)
       if (state === 'suspect' && table.get(id)?.state === state) {
-        this.#suspicions.accuse(id, accuser, detector.awake.now())
+        this.#suspicions.accuse(id, accuser, awake.now())
       }
     }
   }
 
   /** A member has answered a probe. @returns whether others still doubt it, so that it should refute */
   answered (id: string): boolean {
-    const { table, detector } = this.#init
+    const { table, awake } = this.#init
     table.meet(id)
     this.#lastProbed.delete(id)
-    const isSuspected = this.#suspicions.heard(id, detector.awake.now())
+    const isSuspected = this.#suspicions.heard(id, awake.now())
     return this.#reported.delete(id) || isSuspected
   }
 
   /** A member has answered neither a direct nor an indirect probe. */
   silent (id: string): void {
-    const { self, table, detector, transport } = this.#init
+    const { self, table, awake, transport } = this.#init
     const known = table.get(id)
     if (!isPresent(known)) return
     const reported = this.#reported.get(id)
@@ -243,7 +243,7 @@ export class MemberStates {
     } else {
       const record: MemberRecord = { ...known, state: 'suspect' }
       this.#apply(record)
-      if (this.#suspicions.accuse(id, self, detector.awake.now())) transport.publish(record)
+      if (this.#suspicions.accuse(id, self, awake.now())) transport.publish(record)
     }
   }
 
@@ -259,13 +259,17 @@ export class MemberStates {
     timers.after(delay, () => { transport.publish(record) }, `dead ${id}`)
   }
 
-  /** Once a period: probes suspected members whose time is up one last time. Those that stay silent are dead. */
-  probeExpired (): void {
-    const { table, detector } = this.#init
-    for (const id of this.#suspicions.due(detector.awake.now(), table.presentCount).slice(0, MAX_LAST_PROBES)) {
-      this.#lastProbed.add(id)
-      void detector.probe(id)
-    }
+  /** Once a period while there are suspects: probes those whose time is up one last time. The silent ones are dead. */
+  #watchSuspects (): void {
+    const { table, detector, awake, waits, timing } = this.#init
+    if (waits.has(this.#suspicions)) return
+    waits.after(timing.probeInterval, () => {
+      for (const id of this.#suspicions.due(awake.now(), table.presentCount).slice(0, MAX_LAST_PROBES)) {
+        this.#lastProbed.add(id)
+        void detector.probe(id)
+      }
+      if (this.#suspicions.size > 0) this.#watchSuspects()
+    }, this.#suspicions)
   }
 
   /**

@@ -12,6 +12,7 @@ import { hash32 } from '../ring/hash-ring.js'
 import { within, type Clock } from '../util/clock.js'
 import { putLast } from '../util/limits.js'
 import { MAX_MEMBERS } from '../util/constants.js'
+import { CONNECT_TIMEOUT, STALL_TIME, TICK } from '../util/patience.js'
 import { singleFlight } from '../util/single-flight.js'
 import type { IndirectReport, MembershipTransport, ProbeResult } from './context.js'
 
@@ -22,10 +23,13 @@ const ROUND_SIZE = 3
  * assumed to have died together on their machine.
  */
 const MAX_REFUSED = 3
-/** Milliseconds that a member has to say whether it reaches another one. */
-const PROBE_TIMEOUT = 600
-/** Milliseconds that the collector has to report the answers. */
-const POLL_TIMEOUT = PROBE_TIMEOUT + 400
+/** Milliseconds that a member has to say whether it reaches another one, if a third could say that instead. */
+const PROBE_TIMEOUT = STALL_TIME + TICK
+/**
+ * The same for a verdict, which needs the word of each member: a late answer delays it, and does not prevent it. By the
+ * end of this time, the suspicion has usually run its course.
+ */
+const VERDICT_TIMEOUT = CONNECT_TIMEOUT
 
 /** What one member has answered in a poll. `member` is the hash of its id. */
 export interface PollAnswer { readonly member: number, readonly result: ProbeResult }
@@ -36,7 +40,7 @@ type ProbeResults = ReadonlyMap<string, ProbeResult | 'refused'>
 export interface ReachabilityInit {
   /** This node's id. */
   self: string
-  clock: Clock
+  awake: Clock
   random: () => number
   /** The ids of all other members. */
   others: () => readonly string[]
@@ -178,7 +182,8 @@ export class Reachability {
         if (result === undefined) missing.push(member)
         else survey.set(member, result)
       }
-      if (isUnreached(survey)) await Promise.all(missing.map(async via => survey.set(via, await this.#ask(via, id))))
+      const ask = (via: string): Promise<ProbeResult | 'refused'> => this.#ask(via, id, VERDICT_TIMEOUT)
+      if (isUnreached(survey)) await Promise.all(missing.map(async via => survey.set(via, await ask(via))))
       return survey
     })
   }
@@ -188,7 +193,7 @@ export class Reachability {
     const { self, others, transport } = this.#init
     for (const via of others().filter(other => other < self && other !== id).sort()) {
       if (!transport.isConnected(via)) continue
-      const answers = await transport.pollBy(via, id, POLL_TIMEOUT)
+      const answers = await transport.pollBy(via, id, VERDICT_TIMEOUT + STALL_TIME)
       if (answers !== undefined) return answers
       // no other collector would hear it either, unless it has died as well
       if (transport.isConnected(via)) return [{ member: hash32(via), result: 'unheard' }]
@@ -208,7 +213,7 @@ export class Reachability {
       const heard = Promise.withResolvers<void>()
       const members = others().filter(other => other !== id && transport.isConnected(other))
       await Promise.race([heard.promise, Promise.all([self, ...members].map(async via => {
-        const result = await (via === self ? probe(id) : transport.pingBy(via, id, PROBE_TIMEOUT))
+        const result = await (via === self ? probe(id) : transport.pingBy(via, id, VERDICT_TIMEOUT))
         if (result !== 'unheard' || transport.isConnected(via)) answers.push({ member: hash32(via), result })
         if (result === 'answers') heard.resolve()
       }))])
@@ -217,16 +222,16 @@ export class Reachability {
   }
 
   /** Asks `via` whether it reaches `id`. This node does not wait for one that refuses: two may die together. */
-  async #ask (via: string, id: string): Promise<ProbeResult | 'refused'> {
-    const { transport, clock } = this.#init
+  async #ask (via: string, id: string, timeout = PROBE_TIMEOUT): Promise<ProbeResult | 'refused'> {
+    const { transport, awake } = this.#init
     const connect = async (): Promise<'refused' | 'unheard' | undefined> => {
       if (transport.isConnected(via)) return undefined
-      const outcome = await within(clock, PROBE_TIMEOUT, transport.connect(via), () => 'failed' as const)
+      const outcome = await within(awake, timeout, transport.connect(via), () => 'failed' as const)
       return outcome === 'connected' ? undefined : outcome === 'refused' ? 'refused' : 'unheard'
     }
     const before = await connect()
     if (before !== undefined) return before
-    const result = await transport.pingBy(via, id, PROBE_TIMEOUT)
+    const result = await transport.pingBy(via, id, timeout)
     // `via` may just have died as well
     return result === 'unheard' ? await connect() ?? result : result
   }

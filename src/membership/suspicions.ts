@@ -20,6 +20,10 @@ export class Suspicions {
     this.#timing = timing
   }
 
+  get size (): number {
+    return this.#running.size
+  }
+
   /** Starts a suspicion without an accuser, unless there is one. */
   begin (id: string, now: number): Suspicion {
     const suspicion = this.#running.get(id) ?? { since: now, accusers: new Set() }

@@ -9,6 +9,7 @@ import { TableExchange } from '../rpc/table-exchange.js'
 import { PathProbe } from '../rpc/path-probe.js'
 import { VERSIONS, requestProtocols } from '../rpc/wire/frames.js'
 import { handOver, sayGoodbye } from './leave.js'
+import { AwakeClock } from '../util/awake-clock.js'
 import { oncePerTick } from '../util/clock.js'
 import { PROTOCOL_VERSION } from '../util/constants.js'
 import { warnOnce } from '../util/warnings.js'
@@ -74,6 +75,7 @@ export class Cluster {
     const { components, settings, displayName, clock, random, log, warn } = host
     const { registrar } = components
     const prefix = `/groupcache/${encodeURIComponent(settings.cluster)}`
+    const awake = new AwakeClock(clock)
     const dialler = this.#dialler = new Dialler({
       self: components.peerId.toString(),
       connectionManager: components.connectionManager,
@@ -83,9 +85,11 @@ export class Cluster {
         return this.view.get(id)?.multiaddrs ?? memberAddresses(this.#gossip?.addressesOf(id) ?? [], id)
       },
       isMember: id => this.view.has(id),
+      onSilent: peer => { void this.#pathProbe.check(network.peer(peer), true) },
+      awake,
       log
     })
-    const core = this.core = this.#createCore(host, dialler, prefix)
+    const core = this.core = this.#createCore({ ...host, awake }, dialler, prefix)
     const { self, roster, view, network, membership } = core.context
     const refusal: Refusal = record => refusalOf({ self, roster, view, network, dialler, displayName, warn }, record)
     this.#host = host
@@ -96,19 +100,16 @@ export class Cluster {
       registrar,
       dialler,
       network,
-      clock,
+      awake,
       log,
       protocol: `${prefix}/passage/1.2.0`,
-      mayBeJoining: id => {
-        const record = membership().get?.(id)
-        return record?.lease === 'none' && record.addresses.length > 0
-      },
       onLargeLost: id => { warnOfLostPackets({ view, dialler, displayName, warn }, id) }
     })
     this.#exchange = new TableExchange({
       registrar,
       dialler,
       network,
+      awake,
       log,
       protocol: `${prefix}/members/${PROTOCOL_VERSION}`,
       records: peer => this.#gossip?.tableFor(peer.toString()) ?? this.#membership.records(),
@@ -128,7 +129,7 @@ export class Cluster {
     if (self.app !== undefined) this.#localCaches = new LocalCaches(core.view)
   }
 
-  #createCore (host: ClusterHost, dialler: Dialler, prefix: string): RingCore {
+  #createCore (host: ClusterHost & Pick<ClusterContext, 'awake'>, dialler: Dialler, prefix: string): RingCore {
     const { name, weight, store, membership, rpc, quorum } = host.settings
     const { displayName, warn } = host
     return new RingCore({
@@ -147,7 +148,7 @@ export class Cluster {
       dialler,
       registrar: host.components.registrar,
       observer: host.observer,
-      onSilent: peer => { void this.#pathProbe.check(peer) },
+      onSilent: peer => { void this.#pathProbe.check(peer, false) },
       onApart: (id, via) => { warnOfRelay({ view: this.view, dialler, displayName, warn }, id, via) }
     })
   }

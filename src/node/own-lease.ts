@@ -2,7 +2,8 @@
 // values: as a newcomer that is still connecting to the cluster, or as a client-only member without local copies.
 
 import { pause } from '../util/clock.js'
-import { HANDSHAKE_TIMEOUT, MAX_JOINING, SETTLE_PATIENCE } from '../util/constants.js'
+import { SETTLE_PATIENCE } from '../util/constants.js'
+import { HANDSHAKE_TIMEOUT } from '../util/patience.js'
 import { LEASE } from '../util/time-windows.js'
 import { waitUntil } from '../util/wait.js'
 import type { CoreContext } from '../cluster/context.js'
@@ -23,7 +24,8 @@ export class OwnLease {
    * Makes this member a newcomer: it drops what it has loaded alone, and keeps nothing until it has met the cluster.
    * The caller announces that it has no lease.
    *
-   * @returns false = it has values that cannot be loaded again, or a quorum, whose voters must never doubt its lease
+   * @returns false if this member keeps its lease instead. That is so if it has values that cannot be loaded again, and
+   * with the option `quorum`, because a voter does not wait for a member that it believes to have no lease
    */
   beginJoining (): boolean {
     const { groups, quorum } = this.#context
@@ -39,13 +41,13 @@ export class OwnLease {
   }
 
   async #join (): Promise<void> {
-    const { view, clock, membership } = this.#context
+    const { view, clock, awake, membership } = this.#context
     // the first table names the members
-    await waitUntil(clock, HANDSHAKE_TIMEOUT, () => membership().records().length > 1 || !view.isOpen)
+    await waitUntil(awake, HANDSHAKE_TIMEOUT, () => membership().records().length > 1 || !view.isOpen)
     // if most members are slow to meet, the cluster lacks CPU time, and one more lease holder would add to its load
     const hasMetMost = (): boolean => 2 * this.#connected().length > this.#owners().length + this.#candidates.length
-    const end = clock.now() + MAX_JOINING
-    while (!await this.#untilConnected(LEASE) && !hasMetMost() && clock.now() < end);
+    const end = awake.now() + HANDSHAKE_TIMEOUT
+    while (!await this.#untilConnected(LEASE) && !hasMetMost() && awake.now() < end);
     const isConfirmed = await membership().take?.({ ...membership().self, lease: 'held' })
     // a member that has not heard of the lease may still complete a removal without this one
     if (isConfirmed !== true && view.isOpen) await pause(clock, LEASE)
@@ -66,12 +68,12 @@ export class OwnLease {
    * @returns false = it has done so with no further one for `patience` milliseconds. The rest may be frozen
    */
   async #untilConnected (patience: number): Promise<boolean> {
-    const { view, clock } = this.#context
+    const { view, awake } = this.#context
     const connected = (): number => this.#connected().length
     const isDone = (): boolean =>
       !view.isOpen || (connected() === this.#owners().length && this.#candidates.length === 0)
     for (let most = connected(); !isDone(); most = Math.max(most, connected())) {
-      if (!await waitUntil(clock, patience, () => isDone() || connected() > most)) return false
+      if (!await waitUntil(awake, patience, () => isDone() || connected() > most)) return false
     }
     return true
   }

@@ -44,8 +44,13 @@ export class Call<Question, Answer> extends PendingRequest {
     this.left = 0
   }
 
+  /** Answers the request without a frame of its own. */
+  resolve (answer: Answer): void {
+    this.outcome.resolve(answer)
+  }
+
   fail (err: Error): void {
-    this.isLastTry = true
+    this.isAbandoned = true
     this.outcome.reject(err)
   }
 }

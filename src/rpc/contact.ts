@@ -7,18 +7,21 @@
 // 1. A request with no other one open begins contact again when the lease has lapsed: with a new lease,
 //    since a lapsed lease is never revived. The new lease is provisional: nothing is kept under it until an
 //    answer comes and proves it.
-// 2. When the lease has lapsed while requests are open, contact was lost, and their answers are worthless:
+// 2. When the lease has lapsed while requests are open, what they have read at the peer is worthless:
 //      1. This node asks for a key.
 //      2. The peer sends the value, which is held up.
 //      3. The key is removed. The peer has not heard this node for LEASE, and does not wait for it.
 //      4. The removed value arrives.
-//    So all open requests are sent again on a new stream. (An answer that comes after LEASE of silence, but
-//    within the timeout, is such a case.)
+//    So a new lease begins as in rule 1, and those requests are repeated under it, on the same stream. Answers to
+//    earlier requests do not prove it. If the peer has given this node up, it has ended the stream, and answers none.
 // 3. While copies are held under the lease, or requests are open, a ping renews it in time.
 // 4. The end of the stream is the end of the lease.
 
 import { Lease } from '../store/lease.js'
 import { LEASE } from '../util/time-windows.js'
+
+/** Milliseconds after which a lease is renewed: the ping has to be answered before it ends. */
+const RENEW_AFTER = LEASE / 2
 
 export class Contact {
   /** The lease under which answers that arrive now may be kept. */
@@ -26,14 +29,11 @@ export class Contact {
   /** {@link Clock.now} when the newest answered request was sent. */
   provenAt: number | undefined = undefined
   private readonly peer: string
-  private readonly pingAfter: number
   /** Whether an answer has proven the current lease. */
   private isProven = false
 
-  /** @param timeout - milliseconds that the peer may be silent with a request open */
-  constructor (peer: string, timeout: number) {
+  constructor (peer: string) {
     this.peer = peer
-    this.pingAfter = Math.min(timeout, LEASE) / 2
     this.lease = new Lease(peer, -Infinity)
   }
 
@@ -42,10 +42,10 @@ export class Contact {
     return this.isProven ? this.lease : undefined
   }
 
-  /** A request is about to be sent with no other one open: rule 1. */
+  /** A request is about to be sent with no other one open, or the lease has lapsed: rules 1 and 2. */
   begin (now: number): void {
     // an ageing lease that no copy needs is replaced: it could lapse before a slow answer comes
-    const isOfUse = now < this.lease.until && (now < this.lease.neededUntil || this.age(now) < this.pingAfter)
+    const isOfUse = now < this.lease.until && (now < this.lease.neededUntil || this.age(now) < RENEW_AFTER)
     if (isOfUse) return
     this.lease = new Lease(this.peer, now + LEASE)
     this.isProven = false
@@ -56,7 +56,7 @@ export class Contact {
     return now >= this.lease.until
   }
 
-  /** A request that was sent at `sentAt` has been answered. Only to be called while contact is not lost. */
+  /** A request that was sent at `sentAt` has been answered. The lease must have been running ever since. */
   prove (sentAt: number): void {
     this.isProven = true
     if (this.provenAt === undefined || sentAt > this.provenAt) this.provenAt = sentAt
@@ -68,9 +68,9 @@ export class Contact {
     return now < this.lease.until && now < this.lease.neededUntil
   }
 
-  /** Rule 3. A ping is due at half time: it has to be answered before the lease ends. */
+  /** Rule 3. */
   isPingDue (now: number): boolean {
-    return this.age(now) >= this.pingAfter
+    return this.age(now) >= RENEW_AFTER
   }
 
   /** Rule 4. */

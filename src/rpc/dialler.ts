@@ -1,15 +1,19 @@
 // Connections to peers: the only code that dials.
+//
+// A new connection costs far more than any request, so a timeout never ends one. It ends only on evidence: the peer has
+// closed it, has broken the protocol or is declared dead, or path-probe.ts has found the connection itself at fault.
 
-import { CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT, MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/constants.js'
+import { MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/constants.js'
+import { ANSWER_TIME, CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT } from '../util/patience.js'
 import { ConnectionLostError, HandshakeRefusedError } from '../base/errors.js'
 import { dialQueue, type DialQueue } from './dial-queue.js'
-import { firstOf, onAbortOf, untilAborted } from '../util/abort-signal.js'
+import { firstOf, onAbortOf, untilAborted, withDeadline } from '../util/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from '../transport/addresses.js'
 import { hangUp } from '../transport/yamux.js'
 import { isRefusal, refusalReason, withoutOwnAnswers } from '../transport/error-texts.js'
 import { getOrInsert, putLast } from '../util/limits.js'
-import { systemClock } from '../util/clock.js'
 import { DialOrder } from './dial-order.js'
+import type { Clock } from '../util/clock.js'
 import type { AbortOptions, Connection, Libp2pEvents, Logger, PeerId, Stream } from '@libp2p/interface'
 import type { ConnectionManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -28,6 +32,9 @@ interface DiallerInit {
    * @default every peer is a member
    */
   isMember?: (id: string) => boolean
+  /** Called when the peer has not agreed to a stream in time. */
+  onSilent?: (peer: PeerId) => void
+  awake: Clock
   /** @default the instance that the whole process shares */
   queue?: DialQueue
   log: Logger
@@ -61,22 +68,16 @@ export class Dialler {
     init.events.addEventListener('connection:open', ({ detail: { remotePeer, remoteAddr } }) => {
       putLast(this.hosts, remotePeer.toString(), hostIn(remoteAddr), MAX_MEMBERS)
       this.noteReached(remotePeer)
-      void this.queue.watchLoad()
     })
-  }
-
-  /** See {@link DialQueue.isCrowded}. */
-  get isCrowded (): boolean {
-    return this.queue.isCrowded
   }
 
   /** Whether the network has just let a connection to a peer through. If the peer is slow then, no firewall is why. */
   wasJustReached (peer: PeerId): boolean {
-    return systemClock.now() < (this.reachedAt.get(peer.toString()) ?? -Infinity) + CONNECT_TIMEOUT
+    return this.init.awake.now() < (this.reachedAt.get(peer.toString()) ?? -Infinity) + CONNECT_TIMEOUT
   }
 
   private noteReached (peer: PeerId): void {
-    putLast(this.reachedAt, peer.toString(), systemClock.now(), MAX_MEMBERS)
+    putLast(this.reachedAt, peer.toString(), this.init.awake.now(), MAX_MEMBERS)
   }
 
   /**
@@ -86,8 +87,8 @@ export class Dialler {
    */
   async connect (target: PeerId | Multiaddr, signal?: AbortSignal): Promise<Connection> {
     if (!isPeerId(target)) {
-      const dialAddress = (): Promise<Connection> =>
-        this.dial(target, dial => patiently(target, dial, AbortSignal.timeout(CONNECT_TIMEOUT), signal))
+      const dialAddress = (): Promise<Connection> => withDeadline(this.init.awake, CONNECT_TIMEOUT, deadline =>
+        this.dial(target, dial => patiently(this.init.awake, target, dial, deadline, signal)))
       return untilAborted(signal, this.queue.run(dialAddress, true))
     }
     const id = target.toString()
@@ -102,8 +103,7 @@ export class Dialler {
    * 1. Both sides have dialled, and have two connections.
    * 2. The peer cuts them.
    * 3. This node opens a stream before it knows that, and fails on both.
-   * Other failures, except those in FINAL, are retried once. A connection on which nobody answers for `timeout` is cut:
-   * the process behind it is frozen, or gone. A crowded process cannot tell, and keeps the connection.
+   * Other failures, except those in FINAL, are retried once.
    */
   async openStream (
     peer: PeerId,
@@ -115,13 +115,29 @@ export class Dialler {
       const connection = await this.connect(peer, signal)
       onConnected?.()
       try {
-        return await openOn(connection, protocol, timeout, signal, this.queue)
+        return await withDeadline(this.init.awake, timeout, deadline =>
+          this.openOn(connection, protocol, deadline, signal))
       } catch (err) {
         const { name } = err as Error
         const isClosing = name === CLOSING
         if (FINAL.has(name) || left === 0 || (hasFailed && !isClosing)) throw err
         hasFailed ||= !isClosing
       }
+    }
+  }
+
+  private async openOn (
+    connection: Connection, protocol: string | string[], deadline: AbortSignal, signal: AbortSignal | undefined
+  ): Promise<Stream> {
+    try {
+      return await connection.newStream(protocol, { signal: either(deadline, signal) })
+    } catch (err) {
+      // libp2p may throw the event that the stream was closed with
+      const reason =
+        err instanceof Error ? err : new ConnectionLostError('the stream was closed while it was being opened')
+      if (reason.name === CLOSING) hangUp(connection, reason)
+      else if (deadline.aborted) this.init.onSilent?.(connection.remotePeer)
+      throw reason
     }
   }
 
@@ -151,19 +167,16 @@ export class Dialler {
     return this.init.connectionManager.getConnections(peer).filter(({ status }) => status === 'open')
   }
 
-  /** Opens an additional connection to a peer, preferably to the host of its last one. */
-  async connectAnew (peer: PeerId, timeout: number): Promise<Connection> {
+  /**
+   * Opens an additional connection to a peer, preferably to the host of its last one.
+   * @param onAccepted - called when the host has accepted the connection, and the handshake begins
+   */
+  connectAnew (peer: PeerId, signal: AbortSignal, onAccepted?: () => void): Promise<Connection> {
     const addresses = this.order.sort(this.init.addressesOf(peer))
     const host = this.hosts.get(peer.toString())
     const address = addresses.find(address => hostIn(address) === host) ?? addresses[0] ?? peer
-    return this.init.connectionManager.openConnection(address, { signal: AbortSignal.timeout(timeout), force: true })
-  }
-
-  /** Cuts only the connection that carries this stream, if it is still open: the peer may have a newer one. */
-  abortConnectionOf (stream: Stream, peer: PeerId, reason: Error): void {
-    for (const connection of this.init.connectionManager.getConnections(peer)) {
-      if (connection.streams.includes(stream)) hangUp(connection, reason)
-    }
+    const onProgress = ({ type }: { type: string }): void => { if (type === ACCEPTED) onAccepted?.() }
+    return this.init.connectionManager.openConnection(address, { signal, onProgress, force: true })
   }
 
   /** Cuts all connections to a peer at once. */
@@ -177,7 +190,7 @@ export class Dialler {
    * dial is not cancelled: if both sides dialled at once and both cancelled, neither connection would be left.
    */
   private async firstConnectionTo (peer: PeerId): Promise<Connection> {
-    const { events, isMember } = this.init
+    const { events, isMember, awake } = this.init
     const first = Promise.withResolvers<Connection>()
     let isQueued = true
     const onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
@@ -191,7 +204,7 @@ export class Dialler {
     try {
       this.queue.run(async () => {
         isQueued = false
-        return this.connectionTo(peer) ?? this.dialPeer(peer)
+        return this.connectionTo(peer) ?? withDeadline(awake, CONNECT_TIMEOUT, signal => this.dialPeer(peer, signal))
       }, isStranger).then(first.resolve, first.reject)
       return await first.promise
     } finally {
@@ -200,9 +213,8 @@ export class Dialler {
     }
   }
 
-  private async dialPeer (peer: PeerId): Promise<Connection> {
-    const { addressesOf, self } = this.init
-    const signal = AbortSignal.timeout(CONNECT_TIMEOUT)
+  private async dialPeer (peer: PeerId, signal: AbortSignal): Promise<Connection> {
+    const { addressesOf, self, awake } = this.init
     const { addresses, turn } = this.order.of(peer, addressesOf(peer))
     const host = this.hosts.get(peer.toString())
     // a refusal by the host that the peer was last on is final: its other addresses may be in networks that this host
@@ -211,8 +223,8 @@ export class Dialler {
       hostIn(address) === host && isRefusal(withoutOwnAnswers(err, self))
     try {
       return await this.dial(peer, dial => addresses.length < 2
-        ? patiently(addresses[0] ?? peer, dial, signal)
-        : oneAfterTheOther(addresses, dial, signal, isGone))
+        ? patiently(awake, addresses[0] ?? peer, dial, signal)
+        : oneAfterTheOther(awake, addresses, dial, signal, isGone))
     } catch (err) {
       if (signal.aborted) this.order.ranOutOfTime(peer, turn)
       throw err
@@ -224,7 +236,7 @@ export class Dialler {
       return await work((where, signal, onAccepted) => this.init.connectionManager.openConnection(where, {
         signal,
         onProgress: ({ type }) => {
-          if (type !== 'upgrader:encrypt-outbound-connection') return
+          if (type !== ACCEPTED) return
           if (isPeerId(who)) this.noteReached(who)
           onAccepted?.()
         }
@@ -242,6 +254,9 @@ export class Dialler {
   }
 }
 
+/** The event by which libp2p reports that a host has accepted a connection. */
+const ACCEPTED = 'upgrader:encrypt-outbound-connection'
+
 /** @param onAccepted - called when the host has accepted the connection, and the handshake begins */
 type Dial = (where: PeerId | Multiaddr, signal: AbortSignal, onAccepted?: () => void) => Promise<Connection>
 
@@ -253,26 +268,25 @@ type Dial = (where: PeerId | Multiaddr, signal: AbortSignal, onAccepted?: () => 
  * 3. The seed spends all its time on handshakes that nobody finishes.
  */
 function patiently (
-  where: PeerId | Multiaddr, dial: Dial, deadline: AbortSignal, signal?: AbortSignal
+  awake: Clock, where: PeerId | Multiaddr, dial: Dial, deadline: AbortSignal, signal?: AbortSignal
 ): Promise<Connection> {
   const unanswered = new AbortController()
   const stopListening = onAbortOf(deadline, () => { unanswered.abort(deadline.reason) })
-  const end = either(firstOf(unanswered.signal, AbortSignal.timeout(HANDSHAKE_TIMEOUT)), signal)
-  return untilAborted(deadline, dial(where, end, stopListening)).finally(stopListening)
+  const dialling = withDeadline(awake, HANDSHAKE_TIMEOUT, end =>
+    dial(where, either(firstOf(unanswered.signal, end), signal), stopListening))
+  return untilAborted(deadline, dialling).finally(stopListening)
 }
-
-/** Milliseconds that each of several addresses gets to answer in the first round; doubled in each further round. */
-const ADDRESS_TIMEOUT = 1_000
 
 /**
  * Dials the addresses of a peer until one of them answers, or `signal` aborts. libp2p would wait longer for the first
  * address than the whole dial may take, so one dead address would make two members declare each other dead. A live
- * address may be slow, too, so one that timed out is tried again.
+ * address may be slow, too, so one that timed out is tried again, for twice as long.
  *
  * @param isGone - whether a failure at an address says that the peer is nowhere else either
  * @throws AggregateError when all addresses have failed
  */
 async function oneAfterTheOther (
+  awake: Clock,
   addresses: readonly Multiaddr[],
   dial: Dial,
   signal: AbortSignal,
@@ -280,13 +294,16 @@ async function oneAfterTheOther (
 ): Promise<Connection> {
   const failures: unknown[] = []
   let left = addresses
-  for (let timeout = ADDRESS_TIMEOUT; left.length > 0; timeout *= 2) {
+  for (let timeout = ANSWER_TIME; left.length > 0; timeout *= 2) {
     const late: Multiaddr[] = []
     for (const address of left) {
       // the only address that has not failed gets all the remaining time
-      const silence = late.length === 0 && address === left.at(-1) ? undefined : AbortSignal.timeout(timeout)
+      const isOnlyOne = late.length === 0 && address === left.at(-1)
+      let silence: AbortSignal | undefined
       try {
-        return await dial(address, either(signal, silence))
+        return await (isOnlyOne
+          ? dial(address, signal)
+          : withDeadline(awake, timeout, end => dial(address, firstOf(signal, silence = end))))
       } catch (err) {
         if (signal.aborted || isGone(address, err)) throw err
         if (silence?.aborted === true) late.push(address)
@@ -302,25 +319,6 @@ async function oneAfterTheOther (
 const CLOSING = 'ConnectionClosedError'
 /** Names of errors that a stream would fail with on another connection as well. */
 const FINAL = new Set(['AbortError', 'TimeoutError', 'UnsupportedProtocolError'])
-
-async function openOn (
-  connection: Connection,
-  protocol: string | string[],
-  timeout: number,
-  signal: AbortSignal | undefined,
-  queue: Pick<DialQueue, 'isCrowded'>
-): Promise<Stream> {
-  const silence = AbortSignal.timeout(timeout)
-  try {
-    return await connection.newStream(protocol, { signal: either(silence, signal) })
-  } catch (err) {
-    // libp2p may throw the event that the stream was closed with
-    const reason =
-      err instanceof Error ? err : new ConnectionLostError('the stream was closed while it was being opened')
-    if ((silence.aborted && !queue.isCrowded) || reason.name === CLOSING) hangUp(connection, reason)
-    throw reason
-  }
-}
 
 function either (one: AbortSignal, other: AbortSignal | undefined): AbortSignal {
   return other === undefined ? one : firstOf(one, other)

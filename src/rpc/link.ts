@@ -3,12 +3,14 @@
 
 import { TimeoutError, type Logger, type PeerId } from '@libp2p/interface'
 import { within } from '../util/clock.js'
-import { CONNECT_PAUSE, CONNECT_TIMEOUT, MAX_PENDING_REQUESTS } from '../util/constants.js'
+import { MAX_PENDING_REQUESTS } from '../util/constants.js'
+import { CONNECT_TIMEOUT, TICK } from '../util/patience.js'
 import { LEASE } from '../util/time-windows.js'
 import { ConnectionLostError, OverloadedError, PeerUnreachableError, messageOf, notStarted } from '../base/errors.js'
 import { LeakyCount } from '../util/leaky-count.js'
 import { isRefusal } from '../transport/error-texts.js'
 import { Requester, type RequesterSettings } from './requester.js'
+import type { Silence } from './silence.js'
 import type { Route, StreamOpener } from './stream-opener.js'
 
 /** What the links to all peers have in common. */
@@ -20,6 +22,9 @@ export interface LinkSettings extends RequesterSettings {
 
 /** What a link reports to its Peer object. */
 interface LinkEvents {
+  readonly silence: Silence
+  /** The peer's host has refused a dial. The attempt to open a stream goes on until the others have been asked. */
+  onRefused: () => void
   /** There is a new stream. */
   onOpen: () => void
   /**
@@ -46,7 +51,7 @@ const OPENINGS = { burst: 32, perSecond: 2.5 }
 
 type State =
   | { name: 'opening', requester: Promise<Requester>, waiting: number, giveUp: (reason: Error) => void }
-  | { name: 'failed', error: Error, hasEnded: boolean }
+  | { name: 'failed', error: Error, hasEnded: boolean, isSlow: boolean }
 
 export class Link {
   /** The asking end of the stream, where there is one. */
@@ -62,7 +67,7 @@ export class Link {
   /** Streams that were opened lately. */
   private readonly opened = new LeakyCount(OPENINGS.perSecond)
   /** Set while a peer that is marked unreachable is tried all the same. */
-  private reaching: Promise<Requester> | undefined = undefined
+  private reaching: PromiseWithResolvers<Requester> | undefined = undefined
   /** How often this node has found that a connection to the peer works. */
   private connections = 0
 
@@ -80,11 +85,6 @@ export class Link {
     return this.open === undefined ? Infinity : this.openedAt
   }
 
-  /** The stream is on a direct connection, and the peer has not answered for a second or more. */
-  get isSilent (): boolean {
-    return this.via === undefined && this.open?.isSilent === true
-  }
-
   /** There is no stream, and none is being opened or avoided. */
   get isIdle (): boolean {
     return this.open === undefined && this.state === undefined && this.reaching === undefined
@@ -95,7 +95,11 @@ export class Link {
     if (!this.settings.isStarted) throw notStarted()
     if (this.open !== undefined) return this.open
     const state = this.state
-    if (state?.name === 'failed') throw state.error
+    if (state?.name === 'failed') {
+      // the requests that a slow peer is spared keep an attempt going, so that it is asked as soon as it is back
+      if (state.isSlow) this.attempt().catch(() => {})
+      throw state.error
+    }
     if (state?.name === 'opening') {
       if (state.waiting >= MAX_PENDING_REQUESTS) {
         throw new OverloadedError(`${state.waiting} requests wait for the stream to one peer`)
@@ -137,10 +141,10 @@ export class Link {
     if (this.isRateLimited && this.reaching === undefined) return Promise.reject(this.rateLimitError())
     const isWanted = (): boolean =>
       this.settings.isStarted && this.open === undefined && this.state?.name !== 'opening'
-    this.reaching ??= this.connect(isWanted).finally(() => {
-      this.reaching = undefined
-    })
-    return this.reaching
+    if (this.reaching !== undefined) return this.reaching.promise
+    const { promise, resolve, reject } = this.reaching = Promise.withResolvers<Requester>()
+    this.connect(isWanted).finally(() => { this.reaching = undefined }).then(resolve, reject)
+    return promise
   }
 
   private get hasEnded (): boolean {
@@ -186,9 +190,10 @@ export class Link {
     const error = new PeerUnreachableError(this.peer.toString(), reason.message, reason, hasEnded)
     // set the state first: the requests rejected below must see it, and the closed stream must not count as the current
     // one
-    this.fail(error, hasEnded ? LEASE : this.settings.timeout, hasEnded)
+    this.fail(error, hasEnded ? LEASE : this.settings.timeout, { hasEnded })
     open?.close(hasEnded ? error : reason)
     if (state?.name === 'opening') state.giveUp(error)
+    if (hasEnded) this.reaching?.reject(error)
   }
 
   /** The node stops. A stream that is being opened is not wanted any more. */
@@ -204,8 +209,8 @@ export class Link {
   }
 
   /** Makes requests fail at once for a while, so that they go elsewhere instead of waiting in vain. */
-  private fail (error: Error, ms: number, hasEnded = false): void {
-    const failed: State = { name: 'failed', error, hasEnded }
+  private fail (error: Error, ms: number, { hasEnded = false, isSlow = false } = {}): void {
+    const failed: State = { name: 'failed', error, hasEnded, isSlow }
     this.open = undefined
     this.state = failed
     this.settings.clock.setTimeout(() => { if (this.state === failed) this.state = undefined }, ms)
@@ -250,13 +255,19 @@ export class Link {
   }
 
   private async openStream (isWanted: () => boolean): Promise<Route> {
-    const { opener, timeout, clock } = this.settings
+    const { opener, timeout, clock, awake } = this.settings
     const connectTimeout = Math.min(timeout, CONNECT_TIMEOUT)
     const start = clock.now()
-    const opening = opener.open(this.peer, connectTimeout, () => { this.preferDirect() }, () => this.hasEnded)
+    // a timer may be a little early
+    const slowFrom = awake.now() + connectTimeout - 1
+    const opening = opener.open(this.peer, connectTimeout, {
+      onDirect: () => { this.preferDirect() },
+      onRefused: this.events.onRefused,
+      isKnownToHaveEnded: () => this.hasEnded
+    })
     try {
       // each step has its own timeout, but callers must not depend on libp2p keeping to those
-      return await within(clock, 2 * connectTimeout, opening, () => {
+      return await within(awake, 2 * connectTimeout, opening, () => {
         const late = new TimeoutError(`no stream within ${2 * connectTimeout} ms`)
         opening.then(({ stream }) => { stream.abort(late) }, () => {})
         throw late
@@ -267,7 +278,8 @@ export class Link {
       if (err instanceof Error && err.name === 'UnsupportedProtocolError') this.events.onUnserved(err)
       const error = new PeerUnreachableError(this.peer.toString(), messageOf(err), err, refused)
       // a peer that did not answer for so long is frozen, or cut off: spare the next caller the same wait
-      if (isWanted()) this.fail(error, clock.now() - start < connectTimeout ? CONNECT_PAUSE : timeout)
+      const isSlow = awake.now() >= slowFrom
+      if (isWanted()) this.fail(error, isSlow ? timeout : TICK, { isSlow })
       throw error
     }
   }
@@ -276,6 +288,7 @@ export class Link {
     const requester: Requester = new Requester({
       stream,
       peer: this.peer,
+      silence: this.events.silence,
       onSilence: () => { if (via === undefined) this.events.onSilent() },
       onClose: err => {
         this.settings.log('stream to %p closed - %e', this.peer, err)

@@ -1,7 +1,8 @@
 // The other processes that this node deals with: one Peer object each, kept for as long as anything known about it
 // matters.
 
-import { CONNECT_TIMEOUT, MAX_ALL_INCOMING_BYTES, MAX_ALL_LONG_BYTES, MAX_MEMBERS } from '../util/constants.js'
+import { MAX_ALL_INCOMING_BYTES, MAX_ALL_LONG_BYTES, MAX_MEMBERS } from '../util/constants.js'
+import { CONNECT_TIMEOUT } from '../util/patience.js'
 import { ConnectionLostError } from '../base/errors.js'
 import { peerIdOf } from '../transport/addresses.js'
 import { FairTurns } from './fair-turns.js'
@@ -19,7 +20,7 @@ import type { Registrar } from '@libp2p/interface-internal'
 export interface NetworkInit
   extends
   Omit<PeerSettings, 'isStarted' | 'opener' | 'turns' | 'reach' | 'active'>,
-  Omit<ReachabilityInit, 'transport'> {
+  Omit<ReachabilityInit, 'transport' | 'awake'> {
   /**
    * Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See
    * rpc/wire/frames.ts.
@@ -145,7 +146,7 @@ export class Network {
    * member.
    */
   async hears (id: string, timeout: number): Promise<Probed> {
-    const { dialler, clock } = this.init
+    const { dialler, awake } = this.init
     const peer = this.peer(id)
     const { peerId } = peer
     if (dialler.isConnected(peerId)) {
@@ -153,7 +154,7 @@ export class Network {
       if (dialler.isConnected(peerId)) return 'silent'
     }
     // the member may have just died, and its connection with it
-    const outcome = await within(clock, timeout, dialler.tryConnect(peerId), () => 'failed')
+    const outcome = await within(awake, timeout, dialler.tryConnect(peerId), () => 'failed')
     if (outcome !== 'connected') return outcome === 'refused' ? 'gone' : 'silent'
     return await this.ping(id, timeout) ? 'answers' : 'silent'
   }

@@ -1,15 +1,18 @@
 // Replaces a connection on which nothing arrives, although the member is healthy: a firewall has forgotten it, or the
 // network loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
 //
-// 1. Reconnect. A member has been silent for a second: this node opens a new connection. If the member answers on
-//    that but not on the old connections, those end. If it cannot be opened but others hear the member, they end too,
-//    and requests are relayed.
+// 1. Reconnect. A member has been silent for a second: this node opens a new connection, and gives that up as soon as
+//    the member answers on an old one. If it answers on the new one but not on the old ones, those end. They also end
+//    if its host takes no new connection, while others hear the member or after a long silence. A host that does take
+//    one proves that the network works, and the member is only busy.
 // 2. Fall back. For a moment the two ask each other for no values that others can supply.
 // 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
 
 import { uint32Bytes } from '../util/bytes.js'
+import { firstOf, withDeadline } from '../util/abort-signal.js'
 import { pause, type Clock } from '../util/clock.js'
-import { BRIEF_FALLBACK, MAX_JOINING } from '../util/constants.js'
+import { BRIEF_FALLBACK } from '../util/constants.js'
+import { ANSWER_TIME, CONNECT_TIMEOUT, STALL_TIME } from '../util/patience.js'
 import { ConnectionLostError } from '../base/errors.js'
 import { hangUp } from '../transport/yamux.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
@@ -22,40 +25,36 @@ import type { Connection, StreamHandler } from '@libp2p/interface'
 interface PathProbeInit extends ProtocolInit {
   /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */
   protocol: string
-  dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo' | 'isCrowded'>
+  dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>
   network: Pick<Network, 'peer' | 'reach'>
-  /** Whether a member's record is like that of a newcomer: it has an address, and no lease. */
-  mayBeJoining: (id: string) => boolean
   onLargeLost: (id: string) => void
-  clock: Clock
+  awake: Clock
 }
 
-/** Milliseconds in which a member that was only busy answers on its old connection as well. */
-const GRACE = 250
-/** Milliseconds for a new connection, and for an answer on it. */
-const PROBE_TIMEOUT = 1_000
 /** Milliseconds of a fallback when large packets are lost. If they still are then, the connection goes silent again. */
 const LONG_FALLBACK = 60_000
 /** How many silent members are dialled at a time. If all are silent, the fault is with this node or its network. */
 const MAX_CHECKS = 2
 /** Fills even the largest packets, which have 9,000 bytes. */
 const LARGE = new Uint8Array(16 * 1024)
+const SMALL = new Uint8Array(1)
 const LIMITS = { maxDataLength: LARGE.byteLength, maxWaiting: 2 * LARGE.byteLength }
 
 export class PathProbe extends ProtocolHandler<PathProbeInit> {
   private readonly checking = new Set<string>()
 
-  /** Called when a member does not answer on a direct connection. Never rejects. */
-  async check (peer: Peer): Promise<void> {
-    const { dialler, log, onLargeLost } = this.init
-    // a further handshake would only delay those that this process is behind with
-    if (dialler.isCrowded || this.checking.has(peer.id) || this.checking.size >= MAX_CHECKS) return
-    if (this.isNewcomer(peer)) return
+  /**
+   * Called when a peer does not answer on a direct connection. Never rejects.
+   * @param isOverdue - it has been silent for so long that a request has timed out
+   */
+  async check (peer: Peer, isOverdue: boolean): Promise<void> {
+    const { dialler, awake, log, onLargeLost } = this.init
+    if (this.checking.has(peer.id) || this.checking.size >= MAX_CHECKS) return
     this.checking.add(peer.id)
     try {
-      const fresh = await this.reconnect(peer)
+      const fresh = await this.reconnect(peer, isOverdue)
       if (fresh === undefined) return
-      const trial = await dialler.connectAnew(peer.peerId, PROBE_TIMEOUT)
+      const trial = await withDeadline(awake, ANSWER_TIME, signal => dialler.connectAnew(peer.peerId, signal))
       const isEchoed = await this.echo(trial, LARGE).then(() => true, () => false)
       hangUpAll([trial])
       if (isEchoed) return
@@ -69,28 +68,31 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
     }
   }
 
-  /**
-   * A newcomer is silent because it is busy with its handshakes, and a second one with each member would keep it so.
-   * A client-only member may have the same record for good, so the connection has to be new as well.
-   */
-  private isNewcomer ({ id, peerId }: Peer): boolean {
-    const { dialler, mayBeJoining } = this.init
-    const isNew = ({ timeline }: Connection): boolean => Date.now() < timeline.open + MAX_JOINING
-    return mayBeJoining(id) && dialler.connectionsTo(peerId).every(isNew)
-  }
-
   /** @returns the connection that has replaced the silent ones; undefined = none has */
-  private async reconnect (peer: Peer): Promise<Connection | undefined> {
-    const { dialler, network, clock } = this.init
+  private async reconnect (peer: Peer, isOverdue: boolean): Promise<Connection | undefined> {
+    const { dialler, network, awake } = this.init
     const old = dialler.connectionsTo(peer.peerId)
-    const fresh = await dialler.connectAnew(peer.peerId, PROBE_TIMEOUT).catch(async (err: unknown) => {
-      if (await network.reach.unreached(peer.id, false) === 'heard' && peer.isSilent) hangUpAll(old)
+    if (old[0] === undefined) return undefined
+    // streams are opened on the oldest connection
+    const answered = new AbortController()
+    this.echo(old[0], SMALL, CONNECT_TIMEOUT).then(() => { answered.abort() }, () => {})
+    const isSilent = (): boolean => !answered.signal.aborted
+    let isAccepted = false
+    const fresh = await withDeadline(awake, ANSWER_TIME, signal =>
+      dialler.connectAnew(peer.peerId, firstOf(signal, answered.signal), () => { isAccepted = true })
+    ).catch(async (err: unknown) => {
+      // a peer without an open port cannot be dialled, which says nothing about its host
+      const isLost = isOverdue && (err as Error).name !== 'NoValidAddressesError'
+      const isCutOff = !isAccepted && isSilent() && (isLost || await network.reach.unreached(peer.id, false) === 'heard')
+      // a member that has just woken answers the others first
+      if (isCutOff) await pause(awake, STALL_TIME / 2)
+      if (isCutOff && isSilent()) hangUpAll(old)
       throw err
     })
     // a handshake takes a single turn of the member's event loop, so it does not show that the member has caught up
-    const isEchoed = await this.echo(fresh, new Uint8Array(1)).then(() => true, () => false)
-    await pause(clock, GRACE)
-    if (!isEchoed || !peer.isSilent) {
+    const isEchoed = await this.echo(fresh, SMALL).then(() => true, () => false)
+    await pause(awake, STALL_TIME / 2)
+    if (!isEchoed || !isSilent()) {
       if (dialler.connectionsTo(peer.peerId).length > 1) hangUpAll([fresh])
       return undefined
     }
@@ -105,11 +107,11 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
     await this.echo(connection, uint32Bytes(ms))
   }
 
-  /** Rejects unless the peer echoes the message in time. */
-  private async echo (connection: Connection, message: Uint8Array): Promise<void> {
-    const signal = AbortSignal.timeout(PROBE_TIMEOUT)
-    const stream = await connection.newStream(this.init.protocol, { signal })
-    await abortOnFailure(stream, signal, async () => {
+  /** Rejects unless the peer echoes the message within `timeout` milliseconds. */
+  private async echo (connection: Connection, message: Uint8Array, timeout = ANSWER_TIME): Promise<void> {
+    const { protocol, awake } = this.init
+    const stream = await withDeadline(awake, timeout, signal => connection.newStream(protocol, { signal }))
+    await abortOnFailure(stream, awake, timeout, async () => {
       const answers = messagesOf(stream, LIMITS)
       await sendMessages(stream, [message])
       await answers.next()
@@ -118,9 +120,9 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
   }
 
   protected readonly onStream: StreamHandler = async (stream, { remotePeer }) => {
-    const { network, log } = this.init
+    const { network, awake, log } = this.init
     try {
-      await abortOnFailure(stream, AbortSignal.timeout(PROBE_TIMEOUT), async () => {
+      await abortOnFailure(stream, awake, CONNECT_TIMEOUT, async () => {
         for await (const message of messagesOf(stream, LIMITS)) {
           // no member asks for longer
           if (message.byteLength === 4) {

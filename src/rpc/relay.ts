@@ -6,6 +6,7 @@
 //   asker ◄──── "" ──── relay ◄───── "" ───── member      from now on the relay forwards all bytes
 
 import { rightAfter, within, type Clock } from '../util/clock.js'
+import { ANSWER_TIME } from '../util/patience.js'
 import { ConnectionLostError, PeerUnreachableError, ProtocolViolationError, messageOf } from '../base/errors.js'
 import { parsePeerId, peerIdOf } from '../transport/addresses.js'
 import { BackPressure } from './back-pressure.js'
@@ -22,11 +23,11 @@ interface RelayInit extends ProtocolInit {
   isWelcome: (id: string) => boolean
   /** A peer has opened a stream for requests. */
   accept: (peer: PeerId, stream: Stream, via: string) => void
-  clock: Clock
+  awake: Clock
 }
 
 /** Milliseconds allowed for each step of opening a relayed stream. The members are already connected. */
-const OPENED_WITHIN = 2_000
+const OPENED_WITHIN = 2 * ANSWER_TIME
 /**
  * Limit for the relayed streams of one peer, as an end or as the relay. Each pair of members that cannot reach each
  * other needs one per direction.
@@ -45,10 +46,10 @@ export class Relay extends ProtocolHandler<RelayInit> {
   }
 
   private async openAt (at: PeerId, request: string): Promise<Stream> {
-    const { dialler, protocol, clock } = this.init
+    const { dialler, protocol, awake } = this.init
     const stream = await dialler.openStream(at, protocol, { timeout: OPENED_WITHIN })
     try {
-      const answer = readText(stream, clock)
+      const answer = readText(stream, awake)
       sendText(stream, request)
       const refusal = await answer
       if (refusal !== '') throw new PeerUnreachableError(at.toString(), refusal)
@@ -60,9 +61,9 @@ export class Relay extends ProtocolHandler<RelayInit> {
   }
 
   protected readonly onStream: StreamHandler = async (stream, { remotePeer }) => {
-    const { isWelcome, accept, clock, log } = this.init
+    const { isWelcome, accept, awake, log } = this.init
     try {
-      const [word, id = ''] = (await readText(stream, clock)).split(' ')
+      const [word, id = ''] = (await readText(stream, awake)).split(' ')
       const peer = parsePeerId(id)
       if (peer === undefined || (word !== 'to' && word !== 'from')) {
         throw new ProtocolViolationError('a stream that is for nobody')
@@ -129,7 +130,7 @@ function sendText (stream: Stream, text: string): void {
   stream.send(Buffer.concat([Buffer.of(bytes.length), bytes]))
 }
 
-function readText (stream: Stream, clock: Clock): Promise<string> {
+function readText (stream: Stream, awake: Clock): Promise<string> {
   const { promise, resolve, reject } = Promise.withResolvers<string>()
   let bytes = Buffer.alloc(0)
   const onMessage = ({ data }: StreamMessageEvent): void => {
@@ -142,7 +143,7 @@ function readText (stream: Stream, clock: Clock): Promise<string> {
   }
   stream.addEventListener('message', onMessage)
   onEnd(stream, reject)
-  const text = within(clock, OPENED_WITHIN, promise, () => {
+  const text = within(awake, OPENED_WITHIN, promise, () => {
     throw new ConnectionLostError(`the other end said nothing within ${OPENED_WITHIN} ms`)
   })
   // the stream may be lost before anybody awaits this promise

@@ -1,20 +1,21 @@
 // Puts requests on the stream to one peer. It waits for the stream, refuses what the peer or the network cannot take,
-// and repeats a request whose stream was lost.
+// and repeats a request whose stream was lost, or whose lease has lapsed.
 
 import { ConnectionLostError, PeerUnreachableError } from '../base/errors.js'
 import { rightAfter, within } from '../util/clock.js'
 import { BRIEF_FALLBACK } from '../util/constants.js'
+import { TICK } from '../util/patience.js'
 import { Call } from './call.js'
+import { LeaseLapsedError, type PendingRequest } from './pending-request.js'
 import type { Link, LinkSettings } from './link.js'
-import type { PendingRequest } from './pending-request.js'
 
 /** Milliseconds within which a member that stops usually closes its connections, once it has ended its streams. */
-export const CLOSING_TIME = 200
+export const CLOSING_TIME = 2 * TICK
 
 /** The network between a peer and this node loses large packets, and the message would need them. */
 export class LargePacketsLostError extends PeerUnreachableError {}
 
-type SenderSettings = Pick<LinkSettings, 'clock' | 'isStarted'>
+type SenderSettings = Pick<LinkSettings, 'clock' | 'awake' | 'timeout' | 'isStarted'>
 
 interface Destination {
   readonly id: string
@@ -53,21 +54,30 @@ export class RequestSender {
     }
   }
 
-  /**
-   * A stream can be lost although its peer is healthy: when both sides dialled at once, libp2p closes one of the two
-   * connections. So a request that was cut off is sent once more; every kind may be repeated.
-   */
   private readonly onUnanswered = (request: PendingRequest, err: Error): void => {
     const fail = (): void => { request.fail(err) }
-    if (err instanceof ConnectionLostError && !request.isLastTry && this.settings.isStarted) {
-      request.isLastTry = true
+    if (this.mayRepeat(request, err)) {
       // deferred: whoever has closed the stream may go on to end the one that is being opened
       rightAfter(() => { this.send(request) })
     } else if (this.peer.departure !== undefined && request instanceof Call) {
       // a peer that stops ends its streams a moment before its connections. The caller then finds it gone, and need
       // not back off and ask again
-      void within(this.settings.clock, CLOSING_TIME, this.peer.departure, () => {}).then(fail)
+      void within(this.settings.awake, CLOSING_TIME, this.peer.departure, () => {}).then(fail)
     } else fail()
+  }
+
+  /**
+   * A stream can be lost although its peer is healthy: when both sides dialled at once, libp2p closes one of the two
+   * connections. So a request that was cut off is sent once more; every kind may be repeated. Leases may lapse again
+   * and again while this process hardly runs, so only the time in which it does limits those repetitions.
+   */
+  private mayRepeat (request: PendingRequest, err: Error): boolean {
+    const { awake, timeout, isStarted } = this.settings
+    if (!(err instanceof ConnectionLostError) || request.isAbandoned || !isStarted) return false
+    if (err instanceof LeaseLapsedError && awake.now() < (request.repeatedAt ??= awake.now()) + timeout) return true
+    const isFirstLoss = !request.isLastTry
+    request.isLastTry = true
+    return isFirstLoss
   }
 
   /**

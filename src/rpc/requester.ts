@@ -2,29 +2,29 @@
 
 import { MAX_OUTBOX_BYTES, MAX_PENDING_REQUESTS, MAX_SERVED_REQUESTS } from '../util/constants.js'
 import { LEASE } from '../util/time-windows.js'
-import { ConnectionLostError, OverloadedError, PeerUnreachableError } from '../base/errors.js'
+import { OverloadedError, PeerUnreachableError } from '../base/errors.js'
 import { Call } from './call.js'
 import { Contact } from './contact.js'
 import { FrameReader } from './wire/frame-reader.js'
 import { FrameType, readFailure, type Failure } from './wire/frames.js'
+import { LapsedRequest } from './lapsed-request.js'
 import { PendingGet } from './pending-get.js'
-import { INDEX_BITS, notOpen, type PendingRequest } from './pending-request.js'
+import { INDEX_BITS, LeaseLapsedError, notOpen, type PendingRequest } from './pending-request.js'
 import { Outbox } from './outbox.js'
 import { PING } from './messages/cluster.js'
 import { writeFrame, type Message } from './messages/message.js'
-import { Watchdog, type Watched } from './watchdog.js'
+import { Watchdog, type WatchdogSettings, type Watched } from './watchdog.js'
 import { onEnd } from './streams.js'
-import type { Clock } from '../util/clock.js'
+import type { AwakeClock } from '../util/awake-clock.js'
+import type { Silence } from './silence.js'
 import type { Observer } from '../base/tracing.js'
 import type { Stream, PeerId } from '@libp2p/interface'
 import type { ByteBudget } from './wire/byte-budget.js'
 import type { BytesOrList } from '../transport/fast-path.js'
 
 /** What the asking ends of all streams of a node have in common. */
-export interface RequesterSettings {
-  clock: Clock
-  /** Milliseconds that a peer may stay silent with a request open, and for which it is then not asked. */
-  timeout: number
+export interface RequesterSettings extends WatchdogSettings {
+  awake: AwakeClock
   observer?: Observer | undefined
   /** How error messages name a peer. @default by its id */
   nameOf?: (id: string) => string
@@ -36,23 +36,23 @@ export interface RequesterSettings {
 interface RequesterInit {
   stream: Stream
   peer: PeerId
+  silence: Silence
   /** The stream is of no use any more; everything pending is rejected right after this. */
   onClose: (err: Error) => void
-  /** Called when the peer has not answered for about a second. @default silence is not checked */
-  onSilence?: (() => void) | undefined
+  /** Called when the peer has been silent for a second, and again after four. */
+  onSilence: () => void
 }
 
 /** Milliseconds without any request but pings, after which a stream is idle. */
-const IDLE_AFTER = 10_000
+const IDLE_AFTER = 2 * LEASE
 /** How many requests the ids can tell apart. Only this limits those that do not count as 'requests'. */
 const MAX_SLOTS = 2 ** (32 - INDEX_BITS)
 
 export class Requester implements Watched {
   readonly contact: Contact
+  readonly silence: Silence
   /** How many answers are outstanding, including those whose caller has left: their ids are taken until they come. */
   pending = 0
-  /** {@link Clock.now} when the last bytes arrived. */
-  answeredAt = -Infinity
   private readonly init: RequesterInit
   private readonly settings: RequesterSettings
   private readonly outbox: Outbox
@@ -68,29 +68,25 @@ export class Requester implements Watched {
   private readonly queue: PendingGet[] = []
   /** The requests that the present chunk has answers for. */
   private readonly answered: PendingRequest[] = []
+  /** {@link Clock.now} when that chunk arrived; undefined = none is being read. */
+  private chunkAt: number | undefined = undefined
+  /** The only ping that is sent at a time, and the callers' pings, which end with the next answer of any kind. */
   private lastPing: PendingRequest | undefined = undefined
+  private readonly pings: Array<Call<void, void>> = []
   /** When the stream opened, or the last request but a ping was sent. */
   private usedAt: number
   private closedWith: Error | undefined = undefined
 
   constructor (init: RequesterInit, settings: RequesterSettings) {
-    const { stream, peer } = this.init = init
-    const { clock, timeout, outgoing, incoming } = this.settings = settings
+    const { stream, peer, silence } = this.init = init
+    const { clock, outgoing, incoming } = this.settings = settings
     this.usedAt = clock.now()
-    this.contact = new Contact(peer.toString(), timeout)
-    this.watchdog = new Watchdog(this, clock, timeout)
+    this.contact = new Contact(peer.toString())
+    this.silence = silence
+    this.watchdog = new Watchdog(this, settings)
     this.outbox = new Outbox(stream, this, outgoing, clock)
     this.reader = new FrameReader(incoming, (id, failure) => { this.onAnswer(id, failure) })
     onEnd(stream, err => { this.close(err) })
-  }
-
-  /** The peer has not answered for a second or more. */
-  get isSilent (): boolean {
-    return this.watchdog.isSilent
-  }
-
-  get isPinged (): boolean {
-    return this.lastPing?.left === 1
   }
 
   /** Sends a request, now or when its keys fit, or rejects it. */
@@ -101,13 +97,16 @@ export class Requester implements Watched {
       return
     }
     const now = this.settings.clock.now()
-    if (this.pending > 0 && this.contact.isLost(now)) this.close(lostContact(this.pending))
+    this.checkLease(now)
     const requests = this.slots.length - this.freeSlots.length + this.queue.length
     const { waiting } = this.outbox
     const isUrgent = kind.isUrgent === true
     const max = kind.quota === 'requests' && !isUrgent ? MAX_PENDING_REQUESTS : MAX_SLOTS
     if (this.closedWith !== undefined) this.reject(request, this.closedWith)
-    else if (requests >= max || left > max || (waiting > MAX_OUTBOX_BYTES && !isUrgent)) {
+    else if (kind === PING) {
+      this.pings.push(request as Call<void, void>)
+      this.ping()
+    } else if (requests >= max || left > max || (waiting > MAX_OUTBOX_BYTES && !isUrgent)) {
       this.reject(request, new OverloadedError(`${requests} requests and ${waiting} bytes wait for one peer`))
     } else if (request instanceof PendingGet && (this.queue.length > 0 || !this.fits(request))) {
       this.queue.push(request)
@@ -125,22 +124,22 @@ export class Requester implements Watched {
     const slot = this.freeSlots.at(-1) ?? this.slots.length
     request.id = slot * 2 ** INDEX_BITS
     request.sentAt = now
+    request.hasLapsed = false
     try {
       request.write(this.outbox)
     } catch (err) {
       this.reject(request, err as Error)
       return
     }
-    if (kind === PING) this.lastPing = request
-    else this.usedAt = now
+    if (kind !== PING) this.usedAt = now
     if (this.pending === 0) {
-      this.watchdog.quietSince = now
+      this.watchdog.waitsSince = this.settings.awake.now(now)
       this.contact.begin(now)
     }
     this.freeSlots.pop()
     this.slots[slot] = request
     this.pending += left
-    this.watchdog.start(now, this.init.onSilence !== undefined)
+    this.watchdog.start()
     // writes and claims come from chains of promises of different lengths, and would each cost a system call
     if (!(request instanceof PendingGet)) this.outbox.flushSettled()
     // on a busy stream, other events of this round are likely to bring more gets
@@ -162,8 +161,32 @@ export class Requester implements Watched {
   }
 
   ping (): void {
+    this.silence.pinged()
+    if (this.lastPing?.left === 1) return
+    const now = this.settings.clock.now()
+    const ping = this.lastPing = new Call(PING, undefined)
     // a ping fails when the stream does, and the other requests get the same error
-    this.call(PING, undefined).catch(() => {})
+    ping.answer.catch(() => {})
+    this.checkLease(now)
+    this.write(ping, now)
+  }
+
+  /** Begins a new lease if the present one has lapsed with requests open; see rule 2 in contact.ts. */
+  private checkLease (now: number): void {
+    // the answers of a chunk count as of its arrival
+    if (this.pending === 0 || !this.contact.isLost(now) || this.chunkAt !== undefined) return
+    this.contact.begin(now)
+    for (const request of this.openRequests()) {
+      request.hasLapsed = true
+      if (request.kind.needsLease !== true) continue
+      this.slots[request.id >>> INDEX_BITS] = new LapsedRequest(request, this)
+      request.reject(new LeaseLapsedError(`no contact with the peer for ${LEASE} ms`))
+    }
+  }
+
+  /** In the order in which they were sent, which requests that are sent again must keep. */
+  private openRequests (): PendingRequest[] {
+    return this.slots.filter(request => request !== undefined).sort((a, b) => a.sentAt - b.sentAt)
   }
 
   /** Rejects everything pending and lets go of the stream. */
@@ -177,19 +200,17 @@ export class Requester implements Watched {
     this.init.stream.abort(err)
     // before the rejections below: their callers ask again, and must not find this stream
     this.init.onClose(err)
-    this.pending = this.freeSlots.length = 0
-    // writes that are sent again must keep their order
-    const open = this.slots.splice(0).filter(request => request !== undefined).sort((a, b) => a.sentAt - b.sentAt)
-    for (const request of [...open, ...this.queue.splice(0)]) {
-      if (request.left > 0) this.reject(request, err)
-    }
+    const open = [...this.openRequests(), ...this.queue.splice(0)]
+    this.pending = this.slots.length = this.freeSlots.length = 0
+    for (const request of open) if (request.left > 0) this.reject(request, err)
+    for (const ping of this.pings.splice(0)) ping.reject(err)
   }
 
   onSilence (): void {
     for (const request of [...this.slots, ...this.queue]) {
       if (request !== undefined && this.watchdog.isOverdue(request.waits)) request.fail(this.silent())
     }
-    this.init.onSilence?.()
+    this.init.onSilence()
   }
 
   private silent (): PeerUnreachableError {
@@ -202,11 +223,12 @@ export class Requester implements Watched {
   }
 
   readonly onData = (data: BytesOrList): void => {
-    const now = this.watchdog.quietSince = this.settings.clock.now()
+    const now = this.settings.clock.now()
     const reader = this.reader
-    this.answeredAt = now
+    this.silence.end(this.settings.awake.now(now))
+    this.checkLease(now)
+    this.chunkAt = now
     try {
-      if (this.pending > 0 && this.contact.isLost(now)) throw lostContact(this.pending)
       reader.add(data)
       for (let frame = reader.next(); frame !== undefined; frame = reader.next()) {
         const answer = frame[0] === FrameType.failed
@@ -217,6 +239,8 @@ export class Requester implements Watched {
     } catch (err) {
       this.close(err as Error)
     }
+    this.chunkAt = undefined
+    while (this.pings.length > 0) this.pings.pop()?.resolve()
     for (const request of this.answered.splice(0)) request.flush()
     while (this.fits(this.queue[0])) this.write(this.queue.shift() as PendingGet, now)
   }
@@ -227,7 +251,7 @@ export class Requester implements Watched {
     if (request === undefined) throw notOpen(id)
     if (request !== this.answered.at(-1)) {
       this.answered.push(request)
-      this.contact.prove(request.sentAt)
+      if (!request.hasLapsed) this.contact.prove(request.sentAt)
     }
     // settle before freeing the slot: if the frame is no valid answer, close() must still find the request
     request.settle(id - request.id, answer, this.contact.lease, this.init.peer)
@@ -236,12 +260,11 @@ export class Requester implements Watched {
     if (request.left > 0) return
     this.slots[slot] = undefined
     this.freeSlots.push(slot)
-    this.settings.observer?.answered(request.kind.name, request.hasFailed, this.watchdog.quietSince - request.sentAt)
+    const now = this.chunkAt as number
+    this.settings.observer?.answered(request.kind.name, request.hasFailed, now - request.sentAt)
+    // a ping that was long under way leaves little of the lease
+    if (request === this.lastPing) this.watchdog.renewLease(now)
     // an idle process should not wake for nothing. On a stream in use the timer stays, for the next request
     if (this.pending === 0 && request.sentAt - this.usedAt >= IDLE_AFTER) this.watchdog.rest()
   }
-}
-
-function lostContact (count: number): ConnectionLostError {
-  return new ConnectionLostError(`lost contact with the peer for ${LEASE} ms with ${count} requests open`)
 }

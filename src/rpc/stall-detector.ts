@@ -1,30 +1,30 @@
-// Detects that a peer has stalled while somebody waits for it, so that the wait can be hedged. A peer that is merely
-// loading answers pings, and a stalled one answers nothing. Unlike watchdog.ts, this fails no request, and it also
-// covers the time in which a stream is being opened.
+// Reports that a peer has stalled while somebody waits for it, so that the waiter can take another way. A peer that is
+// merely loading answers pings, and a stalled one answers nothing. Unlike watchdog.ts, this fails no request, and it
+// also covers the time in which a stream is being opened.
 //
-// When to ping, and what counts as a late timer or a slow member, all depend on the delay of a wait. So only waits with
-// similar delays share their checks. Otherwise a delay of 20 ms would keep restarting the count for one of 500 ms.
+// Another way costs a second load or a second broadcast. So a peer's silence counts only while this process and most
+// other members are prompt. What is prompt depends on the delay of a wait, so only waits with similar delays share
+// their checks. Otherwise a delay of 20 ms would keep restarting the count for one of 500 ms.
 
-import { DEFAULT_HEDGE } from '../util/constants.js'
-import { rightAfter, whenSettled, type Clock } from '../util/clock.js'
+import { rightAfter, type Clock } from '../util/clock.js'
+import { STALL_TIME, TICK } from '../util/patience.js'
+import type { Silence } from './silence.js'
 
-/** Checks within the delay of a wait. The first that finds the peer quiet pings it, the second the sample. */
+/** Checks within the delay of a wait. After one without an answer the peer is pinged, and after two the sample. */
 const CHECKS = 5
-/** Milliseconds by which a timer may be late in a healthy process. */
-const TIMER_SLACK = 10
 
-interface WatchedPeer {
-  /** {@link Clock.now} when the peer last sent any part of an answer. */
-  answeredAt: () => number
-  ping: () => Promise<unknown>
-  /** The detectors of some other members that own keys. They show whether only this peer is slow. */
-  sample: () => StallDetector[]
+export interface Pingable {
+  readonly silence: Silence
+  /** Pings the peer in the background, unless a ping is open. */
+  ping (): void
 }
 
 interface Wait {
   readonly since: number
   readonly delay: number
   readonly onStall: () => void
+  /** A refused dial counts as a stall. */
+  readonly isHedge: boolean
 }
 
 /** The checks for waits with similar delays. */
@@ -32,38 +32,47 @@ interface Watch {
   readonly waits: Wait[]
   /** Milliseconds between two checks. */
   readonly interval: number
-  /** When the next check is due. */
-  dueAt: number
-  /** Milliseconds for which the peer had been silent at the last check, while the rest of the cluster was healthy. */
-  silence: number
   /** Silence before this time does not count. */
   countsFrom: number
 }
 
 export class StallDetector {
-  private readonly peer: WatchedPeer
-  private readonly clock: Clock
-  /** By the scale of their delays. A watch goes on while a ping is open, so later waits know of a stall at once. */
+  private readonly peer: Pingable
+  private readonly sample: () => Pingable[]
+  private readonly awake: Clock
+  /** By the scale of their delays. */
   private readonly watches = new Map<number, Watch>()
-  /** When the open ping was sent, if there is one. */
-  private pingedAt: number | undefined = undefined
+  private isRefused = false
 
-  constructor (peer: WatchedPeer, clock: Clock) {
+  /** @param sample - returns some other members that own keys. They show whether only this peer is slow */
+  constructor (peer: Pingable, sample: () => Pingable[], awake: Clock) {
     this.peer = peer
-    this.clock = clock
+    this.sample = sample
+    this.awake = awake
   }
 
   /**
-   * Calls `onStall` once, when the peer has been silent for `delay` milliseconds.
+   * For a get: calls `hedge` once, when the peer has been silent for `delay` milliseconds, or its host has refused a
+   * dial. A hedge needs no verdict on the peer's death.
+   *
    * @returns a function that ends the wait. A call that is due in this tick still happens
    */
-  watch (delay: number, onStall: () => void): () => void {
-    const now = this.clock.now()
-    const wait: Wait = { since: now, delay, onStall }
+  watch (delay: number, hedge: () => void): () => void {
+    return this.add(delay, hedge, true)
+  }
+
+  /** For a write: as {@link watch}, with STALL_TIME. After a refusal it is cheaper to wait for the verdict. */
+  whenStalled (onStall: () => void): () => void {
+    return this.add(STALL_TIME, onStall, false)
+  }
+
+  private add (delay: number, onStall: () => void, isHedge: boolean): () => void {
+    const now = this.awake.now()
+    const wait: Wait = { since: now, delay, onStall, isHedge }
     // the delays of one scale differ by a factor of √2 at most
     const scale = Math.round(2 * Math.log2(delay))
     const watch = this.watches.get(scale) ?? this.open(scale, Math.ceil(delay / CHECKS), now)
-    if (this.silentFor(watch, now) >= delay) rightAfter(onStall)
+    if (this.isOver(wait, watch, now)) rightAfter(onStall)
     else watch.waits.push(wait)
     return () => {
       const index = watch.waits.indexOf(wait)
@@ -71,64 +80,68 @@ export class StallDetector {
     }
   }
 
-  /** A new watch adopts the silence that others have found since the ping. Before it, the peer may just be loading. */
+  /** @param isRefused - the peer's host has refused a dial, and requests wait for the verdict of the other members */
+  setRefused (isRefused: boolean): void {
+    this.isRefused = isRefused
+    for (const watch of isRefused ? this.watches.values() : []) this.report(watch, this.awake.now())
+  }
+
+  /** A silence that began earlier counts if most other members have answered since, so later gets do not wait again. */
   private open (scale: number, interval: number, now: number): Watch {
-    const found = Math.max(0, ...Array.from(this.watches.values(), other => this.silentFor(other, now)))
-    const silence = Math.min(found, now - (this.pingedAt ?? now))
-    const watch: Watch = { waits: [], interval, dueAt: now, silence, countsFrom: now - silence }
+    const { since } = this.peer.silence
+    const isAlone = since < now && !isMostly(this.sample(), ({ silence }) => silence.answeredAt < since)
+    const watch: Watch = { waits: [], interval, countsFrom: isAlone ? since : now }
     this.watches.set(scale, watch)
     this.schedule(scale, watch, now)
     return watch
   }
 
-  /**
-   * Milliseconds for which the peer is known to have been silent. The count restarts if this process's event loop is
-   * late, because the peer's answers may then be waiting to be read.
-   */
-  private silentFor (watch: Watch, now: number): number {
-    if (this.isIdle(watch) || now - watch.dueAt > Math.max(watch.interval, TIMER_SLACK)) watch.countsFrom = now
-    watch.silence = Math.min(watch.silence, now - watch.countsFrom, now - this.peer.answeredAt())
-    return watch.silence
-  }
-
-  private isIdle ({ waits }: Watch): boolean {
-    return waits.length === 0 && this.pingedAt === undefined
-  }
-
   private schedule (scale: number, watch: Watch, now: number): void {
-    watch.dueAt = now + watch.interval
-    this.clock.setTimeout(() => { this.check(scale, watch) }, watch.interval)
+    this.awake.setTimeout(() => { this.check(scale, watch, now + watch.interval) }, watch.interval)
   }
 
-  private check (scale: number, watch: Watch): void {
+  private check (scale: number, watch: Watch, dueAt: number): void {
     const { interval, waits } = watch
-    if (this.isIdle(watch)) {
+    const { silence } = this.peer
+    if (waits.length === 0) {
       this.watches.delete(scale)
       return
     }
-    const now = this.clock.now()
-    const sample = now - this.peer.answeredAt() < interval ? [] : this.peer.sample()
-    const silent = sample.filter(other => now - (other.pingedAt ?? now) >= 2 * interval)
-    // If most members are slow, their machines are saturated, and hedging would pass the load on to the source. In this
-    // majority, the silent peer and this process cancel each other out.
-    if (silent.length > sample.length / 2) watch.countsFrom = now
-    watch.silence += interval
-    const quietChecks = Math.floor(this.silentFor(watch, now) / interval)
+    const now = this.awake.now()
     this.schedule(scale, watch, now)
-    if (quietChecks === 0) return
-    this.ping(now)
-    if (quietChecks === 2) for (const other of sample) other.ping(now)
-    for (const wait of waits.splice(0)) {
-      // a load that has been running for a while is not repeated because of a shorter pause, as for garbage collection
-      const loadedFor = Math.min(this.peer.answeredAt() - wait.since, DEFAULT_HEDGE)
-      if (watch.silence >= Math.max(wait.delay, loadedFor)) rightAfter(wait.onStall)
-      else waits.push(wait)
+    if (now - silence.answeredAt < interval) return
+    const sample = this.sample()
+    // The awake clock takes a pause of less than a tick for running time, which is too coarse for a short delay. And
+    // if most members are slow, their machines are saturated, and hedging would pass the load on to the source.
+    const isLate = now - dueAt > Math.max(interval, TICK / 10)
+    if (isLate || isMostly(sample, other => other.silence.duration >= 2 * interval)) watch.countsFrom = now
+    const checks = Math.round(this.silentFor(watch, now) / interval)
+    if (checks >= 1) this.peer.ping()
+    for (const other of checks >= 2 ? sample : []) if (other.silence.answeredAt < silence.since) other.ping()
+    this.report(watch, now)
+  }
+
+  private report (watch: Watch, now: number): void {
+    for (const wait of watch.waits.splice(0)) {
+      if (this.isOver(wait, watch, now)) rightAfter(wait.onStall)
+      else watch.waits.push(wait)
     }
   }
 
-  private ping (now: number): void {
-    if (this.pingedAt !== undefined) return
-    this.pingedAt = now
-    whenSettled(this.peer.ping(), () => { this.pingedAt = undefined })
+  private isOver ({ since, delay, isHedge }: Wait, watch: Watch, now: number): boolean {
+    const { silence } = this.peer
+    // a load that has been running for a while is not repeated because of a shorter pause, as for garbage collection
+    const loadedFor = Math.min(silence.answeredAt - since, STALL_TIME)
+    return (isHedge && this.isRefused) ||
+      (silence.since < now && this.silentFor(watch, now) >= Math.max(delay, loadedFor))
   }
+
+  private silentFor ({ countsFrom }: Watch, now: number): number {
+    return now - Math.max(countsFrom, this.peer.silence.answeredAt)
+  }
+}
+
+/** In this majority, the silent peer and this process cancel each other out. */
+function isMostly (sample: readonly Pingable[], isSlow: (member: Pingable) => boolean): boolean {
+  return sample.filter(isSlow).length > sample.length / 2
 }

@@ -3,6 +3,7 @@
 import { within, type Clock } from '../util/clock.js'
 import { messageOf } from '../base/errors.js'
 import { Concurrency } from '../util/concurrency.js'
+import { ANSWER_TIME, STALL_TIME, TICK } from '../util/patience.js'
 import { isRefusal } from '../transport/error-texts.js'
 import type { Reachability } from '../membership/reachability.js'
 import type { Dialler } from './dialler.js'
@@ -12,19 +13,31 @@ import type { Logger, PeerId, Stream } from '@libp2p/interface'
 interface StreamOpenerInit {
   /** See {@link NetworkInit.protocols}. */
   protocols: string[]
-  dialler: Pick<Dialler, 'openStream' | 'isCrowded' | 'wasJustReached'>
+  dialler: Pick<Dialler, 'openStream' | 'wasJustReached'>
   reach: Pick<Reachability, 'relayOf' | 'relaysTo' | 'noteApart' | 'hasEnded'>
   /** Undefined = this node uses no relays. */
   relay: Pick<Relay, 'open'> | undefined
-  clock: Clock
+  awake: Clock
   log: Logger
 }
 
 /** A stream for requests. @param via - the member that relays it; undefined = it is on a direct connection */
 export interface Route { readonly stream: Stream, readonly via?: string | undefined }
 
-/** Milliseconds after which this node also looks for a relay. A handshake takes less, unless both sides are busy. */
-const RELAY_AFTER = 500
+interface OpenEvents {
+  /** A relay was taken, and the direct connection, which is better, turns out to work after all. */
+  onDirect: () => void
+  /** The peer's host has refused the dial, no relay to it is known, and the verdict on its death takes time. */
+  onRefused: () => void
+  /** The peer may say goodbye, or be declared dead, while it is being dialled. */
+  isKnownToHaveEnded: () => boolean
+}
+
+/**
+ * Milliseconds within which an idle cluster has its verdict on a death. A get waits for such a verdict, because the
+ * successor can then keep the value that it loads.
+ */
+const PROMPT_VERDICT = TICK / 5
 /**
  * How many searches for a relay may run at once only because a dial is slow: when many members start on one machine,
  * all dials are slow.
@@ -50,38 +63,36 @@ export class StreamOpener {
   /**
    * Opens a stream directly or through a relay, whichever succeeds first. An error says that the peer's host refuses
    * only if no other member hears the peer.
-   *
-   * @param onDirect - called when a relay was taken, and the direct connection, which is better, turns out to work
-   * after all
-   * @param isKnownToHaveEnded - the peer may say goodbye, or be declared dead, while it is being dialled
    */
-  async open (peer: PeerId, timeout: number, onDirect: () => void, isKnownToHaveEnded: () => boolean): Promise<Route> {
-    const { dialler, protocols, reach, clock } = this.init
+  async open (peer: PeerId, timeout: number, { onDirect, onRefused, isKnownToHaveEnded }: OpenEvents): Promise<Route> {
+    const { dialler, protocols, reach, awake } = this.init
     const id = peer.toString()
     const search = { isOver: false }
-    const wantedUntil = clock.now() + 2 * timeout
+    const wantedUntil = awake.now() + 2 * timeout
     // 1. The dial waits for its turn.
     // 2. One attempt to open a stream after the other times out, or is relayed.
     // 3. The dial succeeds. All those streams would open at once, and the peer would refuse this node for that.
-    const onConnected = (): void => { if (search.isOver || clock.now() > wantedUntil) throw new TooLateError() }
+    const onConnected = (): void => { if (search.isOver || awake.now() > wantedUntil) throw new TooLateError() }
     const direct = dialler.openStream(peer, protocols, { timeout, onConnected }).then((stream): Route => ({ stream }))
-    const hasEnded = direct.then(
-      () => false,
-      async (err: unknown) => isKnownToHaveEnded() || (isRefusal(err) && reach.hasEnded(id))
-    )
+    const hasEnded = direct.then(() => false, async (err: unknown) => {
+      if (isKnownToHaveEnded() || !isRefusal(err)) return isKnownToHaveEnded()
+      const verdict = reach.hasEnded(id)
+      if (await within(awake, PROMPT_VERDICT, verdict, () => undefined) === undefined) {
+        if (reach.relayOf(id) === undefined && !search.isOver) onRefused()
+      }
+      // the membership goes on waiting for a member that is late with its word, and then ends the link
+      return within(awake, ANSWER_TIME, verdict, () => false)
+    })
     let isSlow = false
     if (reach.relayOf(id) === undefined) {
-      // if either end only lacks time, a search for a relay adds to its load: each member that is asked pings or dials
-      const isFinal = direct.then(
-        () => true,
-        (err: unknown) => FINAL.has((err as Error).name) || (dialler.isCrowded && !isRefusal(err)) || hasEnded
-      )
+      const isFinal = direct.then(() => true, (err: unknown) => FINAL.has((err as Error).name) || hasEnded)
+      // if the peer only lacks time, a search for a relay adds to its load: each member that is asked pings or dials
       do {
-        const outcome = await within(clock, RELAY_AFTER, isFinal, () => undefined)
+        const outcome = await within(awake, STALL_TIME, isFinal, () => undefined)
         if (outcome === true) return direct
         if (outcome === false) break
         isSlow = true
-      } while (dialler.isCrowded || dialler.wasJustReached(peer))
+      } while (dialler.wasJustReached(peer))
     }
     const relayed = isSlow ? this.searches.run(() => this.viaRelay(id, search)) : this.viaRelay(id, search)
     try {

@@ -2,13 +2,13 @@
 // takes its time with each message is not flooded: when more has come than it may hold, the stream is not read until it
 // has caught up. (libp2p's own reader of messages holds whatever comes.)
 
+import { TimeoutError, type Stream } from '@libp2p/interface'
 import * as lp from 'it-length-prefixed'
 import { pipe } from 'it-pipe'
 import { concat } from 'uint8arrays/concat'
 import { ConnectionLostError } from '../base/errors.js'
 import { BackPressure } from './back-pressure.js'
-import { onAbortOf } from '../util/abort-signal.js'
-import type { Stream } from '@libp2p/interface'
+import type { Clock } from '../util/clock.js'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
 interface MessagesInit {
@@ -83,17 +83,16 @@ export async function sendMessages (stream: Stream, messages: readonly Uint8Arra
   stream.removeEventListener('close', onClose)
 }
 
-/** Runs `work` on a stream, which is aborted when the work fails or takes too long. */
-export async function abortOnFailure<T> (stream: Stream, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-  const stopListening = onAbortOf(signal, () => { stream.abort(signal.reason as Error) })
+/** Runs `work` on a stream, which is aborted when the work fails or takes more than `ms` milliseconds. */
+export async function abortOnFailure<T> (stream: Stream, awake: Clock, ms: number, work: () => Promise<T>): Promise<T> {
+  const timer = awake.setTimeout(() => { stream.abort(new TimeoutError(`no answer within ${ms} ms`)) }, ms)
   try {
-    signal.throwIfAborted()
     return await work()
   } catch (err) {
     stream.abort(err as Error)
     throw err
   } finally {
-    stopListening()
+    awake.clearTimeout(timer)
   }
 }
 

@@ -1,13 +1,15 @@
 // Two members swap their member tables over a stream of its own: the asker sends its records, its
 // own first, and closes; the answerer takes them in, and only then sends its own.
 
-import { CONNECT_TIMEOUT, MAX_MEMBERS, MAX_RECORD_BYTES, MAX_TABLE_STREAMS } from '../util/constants.js'
+import { MAX_MEMBERS, MAX_RECORD_BYTES, MAX_TABLE_STREAMS } from '../util/constants.js'
+import { CONNECT_TIMEOUT } from '../util/patience.js'
 import { ConnectionLostError, ProtocolViolationError } from '../base/errors.js'
-import { onAbortOf, untilAborted } from '../util/abort-signal.js'
+import { untilAborted } from '../util/abort-signal.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
 import { decodeRecord, encodeRecord } from './wire/record-codec.js'
 import { ProtocolHandler, type ProtocolInit } from './protocol-handler.js'
 import type { MemberRecord } from '../membership/member-record.js'
+import type { Clock } from '../util/clock.js'
 import type { Dialler } from './dialler.js'
 import type { Network } from './network.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
@@ -17,7 +19,8 @@ import type { Uint8ArrayList } from 'uint8arraylist'
 const MAX_WAITING_BYTES = 1024 * 1024
 
 interface TableExchangeInit extends ProtocolInit {
-  dialler: Dialler
+  dialler: Pick<Dialler, 'openStream'>
+  awake: Clock
   /** What this node sends to a peer, its own record first. */
   records: (peer: PeerId) => readonly MemberRecord[]
   /**
@@ -48,13 +51,8 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
   }
 
   private async swapOn (stream: Stream, peer: PeerId): Promise<MemberRecord> {
-    const silence = AbortSignal.timeout(CONNECT_TIMEOUT)
-    // a peer that does not answer this is frozen, or gone: the connection is of no use
-    const stopListening = onAbortOf(silence, () => {
-      if (!this.init.dialler.isCrowded) this.init.dialler.abortConnectionOf(stream, peer, silence.reason as Error)
-    })
     try {
-      return await abortOnFailure(stream, silence, async () => {
+      return await abortOnFailure(stream, this.init.awake, CONNECT_TIMEOUT, async () => {
         const answer = recordsOf(stream)
         await this.sendRecords(stream, peer)
         const records = await readRecords(answer, peer)
@@ -64,9 +62,6 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
     } catch (err) {
       this.init.network.peer(peer).logViolation(err)
       throw err
-    } finally {
-      // the timeout still fires after an answer
-      stopListening()
     }
   }
 
@@ -76,10 +71,10 @@ export class TableExchange extends ProtocolHandler<TableExchangeInit> {
   }
 
   protected readonly onStream: StreamHandler = async (stream, connection) => {
-    const { network, log, beforeSending, onRecords } = this.init
+    const { network, awake, log, beforeSending, onRecords } = this.init
     const peer = connection.remotePeer
     try {
-      await abortOnFailure(stream, AbortSignal.timeout(CONNECT_TIMEOUT), async () => {
+      await abortOnFailure(stream, awake, CONNECT_TIMEOUT, async () => {
         const records = await readRecords(recordsOf(stream), peer)
         await beforeSending(peer)
         onRecords(peer, records)

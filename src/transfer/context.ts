@@ -4,7 +4,7 @@ import type { Coherence } from '../invalidation/coherence.js'
 import type { GroupContext, TransferGroup } from './transfer-group.js'
 import type { NodeContext } from '../cluster/node-context.js'
 
-export interface TransferContext extends GroupContext, Pick<NodeContext, 'events' | 'random' | 'log'> {
+export interface TransferContext extends GroupContext, Pick<NodeContext, 'awake' | 'events' | 'random' | 'log'> {
   readonly groups: () => TransferGroup[]
   /** A store creates each group that is looked up. */
   readonly groupNamed: (name: string) => TransferGroup | undefined

@@ -5,6 +5,7 @@
 
 import { hash32 } from '../ring/hash-ring.js'
 import { within } from '../util/clock.js'
+import { ANSWER_TIME } from '../util/patience.js'
 import { retry } from '../util/retry.js'
 import { singleFlight } from '../util/single-flight.js'
 import { MAX_STANDSTILL } from '../util/time-windows.js'
@@ -13,10 +14,8 @@ import type { TransferContext } from './context.js'
 import type { Receiver } from './receiver.js'
 import type { TransferGroup } from './transfer-group.js'
 
-/** Milliseconds that sets wait for a previous owner to answer with the same ring, once for each change of the ring. */
-const PATIENCE = 1_000
 /** Milliseconds after a change of the ring within which the earlier sets are announced, unless a member is frozen. */
-const UNSETTLED_FOR = PATIENCE + MAX_STANDSTILL
+const UNSETTLED_FOR = ANSWER_TIME + MAX_STANDSTILL
 /** Milliseconds between the requests while its ring differs. */
 const BACKOFF = { first: 5, max: 100 }
 
@@ -35,7 +34,7 @@ export class PreviousSets {
 
   /** See {@link Backups.beforeSetOf}. */
   before (key: string): Promise<unknown> | undefined {
-    const { view, clock } = this.#context
+    const { view, clock, awake } = this.#context
     const { history, sources } = this.#group
     const hash = hash32(key)
     const now = clock.now()
@@ -46,7 +45,7 @@ export class PreviousSets {
       .filter(id => id !== view.self && !sources.setsHeard.has(id))
     if (ids.length === 0) return undefined
     return Promise.all(ids.map(id => singleFlight(sources.hearingSets, id, async () => {
-      const tickets = await within(clock, PATIENCE, this.#inProgressAt(id), () => [])
+      const tickets = await within(awake, ANSWER_TIME, this.#inProgressAt(id), () => [])
       await this.#context.coherence.catchUp.untilHeard(tickets)
       sources.setsHeard.add(id)
     })))
@@ -54,16 +53,16 @@ export class PreviousSets {
 
   /** Returns the writes in progress at a member once it has this member's ring, or else none. Never rejects. */
   async #inProgressAt (id: string): Promise<readonly Ticket[]> {
-    const { clock, log } = this.#context
+    const { awake, log } = this.#context
     const { name, history } = this.#group
-    const end = clock.now() + PATIENCE
+    const end = awake.now() + ANSWER_TIME
     const ask = async (): Promise<readonly Ticket[]> => {
       const { holding, inProgress } = await this.#receiver.pull(id, name, 0, history.current.mark)
       if (holding === 'unknown') throw new OtherRingError('it has another ring')
       return inProgress
     }
     try {
-      return await retry(this.#context, BACKOFF, ask, err => err instanceof OtherRingError && clock.now() < end)
+      return await retry(this.#context, BACKOFF, ask, err => err instanceof OtherRingError && awake.now() < end)
     } catch (err) {
       log('%s did not say which sets it has stored - %e', id, err)
       return []

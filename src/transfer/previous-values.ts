@@ -3,8 +3,9 @@
 // loads, and removal-check.ts checks the answers.
 
 import { within } from '../util/clock.js'
-import { BUSY_FOR, MAX_BATCH_KEYS, TAKE_OVER_TIMEOUT } from '../util/constants.js'
-import { LEASE, MISSED_MARGIN } from '../util/time-windows.js'
+import { MAX_BATCH_KEYS } from '../util/constants.js'
+import { ANSWER_TIME, TICK } from '../util/patience.js'
+import { CATCH_UP_TIMEOUT, LEASE, MISSED_MARGIN } from '../util/time-windows.js'
 import { addTo } from '../util/limits.js'
 import { singleFlight } from '../util/single-flight.js'
 import { hash32 } from '../ring/hash-ring.js'
@@ -21,22 +22,12 @@ import type { Receiver } from './receiver.js'
 import type { ReplicaLeases } from './replica-leases.js'
 import type { TransferGroup } from './transfer-group.js'
 
-/**
- * Replaces TAKE_OVER_TIMEOUT in a group without a loader, where giving up means answering "no value". As long as gets
- * wait for a frozen owner.
- */
-const TAKE_OVER_PATIENCE = LEASE
-
 /** The most members that are asked for one key. */
 const MAX_SOURCES = 3
 /** How often one member is asked for a value that fails the check, from the last attempt that met a write. */
 const MAX_ATTEMPTS = 3
-/**
- * Milliseconds before the members that have not said what they hold are asked again. It grows by this much each time.
- */
-const PROBE_BACKOFF = 100
 /** Milliseconds that loads wait for the members to say whether they hold values, once for each change of the ring. */
-const PROBE_PATIENCE = 200
+const PROBE_PATIENCE = 2 * TICK
 
 type Mode = 'moved' | 'second'
 
@@ -58,15 +49,15 @@ export class PreviousValues {
 
   /** Asks the members that have not said what they hold. @returns whether all have said so */
   probeAll (now: number): boolean {
-    const { view, clock } = this.#context
+    const { view, awake } = this.#context
     const { sources } = this.#group
     for (const id of sources.keys()) if (sources.hasExpired(id, now) || !view.has(id)) sources.delete(id)
     const uncertain = [...sources].filter(([id, isCertain]) => !isCertain && this.#mayAsk(id))
     if (uncertain.length > 0 && now >= sources.probeAt) {
-      sources.probeAt = now + ++sources.probes * PROBE_BACKOFF
+      sources.probeAt = now + ++sources.probes * TICK
       const answers = Promise.all(uncertain.map(([id]) => this.#probe(id)))
       if (sources.probes === 1) {
-        sources.firstProbes = within(clock, PROBE_PATIENCE, answers, () => {})
+        sources.firstProbes = within(awake, PROBE_PATIENCE, answers, () => {})
           .then(() => { sources.firstProbes = undefined })
       }
     }
@@ -100,7 +91,7 @@ export class PreviousValues {
   }
 
   async #fetch (keys: readonly string[], stalled: ReadonlySet<string>): Promise<FetchedValues> {
-    const { clock } = this.#context
+    const { clock, awake } = this.#context
     const { memory, settings, copies } = this.#group
     // a stalled member would not answer its probe
     if (stalled.size === 0) await this.#group.sources.firstProbes
@@ -122,7 +113,7 @@ export class PreviousValues {
     // was removed, which are all busy after the loss of a machine
     const cannotLoad = settings.load === undefined && settings.loadMany === undefined
     const mode = [...open.keys()].every(key => this.#ownerOf(key) === this.#context.view.self) ? 'moved' : 'second'
-    const timeout = cannotLoad || copies === 2 ? TAKE_OVER_PATIENCE : TAKE_OVER_TIMEOUT
+    const timeout = cannotLoad || copies === 2 ? LEASE : ANSWER_TIME
     const { promise, resolve } = Promise.withResolvers<void>()
     for (const [id, wanted] of bySource) {
       const waits = cannotLoad ? undefined : copies === 2 && this.#wasHeardLately(id) ? 'long' : 'briefly'
@@ -135,7 +126,7 @@ export class PreviousValues {
         if (open.size === 0) resolve()
       })
     }
-    if (open.size > 0) await within(clock, timeout, promise, () => {})
+    if (open.size > 0) await within(awake, timeout, promise, () => {})
     if (values.size < keys.length) await untilFenceOpen(this.#context)
     return keys.map((key, i) => {
       // a transfer may have brought the value meanwhile, or this member may have inherited its replica
@@ -191,9 +182,10 @@ export class PreviousValues {
     return this.#group.history.current.owner(hash32(key))
   }
 
+  /** After the loss of a machine, the remaining members are so busy that some fall silent for a second or two. */
   #wasHeardLately (id: string): boolean {
     const { network, clock } = this.#context
-    return clock.now() < (network.peer(id).lastContact ?? -Infinity) + BUSY_FOR
+    return clock.now() < (network.peer(id).lastContact ?? -Infinity) + CATCH_UP_TIMEOUT
   }
 
   /**
@@ -210,7 +202,7 @@ export class PreviousValues {
     const { clock, coherence: { catchUp, log } } = this.#context
     const { name, encoder, history, copies } = this.#group
     // an owner may set a key without pause, so a get that has failed over loads instead of waiting, if it can
-    const deadline = clock.now() + (mode === 'moved' || waits === undefined ? TAKE_OVER_TIMEOUT : 0)
+    const deadline = clock.now() + (mode === 'moved' || waits === undefined ? ANSWER_TIME : 0)
     let attemptsLeft = MAX_ATTEMPTS
     while (attemptsLeft > 0) {
       const isFirst = attemptsLeft === MAX_ATTEMPTS
@@ -313,13 +305,12 @@ export class PreviousValues {
     }
     const lately = (lease: Lease): number => lease.knownUntil + MISSED_MARGIN
     const leased = keys.map(key => look(key, lease => lease.notifiedUntil))
-    const owners = keys.flatMap((key, i) => leased[i] === undefined ? look(key, lately)?.lease?.peer ?? [] : [])
-    if (owners.length === 0) return leased
+    if (!keys.some((key, i) => leased[i] === undefined && look(key, lately) !== undefined)) return leased
     const askedAt = clock.now()
-    const isConfirmed = await this.#leases.confirm(owners)
+    const isConfirmed = await this.#leases.confirm()
     // an owner may have been declared dead meanwhile, and its values are about to get their new roles
     await untilFenceOpen(this.#context)
     const waited = clock.now() - askedAt
-    return keys.map(key => look(key, lease => isConfirmed ? lately(lease) + waited : lease.notifiedUntil))
+    return keys.map(key => look(key, lease => isConfirmed(lease) ? lately(lease) + waited : lease.notifiedUntil))
   }
 }

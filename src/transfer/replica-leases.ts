@@ -14,7 +14,8 @@
 //     So a replica counts for no longer than that lease. If there is contact again before step 3, the holder asks the
 //     owner what was removed meanwhile. Otherwise it asks all other members after step 3, since a member that made or
 //     acknowledged a removal knows of it, and answers nothing from memory meanwhile. A silent member may be dead as
-//     well; if it is not, the holder asks it before answering its requests.
+//     well. If it is not, and knows of such a removal, it has ended their streams, and the next ones begin with a
+//     catch-up.
 // (d) The owner is frozen, and is declared dead when the lease has ended, or nearly: as in (c). When it wakes, it
 //     resyncs before it sends anything.
 // (e) A member joins and becomes the holder or the owner. The previous holder keeps its replicas until the ring has
@@ -24,19 +25,17 @@
 //     2. That one is off the ring too.
 //     It might have been alive in between, and have removed the value: the holder asks all others, as in (c).
 // (g) The owner is silent, and not declared dead yet. A get wants the replica, whose lease may have ended: the holder
-//     asks all others, as in (c), and needs at least one answer. Stale otherwise:
-//     1. There are only these two members.
+//     asks all others, as in (c), and needs the answer of one that ran when the lease was last renewed. Without it
+//     the get misses. Stale otherwise:
+//     1. There are only these two members, or the others have joined later.
 //     2. The owner waits out the lease, and completes a removal.
 //     3. Nobody is there to report it, and the holder serves the removed value.
 
 import { getOrInsert } from '../util/limits.js'
 import { ReplicaLease, type Lease } from '../store/lease.js'
-import { within } from '../util/clock.js'
-import { BUSY_FOR, REPLICA_HEARTBEAT } from '../util/constants.js'
-import { CATCH_UP_TIMEOUT, CONFIRMED_FOR, LEASE, MAX_STANDSTILL, MISSED_MARGIN } from '../util/time-windows.js'
-import { ConnectionLostError } from '../base/errors.js'
+import { REPLICA_HEARTBEAT } from '../util/constants.js'
+import { CATCH_UP_TIMEOUT, CONFIRMED_FOR, LEASE, MISSED_MARGIN } from '../util/time-windows.js'
 import { randomId, type TransferContext } from './context.js'
-import type { SyncOutcome } from '../invalidation/catch-up/catch-up.js'
 
 interface Held {
   readonly lease: ReplicaLease
@@ -49,15 +48,14 @@ interface Held {
 interface Inquiry {
   /** None of those that answered has lost a part of its log. */
   readonly isComplete: boolean
-  readonly hasWitness: boolean
+  /** The earliest time since which one of them has been running, and has not lost track of the removals. */
+  readonly witnessSince: number
 }
 
 export class ReplicaLeases {
   readonly #context: TransferContext
   /** By the owner's id. */
   readonly #held = new Map<string, Held>()
-  /** Members that did not say what was removed, and when they were asked. */
-  readonly #silentSince = new Map<string, number>()
   /** Counts the inquiries after members had gone. */
   #inquiries = 0
   #confirmation: { readonly at: number, readonly inquiry: Promise<Inquiry> } | undefined
@@ -79,7 +77,7 @@ export class ReplicaLeases {
     const isContinued =
       before !== undefined &&
       (before.lease.under === contact ||
-        (await catchUp.trySyncLast(owner, clock.now() - before.lease.under.knownUntil)) === 'complete')
+        (await catchUp.trySyncLast(owner, clock.now() - before.lease.under.knownUntil))?.isComplete === true)
     // another offer may have begun a new lease meanwhile
     if (!contact.isRunning(clock.now()) || !view.has(owner) || this.#held.get(owner) !== before) return undefined
     if (isContinued && before.emptiedAt === catchUp.emptiedAt) {
@@ -114,7 +112,6 @@ export class ReplicaLeases {
     const held = this.#held.get(owner)
     if (held !== undefined) held.lease.inquiry = 'incomplete'
     this.#held.delete(owner)
-    this.#silentSince.delete(owner)
   }
 
   /**
@@ -150,54 +147,31 @@ export class ReplicaLeases {
 
   /**
    * Applies the removals that the other members have heard of lately: see (g).
-   * @returns whether values count whose leases have ended within MISSED_MARGIN
+   * @returns a function that says whether values count whose lease has ended within MISSED_MARGIN
    */
-  async confirm (owners: Iterable<string>): Promise<boolean> {
+  async confirm (): Promise<(lease: Lease) => boolean> {
     const { clock, network } = this.#context
     const now = clock.now()
     if (this.#confirmation === undefined || now >= this.#confirmation.at + CONFIRMED_FOR) {
       this.#confirmation = { at: now, inquiry: this.#askAll(MISSED_MARGIN) }
     }
-    const { isComplete, hasWitness } = await this.#confirmation.inquiry
-    return isComplete && (hasWitness || [...owners].every(id => network.peer(id).isGone))
+    const { isComplete, witnessSince } = await this.#confirmation.inquiry
+    return ({ peer, knownUntil }) => isComplete && (witnessSince <= knownUntil || network.peer(peer).isGone)
   }
 
-  /** Asks all other members what was removed in the last `elapsed` milliseconds. */
+  /**
+   * Asks all other members what was removed in the last `elapsed` milliseconds. After the loss of a machine the
+   * remaining ones are busy, so each may be silent for CATCH_UP_TIMEOUT. Those that died with it have used that up.
+   */
   async #askAll (elapsed: number): Promise<Inquiry> {
-    const { view, network, clock } = this.#context
-    const askedAt = clock.now()
-    let hasWitness = false
+    const { view, network, coherence: { catchUp } } = this.#context
     const answers = await Promise.all(view.others().map(async id => {
-      const peer = network.peer(id)
-      const isLost = (peer.lastContact ?? askedAt) < (this.#silentSince.get(id) ?? -Infinity)
-      const outcome = isLost ? 'unanswered' : await this.#askWhileInTouch(id, elapsed)
-      if (outcome === 'unanswered') {
-        // the member may be dead as well. If not, it must say what was removed before this node answers it again
-        this.#silentSince.set(id, askedAt)
-        peer.avoid(new ConnectionLostError('it did not say what was removed'), askedAt)
-      } else if (!peer.isGone) hasWitness = true
-      return outcome
+      const patience = CATCH_UP_TIMEOUT - network.peer(id).silence.duration
+      return patience > 0 ? catchUp.trySyncLast(id, elapsed, patience) : undefined
     }))
-    return { isComplete: !answers.includes('incomplete'), hasWitness }
-  }
-
-  /** After the loss of a machine the remaining members are busy, so this waits for one as long as it is heard. */
-  async #askWhileInTouch (id: string, elapsed: number): Promise<SyncOutcome> {
-    const { network, coherence: { catchUp }, clock } = this.#context
-    const peer = network.peer(id)
-    // a member that is not silent may have had nothing to say
-    const atLeastUntil = peer.isSilent ? -Infinity : clock.now() + MAX_STANDSTILL
-    let asking: Promise<SyncOutcome> | undefined
-    for (;;) {
-      const left = Math.max(atLeastUntil, (peer.lastContact ?? -Infinity) + BUSY_FOR) - clock.now()
-      if (left <= 0) return 'unanswered'
-      const answer = await within(
-        clock,
-        left,
-        (asking ??= catchUp.trySyncLast(id, elapsed, CATCH_UP_TIMEOUT)),
-        () => 'late' as const
-      )
-      if (answer !== 'late') return answer
+    return {
+      isComplete: answers.every(answer => answer?.isComplete !== false),
+      witnessSince: Math.min(...answers.map(answer => answer?.witnessSince ?? Infinity))
     }
   }
 }

@@ -3,7 +3,8 @@
 // that has lost its replicas.
 
 import { every, pause, untilNextRound, within, type Timer } from '../util/clock.js'
-import { HAND_OVER_DELAY, REPLICA_DELAY, REPLICA_HEARTBEAT, REPLICA_PATIENCE } from '../util/constants.js'
+import { HAND_OVER_DELAY, REPLICA_DELAY, REPLICA_HEARTBEAT } from '../util/constants.js'
+import { ANSWER_TIME } from '../util/patience.js'
 import { LEASE } from '../util/time-windows.js'
 import { addTo, getOrInsert } from '../util/limits.js'
 import { placement } from '../ring/placement.js'
@@ -86,7 +87,7 @@ export class Replication {
   async replicated (
     group: TransferGroup, ...[key, answers, announce]: Parameters<Backups['replicated']>
   ): Promise<void> {
-    const { clock, network, view, coherence: { resync } } = this.#context
+    const { clock, awake, network, view, coherence: { resync } } = this.#context
     const begin = clock.now()
     while (view.isOpen && group.settings.copies === 2 && clock.now() < begin + LEASE) {
       const ring = group.history.current
@@ -94,7 +95,7 @@ export class Replication {
       if (id === undefined) {
         // A fallback value is about to become this member's own. A moving one is about to be handed over, which takes
         // longer if its new owner is still catching up with a third member.
-        const isOverdue = group.memory.roleOf(key) === 'fallback' && clock.now() >= begin + REPLICA_PATIENCE
+        const isOverdue = group.memory.roleOf(key) === 'fallback' && clock.now() >= begin + ANSWER_TIME
         if (isOverdue || !group.memory.isInTransit(key)) return
         announce()
         await pause(clock, TRANSIT_POLL)
@@ -103,10 +104,10 @@ export class Replication {
       const holder = this.#holder(id)
       // a holder that has answered lately, or could not while this process was frozen, is at worst busy
       const isBusy = (): boolean =>
-        clock.now() < Math.max(network.peer(id).lastContact ?? -Infinity, resync.wokenAt) + REPLICA_PATIENCE
+        clock.now() < Math.max(network.peer(id).lastContact ?? -Infinity, resync.wokenAt) + ANSWER_TIME
       holder.isSilent &&= !isBusy()
       const answer = holder.isSilent ? undefined : answers.get(id)
-      const isKept = answer && await within(clock, REPLICA_PATIENCE, answer, () => { holder.isSilent = true })
+      const isKept = answer && await within(awake, ANSWER_TIME, answer, () => { holder.isSilent = true })
       if (isKept === true) {
         // only the answer to an offer has the holder's epoch, without which a loss of the replica would go unnoticed
         if (!this.#sender.epochs.has(id)) this.stored(group, key)
@@ -128,7 +129,7 @@ export class Replication {
         this.#awaited.delete(holder)
         return this.#sendKeys(keys)
       })
-      return { keys, sent: within(this.#context.clock, REPLICA_PATIENCE, sending, () => { holder.isSilent = true }) }
+      return { keys, sent: within(this.#context.awake, ANSWER_TIME, sending, () => { holder.isSilent = true }) }
     })
     addTo(awaited.keys, group, key)
     return awaited.sent

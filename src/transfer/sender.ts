@@ -1,6 +1,7 @@
 // Sends a snapshot to another member, batch by batch. Every transfer goes through here: hand-over.ts and replication.ts
 // only select the values. receiver.ts is the other end.
 
+import { RETRY } from '../util/patience.js'
 import { retry } from '../util/retry.js'
 import { GroupNotFoundError } from '../base/errors.js'
 import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
@@ -12,8 +13,6 @@ import type { TransferGroup } from './transfer-group.js'
 /** Bytes of the batches that are on their way at once, and the least for each of them. */
 const WINDOW_BYTES = 1024 * 1024
 const MIN_BATCH_BYTES = 32 * 1024
-/** Milliseconds between the attempts while the receiver takes nothing. */
-const BACKOFF = { first: 10, max: 300 }
 /** Milliseconds within which a receiver has usually heard of a change of the ring. */
 export const NEWS_TIME = 650
 const LACKS_GROUP: Receipt = { ...DEFERRED }
@@ -75,7 +74,7 @@ export class Sender {
     try {
       while (!snapshot.isDone && !isOver() && receipt?.outcome !== 'declined') {
         const since = clock.now()
-        await retry(this.#context, BACKOFF, sendBatch, () => clock.now() < since + patience(receipt !== LACKS_GROUP))
+        await retry(this.#context, RETRY, sendBatch, () => clock.now() < since + patience(receipt !== LACKS_GROUP))
       }
     } catch {
       return receipt === undefined && !isOver() ? 'failed' : 'incomplete'

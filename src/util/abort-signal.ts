@@ -1,7 +1,8 @@
 // How the application's calls stop waiting: by an AbortSignal, which many calls may share.
 
-import { AbortError } from '@libp2p/interface'
+import { AbortError, TimeoutError } from '@libp2p/interface'
 import { setMaxListeners } from 'node:events'
+import type { Clock } from './clock.js'
 
 /**
  * Calls `listener` when the signal aborts, if there is a signal. It is never called for a signal that has aborted
@@ -35,6 +36,17 @@ export async function untilAborted<T> (signal: AbortSignal | undefined, work: Pr
     return await Promise.race([work, aborted.promise])
   } finally {
     stopListening()
+  }
+}
+
+/** Runs `work` with a signal that aborts with TimeoutError after `ms` milliseconds of a clock, unless it has ended. */
+export async function withDeadline<T> (clock: Clock, ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+  const deadline = new AbortController()
+  const timer = clock.setTimeout(() => { deadline.abort(new TimeoutError(`no answer within ${ms} ms`)) }, ms)
+  try {
+    return await work(deadline.signal)
+  } finally {
+    clock.clearTimeout(timer)
   }
 }
 

@@ -102,18 +102,6 @@ export function within<T, L> (clock: Clock, ms: number, work: Promise<T>, onLate
   })
 }
 
-/** Milliseconds. A step of {@link withinAwake} counts for no more, however late its timer is. */
-const AWAKE_STEP = 250
-
-/**
- * As {@link within}, but the time does not count in which this process is frozen or far behind: the answer that it
- * waits for may have come meanwhile.
- */
-export function withinAwake<T, L> (clock: Clock, ms: number, work: Promise<T>, onLate: () => L): Promise<T | L> {
-  const rest = (): L | Promise<T | L> => ms > AWAKE_STEP ? withinAwake(clock, ms - AWAKE_STEP, work, onLate) : onLate()
-  return within(clock, Math.min(ms, AWAKE_STEP), work, rest) as Promise<T | L>
-}
-
 /** Runs `task` every `ms` milliseconds, the first time after `ms`. @returns a function that stops it */
 export function every (clock: Clock, ms: number, task: () => void): () => void {
   const run = (): void => {

@@ -7,17 +7,6 @@ export const DEFAULT_CLUSTER = 'default'
 
 /** How long a peer may stay silent with a request open. */
 export const DEFAULT_RPC_TIMEOUT = 10_000
-/** Time to open a connection and a stream; libp2p's own default is 10 s, too long for a get to wait. */
-export const CONNECT_TIMEOUT = 5_000
-/**
- * How long the set-up of a connection may go on in the background, once the peer's host has accepted it. Processes that
- * lack CPU time would otherwise discard their handshakes, and begin them again.
- */
-export const HANDSHAKE_TIMEOUT = 30_000
-/** Milliseconds after which a newcomer that has met few of the members begins to keep values all the same. */
-export const MAX_JOINING = 30_000
-/** After a failed connect a peer is not tried again for this long, so that a burst of gets makes one attempt. */
-export const CONNECT_PAUSE = 100
 
 /** Names how `messagePack()` writes values. */
 export const DEFAULT_FORMAT = 'messagepack'
@@ -43,8 +32,6 @@ export const DEFAULT_LOAD_TIMEOUT = 30_000
 export const MAX_TIMEOUT = 2 ** 31 - 1
 /** The least default of the option `hedge`: longer than the usual pauses of a busy process. */
 export const DEFAULT_HEDGE = 500
-/** Writes do not wait for a member that has answered nothing for so long, where they have another way. */
-export const STALL_TIME = 500
 /** When one member has declared another dead, the rest do so within this time: each judges for itself. */
 export const VERDICTS_WITHIN = 600
 /** How long the announcement that a member leaves may delay its stop. */
@@ -227,17 +214,7 @@ export const MAX_RECORD_BYTES = 8_192
 export const REPLICA_DELAY = 200
 /** Interval of the check that a member still has the replicas that it was sent. It also retries a silent member. */
 export const REPLICA_HEARTBEAT = 2_000
-/** How long a `set` waits for a silent holder of its replica. Later sets do not wait for it at all. */
-export const REPLICA_PATIENCE = 1_000
-/**
- * After the loss of a machine, the remaining members have so much to do that some fall silent for a second or two. So a
- * silent member that was heard within this time counts as busy, and members that want its replicas wait for it.
- * Members that died with the machine have been silent for longer when they are declared dead.
- */
-export const BUSY_FOR = 3_000
 
-/** Previous owners have to answer within this time, or the origin is asked. */
-export const TAKE_OVER_TIMEOUT = 1_000
 /**
  * Earlier rings that a member remembers in order to find previous owners. Each member that stops makes two, and many
  * may stop at once.

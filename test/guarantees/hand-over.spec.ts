@@ -1,7 +1,8 @@
 // When the ring changes, values move to their new owners instead of being loaded again, and nothing removed comes back.
 
 import { expect } from 'chai'
-import { HAND_OVER_DELAY, TAKE_OVER_TIMEOUT } from '../../src/util/constants.js'
+import { HAND_OVER_DELAY } from '../../src/util/constants.js'
+import { ANSWER_TIME } from '../../src/util/patience.js'
 import { LEASE, MISSED_MARGIN, TAKE_OVER_WINDOW } from '../../src/util/time-windows.js'
 import { json, messagePack } from '../../src/index.js'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
@@ -121,14 +122,14 @@ describe('hand-over:', () => {
       const { a, keys } = await joined({ load: origin.load })
       const left = rejection(a.get(keys[1], abortedAfter(500)))
       expect(await duration(Promise.all([a.get(keys[0]), left])))
-        .to.be.within(TAKE_OVER_TIMEOUT, 2.5 * TAKE_OVER_TIMEOUT)
+        .to.be.within(ANSWER_TIME, 2.5 * ANSWER_TIME)
       expect(origin.keys).to.deep.equal([keys[0]])
     })
 
     it('waits for it if the group has no loader', async () => {
       const { a, keys, release } = await joined({ load: undefined })
       const found = Promise.all([a.get(keys[0]), a.getMany(keys)])
-      await sleep(2.5 * TAKE_OVER_TIMEOUT)
+      await sleep(2.5 * ANSWER_TIME)
       release()
       expect(await found).to.deep.equal(['old', ['old', 'old']])
     })

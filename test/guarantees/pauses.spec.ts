@@ -80,18 +80,38 @@ describe('a process that was paused', () => {
     expect(await getting).to.equal('v1')
   })
 
-  it('drops all values if a live member does not report its removals in time', async () => {
+  it('keeps its values while it waits for a slow member that nobody else can speak for', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
-    const { a } = await cluster.group({ load: new CountingOrigin().load })
-    const key = cluster.key('a')
-    await a.get(key)
+    const { a, b } = await cluster.group({ load: new CountingOrigin().load })
+    const keys = cluster.keys(2, 'a') as [string, string]
+    await a.getMany(keys)
+    const release = cluster.hold('b', 'a')
+    const removed = b.remove(keys[0])
     cluster.stall(MAX_STANDSTILL)
-    expect([a.peek(key), await a.get(key)]).to.deep.equal([undefined, 'v1'])
-    cluster.isolate('b')
-    cluster.stall(MAX_STANDSTILL)
-    expect(await duration(a.get(key))).to.be.within(CATCH_UP_TIMEOUT, CATCH_UP_TIMEOUT + 500)
-    expect(a.peek(key)).to.equal('v2')
+    const getting = a.getMany(keys)
+    expect(await isPending(getting, 2 * CATCH_UP_TIMEOUT)).to.equal(true)
+    release()
+    await removed
+    expect(await getting).to.deep.equal(['v3', 'v2'])
   })
+
+  for (const [verdict, options, most] of [
+    ['is declared dead', {}, 1.5 * LEASE],
+    ['has not answered for two leases', MANUAL, 2 * LEASE + 1_000]
+  ] as const) {
+    it(`drops all values when the only member that could report its removals ${verdict}`, async () => {
+      const cluster = await startCluster(['a', 'b', 'c'], options)
+      const { a } = await cluster.group({ load: new CountingOrigin().load })
+      const key = cluster.key('a')
+      await a.get(key)
+      cluster.stall(MAX_STANDSTILL)
+      expect([a.peek(key), await a.get(key)]).to.deep.equal([undefined, 'v1'])
+      cluster.isolate('b')
+      cluster.stall(MAX_STANDSTILL)
+      expect(await duration(a.get(key))).to.be.within(CATCH_UP_TIMEOUT, most)
+      expect(a.peek(key)).to.equal('v2')
+    })
+  }
 
   it('keeps its values if a member joined, left or was found dead just before the pause', async () => {
     const cluster = await startCluster<'a' | 'b' | 'c'>(['a'], MANUAL)

@@ -2,7 +2,8 @@
 // nobody.
 
 import { expect } from 'chai'
-import { REPLICA_DELAY, REPLICA_PATIENCE } from '../../src/util/constants.js'
+import { REPLICA_DELAY } from '../../src/util/constants.js'
+import { ANSWER_TIME } from '../../src/util/patience.js'
 import { REMOVALS_KEPT_FOR } from '../../src/util/time-windows.js'
 import { patch } from '../support/patch.js'
 import { CalmCluster } from '../support/sim/calm-cluster.js'
@@ -202,7 +203,7 @@ describe('a replica', () => {
       await cluster.run(REPLICA_DELAY)
       heal()
       await cluster.run(SETTLED)
-      expect([waits, missingAt(cluster)]).to.deep.equal([[REPLICA_PATIENCE, 0], 0])
+      expect([waits, missingAt(cluster)]).to.deep.equal([[ANSWER_TIME, 0], 0])
     })
   }
 })

@@ -1,5 +1,7 @@
 // A requester on a stream and a clock of the test's own.
 
+import { Silence } from '../../src/rpc/silence.js'
+import { AwakeClock } from '../../src/util/awake-clock.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { Requester } from '../../src/rpc/requester.js'
 import { FakeClock } from './fake-clock.js'
@@ -20,8 +22,9 @@ export interface AskingEnd {
   silences: number[]
 }
 
-export function startAskingEnd (timeout = TIMEOUT, stream = new FakeStream(), checksSilence = false): AskingEnd {
+export function startAskingEnd (timeout = TIMEOUT, stream = new FakeStream()): AskingEnd {
   const clock = new FakeClock()
+  const awake = new AwakeClock(clock)
   const closed: Error[] = []
   const silences: number[] = []
   const requester = new Requester(
@@ -31,13 +34,10 @@ export function startAskingEnd (timeout = TIMEOUT, stream = new FakeStream(), ch
       onClose: err => {
         closed.push(err)
       },
-      onSilence: checksSilence
-        ? () => {
-            silences.push(clock.now())
-          }
-        : undefined
+      silence: new Silence(awake),
+      onSilence: () => { silences.push(clock.now()) }
     },
-    { clock, timeout }
+    { clock, awake, timeout }
   )
   return { stream, clock, requester, closed, silences }
 }

@@ -1,5 +1,6 @@
 // A context for one part of the membership.
 
+import { AwakeClock } from '../../src/util/awake-clock.js'
 import { TIMINGS } from '../../src/membership/timings.js'
 import { Timers } from '../../src/util/timers.js'
 import type { MembershipContext, MembershipTransport } from '../../src/membership/context.js'
@@ -11,5 +12,7 @@ export function contextOf (
   random: () => number,
   transport: Partial<MembershipTransport>
 ): MembershipContext {
-  return { clock, random, timers: new Timers(clock), timing: TIMINGS.lan, transport: transport as MembershipTransport }
+  const awake = new AwakeClock(clock)
+  const [timers, waits] = [new Timers(clock), new Timers(awake)]
+  return { clock, awake, random, timers, waits, timing: TIMINGS.lan, transport: transport as MembershipTransport }
 }

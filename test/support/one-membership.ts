@@ -1,5 +1,6 @@
 // One membership, called 'm', on a clock and a network of the test's own.
 
+import { AwakeClock } from '../../src/util/awake-clock.js'
 import { Membership } from '../../src/membership/membership.js'
 import { TIMINGS } from '../../src/membership/timings.js'
 import { FakeClock } from './fake-clock.js'
@@ -42,13 +43,15 @@ export function startMembership ({
   const [connected, silent] = [new Set<string>(), new Set<string>()]
   const confirms: OneMembership['confirms'] = new Map()
   const outcome: OneMembership['outcome'] = { next: 'connected' }
+  const awake = new AwakeClock(clock)
   const answer = async (ms: number, isHeard: boolean): Promise<boolean> => {
-    if (!isHeard) await new Promise<void>(resolve => { clock.setTimeout(resolve, ms) })
+    if (!isHeard) await new Promise<void>(resolve => { awake.setTimeout(resolve, ms) })
     return isHeard
   }
   const membership = new Membership({
     self: { ...alive('m'), addresses: [] },
     clock,
+    awake,
     random: seeded(7),
     timing: { ...TIMINGS.lan, ...timing },
     onChange: ({ kind, member }) => { changes.push(`${kind} ${member.id}`) },

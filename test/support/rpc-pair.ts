@@ -1,5 +1,6 @@
 // RPC layers that reach each other over streams in memory: no libp2p.
 
+import { AwakeClock } from '../../src/util/awake-clock.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { Network } from '../../src/rpc/network.js'
 import { answersOf } from './answering-end.js'
@@ -27,8 +28,6 @@ interface RpcEnd {
   answers: Answerers
   /** Both ends of each stream that it opened, its own first. */
   streams: Array<[FakeStream, FakeStream]>
-  /** Peers it cut all connections to. */
-  aborted: string[]
   /** What opening a stream comes to, instead of a stream. */
   dial: (() => Promise<void>) | undefined
   /** What it awaits before it answers a peer. */
@@ -55,7 +54,6 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
     const made: RpcEnd = {
       answers,
       streams: [],
-      aborted: [],
       dial: undefined,
       onPeer: async () => {},
       accept: (stream, from) => { void onStream?.(stream.stream, { remotePeer: from } as Connection) },
@@ -70,10 +68,8 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
             other().accept(pair[1], self)
             return pair[0].stream
           },
-          abort: peer => { made.aborted.push(peer.toString()) },
           isConnected: () => true,
           tryConnect: async () => 'connected',
-          isCrowded: false,
           wasJustReached: () => false
         },
         ...NO_OTHERS,
@@ -84,6 +80,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
         answers,
         onPeer: id => made.onPeer(id),
         clock,
+        awake: new AwakeClock(clock),
         log: fakeLog()
       })
     }
@@ -96,22 +93,22 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
 
 /** The peers of a node that opens no streams for requests. */
 export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Network>[0]> = {}): Network {
+  const { clock = new FakeClock() } = init
   return new Network({
     protocols: ['/test/rpc/1.6.0'],
     timeout: 10_000,
     dialler: {
       openStream: () => Promise.reject(new Error('nobody is there')),
-      abort: () => {},
       isConnected: () => false,
       tryConnect: async () => 'failed',
-      isCrowded: false,
       wasJustReached: () => false
     },
     ...NO_OTHERS,
     registrar: { handle: async () => {}, unhandle: async () => {} },
     answers: answersOf(),
     onPeer: async () => {},
-    clock: new FakeClock(),
+    clock,
+    awake: new AwakeClock(clock),
     log: fakeLog(),
     ...init
   })

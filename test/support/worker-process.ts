@@ -37,6 +37,8 @@ export interface Calls {
   members (): string[]
   ownerCount (): number
   connections (): number
+  /** How many pings it has sent, and how many of its connections have closed. */
+  upkeep (): { pings: number, closed: number }
   get (key: string): Promise<string>
   /** Gets all of them, a hundred at a time. */
   getAll (keys: readonly string[]): Promise<void>

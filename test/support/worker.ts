@@ -2,8 +2,11 @@
 
 import { bootstrap, createGroupcache, host, mdns, stopOnSignals } from '../../src/index.js'
 import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
+import { PING } from '../../src/rpc/messages/cluster.js'
+import { Call } from '../../src/rpc/call.js'
 import { answerCalls } from './ipc-calls.js'
 import { OriginClient, tagOf } from './origin.js'
+import { patch } from './patch.js'
 import { Spans } from './spans.js'
 import { Traffic, valueOf } from './traffic.js'
 import type { Group, GroupcacheOptions, LoadContext, StandaloneGroupcache } from '../../src/index.js'
@@ -19,6 +22,12 @@ let loads: string[] = []
 let failures: string[] = []
 let hammered = 0
 const hammering = { isOn: false }
+const upkeep = { pings: 0, closed: 0 }
+
+patch<Call<unknown, unknown>, 'write'>(Call, 'write', write => function (this: Call<unknown, unknown>, outbox) {
+  if (this.kind.type === PING.type) upkeep.pings++
+  write.call(this, outbox)
+})
 
 function optionsOf ({
   discovery,
@@ -53,6 +62,7 @@ const calls: Calls = {
     if (options.origin !== undefined) origin = await OriginClient.connect(options.origin)
     const created = await createGroupcache(optionsOf(options))
     node = created
+    created.libp2p.addEventListener('connection:close', () => { upkeep.closed++ })
     const load = async (key: string, context: LoadContext<string>): Promise<string> => {
       loads.push(key)
       if (spans !== undefined) Spans.foreign('the loader\'s own')
@@ -81,6 +91,7 @@ const calls: Calls = {
   members: () => started().node.members.map(member => member.name).sort(),
   ownerCount: () => started().node.members.filter(({ weight }) => weight > 0).length,
   connections: () => started().node.stats().connections,
+  upkeep: () => upkeep,
   get: key => started().group.get(key),
   async getAll (keys) {
     for (let i = 0; i < keys.length; i += 100) await started().group.getMany(keys.slice(i, i + 100))

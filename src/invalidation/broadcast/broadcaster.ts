@@ -5,7 +5,7 @@ import {
 } from '../../rpc/messages/invalidation.js'
 import { inFrames, newTicket, weightOf, type Announced } from '../../rpc/wire/removal.js'
 import { untilNextRound } from '../../util/clock.js'
-import { STALL_TIME } from '../../util/constants.js'
+import { STALL_TIME } from '../../util/patience.js'
 import { LEASE } from '../../util/time-windows.js'
 import { Timers } from '../../util/timers.js'
 import { Delivery, type Courier } from './delivery.js'
@@ -20,7 +20,7 @@ import type { Part, RemovalLog } from '../removal-log.js'
 import type { Bars } from './bars.js'
 
 /** The least milliseconds between two batches of recovery: of the member that needs it, and of its leader. */
-const RECOVERY_INTERVAL = 250
+const RECOVERY_INTERVAL = STALL_TIME / 2
 
 class LeaderStalledError extends Error {}
 
@@ -212,7 +212,7 @@ export class Broadcaster {
     const peer = this.#ports.network.peer(leader)
     return new Promise((resolve, reject) => {
       const onStall = (): void => { reject(new LeaderStalledError('the leader has stalled')) }
-      void peer.call(SUBMIT, submission).then(resolve, reject).then(peer.stalls.watch(STALL_TIME, onStall))
+      void peer.call(SUBMIT, submission).then(resolve, reject).then(peer.stalls.whenStalled(onStall))
     })
   }
 

@@ -2,20 +2,17 @@
 //
 // Each peer gets MAX_STANDSTILL, as connecting may take time; one that is frozen for longer resyncs before it answers
 // anything. After that this member waits as long as the peer is in contact, INVALIDATION_TIMEOUT at most. Then it cuts
-// the peer off, and waits for its lease to end, unless the peer is back and acknowledges before that.
+// the peer off, and waits for its lease to end, unless the peer is back and acknowledges before that. Leases end in
+// real time, while the patience counts only the time in which this process runs.
 
 import { ConnectionLostError } from '../../base/errors.js'
+import { RETRY, STALL_TIME } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
 import type { BarRequest } from '../../rpc/messages/invalidation.js'
 import type { Timer } from '../../util/clock.js'
 import type { Ports } from '../ports.js'
 import type { Answer, BarRound } from './machine.js'
-
-/** Milliseconds between the attempts to notify a peer, whose stream may just have broken. */
-const RESEND = { first: 50, max: 500 }
-/** The least milliseconds that a peer gets in a later round, and after this process has been held up itself. */
-const LEAST_PATIENCE = 500
 
 export interface Courier {
   /** Resolves with the peer's acknowledgement. */
@@ -33,8 +30,10 @@ export class Delivery {
   readonly #failed = new Set<string>()
   /** The peers that are cut off, with the end of their lease. */
   readonly #cutOff = new Map<string, number>()
-  /** When the latest acknowledgement came. While they keep coming, the cluster is slow, and nobody is cut off. */
-  #acknowledgedAt = -Infinity
+  /** Nobody is cut off before this time of the awake clock. Each acknowledgement moves it: the cluster may be slow. */
+  #patientUntil = 0
+  /** From this time of the awake clock on, a peer is cut off whatever else it does. */
+  #deadline = 0
   #timer: Timer | undefined = undefined
 
   constructor (ports: Ports, courier: Courier, round: BarRound) {
@@ -44,12 +43,16 @@ export class Delivery {
   }
 
   start (): void {
-    const { clock, network } = this.#ports
+    const { clock, awake, network } = this.#ports
     const { asked, awaited, broadcast } = this.#round
     // a peer that keeps no values is not worth a new stream
     for (const peer of asked) if (awaited.has(peer) || network.peer(peer).isAsked) this.#send(peer)
-    const now = clock.now()
-    if (awaited.size > 0) this.#checkAt(Math.max(broadcast.openedAt + MAX_STANDSTILL, now + LEAST_PATIENCE), now)
+    if (awaited.size === 0) return
+    // a later round has what is left of the first one's time
+    const patience = Math.max(broadcast.openedAt + MAX_STANDSTILL - clock.now(), STALL_TIME)
+    this.#patientUntil = awake.now() + patience
+    this.#deadline = awake.now() + INVALIDATION_TIMEOUT
+    this.#checkAfter(patience)
   }
 
   /** A dead peer is tried like any other: it may have restarted since it was found dead. */
@@ -63,44 +66,40 @@ export class Delivery {
       if (view.isOpen && !this.#cutOff.has(peer) && network.peer(peer).isGone) this.#answer(peer, 'gone')
       return view.isOpen && awaited.has(peer)
     }
-    retry(this.#ports, RESEND, () => this.#courier.send(peer, request, isFirst), mayRetry).then(uncovered => {
-      this.#acknowledgedAt = this.#ports.clock.now()
+    retry(this.#ports, RETRY, () => this.#courier.send(peer, request, isFirst), mayRetry).then(uncovered => {
+      this.#patientUntil = this.#ports.awake.now() + MAX_STANDSTILL
       this.#answer(peer, uncovered)
     }, () => {})
   }
 
-  #checkAt (at: number, now: number): void {
-    const { view, clock } = this.#ports
-    this.#timer = clock.setTimeout(() => {
-      // a member that has stopped reaches nobody, and must not take its peers for silent
-      if (!view.isOpen) return
-      const now = clock.now()
-      // the answers may be waiting to be read
-      if (now > at + LEAST_PATIENCE) this.#checkAt(now + LEAST_PATIENCE, now)
-      else this.#check(now)
-    }, Math.ceil(at - now))
+  #checkAfter (ms: number): void {
+    const { view, awake } = this.#ports
+    // a member that has stopped reaches nobody, and must not take its peers for silent
+    this.#timer = awake.setTimeout(() => { if (view.isOpen) this.#check() }, Math.ceil(ms))
   }
 
   /** Moves each peer on whose time is up, and sets the timer for the next one. */
-  #check (now: number): void {
+  #check (): void {
     const { awaited } = this.#round
-    let next = now + LEAST_PATIENCE
+    let next = STALL_TIME
     for (const peer of awaited) {
-      if (!this.#cutOff.has(peer) && now >= this.#patienceEnd(peer)) this.#cut(peer)
-      const until = this.#cutOff.get(peer) ?? this.#patienceEnd(peer)
-      if (now < until) next = Math.min(next, until)
-      else this.#answer(peer, 'silent')
+      if (!this.#cutOff.has(peer) && this.#timeLeft(peer) <= 0) this.#cut(peer)
+      const left = this.#timeLeft(peer)
+      if (left > 0) next = Math.min(next, left)
+      else if (this.#cutOff.has(peer)) this.#answer(peer, 'silent')
     }
-    if (awaited.size > 0) this.#checkAt(next, now)
+    if (awaited.size > 0) this.#checkAfter(next)
   }
 
-  #patienceEnd (peer: string): number {
-    const { openedAt } = this.#round.broadcast
+  /** Milliseconds until a peer is cut off or, if it is already, until its lease ends. */
+  #timeLeft (peer: string): number {
+    const { clock, awake, network } = this.#ports
+    const leaseEnd = this.#cutOff.get(peer)
+    if (leaseEnd !== undefined) return leaseEnd - clock.now()
     const contactEnd = this.#failed.has(peer)
       ? -Infinity
-      : Math.max(this.#courier.leaseEnd(peer), this.#ports.network.peer(peer).lease?.until ?? -Infinity)
-    const end = Math.max(contactEnd, this.#acknowledgedAt + MAX_STANDSTILL)
-    return Math.max(openedAt + MAX_STANDSTILL, Math.min(openedAt + INVALIDATION_TIMEOUT, end))
+      : Math.max(this.#courier.leaseEnd(peer), network.peer(peer).lease?.until ?? -Infinity)
+    return Math.min(this.#deadline - awake.now(), Math.max(this.#patientUntil - awake.now(), contactEnd - clock.now()))
   }
 
   /** An answer on an old stream would renew the peer's lease. A newer stream has begun with a catch-up. */
@@ -113,6 +112,6 @@ export class Delivery {
 
   #answer (peer: string, answer: Answer): void {
     this.#courier.onAnswer(this.#round, peer, answer)
-    if (this.#round.awaited.size === 0) this.#ports.clock.clearTimeout(this.#timer)
+    if (this.#round.awaited.size === 0) this.#ports.awake.clearTimeout(this.#timer)
   }
 }

@@ -4,8 +4,10 @@
 import { hash32 } from '../../ring/hash-ring.js'
 import { newTicket, weightOfAll } from '../../rpc/wire/removal.js'
 import { inNextRound, rightAfter } from '../../util/clock.js'
-import { MAX_BATCH_UNITS, STALL_TIME } from '../../util/constants.js'
+import { MAX_BATCH_UNITS } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
+import { TICK } from '../../util/patience.js'
+import { MAX_STANDSTILL } from '../../util/time-windows.js'
 import { Timers } from '../../util/timers.js'
 import { isOfKeys, type Broadcast, type Machine } from './machine.js'
 import type { BroadcastEnd, Confirmation, Submission } from '../../rpc/messages/invalidation.js'
@@ -15,7 +17,7 @@ import type { Ports } from '../ports.js'
  * Milliseconds after which a batch is first checked: if only a few peers are late, the next batch does not wait for
  * them. Each unanswered request adds one, and each further check takes twice as long. That of `max` is the last.
  */
-const PATIENCE = { first: 20, max: 2_000 }
+const PATIENCE = { first: TICK / 5, max: MAX_STANDSTILL }
 
 /** Has a broadcast confirmed for the option `quorum`, and says whether enough members have done so. */
 export type Confirm = (confirmation: Confirmation) => Promise<boolean>
@@ -46,7 +48,7 @@ export class Leader {
     this.#ports = ports
     this.#machine = machine
     this.#confirm = confirm
-    this.#timers = new Timers(ports.clock)
+    this.#timers = new Timers(ports.awake)
   }
 
   stop (): void {
@@ -146,7 +148,7 @@ export class Leader {
   /** Waiting for a stalled peer takes seconds, in which every read of the barred values would go to the source. */
   #cancelAtStall (broadcast: Broadcast, late: readonly string[]): void {
     if (broadcast.state !== 'open') return
-    this.#running.set(broadcast, late.map(peer => this.#ports.network.peer(peer).stalls.watch(STALL_TIME, () => {
+    this.#running.set(broadcast, late.map(peer => this.#ports.network.peer(peer).stalls.whenStalled(() => {
       this.#isStalled = () => this.#running.has(broadcast) && !broadcast.acknowledged.has(peer)
       if (this.#isStalled()) this.#cancel(broadcast)
     })))

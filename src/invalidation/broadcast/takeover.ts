@@ -1,7 +1,7 @@
 // Finishes the broadcasts that their leaders will not finish. Bars never expire, so without this they would stay.
 
 import { hash32 } from '../../ring/hash-ring.js'
-import { STALL_TIME } from '../../util/constants.js'
+import { TICK } from '../../util/patience.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import { isOfKeys, repetitionOf, type Broadcast, type Host, type Machine } from './machine.js'
 import type { Announced } from '../../rpc/wire/removal.js'
@@ -13,7 +13,7 @@ import type { RemovalLog } from '../removal-log.js'
  * Milliseconds between two checks: the least, plus a random part that grows with the cluster. So the first member to
  * take over usually finishes before the others would begin.
  */
-const CHECK_INTERVAL = { least: 100, perMember: 50 }
+const CHECK_INTERVAL = { least: TICK, perMember: TICK / 2 }
 
 interface TakeoverParts extends Pick<Host, 'peers'> {
   readonly machine: Machine
@@ -28,6 +28,8 @@ export class Takeover {
   readonly #ports: Ports
   readonly #parts: TakeoverParts
   readonly #taken = new WeakSet<Broadcast>()
+  /** When a check first found each broadcast, by the awake clock. */
+  readonly #seenAt = new WeakMap<Broadcast, number>()
   /** The leaders that have bars, and have sent no BAR since the last check. Each function stops watching one. */
   readonly #watched = new Map<string, () => void>()
   #timer: Timer | undefined
@@ -38,32 +40,33 @@ export class Takeover {
   }
 
   stop (): void {
-    this.#ports.clock.clearTimeout(this.#timer)
+    this.#ports.awake.clearTimeout(this.#timer)
     this.#timer = undefined
     this.#watchOnly(new Set())
   }
 
   /** Call this whenever a broadcast opens. */
   checkLater (): void {
-    const { view, clock, random } = this.#ports
+    const { view, awake, random } = this.#ports
     if (this.#timer !== undefined || !view.isOpen) return
-    const since = clock.now()
-    this.#timer = clock.setTimeout(() => {
+    this.#timer = awake.setTimeout(() => {
       this.#timer = undefined
-      if (this.#parts.isCurrent()) this.#check(since)
+      if (this.#parts.isCurrent()) this.#check()
       if (this.#parts.machine.broadcasts.size > 0) this.checkLater()
     }, CHECK_INTERVAL.least + random() * CHECK_INTERVAL.perMember * view.others().length)
   }
 
-  #check (lastAt: number): void {
+  #check (): void {
     const { machine: { broadcasts }, recover, log } = this.#parts
-    const now = this.#ports.clock.now()
+    const now = this.#ports.awake.now()
     const slowLeaders = new Set<string>()
     const activeLeaders = new Set<string>()
     for (const broadcast of broadcasts.values()) {
-      const { id, removals, source, state, openedAt } = broadcast
-      const isAbandoned = source?.stream.isClosed === true || now > openedAt + INVALIDATION_TIMEOUT
-      if (source !== undefined && openedAt > lastAt) activeLeaders.add(source.peer)
+      const { id, removals, source, state } = broadcast
+      if (source !== undefined && !this.#seenAt.has(broadcast)) activeLeaders.add(source.peer)
+      const seenAt = this.#seenAt.get(broadcast) ?? now
+      this.#seenAt.set(broadcast, seenAt)
+      const isAbandoned = source?.stream.isClosed === true || now > seenAt + INVALIDATION_TIMEOUT
       if (state === 'cancelled') {
         const due = removals.map(repetitionOf).filter(({ ticket }) => !log.has(ticket))
         if (due.length > 0 && isAbandoned) void recover(due)
@@ -83,7 +86,7 @@ export class Takeover {
     }
     for (const peer of leaders) {
       if (this.#watched.has(peer)) continue
-      this.#watched.set(peer, this.#ports.network.peer(peer).stalls.watch(STALL_TIME, () => { this.#onStall(peer) }))
+      this.#watched.set(peer, this.#ports.network.peer(peer).stalls.whenStalled(() => { this.#onStall(peer) }))
     }
   }
 

@@ -5,8 +5,9 @@
 
 import { ConnectionLostError, PeerUnreachableError } from '../../base/errors.js'
 import { CATCH_UP, HEARD, type Report } from '../../rpc/messages/invalidation.js'
-import { within, withinAwake } from '../../util/clock.js'
+import { within } from '../../util/clock.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
+import { ANSWER_TIME } from '../../util/patience.js'
 import {
   CATCH_UP_TIMEOUT, CONFIRMED_FOR, JOIN_TIME, LEASE, MAX_STANDSTILL, MISSED_MARGIN, REMOVALS_KEPT_FOR
 } from '../../util/time-windows.js'
@@ -17,10 +18,6 @@ import type { MissedRemovals } from './missed-removals.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
 
-/** Milliseconds after that meeting within which its first catch-ups have usually ended. */
-const FIRST_CATCH_UPS_TIME = 1_000
-/** Milliseconds that values wait for news of removals. Without it, they may be dropped or loaded again. */
-const REPORT_PATIENCE = 1_000
 /** A member asks for the removals of so many milliseconds to get all that a peer remembers. */
 const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN
 /** How many of its first members a node asks whether removals are older than it is. */
@@ -33,9 +30,6 @@ export interface CaughtUp extends Pick<Report, 'isResyncing'> {
   /** See {@link Report.witnessedFor}; by this node's clock, and never too early. */
   readonly witnessSince: number
 }
-
-/** 'incomplete' = the peer does not remember all removals of the time in question. */
-export type SyncOutcome = 'complete' | 'incomplete' | 'unanswered'
 
 export class CatchUp {
   /** When this node last dropped everything. It may have missed removals before. */
@@ -122,13 +116,13 @@ export class CatchUp {
 
   /** Whether the first catch-ups may still be on their way, so that values wait for them. */
   get hasJustJoined (): boolean {
-    return this.#ports.clock.now() < (this.#firstMetAt ?? Infinity) + FIRST_CATCH_UPS_TIME
+    return this.#ports.clock.now() < (this.#firstMetAt ?? Infinity) + ANSWER_TIME
   }
 
-  /** Resolves when this node has caught up with these members, they fail to answer, or REPORT_PATIENCE has passed. */
+  /** Resolves when this node has caught up with these members, they fail to answer, or ANSWER_TIME has passed. */
   async syncAllOrDrop (ids = this.#ports.view.others()): Promise<void> {
     const asked = ids.filter(id => !this.#caughtUp.has(id)).map(id => this.syncOrDrop(id))
-    if (asked.length > 0) await within(this.#ports.clock, REPORT_PATIENCE, Promise.allSettled(asked), () => {})
+    if (asked.length > 0) await within(this.#ports.awake, ANSWER_TIME, Promise.allSettled(asked), () => {})
   }
 
   /**
@@ -156,8 +150,8 @@ export class CatchUp {
    * Resolves when this node has heard of these removals, whose notifications may be on their way, or after about
    * `timeout` milliseconds.
    */
-  async untilHeard (tickets: readonly Ticket[], timeout = REPORT_PATIENCE): Promise<void> {
-    await waitUntil(this.#ports.clock, timeout, () => tickets.every(ticket => this.#removals.has(ticket)))
+  async untilHeard (tickets: readonly Ticket[], timeout = ANSWER_TIME): Promise<void> {
+    await waitUntil(this.#ports.awake, timeout, () => tickets.every(ticket => this.#removals.has(ticket)))
   }
 
   /**
@@ -188,15 +182,15 @@ export class CatchUp {
     return outcome
   }
 
-  /** Like {@link syncLastOrDrop}, but drops nothing and never rejects. */
-  async trySyncLast (id: string, elapsed: number, timeout = REPORT_PATIENCE): Promise<SyncOutcome> {
+  /** Like {@link syncLastOrDrop}, but drops nothing and never rejects. @returns undefined without an answer */
+  async trySyncLast (id: string, elapsed: number, timeout = ANSWER_TIME): Promise<CaughtUp | undefined> {
     const { network, log } = this.#ports
     try {
-      return (await this.#ask(id, elapsed, timeout)).isComplete ? 'complete' : 'incomplete'
+      return await this.#ask(id, elapsed, timeout)
     } catch (err) {
       log('%s did not say what was removed - %e', id, err)
       // if the member is gone, the removals that only it knew of are lost with it
-      return network.peer(id).isGone ? 'complete' : 'unanswered'
+      return network.peer(id).isGone ? { isComplete: true, witnessSince: Infinity, isResyncing: false } : undefined
     }
   }
 
@@ -205,7 +199,7 @@ export class CatchUp {
    * @returns whether the member has reported all removals
    */
   async trySyncForSaved (id: string, elapsed: number): Promise<boolean> {
-    const report = await this.#report(id, elapsed, REPORT_PATIENCE).catch(() => undefined)
+    const report = await this.#report(id, elapsed, ANSWER_TIME).catch(() => undefined)
     if (report === undefined || report.missed === 'all') return false
     this.#missed.apply(report.missed, id)
     return report.forgotten.every(ticket => this.#removals.isApplied(ticket))
@@ -258,15 +252,15 @@ export class CatchUp {
     const mayBeScript = !view.has(id) || isClientOnly(id)
     // a node that has just joined has nothing to lose yet, but would have after the wait
     const isNew = this.#caughtUp.size === 0 || (!mayBeScript && this.hasJustJoined)
-    if (!isNew) await this.untilHeard(forgotten, mayBeScript ? CATCH_UP_TIMEOUT : REPORT_PATIENCE)
+    if (!isNew) await this.untilHeard(forgotten, mayBeScript ? CATCH_UP_TIMEOUT : ANSWER_TIME)
     const unheard = this.#unheard(forgotten)
     return { ...peer, isComplete: unheard.length === 0, unheard }
   }
 
   #report (id: string, elapsed: number, timeout: number): Promise<Report> {
-    const { network, clock } = this.#ports
+    const { network, awake } = this.#ports
     const asking = network.peer(id).call(CATCH_UP, elapsed)
-    return withinAwake(clock, timeout, asking, () => {
+    return within(awake, timeout, asking, () => {
       throw new PeerUnreachableError(id, 'it did not say in time what was missed')
     })
   }
@@ -284,7 +278,7 @@ export class CatchUp {
     const members = [...this.#initialMembers].filter(id =>
       this.#caughtUp.has(id) && this.#knownAtTakeOver?.has(id) !== false && !network.peer(id).isSilent)
     await Promise.all(members.slice(0, MAX_ASKED_FOR_AGE).map(id =>
-      network.peer(id).call(HEARD, question, { timeout: REPORT_PATIENCE }).then(
+      network.peer(id).call(HEARD, question, { timeout: ANSWER_TIME }).then(
         old => { for (const ticket of this.#unheard(old)) this.#removals.addTicket(ticket, 'skipped') },
         (err: unknown) => { log('%s did not say which removals are old - %e', id, err) })))
   }

@@ -1,11 +1,11 @@
 // Closes the read fence and catches up: when this process was frozen, when the others had declared it dead, and when a
-// lost member is back. It drops everything if nobody can say what it missed.
+// lost member is back. It drops everything only if nobody is left who could say what it missed.
 
-import { PeerUnreachableError } from '../../base/errors.js'
-import { pause, within, withinAwake } from '../../util/clock.js'
+import { pause, within } from '../../util/clock.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../util/time-windows.js'
-import { putLast } from '../../util/limits.js'
+import { getOrInsert, putLast } from '../../util/limits.js'
+import { RETRY, STALL_TIME, TICK } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { singleFlight } from '../../util/single-flight.js'
 import { ReadFence } from './read-fence.js'
@@ -13,24 +13,15 @@ import type { Report } from '../../rpc/messages/invalidation.js'
 import type { CatchUp, CaughtUp } from './catch-up.js'
 import type { Ports } from '../ports.js'
 
-/** Milliseconds before a member is asked again what this one has missed. Gets may be waiting meanwhile. */
-export const CATCH_UP_BACKOFF = { first: 10, max: 250 }
-/** The same in the background, once the gets go on without that member. */
-const BACKGROUND_BACKOFF = { first: 500, max: 2_000 }
+/** The delays between the attempts to ask a member in the background, once the gets go on without it. */
+const BACKGROUND_RETRY = { first: STALL_TIME, max: MAX_STANDSTILL }
 /**
  * Milliseconds that gets wait for a returning client-only member. Short, because serverless functions wake all the
  * time, and may be frozen again already.
  */
-const CLIENT_PATIENCE = 300
-
-/**
- * Milliseconds. A resync gives nobody up while answers keep coming this often, nor for the time in which it is frozen
- * again. Members that all lack CPU time would otherwise drop everything, and load it again.
- */
-const PROGRESS = 1_500
-
-/** Among more than `among` members, `size` are asked first after a freeze, and get `patience` milliseconds. */
-const SAMPLE = { among: 6, size: 2, patience: 500 }
+const CLIENT_PATIENCE = 3 * TICK
+/** A member that has not answered for so long counts as gone, even without a verdict, as with manual membership. */
+const MAX_UNANSWERED = 2 * LEASE
 
 /**
  * What a member contributes to a resync.
@@ -40,7 +31,7 @@ const SAMPLE = { among: 6, size: 2, patience: 500 }
  *   time, or has no lease, so that no owner has waited for it.
  * - `absent`: it does not answer, has restarted, or has lost track, so only a witness can report its removals.
  */
-type Testimony = 'witness' | 'partial' | 'absent'
+type Contribution = 'witness' | 'partial' | 'absent'
 
 type AskMember = (id: string) => Promise<CaughtUp>
 
@@ -56,14 +47,14 @@ export class Resync {
   readonly #pingUntil = new Map<string, number>()
   /** One series of retries for each member. A starved process resyncs often, and they would pile up. */
   readonly #retries = new Map<string, Promise<void>>()
+  /** The members that have not said what this one has missed, and since when they are asked, by the awake clock. */
+  readonly #unanswered = new Map<string, number>()
   #startedAt = 0
   /** When a member last joined, and when one was last lost while the fence was closed. */
   #joinedAt = -Infinity
   #lostAt = -Infinity
   /** When the latest freeze began. */
   #frozenAt = -Infinity
-  /** When a member last said what this one has missed. */
-  #answeredAt = -Infinity
   /** How many resyncs after a freeze are in progress. */
   #running = 0
 
@@ -109,17 +100,19 @@ export class Resync {
   stop (): void {
     this.fence.stop()
     this.#lost.clear()
+    this.#unanswered.clear()
   }
 
   /** A member has left the ring. */
   onLost (id: string): void {
     if (!this.fence.renew()) this.#lostAt = this.#ports.clock.now()
     putLast(this.#lost, id, true, MAX_MEMBERS)
+    this.#unanswered.delete(id)
   }
 
   /** A member that comes back may have been on the other side of a partition, where removals were made. */
   onJoin (id: string): void {
-    const { view, network, clock, lacksLease, isClientOnly } = this.#ports
+    const { view, network, clock, awake, lacksLease, isClientOnly } = this.#ports
     this.#joinedAt = clock.now()
     // if a freeze follows, the member must not seem to have restarted during it
     this.fence.renew()
@@ -130,7 +123,7 @@ export class Resync {
     if (isClientOnly(id) && this.#catchUp.isUpToDateWith(id)) return
     const patience = isClientOnly(id) ? CLIENT_PATIENCE : CATCH_UP_TIMEOUT
     // if the member cannot be asked, this node drops nothing, as if that member were still away
-    this.fence.suspendFor(() => within(clock, patience, this.#insist(id, () => this.#catchUp.syncOrDrop(id)), () => {}))
+    this.fence.suspendFor(() => within(awake, patience, this.#insist(id, () => this.#catchUp.syncOrDrop(id)), () => {}))
   }
 
   /**
@@ -153,39 +146,23 @@ export class Resync {
     const since = this.#frozenAt = this.wokenAt - elapsed
     const hasGivenUp = (id: string): boolean => network.peer(id).openSince > since
     const ask: AskMember = async id => {
-      const outcome = await this.#catchUp.syncLastOrDrop(id, clock.now() - since)
+      const askedAt = clock.now()
+      const outcome = await this.#catchUp.syncLastOrDrop(id, askedAt - since)
       if (hasGivenUp(id)) void this.#keepPinging(id)
+      // a member seems younger by the time that its answer was under way
+      const [took, tooYoungBy] = [clock.now() - askedAt, outcome.witnessSince - since]
+      if (took > STALL_TIME && tooYoungBy > 0 && tooYoungBy <= took) throw new Error('it may or may not have restarted')
       return outcome
     }
     this.#running++
-    const sample = this.#sampleAfter(since, hasGivenUp)
-    const vouches = async (id: string): Promise<boolean> => {
-      const { witnessSince, isResyncing } = await ask(id)
-      return witnessSince <= since && !isResyncing && !hasGivenUp(id)
-    }
-    const isVouchedFor = sample.length > 0 &&
-      await withinAwake(clock, SAMPLE.patience, Promise.all(sample.map(vouches)), () => [false])
-        .then(answers => !answers.includes(false), () => false)
-    if (!isVouchedFor) await this.#askAll(ask, since)
+    await this.#askAll(ask, since)
     this.#running--
-    if (!isVouchedFor && view.others().some(hasGivenUp)) onStandstill()
+    if (view.others().some(hasGivenUp)) onStandstill()
   }
 
   /**
-   * The members to ask first. A removal completes without this process only when all that acknowledge it have given it
-   * up. So if a few have been running, and have not, it has missed none, and need not ask the others.
-   */
-  #sampleAfter (since: number, hasGivenUp: (id: string) => boolean): string[] {
-    const { view, random, lacksLease } = this.#ports
-    const others = view.others()
-    const isSimple = this.#lostAt < since && !lacksLease(view.self)
-    const ids = others.filter(id => !lacksLease(id) && !hasGivenUp(id))
-    if (!isSimple || ids.length <= SAMPLE.among) return []
-    return ids.splice(Math.floor(random() * (ids.length - SAMPLE.size)), SAMPLE.size)
-  }
-
-  /**
-   * Catches up with all members. Drops everything if one of them is absent and none is a witness. Stale otherwise:
+   * Catches up with all members. Until a witness has answered, it waits for a slow one as long as that is a member. It
+   * drops everything if one of them is absent and none is a witness. Stale otherwise:
    * 1. This process is frozen.
    * 2. A member removes a value that this process holds, and then stops or restarts.
    * 3. This process wakes. Those that answer have just started, or were frozen too, and report nothing.
@@ -195,44 +172,48 @@ export class Resync {
   async #askAll (ask: AskMember, since = Infinity): Promise<void> {
     const { view, network, lacksLease, isClientOnly } = this.#ports
     const isOnlyOwner = this.#lostAt < since && view.others().every(id => isClientOnly(id))
-    const testimonies = await Promise.all(view.others().map(async (id): Promise<Testimony> => {
-      const outcome = await this.#insist(id, ask)
+    const contributions = new Set<Contribution>()
+    const contributionOf = (id: string, outcome: CaughtUp | undefined): Contribution => {
       // no removal completes without this process within MAX_STANDSTILL
       if (since < Infinity && network.peer(id).goneSince < since + MAX_STANDSTILL / 2) return 'partial'
-      if (outcome === 'absent' || outcome.witnessSince > since) return 'absent'
+      if (outcome === undefined || outcome.witnessSince > since) return 'absent'
       return outcome.isResyncing || (lacksLease(id) && !isOnlyOwner) ? 'partial' : 'witness'
+    }
+    // a client-only member has only local copies to lose, whose leases have ended
+    const isNeeded = (): boolean => !contributions.has('witness') && !isClientOnly(view.self)
+    await Promise.all(view.others().map(async id => {
+      contributions.add(contributionOf(id, await this.#insist(id, ask, isNeeded)))
     }))
-    if (!view.isOpen) return
-    const needsWitness = testimonies.includes('absent') || this.#lostAt >= since
-    if (needsWitness && !testimonies.includes('witness')) this.#catchUp.dropAll()
+    const needsWitness = contributions.has('absent') || this.#lostAt >= since
+    if (view.isOpen && needsWitness && !contributions.has('witness')) this.#catchUp.dropAll()
   }
 
   /**
-   * Asks a member again and again for CATCH_UP_TIMEOUT, and after that in the background:
+   * Asks a member again and again: for CATCH_UP_TIMEOUT, then while its answer is needed, and after that in the
+   * background. The first question may be lost:
    * 1. One of the two is frozen.
    * 2. The other declares it dead, and cuts their connections.
-   * 3. It wakes, and the first questions are lost with those connections.
+   * 3. It wakes, and asks on those connections.
+   *
+   * @returns undefined if the member has not answered
    */
-  async #insist (id: string, ask: AskMember): Promise<CaughtUp | 'absent'> {
-    const { view, clock, network, log } = this.#ports
-    let isLate = false
-    try {
-      const asking = retry(this.#ports, CATCH_UP_BACKOFF, () => ask(id), err => {
-        log('%s could not be asked yet what was missed - %e', id, err)
-        return !network.peer(id).isGone && !isLate && view.isOpen
-      })
-      const onLate = async (): Promise<CaughtUp> => {
-        if (clock.now() < this.#answeredAt + PROGRESS) return await withinAwake(clock, PROGRESS, asking, onLate)
-        isLate = true
-        throw new PeerUnreachableError(id, 'it did not say in time what was missed')
-      }
-      const outcome = await withinAwake(clock, CATCH_UP_TIMEOUT, asking, onLate)
-      this.#answeredAt = clock.now()
-      return outcome
-    } catch {
-      if (!network.peer(id).isGone) void singleFlight(this.#retries, id, () => this.#keepAsking(id))
-      return 'absent'
+  async #insist (id: string, ask: AskMember, isNeeded = (): boolean => false): Promise<CaughtUp | undefined> {
+    const { view, awake, network, log } = this.#ports
+    const peer = network.peer(id)
+    const deadline = getOrInsert(this.#unanswered, id, () => awake.now()) + MAX_UNANSWERED
+    let isOver = false
+    const asking = retry(this.#ports, RETRY, () => ask(id), err => {
+      log('%s could not be asked yet what was missed - %e', id, err)
+      return !peer.isGone && !isOver && view.isOpen
+    }).catch(() => undefined)
+    let outcome = await within(awake, awake.now() < deadline ? CATCH_UP_TIMEOUT : STALL_TIME, asking, () => 'late' as const)
+    while (outcome === 'late' && isNeeded() && this.#isMember(id) && awake.now() < deadline) {
+      outcome = await within(awake, TICK, asking, () => 'late' as const)
     }
+    isOver = true
+    if (outcome !== 'late') this.#unanswered.delete(id)
+    else if (!peer.isGone) void singleFlight(this.#retries, id, () => this.#keepAsking(id))
+    return outcome === 'late' ? undefined : outcome
   }
 
   /**
@@ -240,8 +221,9 @@ export class Resync {
    * meanwhile may be old, if those members have not caught up either.
    */
   async #keepAsking (id: string): Promise<void> {
-    await retry(this.#ports, BACKGROUND_BACKOFF, () => this.#catchUp.syncOrDrop(id), () => this.#isMember(id))
+    await retry(this.#ports, BACKGROUND_RETRY, () => this.#catchUp.syncOrDrop(id), () => this.#isMember(id))
       .catch((err: unknown) => { this.#ports.log('%s has left without saying what was missed - %e', id, err) })
+    this.#unanswered.delete(id)
     void this.#keepPinging(id)
   }
 

@@ -1,6 +1,7 @@
 // The last step of a broadcast with the option `quorum`: enough members confirm it, each for the holders of its votes.
 
 import { CONFIRM, type Confirmation } from '../../rpc/messages/invalidation.js'
+import { ANSWER_TIME, STALL_TIME } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { INVALIDATION_TIMEOUT, LEASE } from '../../util/time-windows.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
@@ -8,8 +9,8 @@ import type { Ports } from '../ports.js'
 import type { Quorum } from './quorum.js'
 import type { Voter } from './voter.js'
 
-/** Milliseconds after a round in which too few members have confirmed. */
-const ROUND_BACKOFF = { first: 250, max: 1_000 }
+/** The delays after a round in which too few members have confirmed. */
+const ROUND_BACKOFF = { first: STALL_TIME / 2, max: ANSWER_TIME }
 
 interface ConfirmerParts {
   readonly quorum: Quorum

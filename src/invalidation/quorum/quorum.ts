@@ -4,6 +4,7 @@
 
 import { VOTE } from '../../rpc/messages/invalidation.js'
 import { within } from '../../util/clock.js'
+import { ANSWER_TIME, STALL_TIME } from '../../util/patience.js'
 import { CATCH_UP_TIMEOUT, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../util/time-windows.js'
 import { Timers } from '../../util/timers.js'
 import { waitUntil } from '../../util/wait.js'
@@ -13,15 +14,11 @@ import type { Ports } from '../ports.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
 
 /** Milliseconds between two checks of the votes. */
-const TICK = 250
+const CHECK_INTERVAL = STALL_TIME / 2
 /** Milliseconds after which a vote is renewed. They grow with the quorum, which bounds the requests per second. */
 const RENEWAL = { least: 750, perVote: 50, most: LEASE / 2 }
 /** A vote is renewed so long before it expires that a stall either leaves it valid, or causes a resync anyway. */
-const RESERVE = MAX_STANDSTILL + TICK
-/** Milliseconds after which further members are asked in place of one that has not answered. */
-const OVERDUE = 500
-/** Milliseconds for which gets wait for the votes of members that have just joined, and values for witnesses. */
-const PATIENCE = 1_000
+const RESERVE = MAX_STANDSTILL + CHECK_INTERVAL
 
 interface Vote {
   readonly series: number
@@ -95,12 +92,12 @@ export class Quorum {
 
   /** Resolves when this member has the quorum, or knows too few members for it, and at the latest after LEASE. */
   async settled (): Promise<void> {
-    await waitUntil(this.#ports.clock, LEASE, () =>
+    await waitUntil(this.#ports.awake, LEASE, () =>
       !this.#isRunning || this.isHeld || this.voters().length < this.#needed)
   }
 
   onJoin (): void {
-    if (!this.isHeld) this.#resync(PATIENCE)
+    if (!this.isHeld) this.#resync(ANSWER_TIME)
   }
 
   onLost (id: string): void {
@@ -124,7 +121,7 @@ export class Quorum {
         resolve()
       }
       this.#parts.fence.isCutOff = false
-      this.#parts.fence.suspendFor(() => within(this.#ports.clock, patience, promise, end))
+      this.#parts.fence.suspendFor(() => within(this.#ports.awake, patience, promise, end))
     }
     this.#renew()
   }
@@ -135,15 +132,15 @@ export class Quorum {
 
   readonly #tick = (): void => {
     const { view, clock } = this.#ports
-    this.#timers.after(TICK, this.#tick, this)
+    this.#timers.after(CHECK_INTERVAL, this.#tick, this)
     for (const [id, { until }] of this.#votes) if (until <= clock.now() && !view.has(id)) this.#votes.delete(id)
     this.#renew()
     this.#count()
   }
 
   /**
-   * Renews as few votes as are needed, of the same members while they answer. Without the quorum, or if it is about to
-   * expire, all members are asked.
+   * Renews as few votes as are needed, of the same members while they answer within STALL_TIME. That is real time, in
+   * which the votes expire. Without the quorum, or if it is about to expire, all members are asked.
    */
   #renew (): void {
     const { clock, random, isClientOnly } = this.#ports
@@ -152,10 +149,10 @@ export class Quorum {
       .map(id => ({ id, left: Math.max(0, (this.#votes.get(id)?.until ?? now) - now), lot: random() }))
       .sort((a, b) => b.left - a.left || Number(this.#asking.has(b.id)) - Number(this.#asking.has(a.id)) ||
         Number(isClientOnly(a.id)) - Number(isClientOnly(b.id)) || a.lot - b.lot)
-    let wanted = this.#parts.fence.hasQuorum(now + 2 * OVERDUE) ? this.#needed : Infinity
+    let wanted = this.#parts.fence.hasQuorum(now + 2 * STALL_TIME) ? this.#needed : Infinity
     for (const { id, left } of ranked) {
       if (wanted === 0) break
-      if (now - (this.#unansweredSince.get(id) ?? now) < OVERDUE) wanted--
+      if (now - (this.#unansweredSince.get(id) ?? now) < STALL_TIME) wanted--
       if (left <= RESERVE && !this.#asking.has(id)) void this.#ask(id)
     }
   }
@@ -203,8 +200,8 @@ export class Quorum {
     if (until === undefined) {
       fence.quorumUntil = Math.min(fence.quorumUntil, now)
       this.#unwitnessedSince = undefined
-    } else if (fence.hasQuorum(now) || this.#regain(valid, now)) fence.quorumUntil = until
-    if (!isPossible || fence.hasQuorum(now + OVERDUE)) this.#endResync?.()
+    } else if (fence.hasQuorum(now) || this.#regain(valid)) fence.quorumUntil = until
+    if (!isPossible || fence.hasQuorum(now + STALL_TIME)) this.#endResync?.()
     this.#report(now)
     fence.isCutOff = this.#reported === false && this.#endResync === undefined
   }
@@ -218,12 +215,13 @@ export class Quorum {
    *
    * @returns false = further votes may still save the values
    */
-  #regain (valid: readonly Vote[], now: number): boolean {
+  #regain (valid: readonly Vote[]): boolean {
     const { fence: { quorumUntil: lostAt }, catchUp } = this.#parts
     const witnesses = valid.filter(({ witnessSince }) => witnessSince <= lostAt)
     if (lostAt > -Infinity && witnesses.length < this.#needed) {
+      const now = this.#ports.awake.now()
       this.#unwitnessedSince ??= now
-      if (this.#unansweredSince.size > 0 && now < this.#unwitnessedSince + PATIENCE) return false
+      if (this.#unansweredSince.size > 0 && now < this.#unwitnessedSince + ANSWER_TIME) return false
       catchUp.dropAll()
     }
     this.#unwitnessedSince = undefined

@@ -9,15 +9,13 @@ import { inFrames, newTicket, weightOf, type Announced, type Removal } from '../
 import { pause, within } from '../../util/clock.js'
 import { VERDICTS_WITHIN } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
+import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { repetitionOf } from '../broadcast/machine.js'
 import { isAwaited, type Caller } from './write-calls.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
 import type { Ports } from '../ports.js'
-
-/** Milliseconds between the attempts to reach a member that a write has to wait for. */
-export const OWNER_BACKOFF = { first: 20, max: 400 }
 
 /** A silent member that removals wait for. They share one series of pings. */
 interface Awaited extends PromiseWithResolvers<void> {
@@ -85,8 +83,8 @@ export class Completer {
         throw new InvalidationIncompleteError({ group, members: rest.map(id => network.peer(id).peerId), cause })
       }
       if (outcome.isCancelled) {
-        // a member that still has a dead one on its ring would wait for it, with the bars raised
-        if (members.some(id => !view.has(id))) await pause(clock, VERDICTS_WITHIN)
+        // a member that still has a silent one on its ring would wait for it, with the bars raised
+        if (members.some(id => !view.has(id) && !network.peer(id).isGone)) await pause(clock, VERDICTS_WITHIN)
         removals = removals.map(repetitionOf)
       } else if (rest.length === 0) {
         if (outcome.quorum < quorum) throw this.#withoutQuorum(group)
@@ -139,7 +137,7 @@ export class Completer {
     const awaited = getOrInsert(this.#awaited, id, () => {
       const awaited: Awaited = { ...Promise.withResolvers(), deadline }
       const end = (): void => { if (this.#awaited.get(id) === awaited) this.onLost(id) }
-      retry(this.#ports, OWNER_BACKOFF, () => network.peer(id).call(PING, undefined, { evenIfGivenUp: true }), err => {
+      retry(this.#ports, RETRY, () => network.peer(id).call(PING, undefined, { evenIfGivenUp: true }), err => {
         awaited.cause = err
         return this.#awaited.get(id) === awaited && this.#mayServe(id) && clock.now() < awaited.deadline
       }).then(end, end)

@@ -5,14 +5,14 @@ import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError 
 import { DROP, STORE, type Setting } from '../../rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../../rpc/peer.js'
 import { newTicket, removalOf, type Announced, type KeyRemoval, type NewValue } from '../../rpc/wire/removal.js'
-import { STALL_TIME } from '../../util/constants.js'
+import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
-import { OWNER_BACKOFF, type Completer } from './completer.js'
 import { PATIENTLY } from './set-owner.js'
 import { isAwaited, type Caller, type WriteCalls } from './write-calls.js'
 import type { Applier } from '../applier.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { Ports } from '../ports.js'
+import type { Completer } from './completer.js'
 import type { SetGate } from './set-gate.js'
 
 interface SetterParts {
@@ -113,7 +113,7 @@ export class Setter {
         return this.#storeAt(view.self, forwarded)
       })
     })
-    await retry(this.#ports, OWNER_BACKOFF, attempt, err => {
+    await retry(this.#ports, RETRY, attempt, err => {
       log('%s did not store a value - %e', asked, err)
       return view.isOpen && !(err instanceof LargePacketsLostError) && isAwaited(callers, clock.now())
     }).catch((cause: unknown) => { throw this.#unreachable(group, key, asked, cause) })
@@ -128,7 +128,7 @@ export class Setter {
     const { view, network } = this.#ports
     if (id === view.self) return this.#parts.gate.store({ peer: id, stream: { isClosed: false } }, setting)
     // the broadcast has to wait for the owner, but the healthy members need not serve the old value meanwhile
-    const stopWatching = network.peer(id).stalls.watch(STALL_TIME, () => {
+    const stopWatching = network.peer(id).stalls.whenStalled(() => {
       for (const peer of network.asked()) peer.post(DROP, setting.newValue)
     })
     try {

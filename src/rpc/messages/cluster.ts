@@ -53,6 +53,7 @@ export const PROBE: Message<string, Probed> = {
   answer: done<Probed>(said => PROBED.indexOf(said), code => PROBED[code] ?? 'silent'),
   quota: 'removals',
   isUrgent: true,
+  needsLease: true,
   reachesGivenUp: true
 }
 
@@ -64,6 +65,7 @@ export const POLL: Message<string, PollAnswer[]> = {
   answer: answer(list(u16, struct<PollAnswer>({ member: u32, result: oneOf([...PROBED, 'unheard']) }))),
   quota: 'removals',
   isUrgent: true,
+  needsLease: true,
   reachesGivenUp: true
 }
 

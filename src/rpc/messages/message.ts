@@ -42,6 +42,11 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   readonly quota?: 'requests' | 'removals'
   /** Sent at once, however many requests wait for the peer: its answer may show whether they wait in vain. */
   readonly isUrgent?: true
+  /**
+   * The answer describes the peer's state, which may have changed unnoticed if the lease lapses before it arrives. The
+   * request is then repeated; see rpc/contact.ts. @default the answer reports what the peer has done, and stays true
+   */
+  readonly needsLease?: true
   /** Sent also to a peer that is marked unreachable, for it may be back. */
   readonly reachesGivenUp?: true
   /** Waits, as a GET does, until this node has asked the peer for missed removals: the answer has values. */

@@ -86,6 +86,7 @@ export const PULL: Message<Pull, Pulled> = {
   }),
   quota: 'requests',
   awaitsCatchUp: true,
+  needsLease: true,
   mayBeLarge: () => true
 }
 

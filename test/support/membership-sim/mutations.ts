@@ -1,6 +1,6 @@
 // Each mutation takes one safeguard out of the membership, and names the scenario that fails without it.
 
-import { AwakeTime } from '../../../src/membership/awake-time.js'
+import { AwakeClock } from '../../../src/util/awake-clock.js'
 import { ProbeOrder } from '../../../src/membership/probe-order.js'
 import { Suspicions } from '../../../src/membership/suspicions.js'
 import { Membership } from '../../../src/membership/membership.js'
@@ -64,7 +64,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'a process does not notice that it stalled',
     scenario: scenarios.stalledMemberSuspectsNobody,
-    apply: () => patch(AwakeTime, 'wasLate', () => () => false)
+    apply: () => patch(AwakeClock, 'now', () => function (this: AwakeClock) { return this['clock'].now() })
   },
   {
     name: 'a suspected member is declared dead at once',

@@ -35,7 +35,7 @@ export class ProcessTransport implements MembershipTransport {
         .flatMap(({ id }) => id === process.id ? [] : id)
     this.#reach = new Reachability({
       self: process.id,
-      clock: process.wire,
+      awake: process.awake,
       random: process.network.forRules,
       others,
       probe: id => this.#probe(id, OWN_PROBE_TIMEOUT),
@@ -106,19 +106,19 @@ export class ProcessTransport implements MembershipTransport {
     whenLost: T,
     ask: (end: End, answer: (value: T) => void) => void
   ): Promise<T> {
-    const { ends, wire } = this.#process
+    const { ends, awake } = this.#process
     return new Promise<T>(resolve => {
       let end: End | undefined
       let isSettled = false
       const settle = (value: T): void => {
         if (isSettled) return
         isSettled = true
-        wire.clearTimeout(timer)
+        awake.clearTimeout(timer)
         end?.waiting?.delete(fail)
         resolve(value)
       }
       const fail = (): void => { settle(whenLost) }
-      const timer = wire.setTimeout(() => { settle(inVain) }, timeout)
+      const timer = awake.setTimeout(() => { settle(inVain) }, timeout)
       const go = (): void => {
         end = ends.get(id)
         if (end === undefined) {
@@ -207,10 +207,10 @@ export class ProcessTransport implements MembershipTransport {
       const settle = (outcome: Outcome): void => {
         if (isOver) return
         isOver = true
-        process.wire.clearTimeout(timer)
+        process.awake.clearTimeout(timer)
         resolve(outcome)
       }
-      const timer = process.wire.setTimeout(() => { settle('failed') }, DIAL_TIMEOUT)
+      const timer = process.awake.setTimeout(() => { settle('failed') }, DIAL_TIMEOUT)
       // one step of the handshake; into a cut none arrives
       const pass = (from: number, to: number, at: SimProcess, step: () => void): void => {
         if (!connections.isReachable(from, to)) return

@@ -1,5 +1,6 @@
 // One process: a real membership, with a simulated network around it.
 
+import { AwakeClock } from '../../../src/util/awake-clock.js'
 import { isPresent } from '../../../src/membership/member-record.js'
 import { Membership } from '../../../src/membership/membership.js'
 import { ProcessClock } from './process-clock.js'
@@ -42,6 +43,8 @@ export class SimProcess implements Host {
   /** For the rules; the network's own timers are the other one's. */
   readonly clock: ProcessClock
   readonly wire: ProcessClock
+  /** The awake clock of the transport, whose timers outlive the membership. */
+  readonly awake: AwakeClock
   readonly transport: ProcessTransport
   /** Its ends of connections, by the other side's id. */
   readonly ends = new Map<string, End>()
@@ -71,10 +74,12 @@ export class SimProcess implements Host {
     const zero = Math.floor(network.random() * 1e6)
     this.clock = new ProcessClock(network.scheduler, this, zero, skew)
     this.wire = new ProcessClock(network.scheduler, this, zero, skew)
+    this.awake = new AwakeClock(this.wire)
     this.transport = new ProcessTransport(this)
     this.membership = new Membership({
       self: { id, name, weight, state: 'alive', incarnation: 0, since: 0, addresses: [] },
       clock: this.clock,
+      awake: new AwakeClock(this.clock),
       random: network.forRules,
       transport: this.transport,
       onChange: change => { network.onChange(this, change) },

@@ -58,13 +58,13 @@ export interface Member {
 
 /** Builds the member that runs in a simulated process. It has no groups yet, and has not started. */
 export function createMember (process: SimNode, init: MemberInit): Member {
-  const { clock, random, transport, network } = process
+  const { clock, awake, random, transport, network } = process
   const { self, timing, machine, log } = init
   const groups = new Map<string, CacheGroup<unknown>>()
   const events = new EventEmitter<NodeEvents>()
   const warnOfWrite = (_code: string, message: string): void => { init.warn(message) }
   const { mayReplace, quorum } = init
-  const node = { self, groups, events, clock, random, log, warnOfWrite, mayReplace, quorum }
+  const node = { self, groups, events, clock, awake, random, log, warnOfWrite, mayReplace, quorum }
   const core: RingCore = new RingCore({ ...node, membership: () => membership }, {
     protocols: ['/rpc/1.6.0'],
     relayProtocol: '/relay/1.2.0',
@@ -76,6 +76,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   const membership: Membership = new Membership({
     self,
     clock,
+    awake,
     random,
     transport: transport.forMembership(),
     timing,

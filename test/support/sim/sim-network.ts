@@ -204,14 +204,14 @@ export class SimNetwork {
     const { promise, resolve, reject } = Promise.withResolvers<ConnectionEnd>()
     let isOver = false
     const timesOutAt = this.scheduler.now + CONNECT_TIMEOUT
-    const timer = from.clock.setTimeout(() => {
+    const timer = from.awake.setTimeout(() => {
       isOver = true
       reject(Object.assign(new Error('the dial timed out'), { name: 'TimeoutError' }))
     }, CONNECT_TIMEOUT)
     const settle = (action: () => void): void => {
       if (isOver) return
       isOver = true
-      from.clock.clearTimeout(timer)
+      from.awake.clearTimeout(timer)
       action()
     }
     this.scheduler.after(this.delay(), () => {

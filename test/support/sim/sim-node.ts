@@ -4,6 +4,7 @@ import { memoize } from '../../../src/api/memoize.js'
 import { CacheGroup } from '../../../src/group/cache-group.js'
 import { finishWrites, handOver, sayGoodbye } from '../../../src/node/leave.js'
 import { announceGroups, createMember } from './member.js'
+import { AwakeClock } from '../../../src/util/awake-clock.js'
 import { SimClock } from './sim-clock.js'
 import { ProcessCpu, type Cores } from './sim-cpu.js'
 import { SimTransport } from './sim-transport.js'
@@ -70,6 +71,7 @@ export class SimNode implements Host {
   readonly id: string
   readonly name: string
   readonly clock: SimClock
+  readonly awake: AwakeClock
   readonly cpu: ProcessCpu | undefined
   readonly network: SimNetwork
   readonly transport: SimTransport
@@ -139,6 +141,7 @@ export class SimNode implements Host {
     this.random = random
     this.#trace = trace
     this.clock = new SimClock(network.scheduler, this, Math.floor(random() * 1e6), skew)
+    this.awake = new AwakeClock(this.clock)
     this.cpu = cores && new ProcessCpu(cores, network.scheduler)
     this.transport = new SimTransport(this)
     const onlyAsks = isClient || (makers === 'others' && Number(name.slice(1)) % 2 === 1)

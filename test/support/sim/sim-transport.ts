@@ -32,10 +32,6 @@ export class SimTransport {
     this.#queue = node.cpu && new DialQueue(node.clock)
   }
 
-  get isCrowded (): boolean {
-    return this.#queue?.isCrowded === true
-  }
-
   // ---- as a dialler and a registrar ----
 
   async openStream (
@@ -50,7 +46,6 @@ export class SimTransport {
       return await this.#newStream(end, protocol, timeout)
     } catch (err) {
       const { name } = err as Error
-      if (name === 'TimeoutError' && !this.isCrowded) end.abort()
       if (name === 'TimeoutError' || name === 'UnsupportedProtocolError') throw err
       return this.#newStream(await this.#connect(id), protocol, timeout)
     }
@@ -107,7 +102,6 @@ export class SimTransport {
     }
     const other = this.connectionTo(id)
     this.#ends.add(end)
-    void this.#queue?.watchLoad()
     // both have dialled: one of the two may be closed
     if (other !== undefined && random() < 0.5) {
       network.scheduler.after(
@@ -153,7 +147,7 @@ export class SimTransport {
   #newStream (end: ConnectionEnd, protocol: string, timeout: number): Promise<Stream> {
     const { promise, resolve, reject } = Promise.withResolvers<Stream>()
     if (!end.isOpen) return Promise.reject(named('ConnectionClosedError'))
-    const { clock } = this.#node
+    const { awake: clock } = this.#node
     let isOver = false
     const settle = (action: () => void): void => {
       if (isOver) return
@@ -192,7 +186,6 @@ export class SimTransport {
       push: (id, record) => this.#node.core.network.push(id, record),
       connect: id => this.tryConnect(id),
       isConnected: id => this.connectionTo(id) !== undefined,
-      isCrowded: () => this.isCrowded,
       unreached: (id, isRefused) => this.#node.core.network.reach.unreached(id, isRefused),
       ping: (id, timeout) => this.#node.core.network.ping(id, timeout),
       pingBy: (via, id, timeout) => this.#node.core.network.pingBy(via, id, timeout)
@@ -229,15 +222,18 @@ export class SimTransport {
     }
   }
 
-  /** A swap of tables. Who does not answer is cut off. */
+  /** A swap of tables. */
   async #exchange (id: string): Promise<void> {
     await this.#node.core.succession.meet(id)
     const end = this.connectionTo(id)
     if (end === undefined) throw named('ConnectionClosedError')
-    const { clock, membership } = this.#node
+    const { awake: clock, membership } = this.#node
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const mine = membership.tableFor(id).map(copy)
-    const timer = clock.setTimeout(() => { if (!this.isCrowded) end.abort() }, EXCHANGE_TIMEOUT)
+    const timer = clock.setTimeout(() => {
+      stay()
+      reject(named('TimeoutError'))
+    }, EXCHANGE_TIMEOUT)
     const stay = end.onClose(() => {
       clock.clearTimeout(timer)
       reject(named('ConnectionClosedError'))

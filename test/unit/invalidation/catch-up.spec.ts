@@ -147,7 +147,7 @@ describe('a node that catches up on missed removals', () => {
     network.onCatchUp = () => new Promise(() => {})
     const late = rejection(catchUp.syncOrDrop('b'))
     await clock.advance(CATCH_UP_TIMEOUT - 1)
-    expect(clock.timers).to.equal(1)
+    expect(await Promise.race([late, settled()])).to.equal(undefined)
     await clock.advance(1)
     expect((await late).name).to.equal('PeerUnreachableError')
     network.onCatchUp = async () => { throw new Error('no stream') }

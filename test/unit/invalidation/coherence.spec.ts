@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import type { Coherence } from '../../../src/invalidation/coherence.js'
-import { CATCH_UP_BACKOFF } from '../../../src/invalidation/catch-up/resync.js'
+import { RETRY } from '../../../src/util/patience.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/time-windows.js'
 import { heldMemory } from '../../stress/fuzz/memory.js'
 import type { FakeClock } from '../../support/fake-clock.js'
@@ -28,15 +28,15 @@ describe('a process that must catch up before it accepts a hand-over', () => {
 
   it('backs off between requests to an unreachable member', async () => {
     const { clock, network, coherence, mayTake } = begin(500)
-    await clock.advance(500 + CATCH_UP_BACKOFF.max)
+    await clock.advance(500 + RETRY.max)
     expect(await mayTake).to.equal(true)
-    expect(network.done).to.have.length.within(7, 10)
+    expect(network.done).to.have.length.within(5, 8)
     coherence.stop()
   })
 
   it('gives up on an unreachable member after one lease', async () => {
     const { clock, coherence, mayTake } = begin(Infinity)
-    await clock.advance(LEASE + CATCH_UP_BACKOFF.max)
+    await clock.advance(LEASE + RETRY.max)
     expect(await mayTake).to.equal(false)
     coherence.stop()
   })
@@ -70,9 +70,9 @@ describe('a process that resumes after a freeze', () => {
     expect([isBack(), asked('c').length]).to.deep.equal([false, 1])
     await clock.advance(699)
     expect(isBack(), 'too early').to.equal(false)
-    await clock.advance(CATCH_UP_BACKOFF.max + 1)
+    await clock.advance(RETRY.max + 1)
     expect(isBack()).to.equal(true)
-    expect(asked('b')).to.have.length.within(8, 12)
+    expect(asked('b')).to.have.length.within(6, 9)
     expect(group.done).to.deep.equal(['detach all', 'invalidate k'])
     coherence.stop()
   })

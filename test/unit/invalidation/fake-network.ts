@@ -15,7 +15,7 @@ type RemovalPeer = Pick<
   Peer,
   'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams' |
   'isAsked' | 'openSince' | 'post'
-> & { stalls: Pick<Peer['stalls'], 'watch'> }
+> & { stalls: Pick<Peer['stalls'], 'whenStalled'> }
 
 export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
   readonly self = 'me'
@@ -70,7 +70,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       isGone: this.gone.has(id),
       isAsked: true,
       openSince: Infinity,
-      stalls: { watch: () => () => {} },
+      stalls: { whenStalled: () => () => {} },
       post: () => {},
       call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,
       reached: () => { this.done.push(`retry ${id}`) },

@@ -1,5 +1,6 @@
 // The removal protocol of one node, on a fake network.
 
+import { AwakeClock } from '../../../src/util/awake-clock.js'
 import { Coherence } from '../../../src/invalidation/coherence.js'
 import { Answerers } from '../../../src/rpc/answerers.js'
 import { FakeClock } from '../../support/fake-clock.js'
@@ -31,6 +32,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     network: network as unknown as Ports['network'],
     groups,
     clock,
+    awake: new AwakeClock(clock),
     random: seeded(1),
     log: fakeLog(),
     ownedLately: () => network.wasOwner,

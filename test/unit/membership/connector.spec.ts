@@ -37,10 +37,7 @@ function start (): Started {
   const connector = new Connector({
     table: { isMember: id => isPresent(members.get(id)), presentCount: 18 },
     states: { declareDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) } },
-    detector: {
-      onRefused: id => { said.push(`refused ${id}`) },
-      probe: async id => { said.push(`unreachable ${id}`) }
-    },
+    detector: { probe: async id => { said.push(`unreachable ${id}`) } },
     onUnreached: () => {},
     ...contextOf(clock, seeded(9), {
       connect: async id => {
@@ -159,12 +156,12 @@ describe('a member whose host refuses, and that others hear', () => {
 })
 
 describe('a member whose host refuses, while the others do not say whether they hear it', () => {
-  it('is probed as one that has refused, which no lack of time excuses', async () => {
+  it('is probed', async () => {
     const { connector, said, outcome, report } = start()
     outcome.next = 'refused'
     report.now = 'unknown'
     connector.reconnect('a')
     await settled()
-    expect(said).to.deep.equal(['refused a', 'unreachable a'])
+    expect(said).to.deep.equal(['unreachable a'])
   })
 })

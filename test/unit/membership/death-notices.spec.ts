@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import { AwakeTime } from '../../../src/membership/awake-time.js'
 import { MemberStates } from '../../../src/membership/member-states.js'
 import { MemberTable } from '../../../src/membership/member-table.js'
 import { ProbeOrder } from '../../../src/membership/probe-order.js'
@@ -28,7 +27,7 @@ function survivors (
       }),
       self,
       table,
-      detector: { order: new ProbeOrder(random), awake: new AwakeTime(clock, 250), probe: async () => {} },
+      detector: { order: new ProbeOrder(random), probe: async () => {} },
       candidates: { add: () => {}, pending: new Map() },
       onChange: () => {}
     })

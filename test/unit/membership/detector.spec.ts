@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { Detector } from '../../../src/membership/detector.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
-import { Timers } from '../../../src/util/timers.js'
 import { contextOf } from '../../support/membership-context.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { seeded } from '../../support/seeds.js'
@@ -21,30 +20,25 @@ interface Started {
   pinged: string[]
   asked: Array<[via: string, id: string, at: number, timeout: number]>
   connected: Set<string>
-  periods: () => number
   behaviour: Map<string, Behaviour>
   helpers: Map<string, Helper>
 }
 
-function start (ids: string[], timing: Partial<Timing> = {}, isCrowded = false): Started {
+function start (ids: string[], timing: Partial<Timing> = {}): Started {
   const clock = new FakeClock()
   const random = seeded(11)
   const [heard, silent, pinged, asked]: [string[], string[], string[], Started['asked']] = [[], [], [], []]
   const [connected, behaviour, helpers] = [new Set(ids), new Map<string, Behaviour>(), new Map<string, Helper>()]
-  const pause = (ms: number): Promise<void> => new Promise(resolve => { clock.setTimeout(resolve, ms) })
-  let periods = 0
+  const context = contextOf(clock, random, {})
+  const pause = (ms: number): Promise<void> => context.waits.sleep(ms)
   const detector = new Detector({
-    clock,
-    random,
-    timers: new Timers(clock),
+    ...context,
     timing: { ...TIMINGS.lan, ...timing },
     onAnswer: id => { heard.push(id) },
     onSilence: id => { silent.push(id) },
-    onPeriod: () => { periods++ },
     transport: {
-      ...contextOf(clock, random, {}).transport,
+      ...context.transport,
       isConnected: id => connected.has(id),
-      isCrowded: () => isCrowded,
       ping: async (id, timeout) => {
         pinged.push(id)
         const how = behaviour.get(id) ?? {}
@@ -61,7 +55,7 @@ function start (ids: string[], timing: Partial<Timing> = {}, isCrowded = false):
     }
   })
   for (const id of ids) detector.order.add(id)
-  return { clock, detector, heard, silent, pinged, asked, connected, behaviour, helpers, periods: () => periods }
+  return { clock, detector, heard, silent, pinged, asked, connected, behaviour, helpers }
 }
 
 const TIMEOUT = TIMINGS.lan.probeTimeout
@@ -74,37 +68,10 @@ describe('a probe', () => {
     expect(asked).to.have.length(1)
   })
 
-  it('of a crowded process asks no others', async () => {
-    const { clock, detector, behaviour, asked } = start(['x', 'helper'], {}, true)
-    behaviour.set('x', 'silent')
-    await Promise.all([detector.probe('x'), clock.advance(TIMEOUT)])
-    expect(asked).to.deep.equal([])
-  })
-
   it('that is answered leaves no timer', async () => {
     const { clock, detector, heard } = start(['x'])
     await detector.probe('x')
     expect([heard, clock.timers]).to.deep.equal([['x'], 0])
-  })
-
-  it('that fails raises no suspicion for a minute while local handshakes are queued', async () => {
-    const { clock, detector, silent, behaviour } = start(['x', 'a'], {}, true)
-    behaviour.set('x', 'silent')
-    void detector.probe('x')
-    await clock.advance(TIMEOUT)
-    expect([silent, detector.awareness.multiplier]).to.deep.equal([[], 2])
-    await clock.advance(60_000)
-    void detector.probe('x')
-    await clock.advance(2 * TIMEOUT)
-    expect(silent).to.deep.equal(['x'])
-  })
-
-  it('that fails raises a suspicion despite queued handshakes if the host refuses connections', async () => {
-    const { clock, detector, silent, behaviour } = start(['x', 'a'], {}, true)
-    behaviour.set('x', 'silent')
-    detector.onRefused('x')
-    await Promise.all([detector.probe('x'), clock.advance(TIMEOUT)])
-    expect(silent).to.deep.equal(['x'])
   })
 
   it('that is answered promptly involves no other member', async () => {
@@ -190,15 +157,15 @@ describe('a probe', () => {
     expect(pinged).to.deep.equal(['x', 'y', 'x'])
   })
 
-  it('reports nothing if it timed out while this process was stalled', async () => {
-    const { clock, detector, heard, silent, behaviour } = start(['x', 'a'])
+  it('does not count the time in which this process was stalled', async () => {
+    const { clock, detector, silent, behaviour } = start(['x', 'a'])
     behaviour.set('x', 'silent')
     void detector.probe('x')
-    await clock.advance(0.4 * TIMEOUT)
     await clock.sleep(3_000)
-    expect([heard, silent, detector.awareness.multiplier]).to.deep.equal([[], [], 2])
-    // up to when the probe was due
-    expect(detector.awake.now()).to.equal(TIMEOUT)
+    await clock.advance(TIMEOUT / 2)
+    expect(silent).to.deep.equal([])
+    await clock.advance(TIMEOUT / 2)
+    expect(silent).to.deep.equal(['x'])
   })
 
   it('multiplies its timeout by the local health multiplier', async () => {
@@ -224,37 +191,23 @@ describe('a probe', () => {
 
 describe('the failure detector', () => {
   it('probes each connected member once in a round, one per period', async () => {
-    const { clock, detector, pinged, periods, connected } = start(['a', 'b', 'c', 'd'])
+    const { clock, detector, pinged, connected } = start(['a', 'b', 'c', 'd'])
     connected.delete('d')
     detector.start()
     await clock.advance(PERIOD * 30)
-    expect(periods()).to.be.within(27, 34)
-    expect(pinged).to.have.length(periods())
+    expect(pinged.length).to.be.within(27, 34)
     for (let round = 0; round + 3 <= pinged.length; round += 3) {
       expect([...pinged.slice(round, round + 3)].sort()).to.deep.equal(['a', 'b', 'c'])
     }
   })
 
-  it('probes less often while this node is unhealthy, but keeps its period', async () => {
+  it('probes less often while this node is unhealthy', async () => {
     // nobody whom it could ask: its health stays as it is
-    const { clock, detector, pinged, periods, behaviour } = start(['a', 'b', 'c', 'd', 'e', 'f'], { indirectProbes: 0 })
+    const { clock, detector, pinged, behaviour } = start(['a', 'b', 'c', 'd', 'e', 'f'], { indirectProbes: 0 })
     for (const id of ['a', 'b', 'c', 'd', 'e', 'f']) behaviour.set(id, 'silent')
     for (let i = 0; i < 3; i++) detector.awareness.worse()
     detector.start()
     await clock.advance(PERIOD * 40)
-    expect(periods()).to.be.within(36, 45)
     expect(pinged.length).to.be.within(8, 12)
-  })
-
-  it('treats a late period as a stall of its own process', async () => {
-    const { clock, detector, silent } = start([])
-    detector.start()
-    await clock.advance(1_000)
-    expect(detector.awareness.multiplier).to.equal(1)
-    await clock.sleep(3_000)
-    expect(detector.awareness.multiplier).to.equal(2)
-    expect(detector.awake.now()).to.be.within(1_000, 1_275)
-    await clock.advance(1_000)
-    expect([detector.awareness.multiplier, silent]).to.deep.equal([2, []])
   })
 })

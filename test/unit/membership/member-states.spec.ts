@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import { AwakeTime } from '../../../src/membership/awake-time.js'
 import { MemberTable } from '../../../src/membership/member-table.js'
 import { ProbeOrder } from '../../../src/membership/probe-order.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
@@ -43,7 +42,7 @@ function start (known?: MemberRecord): Started {
     self: 'm',
     ...contextOf(clock, random, { publish }),
     table,
-    detector: { order, awake: new AwakeTime(clock, 250), probe: async id => { probed.push(id) } },
+    detector: { order, probe: async id => { probed.push(id) } },
     candidates: {
       add: ({ id }) => {
         introduced.push(id)
@@ -86,7 +85,7 @@ function check (rows: readonly Row[], tell: (states: MemberStates, told: MemberR
   }
 }
 
-const { suspicionMin: SUSPICION_MIN, suspicionMax: SUSPICION_MAX } = TIMINGS.lan
+const { probeInterval: PERIOD, suspicionMin: SUSPICION_MIN, suspicionMax: SUSPICION_MAX } = TIMINGS.lan
 
 describe('a member\'s own record changes its state:', () => {
   check(
@@ -251,8 +250,7 @@ describe('a reported death', () => {
     states.applyAccusation('b', suspect('x', 1))
     states.silent('x')
     expect(x()).to.equal('suspect 1')
-    await clock.advance(SUSPICION_MAX)
-    states.probeExpired()
+    await clock.advance(SUSPICION_MAX + PERIOD)
     states.silent('x')
     expect(x()).to.equal('dead 1')
   })
@@ -275,10 +273,8 @@ describe('a member that nobody hears', () => {
     states.silent('x')
     expect([x(), published]).to.deep.equal(['suspect 0', [suspect('x')]])
     await clock.advance(SUSPICION_MAX - 1)
-    states.probeExpired()
     expect(probed).to.deep.equal([])
-    await clock.advance(1)
-    states.probeExpired()
+    await clock.advance(PERIOD)
     expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
     states.silent('x')
     await clock.advance(500)
@@ -290,10 +286,9 @@ describe('a member that nobody hears', () => {
     states.silent('x')
     for (const id of ['a', 'b', 'c', 'd']) states.applyRelayed(id, suspect('x'))
     await clock.advance(SUSPICION_MIN)
-    states.probeExpired()
     expect(probed).to.deep.equal([])
     for (const id of ['a', 'b', 'c']) states.applyAccusation(id, suspect('x'))
-    states.probeExpired()
+    await clock.advance(PERIOD)
     expect(probed).to.deep.equal(['x'])
   })
 
@@ -304,19 +299,16 @@ describe('a member that nobody hears', () => {
     states.applyOwn(alive('x', 1))
     states.silent('x')
     await clock.advance(SUSPICION_MAX - 200)
-    states.probeExpired()
     expect([x(), probed]).to.deep.equal(['suspect 1', []])
   })
 
   it('gets a full suspicion timeout again if it answers the last probe', async () => {
     const { clock, states, x, probed } = start(alive('x'))
     states.silent('x')
-    await clock.advance(SUSPICION_MAX)
-    states.probeExpired()
+    await clock.advance(SUSPICION_MAX + PERIOD)
     expect(states.answered('x')).to.equal(true)
     states.silent('x')
     await clock.advance(SUSPICION_MIN)
-    states.probeExpired()
     expect([x(), probed]).to.deep.equal(['suspect 0', ['x']])
   })
 
@@ -327,11 +319,10 @@ describe('a member that nobody hears', () => {
       states.applyOwn(alive(id))
       states.silent(id)
     }
-    await clock.advance(2 * SUSPICION_MAX)
-    states.probeExpired()
+    while (probed.length === 0) await clock.advance(PERIOD)
     expect(probed).to.have.length(16)
     for (const id of [...probed]) states.silent(id)
-    states.probeExpired()
+    await clock.advance(PERIOD)
     expect(new Set(probed)).to.have.length(32)
   })
 

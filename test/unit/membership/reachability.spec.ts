@@ -32,7 +32,7 @@ function start (
       id === 'x' ? says[via] as ProbeResult : ofEachOther
     const reach: Reachability = new Reachability({
       self,
-      clock: new FakeClock(),
+      awake: new FakeClock(),
       random: seeded(1),
       others: () => [...Object.keys(says).filter(id => id !== self), 'x'],
       hasMet: id => id !== 'stranger',

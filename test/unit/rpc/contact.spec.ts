@@ -2,37 +2,41 @@
 
 import { expect } from 'chai'
 import { MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
+import { STALL_TIME } from '../../../src/util/patience.js'
 import { LEASE } from '../../../src/util/time-windows.js'
-import { ConnectionLostError, LoadError } from '../../../src/base/errors.js'
+import { LoadError } from '../../../src/base/errors.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { TIMEOUT, plain, startAskingEnd as start } from '../../support/asking-end.js'
-import { advanceAnswering, answered, miss, pings, standStill, startPatiently } from '../../support/contact.js'
+import { advanceAnswering, answered, miss, pings, startPatiently } from '../../support/contact.js'
 import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
+import { LeaseLapsedError } from '../../../src/rpc/pending-request.js'
+import { writeFrame } from '../../../src/rpc/messages/message.js'
+import { RELEASE, TURN } from '../../../src/rpc/messages/read.js'
+import { BAR } from '../../../src/rpc/messages/invalidation.js'
+import { barOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
-import type { AskingEnd } from '../../support/asking-end.js'
 import type { FakeStream } from '../../support/fake-stream.js'
 
 describe('contact with a peer', () => {
   it('lasts for a lease from when the newest answered request was sent, not from its answer', async () => {
     const end = startPatiently()
     const { requester, clock } = end
-    const [first, second] = [
-      getOn(requester, 'g', 'a', 'get'),
-      clock.advance(1_000).then(() => getOn(requester, 'g', 'b', 'get'))
-    ]
+    const first = getOn(requester, 'g', 'a', 'get')
+    await clock.advance(400)
+    const second = getOn(requester, 'g', 'b', 'get')
     await clock.advance(3_000)
     expect(requester.contact.provenAt).to.equal(undefined)
     miss(end, 2)
     await second
-    expect([requester.contact.provenAt, requester.contact.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
+    expect([requester.contact.provenAt, requester.contact.lease.until]).to.deep.equal([400, 400 + LEASE])
     // an answer to an older one takes nothing back
     await clock.advance(100)
     miss(end, 1)
     await first
-    expect([requester.contact.provenAt, requester.contact.lease.until]).to.deep.equal([1_000, 1_000 + LEASE])
+    expect([requester.contact.provenAt, requester.contact.lease.until]).to.deep.equal([400, 400 + LEASE])
   })
 
   it('is also proven by an answer that reports a failure', async () => {
@@ -79,37 +83,45 @@ describe('contact with a peer', () => {
     })
   })
 
-  describe('(rule 2) is lost when its lease expires with open requests,', () => {
-    const lost = async (end: AskingEnd, requests: Array<Promise<unknown>>, act: () => void): Promise<void> => {
-      const errors = requests.map(rejection)
-      await end.clock.advance(LEASE)
-      expect(end.closed).to.deep.equal([])
-      act()
-      for (const err of await Promise.all(errors)) {
-        expect(err).to.be.instanceOf(ConnectionLostError)
-        expect(err.message).to.include('lost contact')
-      }
-      expect(end.closed).to.have.length(1)
-    }
-
-    it('so a late answer is refused, because it may predate a missed removal', async () => {
+  describe('(rule 2) lapses with open requests,', () => {
+    it('so a late value is refused, because it may predate a missed removal, and the stream stays', async () => {
       const end = startPatiently()
-      const requests = [getOn(end.requester, 'g', 'a', 'get'), getOn(end.requester, 'g', 'b', 'get')]
-      await lost(end, requests, () => {
-        end.stream.receive(
-          written(frames => {
-            frames.value(0, plain(Uint8Array.of(1)))
-          })
-        )
-      })
+      const errors = ['a', 'b'].map(key => rejection(getOn(end.requester, 'g', key, 'get')))
+      const { lease } = end.requester.contact
+      await end.clock.advance(LEASE)
+      end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
+      for (const err of await Promise.all(errors)) expect(err).to.be.instanceOf(LeaseLapsedError)
+      const { contact } = end.requester
+      expect([end.closed, contact.provenLease, contact.lease === lease]).to.deep.equal([[], undefined, false])
     })
 
-    it('so the next request is rejected with them', async () => {
+    it('so the next request has a new lease, which its answer proves', async () => {
       const end = startPatiently()
-      const requests = [getOn(end.requester, 'g', 'a', 'get')]
-      await lost(end, requests, () => { requests.push(getOn(end.requester, 'g', 'b', 'get')) })
-      expect(await rejection(requests[1] as Promise<unknown>)).to.be.instanceOf(ConnectionLostError)
-      expect(end.stream.requests.filter(({ type }) => type === FrameType.get)).to.have.length(1)
+      const late = rejection(getOn(end.requester, 'g', 'a', 'get'))
+      await end.clock.advance(LEASE)
+      // the second request was a ping
+      const { lease } = await answered(end, 3)
+      expect(await late).to.be.instanceOf(LeaseLapsedError)
+      expect([lease?.until, end.requester.contact.provenLease === lease]).to.deep.equal([2 * LEASE, true])
+    })
+
+    it('so a late turn is released', async () => {
+      const end = startPatiently()
+      const late = rejection(getOn(end.requester, 'g', 'a', 'get'))
+      await end.clock.advance(LEASE)
+      end.stream.receive(written(frames => { writeFrame(frames, 0, TURN, { id: 8, hasStale: false, isRetry: false }) }))
+      await late
+      await settled()
+      expect(end.stream.frames.at(-1)?.type).to.equal(RELEASE.type)
+    })
+
+    it('but a late acknowledgement counts', async () => {
+      const end = startPatiently()
+      const acknowledged = end.requester.call(BAR, barOf(1, { kind: 'all', group: 'g' }))
+      await end.clock.advance(LEASE)
+      end.stream.receive(written(frames => { writeFrame(frames, 0, BAR.answer, undefined) }))
+      await acknowledged
+      expect(end.requester.contact.provenLease).to.equal(undefined)
     })
 
     it('but not a millisecond earlier', async () => {
@@ -119,15 +131,6 @@ describe('contact with a peer', () => {
       miss(end, 1)
       expect(await answer).to.equal(undefined)
       expect(end.closed).to.deep.equal([])
-    })
-
-    it('but a stall of this process is not blamed on the peer', async () => {
-      const end = startPatiently()
-      const answer = rejection(getOn(end.requester, 'g', 'slow', 'get'))
-      await settled()
-      await standStill(end, 1.5 * LEASE)
-      expect(await answer).to.be.instanceOf(ConnectionLostError)
-      expect(pings(end)).to.deep.equal([])
     })
   })
 
@@ -147,7 +150,7 @@ describe('pings that maintain contact (rule 3)', () => {
     await advanceAnswering(end, 20 * LEASE)
     end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
     expect(await answer).to.deep.include({ bytes: Buffer.of(1) })
-    expect(pings(end).length).to.be.within(20, 45)
+    expect(pings(end).length).to.be.within(20, 20 * LEASE / STALL_TIME)
   })
 
   it('are sent while the only answers are to old requests', async () => {
@@ -197,7 +200,8 @@ describe('pings that maintain contact (rule 3)', () => {
     const end = startPatiently()
     const { lease } = await answered(end, 1)
     lease?.need(100 * LEASE)
-    await standStill(end, LEASE)
+    await end.clock.sleep(LEASE)
+    await end.clock.advance(STALL_TIME)
     expect([pings(end), end.clock.timers]).to.deep.equal([[], 0])
   })
 
@@ -237,7 +241,7 @@ describe('a requester whose peer is silent', () => {
     await settled()
     stream.receive(written(frames => { frames.frame(FrameType.miss, 0) }))
     await answer
-    await clock.advance(TIMEOUT)
+    await clock.advance(LEASE / 4)
     expect(clock.timers).to.equal(0)
     await clock.advance(100 * TIMEOUT)
     getOn(requester, 'g', 'k', 'get').catch(() => {})

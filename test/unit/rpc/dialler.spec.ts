@@ -2,20 +2,22 @@
 
 import { StreamCloseEvent } from '@libp2p/interface'
 import { expect } from 'chai'
+import { pause } from '../../../src/util/clock.js'
 import { multiaddr } from '@multiformats/multiaddr'
 import { TypedEventEmitter } from 'main-event'
-import { once } from 'node:events'
-import { CONNECT_TIMEOUT } from '../../../src/util/constants.js'
+import { CONNECT_TIMEOUT } from '../../../src/util/patience.js'
 import { ConnectionLostError } from '../../../src/base/errors.js'
 import { DialQueue } from '../../../src/rpc/dial-queue.js'
 import { Dialler } from '../../../src/rpc/dialler.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
-import { patch } from '../../support/patch.js'
 import { FAR, NEAR } from '../../support/rpc-pair.js'
 import { rejection } from '../../support/thrown.js'
 import type { Connection, Libp2pEvents, PeerId, Stream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+
+/** The clock of all diallers here. */
+const awake = new FakeClock()
 
 type Direction = Connection['direction']
 const connectionTo = (remotePeer: PeerId, direction: Direction): Connection =>
@@ -48,6 +50,7 @@ function connected (...connections: Array<Connection & { abortedWith: Error[] }>
     },
     events: new TypedEventEmitter<Libp2pEvents>(),
     addressesOf: () => [],
+    awake,
     log: fakeLog()
   })
 }
@@ -65,6 +68,7 @@ function setUp (): {
     connectionManager: { getConnections: () => [], openConnection: () => dial.promise },
     events,
     addressesOf: () => [],
+    awake,
     log: fakeLog()
   })
   return {
@@ -76,19 +80,9 @@ function setUp (): {
   }
 }
 
-/** What a dial comes to. Its time passes on a clock of the test's own: this process may stand still meanwhile. */
+/** What a dial comes to within its time. */
 async function dialled<T> (dial: () => Promise<T>): Promise<T> {
-  const clock = new FakeClock()
-  const restore = patch({ prototype: AbortSignal }, 'timeout', () => ms => {
-    const controller = new AbortController()
-    clock.setTimeout(() => { controller.abort() }, ms)
-    return controller.signal
-  })
-  try {
-    return (await Promise.all([dial(), clock.advance(CONNECT_TIMEOUT)]))[0]
-  } finally {
-    restore()
-  }
+  return (await Promise.all([dial(), awake.advance(CONNECT_TIMEOUT)]))[0]
 }
 
 describe('a dial', () => {
@@ -118,10 +112,13 @@ describe('a dial', () => {
         events: new TypedEventEmitter<Libp2pEvents>(),
         addressesOf: () => [],
         queue: new DialQueue(new FakeClock()),
+        awake,
         log: fakeLog()
       })
-      expect(await dialled(() => dialler.tryConnect(FAR))).to.equal('failed')
-      expect([dialSignal?.aborted, dialler.wasJustReached(FAR)]).to.deep.equal([!isAccepted, isAccepted])
+      const outcome = dialler.tryConnect(FAR)
+      await settled()
+      expect(dialler.wasJustReached(FAR)).to.equal(isAccepted)
+      expect([await dialled(() => outcome), dialSignal?.aborted]).to.deep.equal(['failed', !isAccepted])
     })
   }
 
@@ -156,6 +153,7 @@ describe('a dialler', () => {
       },
       events: new TypedEventEmitter<Libp2pEvents>(),
       addressesOf: () => addresses,
+      awake,
       log: fakeLog()
     })
     const begunWith: string[] = []
@@ -193,6 +191,7 @@ describe('a dialler', () => {
       },
       events: new TypedEventEmitter<Libp2pEvents>(),
       addressesOf: () => [dead, refusing, slow],
+      awake,
       log: fakeLog()
     })
     expect(await dialled(() => dialler.connect(FAR))).to.equal(connection)
@@ -211,11 +210,12 @@ describe('a dialler', () => {
           tried.push(String(where))
           if (where === refusing) reject(new Error('refused'))
           signal?.addEventListener('abort', () => { reject(new Error('late')) })
-          AbortSignal.timeout(CONNECT_TIMEOUT / 2).addEventListener('abort', () => { resolve(connection) })
+          awake.setTimeout(() => { resolve(connection) }, CONNECT_TIMEOUT / 2)
         })
       },
       events: new TypedEventEmitter<Libp2pEvents>(),
       addressesOf: () => [refusing, slow],
+      awake,
       log: fakeLog()
     })
     expect(await dialled(() => dialler.connect(FAR))).to.equal(connection)
@@ -239,9 +239,10 @@ describe('a dialler', () => {
       },
       events,
       addressesOf: () => [last, silent],
+      awake,
       log: fakeLog()
     })
-    expect(await dialled(() => dialler.tryConnect(FAR, AbortSignal.timeout(50)))).to.equal('failed')
+    expect(await dialled(() => dialler.tryConnect(FAR))).to.equal('failed')
     events.safeDispatchEvent('connection:open', { detail: connectionTo(FAR, 'inbound') })
     expect(await dialled(() => dialler.tryConnect(FAR))).to.equal('refused')
   })
@@ -252,18 +253,9 @@ describe('a dialler', () => {
       connectionWith(() => Promise.reject(new Error('not expected')), [stream]),
       connectionWith(() => Promise.reject(new Error('not expected')), [stream])
     ]
-    for (const cut of [
-      (dialler: Dialler) => {
-        dialler.abort(FAR, new Error('silent'))
-      },
-      (dialler: Dialler) => {
-        dialler.abortConnectionOf(stream, FAR, new Error('silent'))
-      }
-    ]) {
-      Object.assign(closed, { log: () => {}, abort: () => { throw new Error('closed') } })
-      cut(connected(closed, open))
-      expect(open.abortedWith.splice(0)).to.have.length(1)
-    }
+    Object.assign(closed, { log: () => {}, abort: () => { throw new Error('closed') } })
+    connected(closed, open).abort(FAR, new Error('dead'))
+    expect(open.abortedWith).to.have.length(1)
   })
 })
 
@@ -272,19 +264,15 @@ describe('a stream', () => {
 
   it('gets a full timeout again on a second connection', async () => {
     const stream = {} as Stream
-    let firstTime: AbortSignal | undefined
-    const first = connectionWith(async signal => {
-      firstTime = signal
-      await once(AbortSignal.timeout(60), 'abort')
+    const first = connectionWith(async () => {
+      await pause(awake, 200)
       throw closing()
     })
-    const second = connectionWith(signal => new Promise((resolve, reject) => {
-      // the time of the first one is over, this one's is not
-      firstTime?.addEventListener('abort', () => {
-        if (signal.aborted) reject(new Error('out of time'))
-        else resolve(stream)
-      })
-    }))
+    const second = connectionWith(async signal => {
+      await pause(awake, 200)
+      signal.throwIfAborted()
+      return stream
+    })
     expect(await dialled(() => connected(first, second).openStream(FAR, '/test', { timeout: 300 }))).to.equal(stream)
     expect([first.abortedWith.length, second.abortedWith.length]).to.deep.equal([1, 0])
   })
@@ -307,26 +295,16 @@ describe('a stream', () => {
     expect(tries).to.equal(2)
   })
 
-  it('that times out while opening aborts its connection, and is not retried', async () => {
+  it('that times out while opening keeps its connection, and is not retried', async () => {
     const silent = connectionWith(async signal => {
       await new Promise(resolve => { signal.addEventListener('abort', resolve) })
       signal.throwIfAborted()
       return {} as Stream
     })
     const other = connectionWith(() => Promise.resolve({} as Stream))
-    expect((await rejection(connected(silent, other).openStream(FAR, '/test', { timeout: 20 }))).name)
+    expect((await dialled(() => rejection(connected(silent, other).openStream(FAR, '/test', { timeout: 20 })))).name)
       .to.equal('TimeoutError')
-    expect([silent.abortedWith.length, other.abortedWith.length]).to.deep.equal([1, 0])
-  })
-
-  it('that is silent aborts its own connection, and no newer one', () => {
-    const [stream, another] = [{}, {}] as [Stream, Stream]
-    const [old, newer] = [
-      connectionWith(() => Promise.resolve(stream), [stream]),
-      connectionWith(() => Promise.resolve(another), [another])
-    ]
-    connected(old, newer).abortConnectionOf(stream, FAR, new Error('silent'))
-    expect([old.abortedWith.length, newer.abortedWith.length]).to.deep.equal([1, 0])
+    expect([silent.abortedWith.length, other.abortedWith.length]).to.deep.equal([0, 0])
   })
 })
 
@@ -352,6 +330,7 @@ describe('concurrent dials', () => {
       addressesOf: () => [],
       isMember: id => id === FAR.toString(),
       queue: new DialQueue(clock),
+      awake,
       log: fakeLog()
     })
     const end = async (index: number): Promise<void> => {
@@ -394,24 +373,10 @@ describe('concurrent dials', () => {
     const { dialler, clock, begun } = crowd()
     for (let port = 1; port <= 16; port++) void Promise.allSettled([dialler.connect(at(port))])
     await clock.advance(5)
-    expect([begun.length, dialler.isCrowded]).to.deep.equal([8, false])
+    expect(begun).to.have.length(8)
     for (let round = 0; round < 19; round++) await clock.sleep(200)
-    expect([begun.length, dialler.isCrowded]).to.deep.equal([8, true])
+    expect(begun).to.have.length(8)
     await clock.sleep(200)
     expect(begun).to.have.length(12)
-  })
-})
-
-describe('a process that gets a new connection', () => {
-  it('counts as crowded for a while if its event loop is late repeatedly, but not after one stall', async () => {
-    const clock = new FakeClock()
-    const queue = new DialQueue(clock)
-    void queue.watchLoad()
-    await clock.sleep(1_000)
-    expect(queue.isCrowded).to.equal(false)
-    for (let round = 0; round < 2; round++) await clock.sleep(200)
-    expect(queue.isCrowded).to.equal(true)
-    await clock.advance(CONNECT_TIMEOUT)
-    expect(queue.isCrowded).to.equal(false)
   })
 })

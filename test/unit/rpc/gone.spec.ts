@@ -1,7 +1,8 @@
 // Which peers are gone for certain, and what is remembered of those that no stream is left of.
 
 import { expect } from 'chai'
-import { CONNECT_PAUSE, MAX_MEMBERS } from '../../../src/util/constants.js'
+import { MAX_MEMBERS } from '../../../src/util/constants.js'
+import { TICK } from '../../../src/util/patience.js'
 import { LEASE } from '../../../src/util/time-windows.js'
 import { PeerUnreachableError } from '../../../src/base/errors.js'
 import { FakeStream } from '../../support/fake-stream.js'
@@ -74,7 +75,7 @@ describe('a member', () => {
       refused.reject(refusal())
       await asked
       expect(pair.near.network.peer(far).isGone).to.equal(turn !== 'reaches this node')
-      await pair.clock.advance(CONNECT_PAUSE)
+      await pair.clock.advance(TICK)
       pair.near.dial = () => Promise.reject(new Error('timeout'))
       await rejection(pair.near.network.peer(FAR).connect())
       expect(pair.near.network.peer(far).isGone).to.equal(false)

@@ -1,4 +1,6 @@
 import { expect } from 'chai'
+import { AwakeClock } from '../../../src/util/awake-clock.js'
+import { Silence } from '../../../src/rpc/silence.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { Link } from '../../../src/rpc/link.js'
 import { FakeClock } from '../../support/fake-clock.js'
@@ -16,10 +18,20 @@ function start (...vias: Array<string | undefined>): { link: Link, streams: Fake
     return { stream: stream.stream, via: vias[streams.push(stream) - 1] }
   }
   const nothing = (): void => {}
+  const awake = new AwakeClock(clock)
   const link = new Link(
     FAR,
-    { timeout: 10_000, opener: { open }, clock, log: fakeLog(), isStarted: true },
-    { onOpen: nothing, onFailed: nothing, onUnserved: nothing, onEnd: nothing, onSilence: nothing, onSilent: nothing }
+    { timeout: 10_000, opener: { open }, clock, awake, log: fakeLog(), isStarted: true },
+    {
+      silence: new Silence(awake),
+      onRefused: nothing,
+      onOpen: nothing,
+      onFailed: nothing,
+      onUnserved: nothing,
+      onEnd: nothing,
+      onSilence: nothing,
+      onSilent: nothing
+    }
   )
   return { link, streams }
 }

@@ -1,9 +1,11 @@
 // What is wrong where a peer is silent: two members, and a network between them that loses what a test wants it to.
 
 import { expect } from 'chai'
+import { untilAborted } from '../../../src/util/abort-signal.js'
+import { pause } from '../../../src/util/clock.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { PathProbe } from '../../../src/rpc/path-probe.js'
-import { BRIEF_FALLBACK, MAX_JOINING } from '../../../src/util/constants.js'
+import { BRIEF_FALLBACK } from '../../../src/util/constants.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
@@ -16,44 +18,42 @@ const [NEAR, FAR] = [
   '12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi'
 ].map(id => peerIdFromString(id)) as [PeerId, PeerId]
 
+/** Milliseconds that a new connection takes. */
+const HANDSHAKE = 10
+
 interface Situation {
-  /** Whether a new connection can be made. */
-  connects?: boolean
+  /** How far a new connection gets. 'accepted' = the host takes it, but the process makes no handshake. */
+  dial?: 'connected' | 'accepted' | 'unanswered'
   losesLarge?: boolean
   report?: IndirectReport
-  /** The peer answers on its old connection only when it answers on a new one, which is after the handshake. */
-  wasBusy?: boolean
+  /** Milliseconds after which the peer answers on its old connection. */
+  busyFor?: number
   /** Milliseconds of a fallback that the far end is asked for, in place of what a member asks for. */
   asksFor?: number
-  mayBeJoining?: boolean
-  /** Milliseconds for which the silent connection has been open. */
-  age?: number
+  isOverdue?: boolean
 }
 
 /** @returns the connections that are left, and for how long each end avoids what is large */
 async function look ({
-  connects = true,
+  dial = 'connected',
   losesLarge = false,
   report = 'unknown',
-  wasBusy = false,
+  busyFor = Infinity,
   asksFor,
-  mayBeJoining = false,
-  age = 0
-}: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[] }> {
+  isOverdue = false
+}: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[], made: number }> {
   const avoids = { near: [] as number[], far: [] as number[] }
   const lost: string[] = []
   let connections: Array<Connection & { name: string }> = []
   let handler: StreamHandler | undefined
   let made = 0
-  let isSilent = true
   const clock = new FakeClock()
   const connect = (name: string): Connection & { name: string } => {
     const connection = {
       name,
       remotePeer: FAR,
-      timeline: { open: Date.now() - age },
       newStream: async () => {
-        isSilent = !wasBusy
+        if (name === 'old 1') await pause(clock, busyFor)
         const ends = FakeStream.pair()
         for (const [i, end] of ends.entries()) {
           const send = end.send.bind(end)
@@ -79,9 +79,6 @@ async function look ({
     ({
       id: peerId.toString(),
       peerId,
-      get isSilent () {
-        return isSilent
-      },
       avoidLarge: (ms: number) => {
         avoids[at].push(ms)
       }
@@ -89,10 +86,10 @@ async function look ({
   const probeOf = (at: 'near' | 'far', other: PeerId): PathProbe => new PathProbe({
     protocol: '/passage/1.2.0',
     dialler: {
-      isCrowded: false,
       connectionsTo: () => at === 'near' ? [...connections] : [],
-      connectAnew: async () => {
-        if (!connects) throw new Error('no answer')
+      connectAnew: async (_peer, signal, onAccepted) => {
+        if (dial !== 'unanswered') onAccepted?.()
+        await untilAborted(signal, pause(clock, dial === 'connected' ? HANDSHAKE : Infinity))
         return connect(`new ${++made}`)
       }
     },
@@ -103,23 +100,22 @@ async function look ({
       unhandle: async () => {}
     },
     network: { peer: () => peerOf(at, other), reach: { unreached: async () => report } } as never,
-    mayBeJoining: () => mayBeJoining,
     onLargeLost: id => { lost.push(id) },
-    clock,
+    awake: clock,
     log: fakeLog()
   })
   const [near, far] = [probeOf('near', FAR), probeOf('far', NEAR)]
   await Promise.all([near.start(), far.start()])
   connect('old 1')
-  await Promise.all([near.check(peerOf('near', FAR)), clock.advance(250)])
+  await Promise.all([near.check(peerOf('near', FAR), isOverdue), clock.advance(5_000)])
   await Promise.all([near.stop(), far.stop()])
-  return { left: connections.map(({ name }) => name), avoids, lost }
+  return { left: connections.map(({ name }) => name), avoids, lost, made }
 }
 
 describe('a silent peer', () => {
   it('gets a new connection, and both ends avoid large messages for a moment', async () => {
     expect(await look({}))
-      .to.deep.equal({ left: ['new 1'], avoids: { near: [BRIEF_FALLBACK], far: [BRIEF_FALLBACK] }, lost: [] })
+      .to.deep.include({ left: ['new 1'], avoids: { near: [BRIEF_FALLBACK], far: [BRIEF_FALLBACK] }, lost: [] })
   })
 
   it('is reported, and both ends avoid large messages for a minute, when these are lost', async () => {
@@ -132,25 +128,19 @@ describe('a silent peer', () => {
     expect((await look({ asksFor: 0xffffffff })).avoids.far).to.deep.equal([60_000])
   })
 
-  it('is left to the membership when no new connection can be made', async () => {
-    const { left, avoids } = await look({ connects: false })
-    expect([left, avoids.near]).to.deep.equal([['old 1'], []])
-  })
+  for (const [outcome, situation, left] of [
+    ['keeps its connection if its host takes no new one, and nobody hears it', { dial: 'unanswered' }, ['old 1']],
+    ['loses it if others hear it', { dial: 'unanswered', report: 'heard' }, []],
+    ['loses it if a request has timed out as well', { dial: 'unanswered', isOverdue: true }, []],
+    ['keeps it whenever its host takes a new one', { dial: 'accepted', report: 'heard', isOverdue: true }, ['old 1']],
+    ['keeps it if it answers there soon after a new handshake', { busyFor: 10 * HANDSHAKE }, ['old 1']]
+  ] as const) {
+    it(outcome, async () => {
+      expect(await look(situation)).to.deep.include({ left, avoids: { near: [], far: [] } })
+    })
+  }
 
-  it('loses its connection when no new one can be made, though others hear it', async () => {
-    expect((await look({ connects: false, report: 'heard' })).left).to.deep.equal([])
-  })
-
-  it('is left alone when it was only busy', async () => {
-    const { left, avoids } = await look({ wasBusy: true })
-    expect([left, avoids.near]).to.deep.equal([['old 1'], []])
-  })
-
-  it('is left alone while it is a newcomer', async () => {
-    expect((await look({ mayBeJoining: true })).left).to.deep.equal(['old 1'])
-  })
-
-  it('gets a new connection if it has been without a lease for longer than a newcomer is', async () => {
-    expect((await look({ mayBeJoining: true, age: MAX_JOINING })).left).to.deep.equal(['new 1'])
+  it('is spared the handshake if it answers before that', async () => {
+    expect(await look({ busyFor: HANDSHAKE / 2 })).to.deep.include({ left: ['old 1'], made: 0 })
   })
 })

@@ -169,15 +169,14 @@ describe('a member that is cut off', () => {
       near: { get: () => new Promise(() => {}) },
       timeout: 10_000
     })
-    const { network, aborted } = pair.near
+    const { network } = pair.near
     const answers = [network.peer(FAR).fetch('g', 'k', 'get'), pair.far.network.peer(NEAR).fetch('g', 'k', 'get')].map(
       rejection
     )
     await network.peer(FAR).call(PING, undefined)
     const lease = network.peer(far).lease
     pair.far.dial = () => new Promise(() => {})
-    network.peer(FAR).cutOff(new Error('it did not confirm'))
-    expect(aborted).to.deep.equal([far])
+    network.peer(FAR).avoid(new Error('it did not confirm'))
     expect([lease?.isRunning(pair.clock.now()), network.peer(far).lease]).to.deep.equal([false, undefined])
     expect((await answers[0])?.message).to.equal('it did not confirm')
     expect(pair.near.streams[0]?.[0].abortedWith).to.not.equal(undefined)
@@ -196,7 +195,7 @@ describe('a member that is cut off', () => {
     const pair = await startRpcPair({ far: { bar: (...args) => { told.push(args) } } })
     const { network } = pair.near
     await network.peer(FAR).call(PING, undefined)
-    network.peer(FAR).cutOff(new Error('it did not confirm'))
+    network.peer(FAR).avoid(new Error('it did not confirm'))
     const gate = Promise.withResolvers<void>()
     pair.near.dial = () => gate.promise
     const forgot = network.peer(FAR).call(BAR, barOf(7, { kind: 'all', group: 'g' }))
@@ -214,16 +213,9 @@ describe('a member that is cut off', () => {
     const { network, streams } = pair.near
     const answer = rejection(network.peer(FAR).fetch('g', 'k', 'get'))
     await settled()
-    network.peer(FAR).cutOff(new ConnectionLostError('it did not confirm'))
+    network.peer(FAR).avoid(new ConnectionLostError('it did not confirm'))
     expect(await answer).to.be.instanceOf(PeerUnreachableError)
     expect(streams).to.have.length(1)
-  })
-
-  it('for a timeout has its connection aborted only once', async () => {
-    const pair = await startRpcPair()
-    await pair.near.network.peer(FAR).call(PING, undefined)
-    pair.near.network.peer(FAR).cutOff(Object.assign(new Error('silent'), { name: 'TimeoutError' }))
-    expect(pair.near.aborted).to.deep.equal([far])
   })
 
   it('also loses a stream that is still being opened', async () => {
@@ -231,7 +223,7 @@ describe('a member that is cut off', () => {
     const gate = Promise.withResolvers<void>()
     pair.near.dial = () => gate.promise
     const answer = rejection(pair.near.network.peer(FAR).fetch('g', 'k', 'get'))
-    pair.near.network.peer(FAR).cutOff(new Error('it did not confirm'))
+    pair.near.network.peer(FAR).avoid(new Error('it did not confirm'))
     // whoever waits for the stream is told at once
     expect((await answer).message).to.include('it did not confirm')
     gate.resolve()
@@ -245,7 +237,7 @@ describe('a member that is cut off', () => {
     const gate = Promise.withResolvers<void>()
     pair.near.dial = () => gate.promise
     const answer = rejection(pair.near.network.peer(FAR).call(PING, undefined))
-    pair.near.network.peer(FAR).cutOff(new Error('it did not confirm'))
+    pair.near.network.peer(FAR).avoid(new Error('it did not confirm'))
     gate.reject(new Error('no route'))
     await answer
     pair.near.dial = undefined
@@ -256,10 +248,10 @@ describe('a member that is cut off', () => {
 
   it('may be asked again once it is connected again, or has opened a stream', async () => {
     const { near: { network }, far: { network: other } } = await startRpcPair()
-    network.peer(FAR).cutOff(new Error('it did not confirm'))
+    network.peer(FAR).avoid(new Error('it did not confirm'))
     network.peer(FAR).reached()
     await network.peer(FAR).call(PING, undefined)
-    network.peer(FAR).cutOff(new Error('it did not confirm'))
+    network.peer(FAR).avoid(new Error('it did not confirm'))
     await other.peer(NEAR).call(PING, undefined)
     await network.peer(FAR).call(PING, undefined)
   })

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { CONNECT_TIMEOUT } from '../../../src/util/constants.js'
+import { CONNECT_TIMEOUT } from '../../../src/util/patience.js'
 import { LEASE } from '../../../src/util/time-windows.js'
 import {
   ConnectionLostError, InvalidationIncompleteError, PeerUnreachableError, ValueTooLargeError
@@ -76,7 +76,7 @@ describe('requests between two members', () => {
     expect(String(incomplete.members)).to.equal([near, far].join(','))
   })
 
-  it('are retried on a new stream if the lease expired before their answer', async () => {
+  it('are repeated on the same stream if the lease expired before their answer', async () => {
     const waiting: Array<PromiseWithResolvers<ReturnType<typeof plain>>> = []
     const pair = await startRpcPair({
       far: {
@@ -97,7 +97,7 @@ describe('requests between two members', () => {
     await settled()
     streams[0]?.[0].resume()
     await settled()
-    expect([streams.length, waiting.length]).to.deep.equal([2, 2])
+    expect([streams.length, waiting.length]).to.deep.equal([1, 2])
     waiting[1]?.resolve(plain(Buffer.from('new')))
     expect(Buffer.from((await answer)?.bytes ?? []).toString()).to.equal('new')
   })
@@ -219,13 +219,12 @@ describe('requests between two members', () => {
   it('fail at once after silence, for as long as the timeout, unless the peer is connected again', async () => {
     for (const isReconnected of [true, false]) {
       const pair = await startRpcPair({ far: { get: () => new Promise(() => {}) }, timeout: 1_000 })
-      const { network, streams, aborted } = pair.near
+      const { network, streams } = pair.near
       const answer = rejection(network.peer(FAR).fetch('g', 'k', 'get'))
       await settled()
       streams[0]?.[0].pause()
       await pair.clock.advance(1_000)
       expect((await answer).name).to.equal('TimeoutError')
-      expect(aborted).to.deep.equal([far])
       expect(await rejection(network.peer(FAR).call(PING, undefined))).to.be.instanceOf(PeerUnreachableError)
       if (isReconnected) network.peer(FAR).reached()
       else await pair.clock.advance(1_000)

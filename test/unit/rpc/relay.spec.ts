@@ -48,7 +48,7 @@ async function start ({ isWelcome = true, isConnected = true } = {}): Promise<{
       accept: (peer, stream, via) => {
         accepted.push({ from: peer.toString(), via, stream: stream as unknown as FakeStream })
       },
-      clock,
+      awake: clock,
       log: fakeLog()
     })
     await relay.start()

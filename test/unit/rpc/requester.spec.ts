@@ -167,7 +167,7 @@ describe('a requester', () => {
 
     describe('with the peer\'s limit of open keys reached', () => {
       function startFull (): AskingEnd {
-        const end = start(10_000, undefined, true)
+        const end = start(10_000)
         const keys = new Array<string>(MAX_SERVED_REQUESTS).fill('k')
         end.requester.send(
           new PendingGet('peer', 'g', keys, 'get', {

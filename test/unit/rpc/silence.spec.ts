@@ -10,7 +10,7 @@ import { written } from '../../support/fake-stream.js'
 import type { GetReceiver } from '../../../src/rpc/pending-get.js'
 import type { AskingEnd } from '../../support/asking-end.js'
 
-const start = (): AskingEnd => startAskingEnd(10_000, undefined, true)
+const start = (): AskingEnd => startAskingEnd(10_000)
 
 /** Asks for a value. @returns when it failed, and with what */
 function ask ({ requester, clock }: AskingEnd, waits: GetReceiver['waits']): Promise<string> {
@@ -45,7 +45,8 @@ describe('a silent peer', () => {
       })
     )
     await pinged
-    expect(end.clock.timers).to.equal(timers - 1)
+    // the check for silence, and with it the tick of the awake clock
+    expect(end.clock.timers).to.equal(timers - 2)
     const briefly = ask(end, 'briefly')
     await end.clock.advance(1_000)
     expect(await briefly).to.equal('11100 PeerUnreachableError')
@@ -65,23 +66,33 @@ describe('a silent peer', () => {
     let isOver = false
     void ask(end, 'briefly').then(() => { isOver = true })
     await advanceAnswering(end, 8_000)
-    expect([isOver, end.silences, end.requester.isSilent]).to.deep.equal([false, [], false])
+    expect([isOver, end.silences, end.requester.silence.isSilent]).to.deep.equal([false, [], false])
   })
 
   it('stops counting as silent with its first answer', async () => {
     const end = start()
     void ask(end, undefined)
     await end.clock.advance(1_000)
-    expect(end.requester.isSilent).to.equal(true)
+    expect(end.requester.silence.isSilent).to.equal(true)
     end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
-    expect(end.requester.isSilent).to.equal(false)
+    expect(end.requester.silence.isSilent).to.equal(false)
   })
 
-  it('is pinged again instead of blamed if this process has stalled', async () => {
+  it('is not blamed for the time in which this process has stalled', async () => {
     const end = start()
     void ask(end, 'briefly')
     await end.clock.advance(500)
-    await standStill(end, 3_000)
-    expect([end.silences, end.requester.isSilent, pings(end).length > 1]).to.deep.equal([[], false, true])
+    await standStill(end, 60_000)
+    expect([end.silences, end.requester.silence.isSilent, end.closed]).to.deep.equal([[], false, []])
+  })
+
+  it('has one ping open however many callers ping it, and any answer ends their wait', async () => {
+    const end = start()
+    void ask(end, undefined)
+    const pinged = [end.requester.call(PING, undefined), end.requester.call(PING, undefined)]
+    await end.clock.advance(4_000)
+    expect(pings(end)).to.have.length(1)
+    end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
+    await Promise.all(pinged)
   })
 })

@@ -22,7 +22,6 @@ interface Circumstances {
   report?: IndirectReport
   /** Whether those that hear the peer relay streams. */
   leads?: boolean
-  isCrowded?: () => boolean
   wasJustReached?: () => boolean
   saidGoodbye?: boolean
 }
@@ -33,7 +32,6 @@ function start (
     heardBy = [],
     report = heardBy.length > 0 ? 'heard' : 'ended',
     leads = true,
-    isCrowded = () => false,
     wasJustReached = () => false,
     saidGoodbye = false
   }: Circumstances = {}
@@ -43,7 +41,7 @@ function start (
   let directs = 0
   const opener = new StreamOpener({
     protocols: ['/rpc/1.1.0'],
-    dialler: { openStream: direct, wasJustReached, get isCrowded () { return isCrowded() } },
+    dialler: { openStream: direct, wasJustReached },
     reach: {
       relayOf: () => undefined,
       noteApart: (id, via) => { apart.push(`${id} ${via}`) },
@@ -53,10 +51,11 @@ function start (
     relay: {
       open: async () => leads ? new FakeStream().stream : Promise.reject(new Error('it knows no such protocol'))
     },
-    clock,
+    awake: clock,
     log: fakeLog()
   })
-  const open = (): Promise<Route> => opener.open(FAR, 5_000, () => { directs++ }, () => saidGoodbye)
+  const open = (): Promise<Route> =>
+    opener.open(FAR, 5_000, { onDirect: () => { directs++ }, onRefused: () => {}, isKnownToHaveEnded: () => saidGoodbye })
   return { clock, apart, directs: () => directs, open }
 }
 
@@ -82,24 +81,14 @@ describe('the route to a peer', () => {
     expect((await opening).via).to.equal('b')
   })
 
-  for (const [what, sign] of [['dials are queued', 'isCrowded'], ['its host accepts', 'wasJustReached']] as const) {
-    it(`is not relayed while ${what}`, async () => {
-      let isBusy = true
-      const { clock, open } = start(() => new Promise(() => {}), { heardBy: ['b'], [sign]: () => isBusy })
-      const openedAt = open().then(() => clock.now())
-      const begin = clock.now()
-      await clock.advance(1_900)
-      isBusy = false
-      await clock.advance(100)
-      expect(await openedAt - begin).to.equal(2_000)
-    })
-  }
-
-  it('is not relayed because the dial of an overloaded process has timed out, but only if it is refused', async () => {
-    const timeout = new Error('the dial timed out')
-    const overloaded = { heardBy: ['b'], isCrowded: () => true }
-    expect(await rejection(start(() => Promise.reject(timeout), overloaded).open())).to.equal(timeout)
-    expect((await start(refused, overloaded).open()).via).to.equal('b')
+  it('is not relayed while its host accepts connections', async () => {
+    let isBusy = true
+    const { clock, open } = start(() => new Promise(() => {}), { heardBy: ['b'], wasJustReached: () => isBusy })
+    const openedAt = open().then(() => clock.now())
+    await clock.advance(1_900)
+    isBusy = false
+    await clock.advance(100)
+    expect(await openedAt).to.equal(2_000)
   })
 
   it('is not searched for if the peer has said goodbye meanwhile', async () => {

@@ -7,14 +7,14 @@ import type { TransferContext } from '../../../src/transfer/context.js'
 
 describe('the lease of replicas, after contact with their owner was lost,', () => {
   for (const [what, outcome] of [
-    ['goes on if the owner reports all removals since', 'complete'],
-    ['ends if the owner does not remember them all', 'incomplete'],
-    ['ends if the owner does not answer', 'unanswered']
+    ['goes on if the owner reports all removals since', { isComplete: true }],
+    ['ends if the owner does not remember them all', { isComplete: false }],
+    ['ends if the owner does not answer', undefined]
   ] as const) {
     it(what, async () => {
       const clock = new FakeClock()
       const asked: number[] = []
-      const trySyncLast = async (_id: string, elapsed: number): Promise<string> => {
+      const trySyncLast = async (_id: string, elapsed: number): Promise<unknown> => {
         asked.push(elapsed)
         return outcome
       }
@@ -29,7 +29,7 @@ describe('the lease of replicas, after contact with their owner was lost,', () =
       clock.jump(3 * LEASE)
       const after = await leases.renew('owner', new Lease('owner', clock.now() + LEASE))
       expect(asked).to.deep.equal([3 * LEASE])
-      const goesOn = outcome === 'complete'
+      const goesOn = outcome?.isComplete === true
       expect([clock.now() < (before?.lease.notifiedUntil as number), after?.epoch === before?.epoch])
         .to.deep.equal([goesOn, goesOn])
     })

@@ -1,5 +1,6 @@
 // Tables that are swapped with somebody who does not keep to the protocol, at either end.
 
+import { systemClock } from '../../../../src/util/clock.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { setImmediate } from 'node:timers/promises'
 import { lonelyNetwork } from '../../../support/rpc-pair.js'
@@ -116,6 +117,7 @@ export const tables: Target<Input> = {
     const learned: MemberRecord[][] = []
     const exchange = new TableExchange({
       ...ours.parts,
+      awake: systemClock,
       records: () => [alive(IDS[1])],
       beforeSending: async () => {},
       onRecords: (_peer, records) => {

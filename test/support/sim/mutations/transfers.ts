@@ -40,7 +40,8 @@ function keepsWhatComesBack (): () => void {
 /** A new contact with an owner continues the lease of its replicas at once. */
 function renewsWithoutAsking (): () => void {
   return patch(ReplicaLeases, 'renew', original => function (this: ReplicaLeases, ...args) {
-    const undo = patch(CatchUp, 'trySyncLast', () => async () => 'complete')
+    const undo = patch(CatchUp, 'trySyncLast', () => async () =>
+      ({ isComplete: true, witnessSince: -Infinity, isResyncing: false }))
     try {
       return original.apply(this, args)
     } finally {
@@ -80,15 +81,10 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a value is used after its lease has ended, though no other member has confirmed it',
     scenario: transfers.onlyOtherMemberIsCutOff,
-    apply: () =>
-      patch(
-        ReplicaLeases,
-        'confirm',
-        original =>
-          async function (this: ReplicaLeases) {
-            return original.call(this, [])
-          }
-      )
+    apply: () => patch(ReplicaLeases, 'confirm', original => async function (this: ReplicaLeases) {
+      await original.call(this)
+      return () => true
+    })
   },
   {
     name: 'a moving value is given to a third owner though contact with the second one was lost',

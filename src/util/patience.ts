@@ -1,0 +1,30 @@
+// How long a member waits for a peer, in milliseconds of the awake clock (awake-clock.ts). All of these follow from the
+// lease. The waits of the failure detector follow from the option `membership` instead.
+//
+// A wait that ends fails its request, or makes a get go elsewhere. It never ends a connection, and drops no value.
+
+import { LEASE } from './time-windows.js'
+
+/** The resolution of the awake clock, and the shortest pause between two attempts to connect. */
+export const TICK = LEASE / 50
+
+/**
+ * Longer than the usual pauses of a busy process. After this time without an answer, a caller that has another way
+ * takes it.
+ */
+export const STALL_TIME = LEASE / 10
+
+/** A running peer answers within this time whatever needs no load. One that has not is silent. */
+export const ANSWER_TIME = LEASE / 5
+
+/** The time to open a connection or a stream, and to exchange member tables. */
+export const CONNECT_TIMEOUT = LEASE
+
+/**
+ * How long a handshake goes on in the background once the peer's host has accepted the connection, and how long a
+ * newcomer takes at most to meet the cluster. Busy processes would otherwise discard their handshakes, and begin again.
+ */
+export const HANDSHAKE_TIMEOUT = 6 * LEASE
+
+/** The delays between the attempts of a request that a caller waits for. */
+export const RETRY = { first: TICK / 5, max: 4 * TICK }
