@@ -44,6 +44,8 @@ export interface MembershipTransport {
   /** Connects, unless connected. 'refused' = its host answers that nothing listens there, or another peer does. */
   connect (id: string): Promise<'connected' | 'refused' | 'failed'>
   isConnected (id: string): boolean
+  /** Whether a connection to a member is on its way, or has just been made. Absent = this node cannot tell. */
+  isReaching? (id: string): boolean
   /** See {@link Reachability.unreached}. */
   unreached (id: string, isRefused: boolean): Promise<IndirectReport>
   /** Whether a member answers within `timeout` milliseconds of the awake clock. Never rejects. */

@@ -70,7 +70,8 @@ export class Detector {
       return true
     }
     const left = timeout - (awake.now() - begin)
-    const count = left <= 0 || !this.order.has(id) ? 0 : timing.indirectProbes
+    // others can only show that the network is at fault, which a connection that has just been made rules out
+    const count = left <= 0 || !this.order.has(id) || transport.isReaching?.(id) === true ? 0 : timing.indirectProbes
     const helpers = this.order.sample(count, other => other !== id && transport.isConnected(other))
     const asked = helpers.map(via => transport.pingBy(via, id, left))
     // Indirect probes of a member that was only slow add to the load that made it slow. If most answers are late, the

@@ -37,6 +37,7 @@ export class Gossip extends Membership {
         push: (id, record) => network.push(id, record),
         connect: id => dialler.tryConnect(view.peerId(id)),
         isConnected: id => dialler.isConnected(view.peerId(id)),
+        isReaching: id => dialler.isReaching(view.peerId(id)),
         unreached: (id, isRefused) => network.reach.unreached(id, isRefused),
         ping: (id, timeout) => network.ping(id, timeout),
         pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)

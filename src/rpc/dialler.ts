@@ -61,6 +61,8 @@ export class Dialler {
   private readonly reachedAt = new Map<string, number>()
   /** By peer id, the connection that is being made. All callers share it. */
   private readonly underWay = new Map<string, Promise<Connection>>()
+  /** The peers whose dials wait in the queue. */
+  private readonly queued = new Set<string>()
 
   constructor (init: DiallerInit) {
     this.init = init
@@ -71,9 +73,13 @@ export class Dialler {
     })
   }
 
-  /** Whether the network has just let a connection to a peer through. If the peer is slow then, no firewall is why. */
-  wasJustReached (peer: PeerId): boolean {
-    return this.init.awake.now() < (this.reachedAt.get(peer.toString()) ?? -Infinity) + CONNECT_TIMEOUT
+  /**
+   * Whether nothing suggests yet that the network keeps this node from a peer: the dial still waits for its turn here,
+   * or the peer's host has just let a connection through.
+   */
+  isReaching (peer: PeerId): boolean {
+    const id = peer.toString()
+    return this.queued.has(id) || this.init.awake.now() < (this.reachedAt.get(id) ?? -Infinity) + CONNECT_TIMEOUT
   }
 
   private noteReached (peer: PeerId): void {
@@ -192,7 +198,9 @@ export class Dialler {
   private async firstConnectionTo (peer: PeerId): Promise<Connection> {
     const { events, isMember, awake } = this.init
     const first = Promise.withResolvers<Connection>()
+    const id = peer.toString()
     let isQueued = true
+    this.queued.add(id)
     const onOpen = ({ detail: connection }: CustomEvent<Connection>): void => {
       // this node may have dialled the peer's address meanwhile
       if ((isQueued || connection.direction === 'inbound') && connection.remotePeer.equals(peer)) {
@@ -200,15 +208,16 @@ export class Dialler {
       }
     }
     events.addEventListener('connection:open', onOpen)
-    const isStranger = isMember?.(peer.toString()) === false && !this.hosts.has(peer.toString())
+    const isStranger = isMember?.(id) === false && !this.hosts.has(id)
     try {
       this.queue.run(async () => {
         isQueued = false
+        this.queued.delete(id)
         return this.connectionTo(peer) ?? withDeadline(awake, CONNECT_TIMEOUT, signal => this.dialPeer(peer, signal))
       }, isStranger).then(first.resolve, first.reject)
       return await first.promise
     } finally {
-      this.underWay.delete(peer.toString())
+      this.underWay.delete(id)
       events.removeEventListener('connection:open', onOpen)
     }
   }
@@ -301,9 +310,11 @@ async function oneAfterTheOther (
       const isOnlyOne = late.length === 0 && address === left.at(-1)
       let silence: AbortSignal | undefined
       try {
-        return await (isOnlyOne
-          ? dial(address, signal)
-          : withDeadline(awake, timeout, end => dial(address, firstOf(signal, silence = end))))
+        if (isOnlyOne) return await dial(address, signal)
+        return await withDeadline(awake, timeout, deadline => {
+          silence = deadline
+          return dial(address, firstOf(signal, deadline))
+        })
       } catch (err) {
         if (signal.aborted || isGone(address, err)) throw err
         if (silence?.aborted === true) late.push(address)

@@ -83,7 +83,8 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
     ).catch(async (err: unknown) => {
       // a peer without an open port cannot be dialled, which says nothing about its host
       const isLost = isOverdue && (err as Error).name !== 'NoValidAddressesError'
-      const isCutOff = !isAccepted && isSilent() && (isLost || await network.reach.unreached(peer.id, false) === 'heard')
+      const isCutOff = !isAccepted && isSilent() &&
+        (isLost || await network.reach.unreached(peer.id, false) === 'heard')
       // a member that has just woken answers the others first
       if (isCutOff) await pause(awake, STALL_TIME / 2)
       if (isCutOff && isSilent()) hangUpAll(old)

@@ -13,7 +13,7 @@ import type { Logger, PeerId, Stream } from '@libp2p/interface'
 interface StreamOpenerInit {
   /** See {@link NetworkInit.protocols}. */
   protocols: string[]
-  dialler: Pick<Dialler, 'openStream' | 'wasJustReached'>
+  dialler: Pick<Dialler, 'openStream' | 'isReaching'>
   reach: Pick<Reachability, 'relayOf' | 'relaysTo' | 'noteApart' | 'hasEnded'>
   /** Undefined = this node uses no relays. */
   relay: Pick<Relay, 'open'> | undefined
@@ -86,13 +86,13 @@ export class StreamOpener {
     let isSlow = false
     if (reach.relayOf(id) === undefined) {
       const isFinal = direct.then(() => true, (err: unknown) => FINAL.has((err as Error).name) || hasEnded)
-      // if the peer only lacks time, a search for a relay adds to its load: each member that is asked pings or dials
+      // if either end only lacks time, a search for a relay adds to its load: each member that is asked pings or dials
       do {
         const outcome = await within(awake, STALL_TIME, isFinal, () => undefined)
         if (outcome === true) return direct
         if (outcome === false) break
         isSlow = true
-      } while (dialler.wasJustReached(peer))
+      } while (dialler.isReaching(peer))
     }
     const relayed = isSlow ? this.searches.run(() => this.viaRelay(id, search)) : this.viaRelay(id, search)
     try {

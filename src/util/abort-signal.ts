@@ -40,7 +40,9 @@ export async function untilAborted<T> (signal: AbortSignal | undefined, work: Pr
 }
 
 /** Runs `work` with a signal that aborts with TimeoutError after `ms` milliseconds of a clock, unless it has ended. */
-export async function withDeadline<T> (clock: Clock, ms: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+export async function withDeadline<T> (
+  clock: Clock, ms: number, work: (signal: AbortSignal) => Promise<T>
+): Promise<T> {
   const deadline = new AbortController()
   const timer = clock.setTimeout(() => { deadline.abort(new TimeoutError(`no answer within ${ms} ms`)) }, ms)
   try {

@@ -10,7 +10,7 @@
 import { TICK } from './patience.js'
 import type { Clock, Timer } from './clock.js'
 
-/** The most milliseconds that count from one tick to the next. The timers of a healthy process are a little late too. */
+/** The most milliseconds that count from one tick to the next. A healthy process's timers are a little late too. */
 const MAX_STEP = 1.25 * TICK
 
 interface AwakeTimer {

@@ -21,7 +21,8 @@ describe(`${SIZE} processes that are starved of CPU time`, function () {
   async function count (): Promise<{ pings: number, closed: number, loads: number }> {
     const upkeep = await Promise.all(workers.map(worker => worker.call('upkeep')))
     const loads = await Promise.all(workers.map(async worker => (await worker.call('loads')).length))
-    return { pings: sum(upkeep.map(each => each.pings)), closed: sum(upkeep.map(each => each.closed)), loads: sum(loads) }
+    const total = (what: 'pings' | 'closed'): number => sum(upkeep.map(each => each[what]))
+    return { pings: total('pings'), closed: total('closed'), loads: sum(loads) }
   }
 
   /** Resolves when each process has removed a key of its own, and has read all others. */

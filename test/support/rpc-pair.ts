@@ -70,7 +70,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
           },
           isConnected: () => true,
           tryConnect: async () => 'connected',
-          wasJustReached: () => false
+          isReaching: () => false
         },
         ...NO_OTHERS,
         registrar: {
@@ -101,7 +101,7 @@ export function lonelyNetwork (init: Partial<ConstructorParameters<typeof Networ
       openStream: () => Promise.reject(new Error('nobody is there')),
       isConnected: () => false,
       tryConnect: async () => 'failed',
-      wasJustReached: () => false
+      isReaching: () => false
     },
     ...NO_OTHERS,
     registrar: { handle: async () => {}, unhandle: async () => {} },

@@ -206,7 +206,8 @@ export class Resync {
       log('%s could not be asked yet what was missed - %e', id, err)
       return !peer.isGone && !isOver && view.isOpen
     }).catch(() => undefined)
-    let outcome = await within(awake, awake.now() < deadline ? CATCH_UP_TIMEOUT : STALL_TIME, asking, () => 'late' as const)
+    const patience = awake.now() < deadline ? CATCH_UP_TIMEOUT : STALL_TIME
+    let outcome = await within(awake, patience, asking, () => 'late' as const)
     while (outcome === 'late' && isNeeded() && this.#isMember(id) && awake.now() < deadline) {
       outcome = await within(awake, TICK, asking, () => 'late' as const)
     }

@@ -67,7 +67,7 @@ export class SimTransport {
     return this.connectionTo(peer.toString()) !== undefined
   }
 
-  wasJustReached (): boolean {
+  isReaching (): boolean {
     return false
   }
 

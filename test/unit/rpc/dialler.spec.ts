@@ -117,7 +117,7 @@ describe('a dial', () => {
       })
       const outcome = dialler.tryConnect(FAR)
       await settled()
-      expect(dialler.wasJustReached(FAR)).to.equal(isAccepted)
+      expect(dialler.isReaching(FAR)).to.equal(isAccepted)
       expect([await dialled(() => outcome), dialSignal?.aborted]).to.deep.equal(['failed', !isAccepted])
     })
   }

@@ -22,7 +22,7 @@ interface Circumstances {
   report?: IndirectReport
   /** Whether those that hear the peer relay streams. */
   leads?: boolean
-  wasJustReached?: () => boolean
+  isReaching?: () => boolean
   saidGoodbye?: boolean
 }
 
@@ -32,7 +32,7 @@ function start (
     heardBy = [],
     report = heardBy.length > 0 ? 'heard' : 'ended',
     leads = true,
-    wasJustReached = () => false,
+    isReaching = () => false,
     saidGoodbye = false
   }: Circumstances = {}
 ): { clock: FakeClock, open: () => Promise<Route>, apart: string[], directs: () => number } {
@@ -41,7 +41,7 @@ function start (
   let directs = 0
   const opener = new StreamOpener({
     protocols: ['/rpc/1.1.0'],
-    dialler: { openStream: direct, wasJustReached },
+    dialler: { openStream: direct, isReaching },
     reach: {
       relayOf: () => undefined,
       noteApart: (id, via) => { apart.push(`${id} ${via}`) },
@@ -54,8 +54,9 @@ function start (
     awake: clock,
     log: fakeLog()
   })
-  const open = (): Promise<Route> =>
-    opener.open(FAR, 5_000, { onDirect: () => { directs++ }, onRefused: () => {}, isKnownToHaveEnded: () => saidGoodbye })
+  const open = (): Promise<Route> => opener.open(FAR, 5_000, {
+    onDirect: () => { directs++ }, onRefused: () => {}, isKnownToHaveEnded: () => saidGoodbye
+  })
   return { clock, apart, directs: () => directs, open }
 }
 
@@ -83,7 +84,7 @@ describe('the route to a peer', () => {
 
   it('is not relayed while its host accepts connections', async () => {
     let isBusy = true
-    const { clock, open } = start(() => new Promise(() => {}), { heardBy: ['b'], wasJustReached: () => isBusy })
+    const { clock, open } = start(() => new Promise(() => {}), { heardBy: ['b'], isReaching: () => isBusy })
     const openedAt = open().then(() => clock.now())
     await clock.advance(1_900)
     isBusy = false
