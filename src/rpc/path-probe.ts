@@ -2,17 +2,17 @@
 // network loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
 //
 // 1. Reconnect. A member has been silent for a second: this node opens a new connection, and gives that up as soon as
-//    the member answers on an old one. If it answers on the new one but not on the old ones, those end. They also end
-//    if its host takes no new connection, while others hear the member or after a long silence. A host that does take
-//    one proves that the network works, and the member is only busy.
+//    the member answers on the old one. If it answers on the new one but not on the old one, the old one ends. It also
+//    ends if the member's host takes no new connection, while others hear the member, or after a long silence on a
+//    connection that this node had dialled. A host that does take one proves that the member is only busy.
 // 2. Fall back. For a moment the two ask each other for no values that others can supply.
 // 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
 
 import { uint32Bytes } from '../util/bytes.js'
 import { firstOf, withDeadline } from '../util/abort-signal.js'
-import { pause, type Clock } from '../util/clock.js'
+import { pause, whenSettled, type Clock } from '../util/clock.js'
 import { BRIEF_FALLBACK } from '../util/constants.js'
-import { ANSWER_TIME, CONNECT_TIMEOUT, STALL_TIME } from '../util/patience.js'
+import { ANSWER_TIME, CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT, STALL_TIME } from '../util/patience.js'
 import { ConnectionLostError } from '../base/errors.js'
 import { hangUp } from '../transport/yamux.js'
 import { abortOnFailure, messagesOf, sendMessages } from './streams.js'
@@ -55,9 +55,9 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
       const fresh = await this.reconnect(peer, isOverdue)
       if (fresh === undefined) return
       const trial = await withDeadline(awake, ANSWER_TIME, signal => dialler.connectAnew(peer.peerId, signal))
-      const isEchoed = await this.echo(trial, LARGE).then(() => true, () => false)
+      const carriesLarge = await this.isEchoed(trial, LARGE)
       hangUpAll([trial])
-      if (isEchoed) return
+      if (carriesLarge) return
       onLargeLost(peer.id)
       // if both ends have reconnected, the other one may have ended `fresh`
       await this.fallBack(peer, dialler.connectionsTo(peer.peerId)[0] ?? fresh, LONG_FALLBACK)
@@ -72,34 +72,44 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
   private async reconnect (peer: Peer, isOverdue: boolean): Promise<Connection | undefined> {
     const { dialler, network, awake } = this.init
     const old = dialler.connectionsTo(peer.peerId)
-    if (old[0] === undefined) return undefined
     // streams are opened on the oldest connection
+    const [oldest] = old
+    if (oldest === undefined) return undefined
+    const since = awake.now()
     const answered = new AbortController()
-    this.echo(old[0], SMALL, CONNECT_TIMEOUT).then(() => { answered.abort() }, () => {})
-    const isSilent = (): boolean => !answered.signal.aborted
+    // a refusal of the stream is an answer too
+    whenSettled(this.echo(oldest, SMALL, HANDSHAKE_TIMEOUT), () => { answered.abort() })
+    const isSilent = (): boolean => !answered.signal.aborted && peer.answeredDirectlyAt <= since
+    // a member that has just woken may answer elsewhere first
+    const staysSilent = (): Promise<boolean> => pause(awake, STALL_TIME / 2).then(isSilent)
+
+    // the peer may have reconnected already, as one without an open port has to
+    const newest = old.at(-1) as Connection
+    const isReconnected = newest !== oldest && await this.isEchoed(newest, SMALL)
     let isAccepted = false
-    const fresh = await withDeadline(awake, ANSWER_TIME, signal =>
-      dialler.connectAnew(peer.peerId, firstOf(signal, answered.signal), () => { isAccepted = true })
-    ).catch(async (err: unknown) => {
-      // a peer without an open port cannot be dialled, which says nothing about its host
-      const isLost = isOverdue && (err as Error).name !== 'NoValidAddressesError'
-      const isCutOff = !isAccepted && isSilent() &&
-        (isLost || await network.reach.unreached(peer.id, false) === 'heard')
-      // a member that has just woken answers the others first
-      if (isCutOff) await pause(awake, STALL_TIME / 2)
-      if (isCutOff && isSilent()) hangUpAll(old)
-      throw err
-    })
+    const dial = (deadline: AbortSignal): Promise<Connection> =>
+      dialler.connectAnew(peer.peerId, firstOf(deadline, answered.signal), () => { isAccepted = true })
+    const fresh = isReconnected
+      ? newest
+      : await withDeadline(awake, isOverdue ? CONNECT_TIMEOUT : ANSWER_TIME, dial).catch(async (err: unknown) => {
+        const isLost = isOverdue && oldest.direction === 'outbound'
+        const isCutOff = !isAccepted && isSilent() &&
+          (isLost || await network.reach.unreached(peer.id, false) === 'heard')
+        if (isCutOff && await staysSilent()) hangUpAll(old)
+        throw err
+      })
     // a handshake takes a single turn of the member's event loop, so it does not show that the member has caught up
-    const isEchoed = await this.echo(fresh, SMALL).then(() => true, () => false)
-    await pause(awake, STALL_TIME / 2)
-    if (!isEchoed || !isSilent()) {
-      if (dialler.connectionsTo(peer.peerId).length > 1) hangUpAll([fresh])
+    if (!await this.isEchoed(fresh, SMALL) || !await staysSilent()) {
+      if (!isReconnected && dialler.connectionsTo(peer.peerId).length > 1) hangUpAll([fresh])
       return undefined
     }
     await this.fallBack(peer, fresh, BRIEF_FALLBACK)
-    hangUpAll(old)
+    hangUpAll(old.filter(connection => connection !== fresh))
     return fresh
+  }
+
+  private isEchoed (connection: Connection, message: Uint8Array): Promise<boolean> {
+    return this.echo(connection, message).then(() => true, () => false)
   }
 
   /** Makes both ends fall back. Otherwise the peer's requests would hold up the new connection as well. */

@@ -89,6 +89,11 @@ export class Requester implements Watched {
     onEnd(stream, err => { this.close(err) })
   }
 
+  /** The peer has not answered for a second or more. */
+  get isSilent (): boolean {
+    return this.watchdog.isOverdue('briefly')
+  }
+
   /** Sends a request, now or when its keys fit, or rejects it. */
   send (request: PendingRequest): void {
     const { kind, left } = request

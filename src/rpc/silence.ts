@@ -3,7 +3,6 @@
 // A peer that only takes long to load a value still answers pings. So silence begins with a ping, and ends with any
 // answer. Each reader of this record decides for itself how much of it is too much.
 
-import { ANSWER_TIME } from '../util/patience.js'
 import type { Clock } from '../util/clock.js'
 
 export class Silence {
@@ -22,13 +21,9 @@ export class Silence {
     return this.since === Infinity ? 0 : this.awake.now() - this.since
   }
 
-  get isSilent (): boolean {
-    return this.duration >= ANSWER_TIME
-  }
-
-  /** The peer is being pinged. @param waited - milliseconds for which this node has already waited for an answer */
-  pinged (waited = 0): void {
-    this.since = Math.min(this.since, this.awake.now() - waited)
+  /** The peer is being pinged. */
+  pinged (): void {
+    this.since = Math.min(this.since, this.awake.now())
   }
 
   /** The peer has answered, or has shown in another way that it runs. */

@@ -46,7 +46,7 @@ export class Watchdog {
   private leaseTimer: Timer | undefined = undefined
   private silenceTimer: Timer | undefined = undefined
   /** The duration of the silence at the last check. */
-  private silentFor = 0
+  private lastSilentFor = 0
 
   constructor (watched: Watched, settings: WatchdogSettings) {
     this.watched = watched
@@ -56,7 +56,16 @@ export class Watchdog {
 
   /** Whether the peer has been silent for longer than a request waits, so that its caller should go elsewhere. */
   isOverdue (waits: SilenceLimit): boolean {
-    return waits !== undefined && this.watched.silence.duration >= LIMITS[waits]
+    return waits !== undefined && this.silentFor >= LIMITS[waits]
+  }
+
+  /** Milliseconds for which requests have been open without any answer, once a ping has gone unanswered too. */
+  private get silentFor (): number {
+    return this.watched.silence.duration < this.interval / 2 ? 0 : this.quietFor
+  }
+
+  private get quietFor (): number {
+    return this.settings.awake.now() - Math.max(this.watched.silence.answeredAt, this.waitsSince)
   }
 
   /** To be called after each request. */
@@ -94,16 +103,13 @@ export class Watchdog {
 
   private readonly checkSilence = (): void => {
     const { watched, interval, settings: { awake, timeout } } = this
-    const { silence, pending } = watched
+    const { pending } = watched
     this.silenceTimer = undefined
     if (pending === 0) return
     this.silenceTimer = awake.setTimeout(this.checkSilence, interval)
-    if (awake.now() - Math.max(silence.answeredAt, this.waitsSince) >= interval) {
-      silence.pinged(interval)
-      watched.ping()
-    }
-    const before = this.silentFor
-    const silentFor = this.silentFor = silence.duration
+    if (this.quietFor >= interval) watched.ping()
+    const before = this.lastSilentFor
+    const silentFor = this.lastSilentFor = this.silentFor
     if (Object.values(LIMITS).some(limit => before < limit && limit <= silentFor)) watched.onSilence()
     if (silentFor < timeout) return
     watched.close(new TimeoutError(`the peer was silent for ${Math.round(silentFor)} ms with ${pending} requests open`))

@@ -199,10 +199,10 @@ export class PreviousValues {
     waits: GetReceiver['waits'],
     values: Map<string, Fetched>
   ): Promise<void> {
-    const { clock, coherence: { catchUp, log } } = this.#context
+    const { clock, awake, coherence: { catchUp, log } } = this.#context
     const { name, encoder, history, copies } = this.#group
     // an owner may set a key without pause, so a get that has failed over loads instead of waiting, if it can
-    const deadline = clock.now() + (mode === 'moved' || waits === undefined ? ANSWER_TIME : 0)
+    const deadline = awake.now() + (mode === 'moved' || waits === undefined ? ANSWER_TIME : 0)
     let attemptsLeft = MAX_ATTEMPTS
     while (attemptsLeft > 0) {
       const isFirst = attemptsLeft === MAX_ATTEMPTS
@@ -229,7 +229,7 @@ export class PreviousValues {
       await this.#probe(id)
       // each notification of a set puts its key in doubt again, even if the member holds the value of that very set
       const isWritten = keys.some(key => !log.isCurrent(name, key, [], askedAt, () => false))
-      const startsOver = isWritten && clock.now() < deadline
+      const startsOver = isWritten && awake.now() < deadline
       attemptsLeft = (startsOver ? MAX_ATTEMPTS : attemptsLeft) - 1
     }
   }

@@ -151,9 +151,9 @@ export class Transfers {
 
   /** Resolves when the members have said which values they hold for this node, or after SETTLE_PATIENCE. */
   async settled (): Promise<void> {
-    const { view, groups, clock } = this.#context
+    const { view, groups, clock, awake } = this.#context
     const isSettled = (): boolean =>
       !groups().map(group => this.#previousValues(group).probeAll(clock.now())).includes(false)
-    await waitUntil(clock, SETTLE_PATIENCE, () => !view.isOpen || isSettled())
+    await waitUntil(awake, SETTLE_PATIENCE, () => !view.isOpen || isSettled())
   }
 }

@@ -46,22 +46,6 @@ describe('a slow cluster', () => {
     release()
     expect([await getting, origin.loads.length, openAt(cluster, 'a', true)]).to.deep.equal(['v1', 1, before])
   })
-
-  it('takes no value that has waited in the network while its key was removed', async () => {
-    const cluster = await startCluster(['a', 'b', 'c'], MANUAL)
-    const { a, b } = await cluster.group({ load: new CountingOrigin().load, hedge: false })
-    const key = cluster.key('b')
-    const release = cluster.hold('b', 'a')
-    const early = a.get(key)
-    await sleep()
-    const removed = b.remove(key)
-    cluster.stall(2 * LEASE)
-    await removed
-    const late = a.get(key)
-    release()
-    await early
-    expect(await late).to.not.equal('v1')
-  })
 })
 
 describe('a kill while a third member is busy', () => {

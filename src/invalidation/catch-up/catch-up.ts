@@ -257,12 +257,25 @@ export class CatchUp {
     return { ...peer, isComplete: unheard.length === 0, unheard }
   }
 
-  #report (id: string, elapsed: number, timeout: number): Promise<Report> {
-    const { network, awake } = this.#ports
-    const asking = network.peer(id).call(CATCH_UP, elapsed)
-    return within(awake, timeout, asking, () => {
-      throw new PeerUnreachableError(id, 'it did not say in time what was missed')
-    })
+  /**
+   * The peer counts `elapsed` back from when it reads the question, and allows a lease for its way. So this node asks
+   * again if the answer has taken longer in real time. Stale otherwise:
+   * 1. This node asks for the removals of the last minute.
+   * 2. The machine pauses for a minute.
+   * 3. The peer reads the question, and reports only the removals during the pause.
+   */
+  async #report (id: string, elapsed: number, timeout: number): Promise<Report> {
+    const { network, clock, awake } = this.#ports
+    const since = clock.now() - elapsed
+    const deadline = awake.now() + timeout
+    for (;;) {
+      const askedAt = clock.now()
+      const asking = network.peer(id).call(CATCH_UP, askedAt - since)
+      const report = await within(awake, deadline - awake.now(), asking, () => {
+        throw new PeerUnreachableError(id, 'it did not say in time what was missed')
+      })
+      if (clock.now() <= askedAt + LEASE) return report
+    }
   }
 
   /**
@@ -274,12 +287,18 @@ export class CatchUp {
   async #skipOld (tickets: readonly Ticket[]): Promise<void> {
     const { network, clock, log } = this.#ports
     if (tickets.length === 0) return
-    const question = { tickets, ago: Math.ceil(clock.now() - this.#startedAt + LEASE) }
+    const askedAt = clock.now()
+    const question = { tickets, ago: Math.ceil(askedAt - this.#startedAt + LEASE) }
+    const skip = (old: readonly Ticket[]): void => {
+      // a member that reads the question late counts `ago` back from then, and calls newer removals old
+      if (clock.now() > askedAt + ANSWER_TIME) return
+      for (const ticket of this.#unheard(old)) this.#removals.addTicket(ticket, 'skipped')
+    }
     const members = [...this.#initialMembers].filter(id =>
       this.#caughtUp.has(id) && this.#knownAtTakeOver?.has(id) !== false && !network.peer(id).isSilent)
     await Promise.all(members.slice(0, MAX_ASKED_FOR_AGE).map(id =>
       network.peer(id).call(HEARD, question, { timeout: ANSWER_TIME }).then(
-        old => { for (const ticket of this.#unheard(old)) this.#removals.addTicket(ticket, 'skipped') },
+        skip,
         (err: unknown) => { log('%s did not say which removals are old - %e', id, err) })))
   }
 

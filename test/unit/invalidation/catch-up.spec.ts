@@ -98,6 +98,29 @@ describe('a node that catches up on missed removals', () => {
     expect(network.done.filter(line => line.startsWith('heard'))).to.deep.equal(['heard b'])
   })
 
+  for (const [pause, expected] of [[0, []], [60_000, ['k']]] as const) {
+    it(`${pause === 0 ? 'skips' : 'applies'} a removal that a member calls old after ${pause} ms`, async () => {
+      const { clock, network, learnt, catchUp } = start()
+      catchUp.start()
+      catchUp.onJoin('b')
+      await catchUp.syncOrDrop('b')
+      network.onCatchUp = async () => [announced(keys('k'))]
+      network.onHeard = tickets => clock.sleep(pause).then(() => tickets)
+      await catchUp.syncOrDrop('c')
+      expect(learnt).to.deep.equal(expected)
+    })
+  }
+
+  it('asks again, and for a longer time, if the machine has paused while the question was under way', async () => {
+    const { clock, network, catchUp } = start()
+    const pauses = [60_000]
+    network.contacts.set('b', 0)
+    clock.jump(1_000)
+    network.onCatchUp = () => settled().then(() => clock.sleep(pauses.pop() ?? 0)).then(() => [])
+    await catchUp.syncOrDrop('b')
+    expect(network.done).to.deep.equal(['catch-up b 1000', 'catch-up b 61000'])
+  })
+
   it('asks for the whole time without contact, even if it has dropped all values meanwhile', async () => {
     const { clock, network, catchUp } = start()
     network.contacts.set('b', 0)

@@ -41,6 +41,8 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   onStore: (id: string) => Promise<void> = async () => {}
   onPing: (id: string) => Promise<void> = async () => {}
   onCatchUp: (id: string) => Promise<Announced[] | 'all'> = async () => []
+  /** Which of the given removals a member calls old. */
+  onHeard: (tickets: readonly string[]) => Promise<readonly string[]> = async () => []
 
   constructor (...ring: string[]) {
     this.ring = ring
@@ -101,7 +103,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
         return { missed: await this.onCatchUp(id), ages: [], forgotten: [], witnessedFor: Infinity, isResyncing: false }
       case 'heard':
         this.done.push(`heard ${id}`)
-        return []
+        return this.onHeard((question as { tickets: string[] }).tickets)
       case 'is_awaited': return true
       case 'remove': throw new Error('it leads for nobody')
       default: throw new Error(`nobody asks for ${kind} here`)

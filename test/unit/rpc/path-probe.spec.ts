@@ -31,6 +31,12 @@ interface Situation {
   /** Milliseconds of a fallback that the far end is asked for, in place of what a member asks for. */
   asksFor?: number
   isOverdue?: boolean
+  /** That of the silent connection. */
+  direction?: Connection['direction']
+  /** The peer has opened a second connection. */
+  hasReconnected?: boolean
+  /** Answers to requests keep arriving. */
+  isAnswering?: boolean
 }
 
 /** @returns the connections that are left, and for how long each end avoids what is large */
@@ -40,7 +46,10 @@ async function look ({
   report = 'unknown',
   busyFor = Infinity,
   asksFor,
-  isOverdue = false
+  isOverdue = false,
+  direction = 'outbound',
+  hasReconnected = false,
+  isAnswering = false
 }: Situation): Promise<{ left: string[], avoids: { near: number[], far: number[] }, lost: string[], made: number }> {
   const avoids = { near: [] as number[], far: [] as number[] }
   const lost: string[] = []
@@ -52,6 +61,7 @@ async function look ({
     const connection = {
       name,
       remotePeer: FAR,
+      direction,
       newStream: async () => {
         if (name === 'old 1') await pause(clock, busyFor)
         const ends = FakeStream.pair()
@@ -79,6 +89,7 @@ async function look ({
     ({
       id: peerId.toString(),
       peerId,
+      get answeredDirectlyAt () { return isAnswering ? clock.now() : -Infinity },
       avoidLarge: (ms: number) => {
         avoids[at].push(ms)
       }
@@ -107,7 +118,8 @@ async function look ({
   const [near, far] = [probeOf('near', FAR), probeOf('far', NEAR)]
   await Promise.all([near.start(), far.start()])
   connect('old 1')
-  await Promise.all([near.check(peerOf('near', FAR), isOverdue), clock.advance(5_000)])
+  if (hasReconnected) connect('old 2')
+  await Promise.all([near.check(peerOf('near', FAR), isOverdue), clock.advance(10_000)])
   await Promise.all([near.stop(), far.stop()])
   return { left: connections.map(({ name }) => name), avoids, lost, made }
 }
@@ -132,6 +144,8 @@ describe('a silent peer', () => {
     ['keeps its connection if its host takes no new one, and nobody hears it', { dial: 'unanswered' }, ['old 1']],
     ['loses it if others hear it', { dial: 'unanswered', report: 'heard' }, []],
     ['loses it if a request has timed out as well', { dial: 'unanswered', isOverdue: true }, []],
+    ['keeps it if only the peer dials', { dial: 'unanswered', isOverdue: true, direction: 'inbound' }, ['old 1']],
+    ['keeps it while answers arrive, however late the echo is', { isAnswering: true }, ['old 1']],
     ['keeps it whenever its host takes a new one', { dial: 'accepted', report: 'heard', isOverdue: true }, ['old 1']],
     ['keeps it if it answers there soon after a new handshake', { busyFor: 10 * HANDSHAKE }, ['old 1']]
   ] as const) {
@@ -139,6 +153,10 @@ describe('a silent peer', () => {
       expect(await look(situation)).to.deep.include({ left, avoids: { near: [], far: [] } })
     })
   }
+
+  it('loses its old connection if it has opened one that works, although it cannot be dialled', async () => {
+    expect((await look({ dial: 'unanswered', hasReconnected: true })).left).to.deep.equal(['old 2'])
+  })
 
   it('is spared the handshake if it answers before that', async () => {
     expect(await look({ busyFor: HANDSHAKE / 2 })).to.deep.include({ left: ['old 1'], made: 0 })

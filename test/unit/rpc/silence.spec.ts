@@ -66,16 +66,23 @@ describe('a silent peer', () => {
     let isOver = false
     void ask(end, 'briefly').then(() => { isOver = true })
     await advanceAnswering(end, 8_000)
-    expect([isOver, end.silences, end.requester.silence.isSilent]).to.deep.equal([false, [], false])
+    expect([isOver, end.silences, end.requester.isSilent]).to.deep.equal([false, [], false])
+  })
+
+  it('has been silent only since its ping, however long a load has taken before', async () => {
+    const end = start()
+    void ask(end, undefined)
+    await end.clock.advance(510)
+    expect([pings(end).length, end.requester.silence.duration]).to.deep.equal([1, 10])
   })
 
   it('stops counting as silent with its first answer', async () => {
     const end = start()
     void ask(end, undefined)
     await end.clock.advance(1_000)
-    expect(end.requester.silence.isSilent).to.equal(true)
+    expect(end.requester.isSilent).to.equal(true)
     end.stream.receive(written(frames => { frames.value(0, plain(Uint8Array.of(1))) }))
-    expect(end.requester.silence.isSilent).to.equal(false)
+    expect(end.requester.isSilent).to.equal(false)
   })
 
   it('is not blamed for the time in which this process has stalled', async () => {
@@ -83,7 +90,7 @@ describe('a silent peer', () => {
     void ask(end, 'briefly')
     await end.clock.advance(500)
     await standStill(end, 60_000)
-    expect([end.silences, end.requester.silence.isSilent, end.closed]).to.deep.equal([[], false, []])
+    expect([end.silences, end.requester.isSilent, end.closed]).to.deep.equal([[], false, []])
   })
 
   it('has one ping open however many callers ping it, and any answer ends their wait', async () => {
