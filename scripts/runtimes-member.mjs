@@ -1,6 +1,7 @@
 // One of the two members of scripts/runtimes.mjs: reads all keys, small and large values with a Date in each, and
 // reports what that took.
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { createGroupcache, host } from '../dist/index.js'
 
 const KEYS = 200
@@ -19,6 +20,13 @@ const values = await Promise.all(keys.map(key => rows.get(key, { signal })))
 for (const [i, { at, text }] of values.entries()) {
   if (at.getTime() !== i || text.length !== i * 50) throw new Error(`wrong value of ${i}`)
 }
+// a closure's late result may come from another request's connection, also where the runtime hides its contexts
+const reports = cache.group('reports', {})
+const late = Promise.withResolvers()
+await new AsyncLocalStorage().run('a request', () => reports.getOrSet(index, () => late.promise, { timeout: 200 }))
+  .catch(err => { if (err.name !== 'TimeoutError') throw err })
+late.resolve('late')
+if (await reports.getOrSet(index, () => 'own') !== 'own') throw new Error('the late result of a request was cached')
 // the other member may still be reading from this one
 await done.set(index, true, { ttl: 60_000 })
 while (!await done.get(index === '0' ? '1' : '0', { signal })) await new Promise(resolve => { setTimeout(resolve, 50) })

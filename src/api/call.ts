@@ -1,7 +1,7 @@
 // The rest of a call whose caller can make the value, if memory has no fresh one: a memoized call, or `getOrSet`.
 //
-// Work that outlives a request uses nothing of it. So a maker that needs its request, for its context or for what its
-// arguments or variables hold, runs only while its caller waits. Wrong otherwise:
+// Work that outlives a request uses nothing of it. So a maker that may use its caller's request, through its context or
+// through what its arguments or variables hold, runs only while that caller waits. Wrong otherwise:
 // 1. The call returns a stale value, and the request returns its connection to the pool.
 // 2. Another tenant's request takes the connection.
 // 3. The maker queries through it, and the other tenant's rows are cached under the first one's key.
@@ -10,13 +10,13 @@ import { AbortError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { Batch, type GetReport, type WaitOptions } from '../group/batch.js'
 import { MISS } from '../store/group-store.js'
-import { outsideButTraced } from '../util/outside.js'
+import { hasRequestContext, outsideButTraced } from '../util/outside.js'
+import { warnOfInference } from '../base/context-option.js'
 import { patiently } from './uncached.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker, Taker } from '../group/offer.js'
 import type { Verifier } from './verifier.js'
-import type { WriteScopes } from './write-scope.js'
 
 export interface PendingCall<V> {
   readonly key: string
@@ -28,7 +28,6 @@ export interface PendingCall<V> {
   readonly cached: V | typeof MISS
   readonly report: GetReport
   readonly wait: WaitOptions | undefined
-  readonly writes: WriteScopes
   /** False unless the call is verified. */
   readonly verifier: Verifier | false
 }
@@ -52,19 +51,19 @@ class RunningCall<V> {
     this.call = call
     this.maker = maker
     const { make } = maker
-    if (this.needsRequest) maker.make = (context, unshare) => this.makeWhileWaiting(make, context, unshare)
+    if (this.usesRequest) maker.make = (context, unshare) => this.makeWhileWaiting(make, context, unshare)
   }
 
-  private get needsRequest (): boolean {
+  private get usesRequest (): boolean {
     return this.maker.makeInBackground === undefined
   }
 
   finish (): Promise<V> {
     const { group, maker, call: { key, cached, report, wait, verifier } } = this
-    const verifying = verifier && verifier.check(group, key, this.forUpkeep())
+    const verifying = verifier && verifier.check(group, key, this.forRenewal())
     const getting = cached === MISS ? this.get(maker, wait, report) : Promise.resolve(cached)
     return getting.then(value => {
-      if (verifying !== false || report.isRenewable === true) return this.keepUp(value, verifying)
+      if (verifying !== false || report.isRenewable === true) return this.renewOrVerify(value, verifying)
       this.isWaiting = false
       return value
     }, (err: unknown) => {
@@ -80,23 +79,18 @@ class RunningCall<V> {
 
   /** Does not begin after the caller has left, and gives nobody a result after that. */
   private makeWhileWaiting (make: Maker<V>['make'], context: LoadContext<V>, unshare: () => void): Promise<V> {
-    const { key, wait, writes } = this.call
-    const mayFinish = this.isWaiting && this.maker.mayFinishAlone === true
-    const end = (): void => {
-      if (!this.isWaiting && !mayFinish) unshare()
-      // the request may be in a write that has lost its context
-      writes.recordStored(this.group.name, key, 'made')
-    }
     const fail = (err: unknown): never => {
       // the maker may have passed its caller's signal to the query
-      if (wait?.signal?.aborted === true) unshare()
-      end()
+      if (this.call.wait?.signal?.aborted === true || this.isTooLate()) unshare()
       throw err
     }
     try {
       if (!this.isWaiting) throw new AbortError('the caller has stopped waiting')
       return Promise.resolve(make(context, unshare)).then(value => {
-        end()
+        if (this.isTooLate()) {
+          unshare()
+          warnOfInference(this.maker.inference?.(), 'discarded')
+        }
         return value
       }, fail)
     } catch (err) {
@@ -104,17 +98,24 @@ class RunningCall<V> {
     }
   }
 
-  /** Renews a stale value, and waits for a check, as far as these need the request. */
-  private async keepUp (value: V, verifying: Promise<void> | false): Promise<V> {
+  /** Whether the outcome of `make` may come from another request's connection. Call this in the context of `make`. */
+  private isTooLate (): boolean {
+    return !this.isWaiting && (this.maker.mayFinishAlone !== true || hasRequestContext())
+  }
+
+  /** Renews a stale value, and waits for a check, as far as these may use the request. */
+  private async renewOrVerify (value: V, verifying: Promise<void> | false): Promise<V> {
     const { group, call: { report, wait } } = this
     try {
       // a loader renews its values itself
       if (report.isRenewable === true && !group.isReadThrough) {
-        if (this.needsRequest) return await this.renew(value, wait)
+        // the caller has a value, so it waits no longer than one load may take, whatever else holds the renewal up
+        const timeout = Math.min(wait?.timeout ?? Infinity, group.settings.loadTimeout)
+        if (this.usesRequest) return await this.renew(value, { signal: wait?.signal, timeout })
         outsideButTraced()(() => { void this.renew(value) })
       }
       // the caller has its value, so its timeout or signal only ends the check
-      if (verifying !== false && this.needsRequest) await patiently(group, verifying, wait).catch(() => {})
+      if (verifying !== false && this.usesRequest) await patiently(group, verifying, wait).catch(() => {})
       return value
     } finally {
       this.isWaiting = false
@@ -125,14 +126,15 @@ class RunningCall<V> {
   private async renew (stale: V, wait?: WaitOptions): Promise<V> {
     const { gets, host } = this.group
     if (gets.joinable(this.call.key, 'renew') !== undefined) return stale
-    return this.get(this.forUpkeep(), wait).catch((err: unknown) => {
+    warnOfInference(this.maker.inference?.(), 'waits')
+    return this.get(this.forRenewal(), wait).catch((err: unknown) => {
       host.log('a stale value could not be renewed - %e', err)
       return stale
     })
   }
 
   /** The maker for a renewal or a check. */
-  private forUpkeep (): Maker<V> & Taker<V> {
+  private forRenewal (): Maker<V> & Taker<V> {
     const { maker } = this
     return { ...maker, make: maker.makeInBackground ?? maker.make, purpose: 'renew' }
   }

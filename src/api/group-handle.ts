@@ -3,14 +3,14 @@
 import { inspect } from 'node:util'
 import { GET, GET_MANY, traced, tracedRemoval, type GetTrace } from '../base/tracing.js'
 import { Batch, getOne, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/batch.js'
-import { currentDependencies, noteValue } from '../group/dependencies.js'
+import { currentDependencies, noteRead, noteWritten } from '../group/dependencies.js'
 import { jittered } from '../group/load-run.js'
 import { ageOf, keysOf, locate } from '../group/locate.js'
 import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
-import { hasContext } from '../util/outside.js'
 import { detached } from '../util/strings.js'
+import { contextOption, inferenceOfClosure } from '../base/context-option.js'
 import { show } from '../base/errors.js'
 import {
   checkKey, durationOption, lifetime, lifetimeOption, oneOf, optionsObject, refuseKey, signalOption,
@@ -21,6 +21,7 @@ import { checkCallKey, isCallKey, spellingsOf } from './memoize-key.js'
 import { getUnshared } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker } from '../group/offer.js'
+import type { MemoizedFunction } from '../group/settings.js'
 import type { Turn } from '../rpc/turns.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type {
@@ -61,7 +62,12 @@ export class GroupHandle<V> implements Group<V> {
 
   /** See integrations/internals.ts. */
   get isInWrite (): boolean {
-    return this.#host.writes.isInside
+    return this.#host.writes.position !== undefined
+  }
+
+  /** See integrations/internals.ts. */
+  get isAfterWrite (): boolean {
+    return this.#host.writes.position === 'after'
   }
 
   /** See integrations/internals.ts. */
@@ -114,9 +120,10 @@ export class GroupHandle<V> implements Group<V> {
     }
   }
 
-  /** Gets a result of a memoized function by its key. On a miss, the group's loader runs here. */
+  /** Gets a result of a memoized function by its key. On a miss, the function runs here. */
   async #getByKey (key: string, wait?: WaitOptions, report?: GetReport): Promise<V> {
-    const make = (context: LoadContext<V>): V => this.#group.settings.load?.(key, context) as V
+    const make: Maker<V>['make'] = (context, unshare) =>
+      (this.#group.settings.memoized as MemoizedFunction<V>).runByKey(key, context, unshare)
     return this.#getOrMake(key, () => ({ make, makeInBackground: make }), wait, report)
   }
 
@@ -221,22 +228,26 @@ export class GroupHandle<V> implements Group<V> {
   ): V | Promise<V> {
     checkKey(key, this.#group)
     if (typeof load !== 'function') refuseKey('load', 'a function', load, this.#group)
-    const wait = waitOptions(options, ['ttl', 'tags'])
+    const wait = waitOptions(options, ['ttl', 'tags', 'context'])
+    const context = contextOption(options?.context)
     const makerOf = (): Maker<V> => {
+      const make: Maker<V>['make'] = loadContext => load(loadContext)
       this.#host.onMake()
       return {
         ttl: options?.ttl === undefined ? this.#group.defaultTtl(key) : lifetime('ttl', options.ttl),
         tags: tagsOption('tags', options?.tags, Infinity),
-        keepsContext: true,
+        keepsContext: context !== 'none',
         // or a source that is slower than its callers' timeout would never fill the cache
-        mayFinishAlone: (wait?.timeout ?? wait?.signal) !== undefined && !hasContext(),
+        mayFinishAlone: context === undefined,
+        inference: context === undefined ? () => inferenceOfClosure('getOrSet', this.name, load) : undefined,
         source: load,
-        make: context => load(context)
+        make,
+        makeInBackground: context === 'none' ? make : undefined
       }
     }
-    if (!this.isInWrite) return this.#getOrMake(key, makerOf, wait)
+    if (context === 'none' || !this.isInWrite) return this.#getOrMake(key, makerOf, wait)
     const maker = makerOf()
-    return getUnshared(this.#group, key, maker, maker.tags?.length === 0, wait)
+    return getUnshared(this.#group, key, maker, maker.tags?.length === 0 ? 'untagged' : 'none', wait, this.isAfterWrite)
   }
 
   /** Whether the current call is checked. That of a writer is not, because its removals come when its scope ends. */
@@ -260,9 +271,8 @@ export class GroupHandle<V> implements Group<V> {
     report ??= {}
     if (cached !== MISS) reportHit(report, group)
     if (isDone) return cached
-    const { writes } = this.#host
     const verifier = isVerified && this.#host.verifier
-    return finishCall(group, { key, begunAt, maker: makerOf(), cached, report, wait, writes, verifier })
+    return finishCall(group, { key, begunAt, maker: makerOf(), cached, report, wait, verifier })
   }
 
   claim (key: string, options?: GetOptions): Promise<{ value: V } | Claim<V>> {
@@ -306,10 +316,9 @@ export class GroupHandle<V> implements Group<V> {
       set: async (value, options = {}) => {
         checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
         const made = { bytes: encoder.encode(key, value), ...this.#valueOptions(key, options), format: encoder.format }
-        noteValue(reads, currentDependencies(), { tags: made.tags })
+        noteWritten(reads, made.tags)
         // the value may have been made from uncommitted rows
         if (isOfWrite || this.isInWrite) release()
-        else this.#host.writes.recordStored(this.name, key, 'made')
         return end() && await untilAborted(options.signal, Promise.resolve(turn.settle(made))) !== 'no'
       },
       release
@@ -322,7 +331,7 @@ export class GroupHandle<V> implements Group<V> {
     const { memory } = group
     const now = group.clock.now()
     const held = memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
-    noteValue(group.reads, currentDependencies(), held)
+    noteRead(group.reads, currentDependencies(), held)
     const value = memory.peekDecoded(key, now)
     if (value !== MISS) return value
     const entry = memory.peek(key, now, 'servable')
@@ -350,8 +359,8 @@ export class GroupHandle<V> implements Group<V> {
     this.#group.checkOpen()
     this.#host.onMake()
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
-    noteValue(this.#group.reads, currentDependencies(), { tags })
-    this.#host.writes.recordStored(group, newValue.key, 'set')
+    noteWritten(this.#group.reads, tags)
+    this.#host.writes.recordSet(group, newValue.key)
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     return tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
@@ -441,7 +450,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   async removeByTag (tag: string | readonly string[], options?: SignalOptions): Promise<void> {
-    await this.#remove(removalsOfTags(this.name, tag), options)
+    await this.#remove(this.#host.writes.removalsOf(this.name, tag), options)
   }
 
   async clear (options?: SignalOptions): Promise<void> {
@@ -453,8 +462,8 @@ export class GroupHandle<V> implements Group<V> {
     const { reader, peers } = this.#group
     this.#group.checkOpen()
     reader.sendAll()
-    const removing = tracedRemoval(removals, () => peers.removals.remove(removals, options?.signal))
-    return this.#host.writes.record(removals, removing)
+    this.#host.writes.record(removals)
+    return tracedRemoval(removals, () => peers.removals.remove(removals, options?.signal))
   }
 
   async close (): Promise<void> {
@@ -496,12 +505,6 @@ export class GroupHandle<V> implements Group<V> {
   [inspect.custom] (): string {
     return `Group { name: ${show(this.name)}, items: ${this.stats().items} }`
   }
-}
-
-/** Checks the argument of `removeByTag`. */
-export function removalsOfTags (group: string, tag: unknown): Removal[] {
-  const tags = Array.isArray(tag) ? Array.from(tag, each => tagOption('each tag', each)) : [tagOption('tag', tag)]
-  return Array.from(new Set(tags), tag => ({ kind: 'tag', group, tag }))
 }
 
 /** @throws the reason of a signal that is aborted already */

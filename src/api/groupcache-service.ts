@@ -32,7 +32,7 @@ import { SETTLE_PATIENCE } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { deduplicated, warnOnce } from '../util/warnings.js'
 import { notStarted, show } from '../base/errors.js'
-import { checkOptions, removalsOfTags } from './group-handle.js'
+import { checkOptions } from './group-handle.js'
 import { GroupRegistry } from './group-registry.js'
 import { Lifecycle } from './lifecycle.js'
 import { memoize } from './memoize.js'
@@ -226,7 +226,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   async removeByTag (tag: string | readonly string[], options: SignalOptions = {}): Promise<void> {
-    await this.#removeEverywhere(removalsOfTags(EVERY_GROUP, tag), options)
+    await this.#removeEverywhere(this.#writes.removalsOf(EVERY_GROUP, tag), options)
   }
 
   async clear (options: SignalOptions = {}): Promise<void> {
@@ -235,7 +235,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   #removeEverywhere (removals: readonly Removal[], options: SignalOptions): Promise<void> {
     checkOptions(options, ['signal'])
-    return this.#writes.record(removals, this.#remove(removals, options.signal))
+    this.#writes.record(removals)
+    return this.#remove(removals, options.signal)
   }
 
   #remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {

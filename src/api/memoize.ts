@@ -4,9 +4,10 @@
 // `group.get()` and the HTTP server.
 
 import { InvalidParametersError } from '@libp2p/interface'
+import { contextOption } from '../base/context-option.js'
 import { UnknownArgumentsError, show } from '../base/errors.js'
 import { functionOption, oneOf, optionsObject, refuse, tagsOption } from '../base/validation.js'
-import { noteValue } from '../group/dependencies.js'
+import { noteRead } from '../group/dependencies.js'
 import { GROUP_OPTIONS, type MemoizedFunction } from '../group/settings.js'
 import { abortReason, firstOf } from '../util/abort-signal.js'
 import { resultOutside } from '../util/outside.js'
@@ -14,6 +15,7 @@ import { warnOnce } from '../util/warnings.js'
 import { GroupHandle } from './group-handle.js'
 import { copyOf, isPlain, signalsOf } from './memoize-arguments.js'
 import { KeyEncoder, decodeArguments, shortened } from './memoize-key.js'
+import { runWithoutThis } from './memoize-this.js'
 import { getUnshared } from './uncached.js'
 import type { GroupOptions, LoadContext } from '../base/types/group.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
@@ -23,9 +25,6 @@ import type { GroupRegistry } from './group-registry.js'
 const OPTIONS = ['key', 'tags', 'errors', 'context', ...GROUP_OPTIONS.filter(name => name !== 'privateKeys')] as
   Array<keyof MemoizeOptions<unknown[], unknown>>
 
-/** The `this` of a method in a get by key, which fails if the method uses it. */
-const NO_THIS = new Proxy({}, { get () { throw new UnknownArgumentsError() } })
-
 /** See Groupcache.memoize. */
 export function memoize<V> (
   registry: GroupRegistry,
@@ -34,7 +33,7 @@ export function memoize<V> (
   options: MemoizeOptions<unknown[], V> = {}
 ): Memoized<unknown[], V> {
   functionOption('fn', fn)
-  const { tags, ttl, key: customKey, errors: errorsOption, context: contextOption, inheritTags = true, ...rest } =
+  const { tags, ttl, key: customKey, errors: errorsOption, context: contextGiven, inheritTags = true, ...rest } =
     optionsObject('options', options, OPTIONS)
   for (const loader of ['load', 'loadMany'] as const) {
     if ((rest as GroupOptions<V>)[loader] !== undefined) {
@@ -43,7 +42,8 @@ export function memoize<V> (
   }
   const fixedTags = typeof tags === 'function' ? [] : tagsOption('tags', tags)
   const errors = oneOf('errors', errorsOption, ['wrapped', 'original'], 'wrapped')
-  const isInContext = oneOf('context', contextOption, ['caller', 'none'], 'none') === 'caller'
+  const declared = contextOption(contextGiven)
+  const isInContext = declared === 'caller'
   const encoder = new KeyEncoder(name, customKey !== undefined)
   const keyOf = customKey === undefined ? encodedKeys(name, encoder) : customKeys(name, encoder, customKey)
   const own: MemoizedFunction<V> = {
@@ -67,19 +67,23 @@ export function memoize<V> (
         setTtl(typeof duration === 'number' ? Math.max(0, duration) : duration)
       }
       return value
-    }
+    },
+    async runByKey (key, context, unshare) {
+      // a get by key lacks the context of a call
+      const args = customKey === undefined && !isInContext ? decodeArguments(key) : undefined
+      if (args === undefined) throw new UnknownArgumentsError()
+      return runWithoutThis(fn, self => own.run(self, args, context), () => {
+        context.setTtl(0)
+        unshare()
+      })
+    },
+    knownTags: key => typeof tags === 'function' && customKey === undefined ? tagsWithoutResult(tags, key) : fixedTags
   }
   const group = registry.open<V>(name, {
     ...rest,
     inheritTags,
     ttl: typeof ttl === 'function' ? undefined : ttl,
-    load (key, context: LoadContext<V>) {
-      // a get by key lacks the context of a call
-      const args = customKey === undefined && !isInContext ? decodeArguments(key) : undefined
-      if (args === undefined) throw new UnknownArgumentsError()
-      const mayBeMethod = hasManyThis || onlyThis !== undefined || mentionsThis(fn)
-      return own.run(mayBeMethod ? NO_THIS : undefined, args, context)
-    }
+    load: (key, context: LoadContext<V>) => own.runByKey(key, context, () => {})
   }, own)
   const state = GroupHandle.stateOf(group)
   const { reads } = state
@@ -93,6 +97,14 @@ export function memoize<V> (
     onlyThis = hasManyThis ? undefined : self
   }
 
+  /** Names what may hold the connection of a call's request, if anything. @param args - without their signals */
+  function requestIn (self: unknown, args: unknown[]): string | undefined {
+    if (declared === 'none') return undefined
+    if (hasManyThis && self !== undefined) return 'its `this`'
+    // `key` may ignore a connection. The default key covers all data of its arguments, apart from their signals
+    return (customKey === undefined ? signalsOf(args).length > 0 : !isPlain(args)) ? 'an argument' : undefined
+  }
+
   /** @param args - a copy, because the caller may change its own while the call waits */
   function makerOf (key: string, self: unknown, args: unknown[], keepsContext = isInContext): Maker<V> {
     const signals = signalsOf(args)
@@ -103,12 +115,10 @@ export function memoize<V> (
       if (customKey === undefined && keyOf(args) !== key) unshare()
       return (replace ? memoized : own).run(self, args, context)
     }
-    // `key` may ignore a connection. The default key covers all data of its arguments, apart from their signals
-    const others = signals.length === 0 ? args : withSignal()
-    const needsRequest = keepsContext || (hasManyThis && self !== undefined) ||
-      (customKey === undefined ? signalsOf(others).length > 0 : !isPlain(others))
+    const through = keepsContext ? 'the async context' : requestIn(self, signals.length === 0 ? args : withSignal())
     return {
       isCall: true,
+      inference: through === undefined || isInContext ? undefined : () => ({ subject: show(name), through }),
       keepsContext,
       errors,
       async make (context, unshare) {
@@ -120,9 +130,9 @@ export function memoize<V> (
           throw err
         }
       },
-      makeInBackground: needsRequest
-        ? undefined
-        : (context, unshare) => makeWith(withSignal(context.signal), context, unshare)
+      makeInBackground: through === undefined
+        ? (context, unshare) => makeWith(withSignal(context.signal), context, unshare)
+        : undefined
     }
   }
 
@@ -134,7 +144,7 @@ export function memoize<V> (
     if (!isSame) {
       const message = `the \`key\` of ${show(name)} depends on the caller's async context, so the function runs in ` +
         "that context, and sees an open transaction too. Set `context: 'caller'` to confirm that, or `context: 'none'`"
-      warnOnce('GROUPCACHE_CALLER_CONTEXT', message, name)
+      warnOnce('GROUPCACHE_CALLER_CONTEXT', message, show(name))
     }
     return makerOf(key, self, args, !isSame)
   }
@@ -144,10 +154,12 @@ export function memoize<V> (
    * that `key` ignores, takes the cached route in a write scope. Inherited tags show only when it runs, so the writer
    * stops waiting at their first sign: the load may be waiting for the writer's connection or locks.
    */
-  async function callInWrite (key: string, maker: Maker<V>, signal: AbortSignal | undefined): Promise<V> {
-    noteValue(reads, undefined, state.memory.describe(key, state.clock.now(), 'servable'))
-    if (reads.hasTags || customKey !== undefined || maker.makeInBackground === undefined) {
-      return getUnshared(state, key, maker, !reads.hasTags, { signal })
+  async function callInWrite (key: string, self: unknown, args: unknown[], signal?: AbortSignal): Promise<V> {
+    const maker = makerOf(key, self, copyOf(args))
+    const mayHoldTransaction = declared !== 'none' && (customKey !== undefined || (self ?? undefined) !== undefined)
+    noteRead(reads, undefined, state.memory.describe(key, state.clock.now(), 'servable'))
+    if (reads.hasTags || mayHoldTransaction || maker.makeInBackground === undefined) {
+      return getUnshared(state, key, maker, reads.hasTags ? 'none' : 'untagged', { signal })
     }
     const { promise, resolve } = Promise.withResolvers<{ value: V } | void>()
     reads.onTags.add(resolve)
@@ -155,7 +167,20 @@ export function memoize<V> (
     GroupHandle.getOrMake(group, key, signal, () => maker).then(value => { resolve({ value }) }, () => { resolve() })
     const cached = await promise
     reads.onTags.delete(resolve)
-    return cached === undefined ? getUnshared(state, key, maker, false, { signal }) : cached.value
+    return cached === undefined ? getUnshared(state, key, maker, 'none', { signal }) : cached.value
+  }
+
+  /** Work that follows a write is cached as usual, unless it could see a transaction that a queue runs there. */
+  async function callAfterWrite (key: string, self: unknown, args: unknown[], signal?: AbortSignal): Promise<V> {
+    const maker = await makerOfCall(key, self, args)
+    if (maker.makeInBackground !== undefined) return GroupHandle.getOrMake(group, key, signal, () => maker)
+    const forWriter = reads.hasTags ? 'none' : 'untagged'
+    return getUnshared(state, key, maker, maker.keepsContext === true ? forWriter : 'all', { signal }, true)
+  }
+
+  function makerOfCall (key: string, self: unknown, args: unknown[]): Maker<V> | Promise<Maker<V>> {
+    const isInferred = customKey !== undefined && declared === undefined
+    return isInferred ? makerByKey(key, self, args) : makerOf(key, self, copyOf(args))
   }
 
   // not an async function, which would add two promises to each hit
@@ -166,13 +191,10 @@ export function memoize<V> (
       const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
       if (encoder.ambiguousClass !== undefined) {
         warnOfAmbiguous(name, encoder.ambiguousClass)
-        return getUnshared(state, key, makerOf(key, this, copyOf(args)), false, { signal })
+        return getUnshared(state, key, makerOf(key, this, copyOf(args)), 'none', { signal })
       }
-      if (group.isInWrite) return callInWrite(key, makerOf(key, this, copyOf(args)), signal)
-      return GroupHandle.getOrMake(group, key, signal, () =>
-        customKey !== undefined && contextOption === undefined
-          ? makerByKey(key, this, args)
-          : makerOf(key, this, copyOf(args)))
+      if (group.isInWrite) return (group.isAfterWrite ? callAfterWrite : callInWrite)(key, this, args, signal)
+      return GroupHandle.getOrMake(group, key, signal, () => makerOfCall(key, this, args))
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)
@@ -196,9 +218,14 @@ function signalOf (args: unknown[]): AbortSignal | undefined {
   return signal
 }
 
-/** Outside strict mode, a missing `this` becomes the global object, so a method would return a wrong result. */
-function mentionsThis (fn: (...args: never[]) => unknown): boolean {
-  return /\bthis\.[\w$#]/.test(Function.prototype.toString.call(fn))
+/** Many `tags` functions use only the arguments. One that needs the result throws, or names the wrong tags. */
+function tagsWithoutResult (tags: (value: never, ...args: unknown[]) => unknown, key: string): readonly string[] {
+  try {
+    const known = tags(undefined as never, ...decodeArguments(key) ?? [])
+    return Array.isArray(known) ? known as string[] : []
+  } catch {
+    return []
+  }
 }
 
 function warnOfAmbiguous (name: string, className: string): void {

@@ -4,9 +4,10 @@
 import { TimeoutError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { lifetime, tagsOption } from '../base/validation.js'
-import { currentDependencies, noteValue } from '../group/dependencies.js'
+import { currentDependencies, noteRead } from '../group/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
+import { warnOfInference } from '../base/context-option.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { WaitOptions } from '../group/batch.js'
 import type { GroupState } from '../group/group-state.js'
@@ -42,11 +43,11 @@ export async function makeUncached<V> (
   const { clock, reads, settings: { loadTimeout } } = group
   const controller = new AbortController()
   const dependencies = currentDependencies()
-  noteValue(reads, dependencies, { tags: maker.tags ?? [] })
+  noteRead(reads, dependencies, { tags: maker.tags ?? [] })
   const context: LoadContext<V> = {
     signal: controller.signal,
     setTtl (ttl) { lifetime('setTtl', ttl) },
-    setTags (tags) { noteValue(reads, dependencies, { tags: tagsOption('setTags', tags, Infinity) }) }
+    setTags (tags) { noteRead(reads, dependencies, { tags: tagsOption('setTags', tags, Infinity) }) }
   }
   return within(clock, loadTimeout, Promise.resolve(maker.make(context, unshare)), () => {
     controller.abort(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
@@ -56,15 +57,22 @@ export async function makeUncached<V> (
 
 /**
  * Gets a value for this caller alone: in a write scope, its maker may see uncommitted data.
- * @param mayBeCached - a cached value is used instead, unless it has tags, which the write may be about to remove
+ * @param cachedValues - those that are used instead. A write may be about to remove a value that has tags
+ * @param isAfterWrite - the caller's write scope has ended
  */
 export function getUnshared<V> (
-  group: GroupState<V>, key: string, maker: Maker<V>, mayBeCached: boolean, wait: WaitOptions | undefined
+  group: GroupState<V>, key: string, maker: Maker<V>, cachedValues: 'none' | 'untagged' | 'all',
+  wait: WaitOptions | undefined, isAfterWrite = false
 ): Promise<V> {
   async function get (): Promise<V> {
     group.checkOpen()
-    const cached = mayBeCached ? await findCached(group, key) : undefined
-    if (cached?.tags.length === 0) return group.decode(key, cached)
+    const dependencies = currentDependencies()
+    const cached = cachedValues === 'none' ? undefined : await findCached(group, key)
+    if (cached !== undefined && (cachedValues === 'all' || cached.tags.length === 0)) {
+      noteRead(group.reads, dependencies, cached)
+      return group.decode(key, cached)
+    }
+    if (isAfterWrite) warnOfInference(maker.inference?.(), 'after write')
     try {
       return await makeUncached(group, maker)
     } catch (cause) {

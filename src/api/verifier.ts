@@ -1,5 +1,5 @@
 // The option `verify`: makes a cached value again in the background, and reports it if the source has changed and no
-// removal follows. A check stores nothing. Its caller waits only for a maker that needs the request; see call.ts.
+// removal follows. A check stores nothing. Its caller waits only for a maker that may use the request; see call.ts.
 
 import { isMap, isNativeError } from 'node:util/types'
 import { LoadError, isAnswer } from '../base/errors.js'

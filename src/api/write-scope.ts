@@ -3,41 +3,39 @@
 // 2. Another caller reads the committed row, and caches it.
 // 3. The writer commits. The cached row is stale.
 // So a scope records its removals, repeats them when it ends, and passes them on to the scope around it. If it fails,
-// it also removes the values that were set in it.
+// it also removes the values that were set in it. A call belongs to a scope only if it has that scope's async context.
 //
-// A queue or pool runs a job in the async context of an earlier one. That shows in two ways:
-// - A call has no open scope. It is a stray, and counts for all scopes that are open.
-// - A scope ends without having seen a removal. The removals that other scopes have seen meanwhile count for it.
+// A queue or pool runs a job in the context of an earlier one. The only evidence of that is a late removal: one in the
+// context of a scope that has ended. It may belong to any scope that is open, so they all repeat it.
 
 import { messageOf, notStarted } from '../base/errors.js'
-import { functionOption, optionsObject, refuse, tagsOption } from '../base/validation.js'
-import { EVERY_GROUP, idOf, type Removal } from '../rpc/wire/removal.js'
-import { whenSettled } from '../util/clock.js'
+import { functionOption, optionsObject, tagOption } from '../base/validation.js'
+import { EVERY_GROUP, idOf, isExpiry, type Removal } from '../rpc/wire/removal.js'
+import { getOrInsert } from '../util/limits.js'
 import { OnDemandContext } from '../util/on-demand-context.js'
 import { deduplicated, warn, type Warn } from '../util/warnings.js'
+import { removalsOfTags } from './tag-removals.js'
 import type { WriteOptions } from '../base/types/groupcache.js'
 
-/** The most strays that one scope records, and the most removals of other scopes. */
-const MAX_FOREIGN = 16_384
-/** Only the oldest so many scopes record those, or a long queue would take quadratic time. */
-const MAX_REPEATS = 100
-
-const ENDED = 'a call has the async context of a cache.write that has ended'
+/**
+ * A scope repeats at least this many of the newest late removals, which are the likeliest to be its own. Older ones are
+ * repeated by the first and the last scope to end, or a long queue would take quadratic time.
+ */
+const MIN_REPEATED = 100
 
 /** The removal of one key, tag or group at the end of a scope. */
 interface Due {
   readonly removal: Removal
-  /** Present for a value that was stored, which is removed only if the scope fails. */
-  readonly stored?: 'set' | 'made'
+  /** The key was set, and is removed only if the scope fails. */
+  readonly isSet?: true
 }
 
 interface Scope {
   readonly due: Map<string, Due>
-  readonly strays: Map<string, Due>
-  /** The removals in other scopes. Absent once this one has seen a removal of its own. */
-  ofOthers: Map<string, Due> | undefined
-  /** The removals in progress. Those that outlast the scope were not awaited in it, and may be the next job's. */
-  readonly unfinished: Set<readonly Due[]>
+  /** The number of late calls before the scope began. */
+  readonly since: number
+  /** The scope around it. */
+  outer: Scope | undefined
 }
 
 export class WriteScopes {
@@ -48,6 +46,11 @@ export class WriteScopes {
   readonly pending = new Set<Promise<void>>()
   /** The oldest first. */
   readonly #open = new Set<Scope>()
+  /** The late removals and sets since the oldest open scope began, by their number. */
+  readonly #late = new Map<number, Due>()
+  #lateCount = 0
+  /** The number of late calls when a scope last ended. */
+  #repeatedCount = 0
   readonly #remove: (removals: readonly Removal[]) => Promise<void>
   readonly #log: Warn
   readonly #warnOnce = deduplicated(warn)
@@ -58,23 +61,24 @@ export class WriteScopes {
     this.#log = log
   }
 
-  /** Whether the current call may be part of a transaction: it has the context of a scope, and some scope is open. */
-  get isInside (): boolean {
+  /**
+   * Whether the current call has the context of a scope. 'after': that scope has ended, but another one is open, whose
+   * transaction a queue may be running in this context.
+   */
+  get position (): 'inside' | 'after' | undefined {
     const scope = this.#context.current
-    if (scope === undefined) return false
-    if (!this.#open.has(scope)) this.#warnOfStray(ENDED)
-    return true
+    return scope && (this.#nearestOpen(scope) === undefined ? 'after' : 'inside')
   }
 
   /** See Groupcache.write. */
   async run<T> (write: () => T | PromiseLike<T>, options?: WriteOptions<T>): Promise<T> {
     functionOption('fn', write)
-    const { tags } = optionsObject('options', options, ['tags'])
-    let ownTags = typeof tags === 'function' ? [] : tagsOption('tags', tags, Infinity)
-    if (!this.isAccepting && !this.isInside) throw notStarted()
-    const scope: Scope = { due: new Map(), strays: new Map(), ofOthers: new Map(), unfinished: new Set() }
+    const { tags = [] } = optionsObject('options', options, ['tags'])
+    let own = typeof tags === 'function' ? [] : removalsOfTags('tags', EVERY_GROUP, tags, this.#log)
+    if (!this.isAccepting && this.position === undefined) throw notStarted()
+    const scope: Scope = { due: new Map(), since: this.#lateCount, outer: this.#nearestOpen(this.#context.current) }
     const { promise: ended, resolve: onEnd } = Promise.withResolvers<void>()
-    const end = (hasFailed: boolean): Promise<void> => this.#end(scope, ownTags, hasFailed).finally(() => {
+    const end = (hasFailed: boolean): Promise<void> => this.#end(scope, own, hasFailed).finally(() => {
       this.pending.delete(ended)
       onEnd()
     })
@@ -85,7 +89,7 @@ export class WriteScopes {
     try {
       // the query of an ORM is a thenable that begins when it is awaited, which has to happen inside the scope
       result = await this.#context.run(scope, async () => await write())
-      if (typeof tags === 'function') ownTags = checkedResult(tags(result))
+      if (typeof tags === 'function') own = removalsOfTags('the result of tags', EVERY_GROUP, tags(result), this.#log)
     } catch (err) {
       // the function may have committed before it failed
       await end(true).catch((failure: unknown) => {
@@ -98,111 +102,94 @@ export class WriteScopes {
     return result
   }
 
-  /** Call this for each removal that the application makes. @returns `removing` */
-  record (removals: readonly Removal[], removing: Promise<void>): Promise<void> {
-    if (!this.#context.isEnabled) return removing
-    const due = removals.flatMap(partsOf).map(removal => ({ removal }))
-    const unfinished = this.#context.current?.unfinished.add(due)
-    whenSettled(removing, () => unfinished?.delete(due))
-    this.#add(due)
-    for (const { ofOthers } of this.#oldest()) {
-      if (ofOthers !== undefined && ofOthers.size < MAX_FOREIGN) for (const each of due) put(ofOthers, each)
-    }
-    return removing
+  /** Checks the argument of `removeByTag`. */
+  removalsOf (group: string, tag: unknown): Removal[] {
+    if (Array.isArray(tag)) return removalsOfTags('the array', group, tag, this.#log)
+    return [{ kind: 'tag', group, tag: tagOption('tag', tag) }]
   }
 
-  /** Call this for each set, and for each value that code of a caller has made for the cache. */
-  recordStored (group: string, key: string, stored: 'set' | 'made'): void {
-    if (!this.#context.isEnabled) return
-    const removal: Removal = { kind: 'keys', group, keys: [key] }
-    if (stored === 'set') {
-      const isStray = !this.#open.has(this.#context.current as Scope)
-      supersede(removal, this.#oldest().flatMap(({ strays, ofOthers }) => isStray ? [strays, ofOthers] : [ofOthers]))
-      // unlike a value that was made, it may be the only copy, which is too much to drop on suspicion alone
-      if (!this.isInside) return
-    }
-    this.#add([{ removal, stored }])
+  /** Call this for each removal that the application makes. */
+  record (removals: readonly Removal[]): void {
+    if (this.#context.current !== undefined) this.#add(removals.flatMap(partsOf).map(removal => ({ removal })))
   }
 
-  #add (all: readonly Due[], scope = this.#context.current): void {
-    if (scope !== undefined && this.#open.has(scope)) {
-      for (const due of all) {
-        if (due.stored === 'set') supersede(due.removal, [scope.due])
-        put(scope.due, due)
-      }
-      if (all.some(isRemoval)) scope.ofOthers = undefined
-      return
-    }
-    if (scope !== undefined) this.#warnOfStray(ENDED)
-    let isLost = this.#open.size > MAX_REPEATS
-    for (const { strays } of this.#oldest()) {
-      for (const due of all) {
-        // values that were made must leave room for removals
-        if (strays.size < (isRemoval(due) ? MAX_FOREIGN : MAX_FOREIGN / 2)) put(strays, due)
-        else isLost = true
-      }
-    }
-    if (isLost && all.some(isRemoval)) {
-      this.#warnOfStray('a removal outside of any cache.write cannot be repeated by all that are in progress')
-    }
+  /** Call this for each set. */
+  recordSet (group: string, key: string): void {
+    if (this.#context.current !== undefined) this.#add([{ removal: { kind: 'keys', group, keys: [key] }, isSet: true }])
   }
 
-  #oldest (): Scope[] {
-    const scopes: Scope[] = []
-    for (const scope of this.#open) if (scopes.push(scope) === MAX_REPEATS) break
-    return scopes
+  #add (all: readonly Due[]): void {
+    const scope = this.#context.current
+    if (scope === undefined) return
+    const isOpen = this.#open.has(scope)
+    const nearest = this.#nearestOpen(scope)
+    for (const due of all) {
+      if (nearest !== undefined) put(nearest.due, due)
+      if (!isOpen) this.#late.set(this.#lateCount++, due)
+    }
+    if (isOpen || all.every(({ isSet }) => isSet)) return
+    this.#warnOnce('GROUPCACHE_FOREIGN_CONTEXT', 'a removal has outlived its async context, a cache.write, so all ' +
+      'writes in progress repeat it. If a queue or pool runs the work of a write, wrap its task or callback in ' +
+      'AsyncResource.bind(). If Promise.race() or a timer has left the work running, await it inside the write')
   }
 
-  #warnOfStray (problem: string): void {
-    const remedy = 'If a queue or pool runs the work of a write, wrap its task or callback in AsyncResource.bind()'
-    this.#warnOnce('GROUPCACHE_FOREIGN_CONTEXT', `${problem}, so a write may have lost its context. ${remedy}`)
+  #nearestOpen (scope: Scope | undefined): Scope | undefined {
+    while (scope !== undefined && !this.#open.has(scope)) scope = scope.outer
+    return scope
+  }
+
+  /** The late removals that a scope repeats, once it is no longer open. It drops those that no other scope needs. */
+  #takeLate ({ since }: Scope): Removal[] {
+    const [oldest] = this.#open
+    const count = this.#lateCount
+    const neededFrom = Math.max(since, oldest?.since ?? count)
+    const newestFrom = Math.max(neededFrom, Math.min(this.#repeatedCount, count - MIN_REPEATED))
+    const due = new Map<string, Due>()
+    for (let i = since; i < neededFrom; i++) {
+      put(due, this.#late.get(i) as Due)
+      this.#late.delete(i)
+    }
+    for (let i = newestFrom; i < count; i++) put(due, this.#late.get(i) as Due)
+    this.#repeatedCount = count
+    // a late set is no evidence of a lost context, so it only cancels the earlier removals of its key
+    return [...due.values()].flatMap(({ removal, isSet }) => isSet === true ? [] : [removal])
   }
 
   /** Runs in the context of the scope's caller. @throws the first failure, once all removals have ended */
-  async #end (scope: Scope, tags: readonly string[], hasFailed: boolean): Promise<void> {
-    const own: Due[] = tags.map(tag => ({ removal: { kind: 'tag', group: EVERY_GROUP, tag } }))
-    const all = [...scope.due.values(), ...own]
-    const foreign = [...scope.strays.values(), ...scope.ofOthers?.values() ?? []]
+  async #end (scope: Scope, own: readonly Removal[], hasFailed: boolean): Promise<void> {
+    const all: Due[] = [...scope.due.values(), ...own.map(removal => ({ removal }))]
     this.#open.delete(scope)
+    const late = this.#takeLate(scope)
     // a timer that was set inside keeps the scope alive
-    for (const list of [scope.due, scope.strays, scope.ofOthers]) list?.clear()
+    scope.due.clear()
+    scope.outer = this.#nearestOpen(scope.outer)
     this.#context.release()
-    for (const due of scope.unfinished) if (this.#context.isEnabled) this.#add(due, scope)
-    if (this.isInside) this.#add(all)
-    const due = new Map([...all, ...foreign]
-      .filter(each => hasFailed || isRemoval(each))
-      .map(({ removal }) => [idOf(removal), removal]))
-    const removals = [...due.values()]
-    // the removals of keys are merged like any others of one tick
-    const ofKeys = removals.filter(({ kind }) => kind === 'keys').map(removal => [removal])
-    const lists = [removals.filter(({ kind }) => kind !== 'keys'), ...ofKeys]
-    const removing = lists.filter(list => list.length > 0).map(list => this.#remove(list))
+    this.#add(all)
+    const due = all.flatMap(({ removal, isSet }) => hasFailed || isSet !== true ? [removal] : [])
+    const removing = merged([...due, ...late]).map(list => this.#remove(list))
     await Promise.allSettled(removing)
     await Promise.all(removing)
   }
 }
 
-function isRemoval ({ stored }: Due): boolean {
-  return stored === undefined
-}
-
+/** A set drops the earlier removals of its key. To repeat them would reverse the order of the two calls. */
 function put (list: Map<string, Due>, due: Due): void {
-  list.set(`${due.stored ?? ''}${idOf(due.removal)}`, due)
-}
-
-/** Drops the earlier removals of a key that was set. To repeat them would reverse the order of the two calls. */
-function supersede (removal: Removal, lists: ReadonlyArray<Map<string, Due> | undefined>): void {
-  const ids = [idOf(removal), idOf({ ...removal, isExpiry: true } as Removal)]
-  for (const list of lists) for (const id of ids) list?.delete(id)
-}
-
-/** A function that lacks its `return` must not pass for one that has nothing to remove. */
-function checkedResult (tags: unknown): string[] {
-  if (tags === undefined) refuse('the result of tags', 'an array of strings', tags)
-  return tagsOption('the result of tags', tags, Infinity)
+  if (due.isSet === true) list.delete(idOf({ ...due.removal, isExpiry: true } as Removal))
+  list.set(idOf(due.removal), due)
 }
 
 /** Splits a removal into one for each of its keys. */
 function partsOf (removal: Removal): Removal[] {
   return removal.kind === 'keys' ? removal.keys.map(key => ({ ...removal, keys: [key] })) : [removal]
+}
+
+/** Joins such parts into the arguments for Remover.remove: the keys of each group, and all tags and groups. */
+function merged (parts: readonly Removal[]): Removal[][] {
+  const keys = new Map<string, Removal & { keys: string[] }>()
+  const others: Removal[] = []
+  for (const part of new Map(parts.map(part => [idOf(part), part])).values()) {
+    if (part.kind !== 'keys') others.push(part)
+    else getOrInsert(keys, `${isExpiry(part)} ${part.group}`, () => ({ ...part, keys: [] })).keys.push(...part.keys)
+  }
+  return [others, ...Array.from(keys.values(), removal => [removal])].filter(list => list.length > 0)
 }

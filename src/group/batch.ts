@@ -11,13 +11,14 @@ import { inNextRound, rightAfter, type Timer } from '../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../util/constants.js'
 import { ANY_TAG, BRIEF_TAG } from '../util/reserved-tags.js'
 import { currentLoad } from './cycle-detector.js'
-import { currentDependencies, noteValue } from './dependencies.js'
+import { currentDependencies, noteRead } from './dependencies.js'
 import { NOTHING, type FlightResult, type Waiter } from './flights.js'
 import { GetFlight } from './get-flight.js'
 import { Unshared } from './makers.js'
-import { MakeOffer, contextOf, type Taker } from './offer.js'
+import { MakeOffer, contextOf, type Candidate, type Taker } from './offer.js'
 import type { SignalOptions } from '../base/types/group.js'
 import type { GetTrace } from '../base/tracing.js'
+import type { Enter } from '../util/outside.js'
 import type { GroupState } from './group-state.js'
 import type { GroupReader } from './group-reader.js'
 
@@ -72,7 +73,7 @@ export class Batch<V> {
   private readonly load = currentLoad()
   /** How the caller makes the value of its only key, if it can. */
   private readonly maker: Taker<V> | undefined
-  private readonly enter: MakeOffer['enter'] | undefined
+  private readonly enter: Enter | undefined
   /** The purpose of the next flight; undefined = a plain get. */
   private purpose: 'make' | 'retry' | 'renew' | 'lock' | undefined = undefined
   /** False for a renewal, and once the only key begins again. */
@@ -93,6 +94,8 @@ export class Batch<V> {
   /** When the batch began, and for how many keys it has started a flight. */
   private begunAt = 0
   private started = 0
+  /** See {@link Candidate.deadline}. */
+  private deadline = Infinity
   private timer: Timer | undefined = undefined
   private stopListening: (() => void) | undefined = undefined
   private resolve!: (result: unknown) => void
@@ -138,6 +141,8 @@ export class Batch<V> {
       this.reject = reject
     })
     this.begunAt = now
+    if (options?.timeout !== undefined) this.deadline = now + options.timeout
+    else if (options?.signal !== undefined) this.deadline = now
     this.begin(this.maker === undefined ? now : this.group.clock.now())
     if (this.isOver) return promise
     if (options !== undefined) this.limitWait(options, asked)
@@ -210,9 +215,12 @@ export class Batch<V> {
       if (!mayJoin) {
         started.push(flight)
         flight.isCounted = this.isCounted
-        flight.offer = maker && purpose && new MakeOffer(maker, purpose, this.enter)
+        flight.offer = maker && purpose && new MakeOffer(maker, purpose, this.candidate(maker))
         if (running !== undefined) this.reader.fetchAfter(running, flight)
-      } else if (this.isCounted) group.counts.joined++
+      } else {
+        if (this.isCounted) group.counts.joined++
+        if (maker !== undefined) flight.offer?.propose(this.candidate(maker))
+      }
       this.flights[index] = flight
       flight.join(waiter, undefined, index)
       if (isNested) cycles.follow(load, flight)
@@ -226,6 +234,10 @@ export class Batch<V> {
     else void resyncing.then(() => { this.reader.fetchMissing(due) })
   }
 
+  private candidate (maker: Taker<V>): Candidate {
+    return { maker, enter: this.enter as Enter, since: this.begunAt, deadline: this.deadline }
+  }
+
   private settle (index: number, result: FlightResult | undefined, err?: unknown): void {
     this.flights[index] = undefined
     this.underWay--
@@ -234,15 +246,15 @@ export class Batch<V> {
     if (maker !== undefined && this.triesAgain(maker, result, err)) {
       this.isCounted = false
       this.refused.push(index)
-      if (purpose === undefined) rightAfter(() => { this.begin(this.group.clock.now()) })
-      // yield to the event loop: a function may have failed at once, and so may this caller's
-      else this.goOn()
+      const again = (): void => { this.begin(this.group.clock.now()) }
+      if (purpose === undefined) rightAfter(again)
+      else (err as Unshared).retry(this.group.clock, again)
       return
     }
     if (result === undefined && err instanceof Unshared) ({ result, err } = err)
     if (result !== undefined) {
       if (this.window < MAX_BATCH_KEYS) this.window++
-      noteValue(this.group.reads, this.dependencies, result)
+      noteRead(this.group.reads, this.dependencies, result)
       if (result === NOTHING && this.report?.counted === undefined) this.group.times.emptyGets++
       if (this.report !== undefined) {
         this.report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
@@ -274,16 +286,17 @@ export class Batch<V> {
       if (result === undefined) return isLoadFailure(err) || err instanceof OwnerUnreachableError
       return result.ttl > 0 ? result === NOTHING : this.purpose === 'lock'
     }
-    if (result !== undefined || !(err instanceof Unshared) || err.maker === maker) return false
+    if (result !== undefined || !(err instanceof Unshared) || err.candidate.maker === maker) return false
+    // a caller that has outlasted a later one is evidently more patient, whatever its signal does
+    if (this.deadline === this.begunAt && this.begunAt < err.candidate.since) this.deadline = Infinity
     if (err.failures > 0) this.purpose = 'retry'
     return err.failures < 2 || this.group.clock.now() - this.begunAt < SHORT_WAIT
   }
 
   /** When the first failure rejects the batch, the flights of the other keys go on, and their values are kept. */
   private fail (index: number, err: unknown): void {
-    const { reads } = this.group
     // a load may catch the error, which has no tags. Any write may insert a missing row, and other failures pass
-    if (reads.hasTags) noteValue(reads, this.dependencies, { tags: [isAnswer(err) ? ANY_TAG : BRIEF_TAG] })
+    this.dependencies?.read(this.group.reads, [isAnswer(err) ? ANY_TAG : BRIEF_TAG])
     if (this.yields === 'outcomes') (this.failures ??= new Map()).set(index, err)
     else {
       this.end()

@@ -5,11 +5,11 @@
 // process take three times as long. So the context exists only while loads run in groups whose loaders may wait for
 // other keys.
 
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { LoadCircleError, LoadError } from '../base/errors.js'
 import { BLOCKERS, WAITS, type KeyOfGroup } from '../rpc/messages/read.js'
 import { Concurrency } from '../util/concurrency.js'
 import { addTo, deleteFrom } from '../util/limits.js'
+import { OnDemandContext } from '../util/on-demand-context.js'
 import type { Logger } from '@libp2p/interface'
 import type { Clock } from '../util/clock.js'
 import type { Flight, Flights } from './flights.js'
@@ -60,14 +60,13 @@ const FOLLOW_AFTER = { first: 100, max: 5_000 }
 /** Limits the keys in one answer, and the keys that one search visits. */
 const MAX_WAITS = 256
 
-/** Holds a function, because `util.inspect` of any promise in a loader would show an object, with others' keys. */
-const current = new AsyncLocalStorage<() => WatchedLoad | undefined>()
+const context = new OnDemandContext<WatchedLoad>()
 /** The watched loads in this process, by the {@link nameOf} each of their keys. */
 const running = new Map<string, Set<WatchedLoad>>()
 
 /** The watched load whose loader makes the current call, if any. */
 export function currentLoad (): WatchedLoad | undefined {
-  return running.size === 0 ? undefined : current.getStore()?.()
+  return context.current
 }
 
 export function isWaiting (load: WatchedLoad): boolean {
@@ -95,12 +94,13 @@ export class CycleDetector {
     if (this.loadsToWatch === 0 && !isNeeded) return undefined
     const load = { keys: keys.map(key => this.keyOf(key)), waits: new Map(), hasAsked: false, isLending: false }
     for (const key of load.keys) addTo(running, nameOf(key), load)
+    context.retain()
     return load
   }
 
   /** Runs a loader in the context of its load, so that its gets count as waits of that load, and of no other. */
   runIn<R> (load: WatchedLoad | undefined, loader: () => R): R {
-    return running.size === 0 ? loader() : current.run(() => load, loader)
+    return context.run(load, loader)
   }
 
   /** @param isLate - the load timed out, as loads in an undetected cycle do */
@@ -108,7 +108,7 @@ export class CycleDetector {
     this.loadsToWatch = isLate || load?.hasAsked === true ? QUIET_LOADS : Math.max(0, this.loadsToWatch - 1)
     if (load === undefined) return
     for (const name of load.keys.map(nameOf)) deleteFrom(running, name, load)
-    if (running.size === 0) current.disable()
+    context.release()
   }
 
   /** Call this before a loader waits for a key. @throws LoadError when that closes a cycle within this process */

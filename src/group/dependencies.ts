@@ -1,10 +1,8 @@
 // Records which cached values a load reads, so that its result can inherit their tags. An async context tells each read
-// which load it belongs to.
+// which load it belongs to, and a result inherits only what is read in its own context.
 //
-// A shared queue, pool or DataLoader makes a read in the context of another caller. That shows in two ways:
-// - A value is read in the context of a load that has ended. Then every running load may be its reader.
-// - A load reads nothing of a group that other loads of its function have read.
-// Such a load inherits the tags of all values of that group that this process has read while it ran.
+// A shared queue makes a read in the context of another caller. The only evidence of that is a late read: one that ends
+// after its load has succeeded. Any running load may then be its reader, so all of them inherit its tags.
 
 import { show } from '../base/errors.js'
 import { MAX_TAGS } from '../util/constants.js'
@@ -13,11 +11,15 @@ import { ANY_TAG, BRIEF_TAG } from '../util/reserved-tags.js'
 import { warnOnce } from '../util/warnings.js'
 import type { Reads } from './reads.js'
 
+/** Late reads of a group pass on this many tags, and ANY_TAG for older ones, so that a queue takes linear memory. */
+const MAX_LATE_TAGS = 32
+
 const context = new OnDemandContext<Dependencies>()
-/** Counts the loads that record their reads. */
+/** Counts the loads that record their reads, and those of them that are running. */
 let serial = 0
-/** The groups that have a {@link Reads.strayAt}. */
-const strayed = new Set<Reads>()
+let running = 0
+/** For each group, the tags of its late reads, oldest first, each with the serial of the newest load at that time. */
+const lateTags = new Map<Reads, Map<string, number>>()
 
 /** The dependencies of the load that makes the current call, if that load records them. */
 export function currentDependencies (): Dependencies | undefined {
@@ -29,34 +31,25 @@ export function recording<R> (dependencies: Dependencies | undefined, work: () =
   return context.run(dependencies, work)
 }
 
-/** Whether any load in this process records its reads. */
-export function isRecording (): boolean {
-  return context.isEnabled
-}
-
 /**
- * Call this for every value that passes between the application and a group, in either direction.
+ * Call this for every value that the application reads from a group.
  * @param value - undefined if there is none, or none yet. Its `ttl` is what remains
  */
-export function noteValue (
+export function noteRead (
   source: Reads, reader: Dependencies | undefined, value: { tags: readonly string[], ttl?: number } | undefined
 ): void {
-  if (value?.ttl === 0) {
-    noteTags(source, reader, [BRIEF_TAG])
-    // a result that is not to be cached need not name its tags
-    if (value.tags.length === 0 && source.hasTags) noteTags(source, reader, [ANY_TAG])
-  }
-  noteTags(source, reader, value?.tags ?? [])
+  const tags = value?.tags ?? []
+  if (!source.hasTags && tags.length > 0 && tags.at(-1) !== BRIEF_TAG) source.noteTags()
+  if (value?.ttl !== 0) reader?.read(source, tags)
+  // a result that is not to be cached need not name its tags
+  else reader?.read(source, [BRIEF_TAG, ...tags.length === 0 && source.hasTags ? [ANY_TAG] : tags])
 }
 
-/** As {@link noteValue}, for a fresh value. */
-export function noteTags (source: Reads, reader: Dependencies | undefined, tags: readonly string[]): void {
-  reader?.addSource(source)
+/** Call this for every value that the application gives to a group. */
+export function noteWritten (target: Reads, tags: readonly string[]): void {
   if (tags.length === 0) return
-  if (!source.hasTags && tags.at(-1) !== BRIEF_TAG) source.noteTags()
-  if (!context.isEnabled) return
-  if (source.isSource) source.log(tags, serial)
-  reader?.add(tags, source)
+  target.noteTags()
+  context.current?.inherit(tags)
 }
 
 export class Dependencies {
@@ -67,50 +60,58 @@ export class Dependencies {
   /** That of the group whose value is loaded. */
   readonly #own: Reads
   readonly #serial = ++serial
-  readonly #sources = new Set<Reads>()
-  #state: 'running' | 'returned' | 'failed' = 'running'
+  #state: 'running' | 'succeeded' | 'failed' = 'running'
 
   /** The caller must call {@link end} once. */
   constructor (own: Reads) {
     this.#own = own
+    running++
     context.retain()
   }
 
-  addSource (source: Reads): void {
-    this.#sources.add(source)
-    this.#own.addSource(source)
+  /** Records a read in this load's context. A failed load often leaves reads running, as `Promise.all` does. */
+  read (source: Reads, tags: readonly string[] = []): void {
+    if (this.#state === 'running') this.#own.addSource(source)
+    if (this.#state !== 'succeeded') this.inherit(tags)
+    else if (tags.length > 0) noteLateRead(source, tags, this.#own.group)
   }
 
-  add (tags: readonly string[], source: Reads): void {
-    if (this.#state !== 'running') {
-      this.#onStrayRead(source)
-      return
-    }
+  inherit (tags: readonly string[]): void {
+    if (this.#state !== 'running') return
     this.isBrief ||= tags[0] === BRIEF_TAG
     if (this.tags.size <= MAX_TAGS) for (const tag of tags) this.tags.add(tag)
   }
 
   end (hasFailed: boolean): void {
     const own = this.#own
-    const addAll = (source: Reads): void => { for (const tags of source.since(this.#serial)) this.add(tags, source) }
-    for (const source of own.sources) if (!this.#sources.has(source) || source.strayAt >= this.#serial) addAll(source)
-    // unless a group is known to read itself, its loads are what the stray reads wait for
-    for (const source of strayed) if (source !== own && source.strayAt >= this.#serial) addAll(source)
-    this.#state = hasFailed ? 'failed' : 'returned'
+    for (const [source, tags] of lateTags) {
+      // unless a group is known to read itself, its loads are what the late reads wait for
+      if (source === own && !own.sources.has(own)) continue
+      for (const [tag, readAt] of tags) if (readAt >= this.#serial) this.inherit([tag])
+    }
+    this.#state = hasFailed ? 'failed' : 'succeeded'
     context.release()
-    // only loads that were running at a stray read depend on it
-    if (!context.isEnabled && strayed.size > 0) strayed.clear()
+    if (--running === 0 && lateTags.size > 0) lateTags.clear()
   }
+}
 
-  #onStrayRead (source: Reads): void {
-    source.strayAt = serial
-    strayed.add(source)
-    // the other reads of a failed Promise.all() arrive late too
-    if (this.#state === 'failed') return
-    const { group } = this.#own
-    const message = `${show(source.group)} was read in the async context of a load of ${show(group)} that has ended, ` +
-      'so tags may be inherited by the wrong values. If a shared queue, pool or DataLoader makes the read, wrap its ' +
-      'tasks in AsyncResource.bind(), or create it inside the cached function'
-    warnOnce('GROUPCACHE_FOREIGN_CONTEXT', message, group)
+/** @param reader - the group of the load whose context the read has */
+function noteLateRead (source: Reads, tags: readonly string[], reader: string): void {
+  const message = `a read of ${show(source.group)} has outlived its async context, a load of ${show(reader)}, so all ` +
+    'running loads inherit its tags. If a shared queue or pool makes the read, wrap its tasks in ' +
+    'AsyncResource.bind(). If Promise.race() has left it running, give the read a timeout or signal instead'
+  warnOnce('GROUPCACHE_FOREIGN_CONTEXT', message, reader)
+  if (running === 0) return
+  const log = lateTags.get(source) ?? new Map<string, number>()
+  lateTags.set(source, log)
+  for (const tag of tags) {
+    log.delete(tag)
+    log.set(tag, serial)
+  }
+  for (const [tag, readAt] of log) {
+    if (log.size <= MAX_LATE_TAGS) break
+    if (tag === ANY_TAG || tag === BRIEF_TAG) continue
+    log.delete(tag)
+    log.set(ANY_TAG, Math.max(readAt, log.get(ANY_TAG) ?? 0))
   }
 }

@@ -56,7 +56,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
   isExpired = false
   isOver = false
   /** {@link Clock.now} at which the flight switched to a source other than the key's owner. */
-  strayedAt: number | undefined = undefined
+  divertedAt: number | undefined = undefined
   /** The flight exists because a member has stalled. It is not hedged itself, since its load may be what stalls. */
   isHedge = false
   protected readonly table: Flights
@@ -64,7 +64,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
   private first: Waiter | undefined = undefined
   private firstIndex = 0
   private others: Array<[Waiter, index: number]> | undefined = undefined
-  private waiters = 0
+  protected waiters = 0
   /** The table's serial, the end of its log, and the raised bars when the work began. */
   serial = 0
   private log = NO_LOG
@@ -186,8 +186,8 @@ interface FlightRules {
   barsOver (key: string, table: object): readonly Bar[]
   /** While this is true, flights start detached, and nobody joins the earlier ones. */
   readonly lacksQuorum: boolean
-  /** Decides for a flight that has a {@link Flight.strayedAt}. */
-  mayJoinStrayed (key: string, strayedAt: number): boolean
+  /** Decides for a flight that has a {@link Flight.divertedAt}. */
+  mayJoinDiverted (key: string, divertedAt: number): boolean
 }
 
 export class Flights<F extends Flight = Flight> {
@@ -219,7 +219,7 @@ export class Flights<F extends Flight = Flight> {
     const flight = this.newest(key, kind)
     if (flight === undefined || flight.isDetached || flight.isExpired || this.rules.lacksQuorum) return undefined
     if (flight.serial <= this.sharedAfter) return undefined
-    if (flight.strayedAt === undefined || this.rules.mayJoinStrayed(key, flight.strayedAt)) return flight
+    if (flight.divertedAt === undefined || this.rules.mayJoinDiverted(key, flight.divertedAt)) return flight
     flight.isDetached = true
     return undefined
   }

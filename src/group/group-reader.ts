@@ -16,7 +16,7 @@ import { LOAD, RPC } from '../base/tracing.js'
 import { MISS } from '../store/group-store.js'
 import { rightAfter } from '../util/clock.js'
 import { DEFAULT_HEDGE, MAX_ASKED, MAX_BATCH_KEYS, VERDICTS_WITHIN } from '../util/constants.js'
-import { isRecording, noteTags, noteValue, type Dependencies } from './dependencies.js'
+import { noteRead, type Dependencies } from './dependencies.js'
 import { isGone, nextAttempt, withoutLoader, type GetAttempt } from './failover.js'
 import { NOTHING, type OnResult } from './flights.js'
 import { Gathering } from './gathering.js'
@@ -65,8 +65,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     group.checkOpen()
     counts.gets++
     if (--usage.left < 0) usage.look(group.name, key)
-    // a hit in a group that no load has ever read concerns nobody
-    const isWatched = (dependencies !== undefined || reads.isSource) && isRecording()
+    const isWatched = dependencies !== undefined
     let value
     try {
       value = memory.get(key, now, isWatched)
@@ -74,16 +73,16 @@ export class GroupReader<V> implements ReadHandler<V> {
       throw new CodecError({ action: 'decode', ...group.subject(key), cause })
     }
     if (value === MISS) {
-      dependencies?.addSource(reads)
+      dependencies?.read(reads)
       return value
     }
     if (memory.hit === 'copy') counts.hotHits++
     else counts.mainHits++
     if (memory.hit === 'stale') {
       counts.staleHits++
-      if (isWatched) noteValue(reads, dependencies, { tags: memory.hitTags, ttl: 0 })
+      if (isWatched) noteRead(reads, dependencies, { tags: memory.hitTags, ttl: 0 })
       if (!group.isMemoized) this.loads.refresh(key)
-    } else if (isWatched) noteTags(reads, dependencies, memory.hitTags)
+    } else if (isWatched) noteRead(reads, dependencies, { tags: memory.hitTags })
     return value
   }
 
@@ -325,7 +324,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       }
       if (isFinal === true) next = undefined
       const isOwner = next !== undefined && next.member === group.ring.owner(flight.key)
-      flight.strayedAt = isOwner ? undefined : flight.strayedAt ?? now
+      flight.divertedAt = isOwner ? undefined : flight.divertedAt ?? now
       // the value may have been loaded here for others, while this get waited for a member that could not answer
       if (!group.isMissing(flight, now)) continue
       // a fallback value would hide the one that was set at the owner, which this member cannot read

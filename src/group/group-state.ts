@@ -74,6 +74,8 @@ export class GroupState<V> {
    * 3. A joins its get of step 1, and both hang.
    */
   readonly loads: Flights<LoadFlight | RunFlight> = new Flights(this)
+  /** For each loader that was aborted and has not returned, a function that stops waiting for it. */
+  readonly abortedRuns = new Set<(reason: Error) => void>()
   declare readonly transfer: TransferHooks
   readonly cycles: CycleDetector
   readonly reads: Reads
@@ -283,13 +285,13 @@ export class GroupState<V> {
    * So a get joins such a flight in its first moment, and later only if this member would have been notified of a
    * removal. A member without a lease is not waited for, and never joins.
    */
-  mayJoinStrayed (key: string, strayedAt: number): boolean {
+  mayJoinDiverted (key: string, divertedAt: number): boolean {
     const { self, fence, network } = this.peers
     const now = this.clock.now()
     if (now < fence.leasedFrom) return false
-    if (now <= strayedAt + MOMENT) return true
+    if (now <= divertedAt + MOMENT) return true
     // if the owner is gone for certain, its successor handles removals
     const id = this.ring.owners(key, MAX_ASKED).find(id => id === self || !network.peer(id).isGone)
-    return id === self || (id !== undefined && (network.peer(id).lease?.since ?? Infinity) <= strayedAt + MOMENT)
+    return id === self || (id !== undefined && (network.peer(id).lease?.since ?? Infinity) <= divertedAt + MOMENT)
   }
 }

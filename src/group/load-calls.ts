@@ -175,7 +175,9 @@ export class LoadCalls<V> {
   /** Calls the loader once, and settles the keys. @returns why the call failed as a whole, if it did */
   private async load (call: LoadCall<V>, keys: string[]): Promise<{ cause: unknown, isThrown: boolean } | undefined> {
     const { round, clock } = this.group
-    const run = new LoadRun(this.group, keys, call.callers)
+    const run = new LoadRun(this.group, keys, call.callers, () => {
+      for (const { flight } of call.tasks.values()) flight.onSignal()
+    })
     let hasReturned = false
     try {
       const result = await run.call(this.nested.begin(call, keys), () => call.loader.invoke(run))

@@ -5,6 +5,7 @@ import { isTimeout } from '../util/cancellation.js'
 import { MAX_WAITING_GETS } from '../util/constants.js'
 import { Flight } from './flights.js'
 import type { QueuedLoad } from './load-queue.js'
+import type { TurnOrder } from './turn-order.js'
 
 export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   /** Set while it waits for a slot, so that the loader has read nothing yet. */
@@ -15,13 +16,26 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   since = 0
   /** The outcome is for the caller of its maker alone, and says nothing about the source. */
   isUnshared = false
+  /** Its loader has read `signal`, and so may react to an abort. */
+  private hasSignal = false
+  /** The last caller has aborted, but the loader could not be told. */
+  private isAbandoned = false
+
+  /** Call this when the loader first reads its signal. */
+  onSignal (): void {
+    this.hasSignal = true
+    if (this.isAbandoned && this.waiters === 0 && !this.isOver) super.abandon()
+  }
 
   /**
    * The work goes on after its last caller has timed out, or a source that is slower than its callers would never fill
-   * the cache. Work that still waits for a slot is dropped, so that a slow source gets no backlog.
+   * the cache. So does a loader that has not taken its signal, whose query runs anyway. Work that still waits for a
+   * slot is dropped, so that a slow source gets no backlog.
    */
   protected override abandon (reason?: Error): void {
-    if (!isTimeout(reason) || this.queued !== undefined || this.table.size > MAX_WAITING_GETS) super.abandon()
+    this.isAbandoned = !isTimeout(reason)
+    const mayGoOn = this.isAbandoned ? this.hasBegun && !this.hasSignal : this.queued === undefined
+    if (!mayGoOn || this.table.size > MAX_WAITING_GETS) super.abandon()
   }
 }
 
@@ -32,6 +46,10 @@ export class LoadFlight extends RunFlight<'load'> {
   source: 'loader' | 'turn' | 'lock' | undefined = undefined
   /** The other member that makes the value, if any. */
   holder: string | undefined = undefined
+  /** {@link Clock.now} when the request arrived that has the turn. */
+  holderSince = 0
+  /** Orders the waiting requests, once the turn has been released. */
+  nextTurn: TurnOrder | undefined = undefined
   /** Ends the watch for a stall of that member. */
   stopWatching: (() => void) | undefined = undefined
   /** For each request that has joined the load, a function that moves it to another one; see overdue-loads.ts. */

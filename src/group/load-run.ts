@@ -42,6 +42,7 @@ export class LoadRun<V> {
   readonly keys: readonly string[]
   private readonly rows = new Map<string, LoadedRow>()
   private readonly callers: Abortable
+  private readonly onSignal: () => void
   private readonly begunAt: number
   /** The keys of a run share their jitter. Otherwise a list that took one query would be reloaded key by key. */
   private readonly jitter: number
@@ -54,11 +55,15 @@ export class LoadRun<V> {
   /** What the loader has read from the cache, if the group inherits tags. All keys of the run inherit all of it. */
   private dependencies: Dependencies | undefined = undefined
 
-  /** The caller must {@link call} the loader, and then {@link end} the run. */
-  constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable) {
+  /**
+   * The caller must {@link call} the loader, and then {@link end} the run.
+   * @param onSignal - called when the loader first reads its signal
+   */
+  constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable, onSignal: () => void) {
     this.group = group
     this.keys = keys
     this.callers = callers
+    this.onSignal = onSignal
     for (const key of keys) this.rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
     this.begunAt = group.clock.now()
     this.jitter = group.host.random()
@@ -71,6 +76,7 @@ export class LoadRun<V> {
     if (this.controller === undefined) {
       this.controller = new AbortController()
       if (this.abortedWith !== undefined) this.controller.abort(this.abortedWith)
+      else this.onSignal()
     }
     return this.controller.signal
   }
@@ -93,18 +99,21 @@ export class LoadRun<V> {
   }
 
   /**
-   * Runs the loader until it settles, it times out, or all callers have left. A later result is ignored.
+   * Runs the loader until it settles or times out. If all callers leave, its signal aborts and its result is ignored,
+   * but it keeps its slot until then: few sources can cancel a query.
    * @throws what the loader throws, which may be anything
    */
   call<T> (watched: WatchedLoad | undefined, loader: () => T | Promise<T>): Promise<T> {
-    const { clock, cycles, reads, settings: { loadTimeout, inheritTags } } = this.group
+    const { abortedRuns, clock, cycles, reads, settings: { loadTimeout, inheritTags } } = this.group
     const dependencies = this.dependencies = inheritTags ? new Dependencies(reads) : undefined
     let isOver = false
+    let hasBegun = false
     return new Promise<T>((resolve, reject) => {
       const ending = <A>(settle: (outcome: A) => void) => (outcome: A): void => {
         if (isOver) return
         isOver = true
         clock.clearTimeout(timer)
+        if (this.abortedWith !== undefined) abortedRuns.delete(fail)
         dependencies?.end(settle === reject)
         cycles.end(watched, this.abortedWith instanceof TimeoutError)
         const ms = clock.now() - this.begunAt
@@ -113,20 +122,28 @@ export class LoadRun<V> {
         settle(outcome)
       }
       const fail = ending(reject)
-      const stop = (reason: Error): void => {
-        this.abortedWith = reason
+      const abort = (reason: Error): Error => {
         // the signal's listeners are the loader's code, so they run outside any caller's async context
         if (this.controller !== undefined) outside(() => this.controller?.abort(reason))
-        fail(reason)
+        return reason
       }
       const timer = clock.setTimeout(() => {
-        stop(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
+        fail(abort(this.abortedWith ??= new TimeoutError(`the loader did not settle within ${loadTimeout} ms`)))
       }, loadTimeout)
-      this.callers.whenAborted(stop)
+      this.callers.whenAborted(reason => {
+        abort(this.abortedWith = reason)
+        if (!hasBegun) fail(reason)
+        else if (!isOver) abortedRuns.add(fail)
+      })
+      const succeed = (result: T): void => {
+        if (this.abortedWith === undefined) ending(resolve)(result)
+        else fail(this.abortedWith)
+      }
       try {
         if (isOver) return
+        hasBegun = true
         // Promise.resolve() guards against a foreign thenable, which may call back more than once
-        recording(dependencies, () => Promise.resolve(cycles.runIn(watched, loader))).then(ending(resolve), fail)
+        recording(dependencies, () => Promise.resolve(cycles.runIn(watched, loader))).then(succeed, fail)
       } catch (err) {
         fail(err)
       }
@@ -149,7 +166,7 @@ export class LoadRun<V> {
   /** Call this when the loader reads the value that it renews, which it may return again. */
   reuse (row: LoadedRow, tags: readonly string[]): void {
     row.tags ??= tags
-    this.dependencies?.add(tags, this.group.reads)
+    this.dependencies?.inherit(tags)
   }
 
   /** Adds the inherited tags to a value's own. If there are too many, one reserved tag stands for them. */

@@ -23,6 +23,10 @@ export function warnOfMissingReturn (group: string, load: (...args: never[]) => 
  */
 export function lacksReturn (text: string): boolean {
   if (/\breturn\b/.test(text) || text.includes('[native code]')) return false
-  const isArrow = /^(?:async\b\s*)?(?:\(|[\w$]+\s*=>)/.test(text)
-  return !isArrow || /=>\s*\{/.exec(text)?.index === text.indexOf('=>')
+  return !isArrow(text) || /=>\s*\{/.exec(text)?.index === text.indexOf('=>')
+}
+
+/** Whether this is the source text of an arrow function. */
+export function isArrow (text: string): boolean {
+  return /^(?:async\b\s*)?(?:\(|[\w$]+\s*=>)/.test(text)
 }

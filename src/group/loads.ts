@@ -17,6 +17,7 @@ import { MOMENT } from '../util/time-windows.js'
 import type { GroupState } from './group-state.js'
 import { OverdueLoads } from './overdue-loads.js'
 import { loadAt } from './remote-loaders.js'
+import { TurnOrder } from './turn-order.js'
 import type { Turn } from '../rpc/turns.js'
 import type { GetMode } from '../rpc/wire/ask.js'
 import type { Removal } from '../rpc/wire/removal.js'
@@ -55,6 +56,8 @@ export interface LoadRequest extends LoadOrigin {
   mode: GetMode | undefined
   /** Present if the mode is a purpose. */
   readonly onTurn: ((turn: Turn) => void) | undefined
+  /** {@link Clock.now} when it first had to wait for a load. */
+  since?: number
 }
 
 interface OwnLoad extends LoadTask {
@@ -111,6 +114,7 @@ export class Loads<V> {
     }
     const flight = running ?? this.start(key, request)
     if (mode === undefined) flight.source ??= 'loader'
+    if (onTurn !== undefined) request.since ??= this.group.clock.now()
     let hasMoved = false
     flight.join((result, err) => { if (!hasMoved) this.answer(request, arrival, flight, result, err) }, request.caller)
     this.watchHolder(flight, request.asker)
@@ -127,7 +131,7 @@ export class Loads<V> {
     const newest = group.loads.newest(key, 'load')
     // a load that has not begun is new enough for any caller. Else each removal of a popular key would queue a load
     if (newest?.queued !== undefined && group.lacksQuorum) return newest
-    if (newest?.queued !== undefined && newest.strayedAt === undefined && group.isOwner(key)) newest.restart()
+    if (newest?.queued !== undefined && newest.divertedAt === undefined && group.isOwner(key)) newest.restart()
     return newest && group.loads.joinable(key, 'load')
   }
 
@@ -151,7 +155,11 @@ export class Loads<V> {
     // the failure of the loader says nothing about a caller's function
     const isOwnTry = result === undefined &&
       (err === FAILED || (canMake && flight.source === 'loader' && err !== STALLED))
-    const isUnmade = result === undefined ? isOwnTry || typeof err === 'symbol' : canMake && result === NOTHING
+    // nor does the uncacheable result of a get by key, which may have lacked the function's `this`
+    const isByKey = result?.isUncacheable === true && flight.source === 'loader' && group.ring.memoized !== undefined
+    const isUnmade = result === undefined
+      ? isOwnTry || typeof err === 'symbol'
+      : canMake && (result === NOTHING || isByKey)
     const isTooOld = flight.isTooOldFor(arrival, result, err) && (result !== undefined || !this.failsOver(request, err))
     const isUsable = !isUnmade && !isTooOld && (mode !== 'lock' || (result?.ttl ?? 0) > 0)
     if (isUsable || flight.reason !== undefined) {
@@ -167,10 +175,15 @@ export class Loads<V> {
       if (group.isEnded || (canMake && (hasMoved || hasStalled))) done(NOTHING)
       else this.load(request, arrival, result === NOTHING || flight.source !== undefined)
     }
-    // This member takes a stalled turn last: if the function blocks the event loop, all others would hedge once more
-    if (err === STALLED && request.asker === undefined) inNextRound(group.clock, again)
-    // a set that has ended a lock stores its value first
-    else rightAfter(again)
+    if (err === STALLED && request.asker === undefined) {
+      // This member takes a stalled turn last: if the function blocks the event loop, all others would hedge once more
+      inNextRound(group.clock, again)
+    } else if (err === RELEASED && flight.source === 'turn' && request.since !== undefined) {
+      (flight.nextTurn ??= new TurnOrder(flight.holderSince)).add(request.since, again)
+    } else {
+      // a set that has ended a lock stores its value first
+      rightAfter(again)
+    }
   }
 
   /** Whether the asker runs its own loader after this failure, which is its one more load. */
@@ -194,6 +207,7 @@ export class Loads<V> {
     const contact = flight.inPlaceOf === undefined ? undefined : this.touch(flight.inPlaceOf, isHedge)
     flight.source = mode === 'lock' ? 'lock' : 'turn'
     flight.holder = asker
+    flight.holderSince = request.since ?? now
     // the load goes on when all others have left
     flight.join(() => {})
     times.evicted.loaded(key, now)
@@ -312,7 +326,7 @@ export class Loads<V> {
 
   private noteOwner (flight: LoadFlight): void {
     flight.inPlaceOf = this.group.remoteOwner(flight.key)
-    if (flight.inPlaceOf !== undefined) flight.strayedAt ??= this.group.clock.now()
+    if (flight.inPlaceOf !== undefined) flight.divertedAt ??= this.group.clock.now()
   }
 
   private readonly beginAll = (): void => {
@@ -421,7 +435,7 @@ export class Loads<V> {
       void contact.then(lease => {
         const owner = flight.inPlaceOf as string
         // without contact, the value may be served for as long as its flight could be joined
-        if (lease === 'lost') lease = new Lease(owner, (flight.strayedAt as number) + MOMENT)
+        if (lease === 'lost') lease = new Lease(owner, (flight.divertedAt as number) + MOMENT)
         this.land(flight, result, 'fallback', lease === 'dead' ? new FallbackLease(owner, group.clock.now()) : lease)
       })
     }

@@ -2,6 +2,7 @@
 // a closure of `getOrSet`, the holder of a claim, or the group's loader with `loadAt: 'caller'`.
 
 import { LoadError, isAnswer } from '../base/errors.js'
+import { inNextRound, type Clock } from '../util/clock.js'
 import { NOTHING, resultOf, type FlightResult } from './flights.js'
 import { RunFlight } from './load-flight.js'
 import { fetchPrevious, fetchStale } from './stale-values.js'
@@ -9,21 +10,30 @@ import type { Turn } from '../rpc/turns.js'
 import type { GetFlight } from './get-flight.js'
 import type { GroupState } from './group-state.js'
 import type { Loader } from './loader.js'
-import type { Taker, MakeOffer } from './offer.js'
+import type { Candidate, MakeOffer, Taker } from './offer.js'
 
 /** A flight fails with this if its outcome is only for the caller of one maker. */
 export class Unshared {
-  readonly maker: Taker<unknown>
+  readonly candidate: Candidate
   readonly result: FlightResult | undefined
   readonly err: unknown
   /** How many loads the flight has seen fail, if the reason is that another caller's closure may succeed. */
   readonly failures: number
+  private readonly retries: Array<() => void> = []
 
-  constructor (maker: Taker<unknown>, result: FlightResult | undefined, err?: unknown, failures = 0) {
-    this.maker = maker
+  constructor (candidate: Candidate, result: FlightResult | undefined, err?: unknown, failures = 0) {
+    this.candidate = candidate
     this.result = result
     this.err = err
     this.failures = failures
+  }
+
+  /**
+   * Lets another caller of the flight try again. That yields to the event loop, because a function may have failed at
+   * once, and so may the next. All callers try in one tick, so that each is a candidate for the next turn.
+   */
+  retry (clock: Clock, begin: () => void): void {
+    if (this.retries.push(begin) === 1) inNextRound(clock, () => { for (const each of this.retries.splice(0)) each() })
   }
 }
 
@@ -43,7 +53,7 @@ export class Makers<V> {
   take (get: GetFlight, turn: Turn): void {
     const { gets, counts, clock, hasLoader } = this.group
     const offer = get.offer as MakeOffer
-    const { maker } = offer
+    const { maker } = offer.candidate
     if (get.isOver) {
       turn.release()
       return
@@ -55,7 +65,7 @@ export class Makers<V> {
       return
     }
     // no request is open while the value is made, so this member may lose contact with the owner unnoticed
-    get.strayedAt ??= clock.now()
+    get.divertedAt ??= clock.now()
     // A run that has begun after this get is new enough for it. After a failure, all gets of a key have a turn at once
     const newest = gets.newest(get.key, 'run')
     const running = newest !== undefined && newest.serial > get.serial ? newest : undefined
@@ -74,9 +84,13 @@ export class Makers<V> {
     offer.answered()
   }
 
-  private async run (run: RunFlight, { maker, enter, gathering }: MakeOffer, turn: Turn): Promise<void> {
+  private async run (run: RunFlight, offer: MakeOffer, turn: Turn): Promise<void> {
     const { group, loader } = this
     const { settings } = group
+    // the maker must not run on the stack of its caller, or of the code that reads the stream
+    await offer.gathering?.complete
+    const { candidate } = offer
+    const { maker, enter } = candidate
     const { make, ttl, tags, source = settings.memoized?.source } = maker as Taker<V>
     const { grantor, hasStale } = turn
     const isClosure = make !== undefined && maker.isCall !== true
@@ -86,8 +100,6 @@ export class Makers<V> {
       // callers at any member may wait for the value, so the run goes on when those of this process have left
       run.join(() => {})
     }
-    // the maker must not run on the stack of its caller, or of the code that reads the stream
-    await gathering?.complete
     const takesPrevious = !group.isMemoized && (isClosure || settings.load !== undefined)
     const previous = takesPrevious && hasStale && grantor !== undefined
       ? await fetchPrevious(group, grantor, run)
@@ -111,7 +123,7 @@ export class Makers<V> {
     } catch (err) {
       if (run.isOver || run.isUnshared) {
         turn.release()
-        run.settle(undefined, new Unshared(maker, undefined, err))
+        run.settle(undefined, new Unshared(candidate, undefined, err))
         return
       }
       // An error loses its class on the way to another process. So functions get their own, even for a 404
@@ -123,13 +135,13 @@ export class Makers<V> {
       // a closure that was aborted has probably used the signal of its own request
       const failures = turn.isRetry && !isAborted(err) ? 2 : 1
       const stale = hasStale ? await fetchStale(group, grantor, run) : undefined
-      run.settle(stale, isOwn ? new Unshared(maker, undefined, err, failures) : err)
+      run.settle(stale, isOwn ? new Unshared(candidate, undefined, err, failures) : err)
       return
     }
     if (run.isUnshared || made === NOTHING) turn.release()
     else if (grantor === undefined) void this.settle(turn, made)
     else await this.deliver(run, turn, grantor, made)
-    if (run.isUnshared) run.settle(undefined, new Unshared(maker, made))
+    if (run.isUnshared) run.settle(undefined, new Unshared(candidate, made))
     else run.settle(made)
   }
 

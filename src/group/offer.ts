@@ -1,6 +1,7 @@
 // What a get carries if its caller can make the value. See makers.ts for what happens when it has the turn.
 
 import { outsideButTraced, thisContext, type Enter } from '../util/outside.js'
+import type { Inference } from '../base/context-option.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { Turn } from '../rpc/turns.js'
 import type { Purpose } from '../rpc/wire/ask.js'
@@ -12,12 +13,14 @@ export interface Maker<V> {
   readonly tags?: readonly string[] | undefined
   /** @param unshare - declares that the outcome is for this caller alone: it is not kept, and the others try again */
   make (this: void, context: LoadContext<V>, unshare: () => void): V | Promise<V>
-  /** As `make`, without anything of the caller's request. Absent if `make` needs that; see api/call.ts. */
+  /** As `make`, without anything of the caller's request. Absent if `make` may use that; see api/call.ts. */
   readonly makeInBackground?: Maker<V>['make'] | undefined
   /** The closure as the application wrote it, for the warning of a missing `return`. */
   readonly source?: (...args: never[]) => unknown
-  /** Once `make` has begun, its result is good even if its caller stops waiting. */
+  /** Once `make` has begun, its result is good even if its caller stops waiting, unless that has an async context. */
   readonly mayFinishAlone?: boolean
+  /** Present if the cache has inferred that `make` may use its caller's request. */
+  readonly inference?: (() => Inference) | undefined
   /** `make` sees its caller's async context. */
   readonly keepsContext?: boolean
   /** `make` is a call of a memoized function, so the callers that wait for it would fail in the same way. */
@@ -39,19 +42,40 @@ export function contextOf ({ keepsContext }: Taker<unknown>): Enter {
   return keepsContext === true ? thisContext() : outsideButTraced()
 }
 
-export class MakeOffer {
+/** A caller whose maker may take a turn. */
+export interface Candidate {
   readonly maker: Taker<unknown>
   readonly enter: Enter
+  /** {@link Clock.now} when the call began. */
+  readonly since: number
+  /** When the caller stops waiting. That of a signal is unknown and counts as `since`, so later callers rank higher. */
+  readonly deadline: number
+}
+
+export class MakeOffer {
+  candidate: Candidate
   purpose: Purpose
   /** Set while the purpose is 'try'. */
   gathering: Gathering | undefined = undefined
   /** How often the get was told to ask again. */
   repeats = 0
 
-  constructor (maker: Taker<unknown>, purpose: Purpose, enter = contextOf(maker)) {
-    this.maker = maker
+  constructor (
+    maker: Taker<unknown>,
+    purpose: Purpose,
+    candidate = { maker, enter: contextOf(maker), since: 0, deadline: Infinity }
+  ) {
+    this.candidate = candidate
     this.purpose = purpose
-    this.enter = enter
+  }
+
+  /**
+   * Call this when another caller joins the get. A maker that may use its request is of no use once its caller has
+   * left, so the caller with the most time left takes the turn; see turn-order.ts.
+   */
+  propose (other: Candidate): void {
+    const { maker, deadline } = this.candidate
+    if (maker.makeInBackground === undefined && other.deadline > deadline) this.candidate = other
   }
 
   gather (gathering: Gathering): void {

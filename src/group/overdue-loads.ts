@@ -2,7 +2,8 @@
 // join it even after the removal of a tag, and would wait for a query on a dead connection until `loadTimeout`.
 //
 // A stuck load cannot be told from a slow one. So second loads run one at a time, and not while the source fails: a
-// slow source gets at most one more query than it would otherwise.
+// slow source gets at most one more query than it would otherwise. Until a typical time is known, nothing shows that a
+// load is slower than usual, so it is repeated only if its result is known to be removed already.
 
 import { AbortError } from '@libp2p/interface'
 import { outside } from '../util/outside.js'
@@ -44,10 +45,12 @@ export class OverdueLoads<V> {
     if (loads.size > 0) this.watch()
   }
 
-  private isOverdue ({ isOver, isUntouched, source, queued, since }: LoadFlight): boolean {
-    const { clock, times } = this.group
-    return !isOver && !isUntouched && (source === 'loader' || source === 'turn') && queued === undefined &&
-      clock.now() - since >= Math.max(MIN_PATIENCE, PATIENCE * times.typical)
+  private isOverdue (load: LoadFlight): boolean {
+    const { clock, times: { typical }, settings } = this.group
+    const { isOver, isUntouched, source, queued, since, key } = load
+    const isRunning = !isOver && (source === 'loader' || source === 'turn') && queued === undefined
+    if (!isRunning || isUntouched || clock.now() - since < Math.max(MIN_PATIENCE, PATIENCE * typical)) return false
+    return typical > 0 || !load.mayKeep(settings.memoized?.knownTags(key) ?? [])
   }
 
   /** Moves those who have joined a load to a second one, and resolves when that ends. The first value serves both. */
@@ -63,7 +66,7 @@ export class OverdueLoads<V> {
     this.endIfCached(first)
   }
 
-  /** Gives a load's waiters the value of the other one, and aborts its query, which frees its slot. */
+  /** Gives a load's waiters the value of the other one, and aborts its query. */
   private endIfCached (load: LoadFlight): void {
     if (load.isOver || this.group.isMissing(load, this.group.clock.now())) return
     load.abort(new AbortError('another load has brought the value'))

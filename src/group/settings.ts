@@ -30,6 +30,10 @@ export interface MemoizedFunction<V> {
   /** Whether its keys are its encoded arguments, or come from the option `key`. */
   readonly keys: 'arguments' | 'custom'
   run (self: unknown, args: unknown[], context: LoadContext<V>): Promise<V>
+  /** Runs the function for a get by key. @param unshare - called if the outcome is for that get alone */
+  runByKey (key: string, context: LoadContext<V>, unshare: () => void): Promise<V>
+  /** The tags of a key's result, as far as they do not depend on the result. */
+  knownTags (key: string): readonly string[]
 }
 
 export interface GroupSettings<V> {

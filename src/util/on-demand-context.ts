@@ -1,19 +1,31 @@
-// An async context that exists only while somebody uses it. On Node.js 20 and 22, an enabled AsyncLocalStorage makes
-// every await in the process slower.
+// The cache's own async contexts. Each exists only while somebody uses it: on Node.js 20 and 22, an enabled
+// AsyncLocalStorage makes every await in the process slower.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 
-export class OnDemandContext<T> {
-  readonly #storage = new AsyncLocalStorage<T | undefined>()
-  #users = 0
+/**
+ * What the cache keeps in an async context, as opposed to what the application does. The value is private, because
+ * `util.inspect` of any promise in a loader would otherwise show it, with the keys of other callers.
+ */
+export class OwnStore<T> {
+  readonly #value: T
 
-  get isEnabled (): boolean {
-    return this.#users > 0
+  constructor (value: T) {
+    this.#value = value
   }
+
+  get value (): T {
+    return this.#value
+  }
+}
+
+export class OnDemandContext<T> {
+  readonly #storage = new AsyncLocalStorage<OwnStore<T | undefined>>()
+  #users = 0
 
   /** The value of the innermost {@link run}. Work that outlives its user may still see that user's value. */
   get current (): T | undefined {
-    return this.#users === 0 ? undefined : this.#storage.getStore()
+    return this.#users === 0 ? undefined : this.#storage.getStore()?.value
   }
 
   /** Keeps the context enabled until the matching call of {@link release}. */
@@ -27,6 +39,6 @@ export class OnDemandContext<T> {
 
   /** @param value - needs a {@link retain}, unless it is undefined, which hides the current value from `work` */
   run<R> (value: T | undefined, work: () => R): R {
-    return value === this.current ? work() : this.#storage.run(value, work)
+    return value === this.current ? work() : this.#storage.run(new OwnStore(value), work)
   }
 }

@@ -2,11 +2,18 @@
 // caller's context (an open transaction, say) must not decide what is loaded. And a node that was started during a
 // request must not keep that request's context forever.
 
-import { AsyncResource } from 'node:async_hooks'
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import { isMap } from 'node:util/types'
+import { OwnStore } from './on-demand-context.js'
 
 type Resource = AsyncResource & Record<symbol, unknown>
-type Namespaces = Record<string, { active: unknown } | null>
+
+/** A namespace of cls-hooked. */
+interface Namespace {
+  readonly active: object | null
+  enter (context: object): void
+  exit (context: object): void
+}
 
 /** Runs work in some async context, at once or after the present task. `work` must not throw. */
 export type Enter = (work: () => void) => void
@@ -22,21 +29,45 @@ const nowhere = new AsyncResource('groupcache') as Resource
 // if this module is loaded during a request, the resource inherits that request's stores
 for (const symbol of storeSymbolsOf(nowhere)) nowhere[symbol] = undefined
 
+/** The namespaces of cls-hooked, once that has been loaded. A destroyed one is null. */
+function clsNamespaces (): Namespace[] {
+  const { namespaces } = process as { namespaces?: Record<string, Namespace | null> }
+  return namespaces === undefined ? [] : Object.values(namespaces).filter(namespace => namespace !== null)
+}
+
 /**
- * Leaves every AsyncLocalStorage, but not cls-hooked: code that may query the source needs {@link outsideButTraced}.
+ * Gives `work` an empty context in each namespace. To have none is not enough: `runPromise` leaves its context active
+ * until its promise settles, and every callback without a context of its own sees that one meanwhile.
+ */
+function withEmptyNamespaces<R> (work: () => R): R {
+  const namespaces = clsNamespaces()
+  if (namespaces.length === 0) return work()
+  const entered = namespaces.map(namespace => ({ namespace, context: {} }))
+  for (const { namespace, context } of entered) namespace.enter(context)
+  try {
+    return work()
+  } finally {
+    for (const { namespace, context } of entered) namespace.exit(context)
+  }
+}
+
+/**
+ * Leaves the contexts of AsyncLocalStorage and cls-hooked. Code that may query the source needs
+ * {@link outsideButTraced}, which leaves those of other libraries too.
  *
  * Each call gets a resource of its own. Node.js 20 and 22 keep a store on the current resource, so with a shared one,
  * nested and later calls would see the stores that `work` enters.
  */
 export function outside<R> (work: () => R): R {
-  return nowhere.runInAsyncScope(() => new AsyncResource('groupcache')).runInAsyncScope(work)
+  const resource = nowhere.runInAsyncScope(() => new AsyncResource('groupcache'))
+  return resource.runInAsyncScope(() => withEmptyNamespaces(work))
 }
 
 const waiting: Array<() => void> = []
 let wake: () => void
 
 /**
- * cls-hooked keeps its context in a variable, which no nested call can clear, and passes it on to every callback that
+ * A library may keep its context in a variable, which no nested call can clear, and pass it on to every callback that
  * is scheduled meanwhile. So the callback that runs the waiting work is scheduled in advance, each by the one before.
  */
 function awaitWork (): void {
@@ -55,9 +86,9 @@ function schedule (work: () => void): void {
 const enterOutside: Enter = work => { schedule(() => { outside(work) }) }
 
 /** As {@link enterOutside}, for work that has a result or may throw. */
-export function resultOutside<R> (work: () => R | Promise<R>): Promise<R> {
+export function resultOutside<R> (work: () => R | Promise<R>, enter = enterOutside): Promise<R> {
   return new Promise((resolve, reject) => {
-    enterOutside(() => {
+    enter(() => {
       try {
         resolve(work())
       } catch (err) {
@@ -74,9 +105,13 @@ interface Telemetry {
 }
 const TELEMETRY = Symbol.for('opentelemetry.js.api.1')
 
+function traceContexts (): Telemetry['context'] {
+  return (globalThis as { [TELEMETRY]?: Telemetry })[TELEMETRY]?.context
+}
+
 /** As {@link enterOutside}, but keeps the current trace context: the work's spans belong to the present caller. */
 export function outsideButTraced (): Enter {
-  const contexts = (globalThis as { [TELEMETRY]?: Telemetry })[TELEMETRY]?.context
+  const contexts = traceContexts()
   if (contexts === undefined) return enterOutside
   const active = contexts.active()
   return work => { enterOutside(() => contexts.with(active, work)) }
@@ -86,23 +121,35 @@ export function outsideButTraced (): Enter {
 export function thisContext (): Enter {
   // AsyncResource.bind() costs as much as a load
   const resource = new AsyncResource('groupcache')
-  const enter: Enter = work => { resource.runInAsyncScope(work) }
   // a resource replaces every AsyncLocalStorage, but not a namespace that its creator was outside of
-  return clsNamespaces() === undefined ? enter : work => { schedule(() => { enter(work) }) }
+  return work => { withEmptyNamespaces(() => { resource.runInAsyncScope(work) }) }
 }
 
-/** Present once cls-hooked has been loaded. */
-function clsNamespaces (): Namespaces | undefined {
-  return (process as { namespaces?: Namespaces }).namespaces
-}
-
-/** Whether an AsyncLocalStorage or a namespace of cls-hooked has a value here. */
-export function hasContext (): boolean {
+/** The stores of all AsyncLocalStorages in the current context, as far as the runtime shows them. */
+function currentStores (): unknown[] {
   const resource = new AsyncResource('groupcache') as Resource
   return storeSymbolsOf(resource)
     .map(symbol => resource[symbol])
     // from Node.js 24 on, one Map holds all stores
     .flatMap(store => isMap(store) && store.constructor.name === 'AsyncContextFrame' ? [...store.values()] : [store])
-    .concat(Object.values(clsNamespaces() ?? {}).map(namespace => namespace?.active ?? undefined))
-    .some(store => store !== undefined)
+}
+
+let areStoresVisible: boolean | undefined
+
+function probeStores (): boolean {
+  const [storage, store] = [new AsyncLocalStorage(), new OwnStore(undefined)]
+  const isVisible = storage.run(store, currentStores).includes(store)
+  storage.disable()
+  return isVisible
+}
+
+/**
+ * Whether an AsyncLocalStorage or a namespace of cls-hooked may hold something of a request here. The cache's own
+ * contexts and OpenTelemetry's do not count. Always true where the runtime hides its stores, as Bun and Deno do.
+ */
+export function hasRequestContext (): boolean {
+  if (!(areStoresVisible ??= probeStores())) return true
+  const trace = traceContexts()?.active()
+  return currentStores().some(store => store !== undefined && store !== trace && !(store instanceof OwnStore)) ||
+    clsNamespaces().some(({ active }) => Reflect.ownKeys(active ?? {}).length > 0)
 }

@@ -1,10 +1,10 @@
-// Tags that the cache gives to a value that it is in doubt about. They travel and are inherited like any other tag.
+// Tags that the cache itself gives to a value. They travel and are inherited like any other tag.
 
 /** Stands for tags that are too many or unknown: the removal of any tag names a value that has this one. */
 export const ANY_TAG = 'groupcache:any'
 
 /**
- * Marks a value that was built from a stale one, at any depth, and so is cached only briefly. It is always the first
- * tag of its value.
+ * Marks a value that was built from a stale one or from an error, at any depth, and so is cached only briefly. It is
+ * always the first tag of its value.
  */
 export const BRIEF_TAG = 'groupcache:brief'

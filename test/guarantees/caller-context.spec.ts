@@ -77,5 +77,7 @@ describe('the async context of a memoized function', () => {
     const cluster = await sharedCluster('a', 'b')
     expect(() => memoizeAll(cluster, key, { context: true as never }))
       .to.throw('context: expected "caller" or "none", got true')
+    expect((await rejection((await cluster.group()).a.getOrSet('k', key, { context: null as never }))).message)
+      .to.equal('context: expected "caller" or "none", got null')
   })
 })

@@ -115,6 +115,9 @@ function outlivesStuckQuery (write: (fleet: Fleet) => Promise<{ get: Promise<num
   return {
     async check (fleet) {
       const stuck = Promise.withResolvers<void>()
+      // only a typical load time shows that a query is stuck
+      await fleet.get('c', fleet.cluster.keys(2, 'x', 'y')[1])
+      fleet.queries = []
       fleet.onQuery = () => fleet.version === 1 && stuck.promise
       const first = fleet.get('c')
       await sleep(10)
@@ -251,6 +254,13 @@ const GUARANTEES: Record<string, Guarantee> = {
         expect((await last)['served requests']).to.be.at.most(4)
       })
       await first
+    }
+  },
+  'the first slow load is not repeated': {
+    async check (fleet) {
+      fleet.queryTime = 2 * OVERDUE
+      await visit(member => fleet.get(member))
+      expect(fleet.queries).to.have.length(1)
     }
   },
   'a get after the removal of its tag does not wait for a stuck query': outlivesStuckQuery(async fleet => {

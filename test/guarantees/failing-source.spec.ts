@@ -4,7 +4,7 @@ import { expect } from 'chai'
 import { seeded } from '../support/seeds.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { duration, eventually, sleep } from '../support/virtual-time.js'
+import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.js'
 import type { Group, GroupOptions } from '../../src/index.js'
 
 const keysOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`)
@@ -174,24 +174,79 @@ describe('a source that is slow', () => {
 
   it('gets one more query at a time for all its overdue loads, and the first value serves all', async () => {
     let queries = 0
-    const load = (key: string): Promise<string> => { queries++; return sleep(3_000).then(() => key) }
+    const load = (key: string): Promise<string> => sleep(queries++ === 0 ? 10 : 3_000).then(() => key)
     const { a } = await (await sharedCluster('a')).group({ load })
+    await a.get('typical')
     const first = a.getMany(keysOf(10))
     await sleep(10)
     await a.removeByTag('other')
-    expect([await duration(Promise.all([first, a.getMany(keysOf(10))])), queries]).to.deep.equal([2_990, 11])
+    expect([await duration(Promise.all([first, a.getMany(keysOf(10))])), queries]).to.deep.equal([2_990, 12])
   })
 
   it('has a stuck query aborted when the second one has brought the value', async () => {
     const signals: AbortSignal[] = []
     const { a } = await (await sharedCluster('a')).group({
-      load: (key, { signal }) => signals.push(signal) === 1 ? new Promise<string>(() => {}) : key
+      load: (key, { signal }) => signals.push(signal) === 2 ? new Promise<string>(() => {}) : sleep(10).then(() => key)
     })
+    await a.get('typical')
     const first = a.get('k')
     await sleep(10)
     await a.removeByTag('other')
     expect(await Promise.all([first, a.get('k')])).to.deep.equal(['k', 'k'])
-    expect(signals.map(({ aborted }) => aborted)).to.deep.equal([true, false])
+    expect(signals.map(({ aborted }) => aborted)).to.deep.equal([false, true, false])
+  })
+
+  it('has its first query repeated only after the removal of a tag that the arguments determine', async () => {
+    const cache = (await sharedCluster('a')).member('a')
+    const tagsOf: Array<(row: { id: number }, id: number) => string[]> =
+      [(_row, id) => [`row:${id}`], row => [`${row.id}`]]
+    const counts: number[] = []
+    for (const [i, tags] of tagsOf.entries()) {
+      for (const removed of ['row:7', 'row:8']) {
+        const find = cache.memoize(`${i} ${removed}`, (id: number) => sleep(3_000).then(() => ({ id })), { tags })
+        await Promise.all([find(7), sleep(10).then(() => cache.removeByTag(removed)).then(() => find(7))])
+        counts.push(find.group.stats().loads)
+      }
+    }
+    expect(counts).to.deep.equal([2, 1, 1, 1])
+  })
+
+  for (const way of ['load', 'loadMany'] as const) {
+    for (const owner of ['a', 'b'] as const) {
+      it(`gets at most maxConcurrentLoads queries although callers abort (${way} at ${owner})`, async () => {
+        const cluster = await sharedCluster('a', 'b')
+        for (const takesSignal of [true, false]) {
+          const query = (context: { signal: AbortSignal }, rows: string[]): Promise<string[]> => {
+            if (takesSignal) context.signal.throwIfAborted()
+            return sleep(100).then(() => rows)
+          }
+          const { a } = await cluster.group(way === 'load'
+            ? { maxConcurrentLoads: 1, load: async (key, context) => (await query(context, [key])).join() }
+            : { maxConcurrentLoads: 1, loadMany: (keys, context) => query(context, [...keys]) })
+          const [aborted, next] = cluster.keys(2, owner) as [string, string]
+          await rejection(a.get(aborted, abortedAfter(10)))
+          expect([await duration(a.get(next)), await a.has(aborted)]).to.deep.equal([190, !takesSignal])
+        }
+      })
+    }
+  }
+
+  it('has a query aborted that takes its signal after its last caller has aborted', async () => {
+    const { a } = await (await sharedCluster('a')).group({
+      load: (_key, context) => sleep(100).then(() => String(context.signal.aborted))
+    })
+    await Promise.all(['left', 'joined'].map(key => rejection(a.get(key, abortedAfter(10)))))
+    expect([await a.get('joined'), await a.has('left')]).to.deep.equal(['false', false])
+  })
+
+  it('frees the slot of an aborted query that never ends at loadTimeout', async () => {
+    const { a } = await (await sharedCluster('a')).group({
+      maxConcurrentLoads: 1,
+      loadTimeout: 1_000,
+      load: (key, { signal }) => key === 'stuck' && !signal.aborted ? new Promise<string>(() => {}) : key
+    })
+    await rejection(a.get('stuck', abortedAfter(10)))
+    expect(await duration(a.get('next'))).to.equal(990)
   })
 
   it('gets no second query for an overdue load if nothing was removed', async () => {

@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import { AsyncResource } from 'node:async_hooks'
 import { ROW_TAGS, memoizeAll } from '../support/memoized.js'
 import { createBatcher, createQueue } from '../support/shared-work.js'
+import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
 import { warningsOf } from '../support/warnings.js'
@@ -109,34 +110,82 @@ describe('inherited tags', () => {
       }
     })
 
-    it(`reach a value of ${way} whose read waits in a shared queue`, async () => {
+    it(`reach a value of ${way} whose read waits in a shared queue, and outlives its context`, async () => {
       const row = memoizeAll(cluster, () => sleep(5).then(() => version), ROW_TAGS)
       const add = createQueue(2)
       const page = await cache(id => add(() => row.a(id)), { inheritTags: true })
-      await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => expectFresh(page))
+      // a hit may end before the load whose context it has, and then only AsyncResource.bind() helps
+      await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => expectFresh(page, () => cluster.member('a').clear()))
     })
   }
 
   /** Builds pages at the same time, and then changes the row of each. */
-  async function expectFresh (page: Read): Promise<void> {
+  async function expectFresh (page: Read, before?: () => Promise<void>): Promise<void> {
     const ids = cluster.keys(6, 'a')
     for (const id of ids) {
+      await before?.().then(() => sleep())
       await Promise.all(ids.map(id => page(id, 'a')))
       await update(id)
       expect(await page(id, 'b'), id).to.equal(version)
     }
   }
 
-  it('reach all values that share a batch of reads, whichever context it has', async () => {
+  it('reach all values that share a batch of reads, if each read is bound to its caller', async () => {
     const row = memoizeAll(cluster, () => version, ROW_TAGS)
-    const setting = memoizeAll(cluster, () => 'on', { tags: ['settings'] })
-    const read = createBatcher(id => row.a(id))
-    const page = memoizeAll(cluster, (id, member) => setting[member]('theme').then(() => read(id)))
+    const batched = createBatcher()
+    const page = memoizeAll(cluster, id => batched(AsyncResource.bind(() => row.a(id))))
     await expectFresh(id => page.a(id))
-    await page.a.clear()
-    // the batch begins in a request that is no load
-    await expectFresh(async id => (await Promise.all([read('other'), page.a(id)]))[1])
   })
+
+  it('take memory in proportion to the length of a shared queue', async () => {
+    const row = memoizeAll(cluster, () => sleep(1).then(() => version), ROW_TAGS)
+    const add = createQueue(1)
+    const page = memoizeAll(cluster, id => add(() => row.a(id)))
+    const ids = cluster.keys(300, 'a')
+    await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => Promise.all(ids.map(id => page.a(id))))
+    expect(page.a.group.stats().bytes / ids.length).to.be.below(40_000)
+    await update(ids[7] as string)
+    expect(await page.a(ids[7] as string)).to.equal(2)
+  })
+
+  it('come from a read that Promise.race leaves running, with a warning whose remedy prevents that', async () => {
+    const row = memoizeAll(cluster, (_id: string) => sleep(20), ROW_TAGS)
+    const { a: slow } = await cluster.group({ load: (id, { setTags }) => { setTags([`row:${id}`]); return sleep(20) } })
+    const reads = [(id: string) => Promise.race([row.a(id), sleep(5)]), (id: string) => slow.get(id, { timeout: 5 })]
+    for (const [i, read] of reads.entries()) {
+      const page = memoizeAll(cluster, id => read(id).catch(() => {}))
+      const report = memoizeAll(cluster, () => sleep(50))
+      const warnings = await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => Promise.all([page.a('1'), report.a('1')]))
+      expect(warnings.map(text => text.includes('Promise.race()'))).to.deep.equal(i === 0 ? [true] : [])
+      await update('1')
+      expect(await report.a.group.has('1')).to.equal(i === 1)
+    }
+  })
+
+  it('do not come from what a failed load leaves running, or from a group that a load skips', async () => {
+    const row = memoizeAll(cluster, () => sleep(5), ROW_TAGS)
+    const page = memoizeAll(cluster, id => id === 'empty'
+      ? sleep(20)
+      : Promise.all([row.a(id), id === 'broken' && Promise.reject(new Error('no such page'))]))
+    await page.a('1')
+    const read = (): Promise<unknown> => Promise.all([page.a('empty'), page.a('2'), rejection(page.a('broken'))])
+    expect(await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', read)).to.deep.equal([])
+    await Promise.all([update('2'), update('broken')])
+    expect(await page.a.group.has('empty')).to.equal(true)
+  })
+
+  for (const [name, options] of Object.entries({ with: ROW_TAGS, without: {} })) {
+    it(`limit a value that catches the error of a function ${name} tags`, async () => {
+      const fail = (status: string): never => { throw Object.assign(new Error('failed'), { status: Number(status) }) }
+      const row = memoizeAll(cluster, fail, options)
+      const page = memoizeAll(cluster, status => row.a(status).catch(() => null))
+      const cached = (): Promise<boolean[]> => Promise.all(['404', '503'].map(status => page.a.group.has(status)))
+      await Promise.all([page.a('404'), page.a('503')])
+      expect(await cached()).to.deep.equal([true, true])
+      expect(await sleep(1_000).then(cached)).to.deep.equal([true, false])
+      expect(await update('other').then(cached)).to.deep.equal([false, false])
+    })
+  }
 
   it("reach another function's value from a shared queue, with a warning whose remedy makes them exact", async () => {
     const row = memoizeAll(cluster, () => sleep(5).then(() => version), ROW_TAGS)

@@ -301,7 +301,7 @@ describe('encoding that takes long', () => {
       return Buffer.from(value)
     }
     const { a } = await cluster.group({
-      load: key => key,
+      load: (key, { signal }) => { signal.throwIfAborted(); return key },
       codec: { encode, decode: value => Buffer.from(value).toString() }
     })
     const caller = new AbortController()

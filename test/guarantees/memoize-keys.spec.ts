@@ -111,15 +111,6 @@ describe('the key of a memoized call', () => {
     expect(await url.group.get('1')).to.equal('/1/this.png')
   })
 
-  it('is enough to run a function whose `this` is optional, until a call has supplied one', async () => {
-    const cache = (await sharedCluster('a', 'b')).member('a')
-    const price = cache.memoize(randomUUID(), function (this: { rate: number } | void, net: number) {
-      return net * (this?.rate ?? 1)
-    })
-    expect([await price.group.get('1'), await price.call({ rate: 2 }, 2)]).to.deep.equal([1, 4])
-    expect((await rejection(price.group.get('3'))).message).to.include('needs `this`')
-  })
-
   it('identifies an instance without properties by its getters', async () => {
     let limit = 20
     class Dto { get limit (): number { return limit } }

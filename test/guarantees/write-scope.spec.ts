@@ -2,6 +2,7 @@
 
 import { expect } from 'chai'
 import { AsyncResource } from 'node:async_hooks'
+import { channel } from 'node:diagnostics_channel'
 import { ROW_TAGS, Table, memoizeAll } from '../support/memoized.js'
 import { createQueue } from '../support/shared-work.js'
 import { rejection } from '../support/thrown.js'
@@ -147,11 +148,21 @@ describe('a write scope', () => {
     expect([await inWrite(), await b?.('1'), await inWrite()]).to.deep.equal(['uncommitted', 'committed', 'committed'])
   })
 
-  it('stores nothing for a method of many objects, which may hold the transaction', async () => {
+  it('stores nothing for any call with a `this`, which may hold the transaction', async () => {
     const role = cache.memoize('method', function (this: { row: string }, _id: string) { return this.row })
-    await role.call({ row: 'committed' }, '0')
-    expect(await readUncommitted('1', () => role.call({ row: 'uncommitted' }, '1'))).to.equal('uncommitted')
-    expect(await role.call({ row: 'committed' }, '1')).to.equal('committed')
+    for (const id of ['1', '2']) {
+      expect(await readUncommitted(id, () => role.call({ row: 'uncommitted' }, id))).to.equal('uncommitted')
+      expect(await role.call({ row: 'committed' }, id)).to.equal('committed')
+    }
+  })
+
+  it("leaves code with context: 'none' cached, and outside the transaction", async () => {
+    const { a } = await cluster.group({ load: undefined })
+    const keyed = cache.memoize('declared', table.select, { key: id => id, context: 'none' })
+    const read = (): Promise<string[]> =>
+      Promise.all([keyed.call({}, '1'), a.getOrSet('1', () => table.select('1'), { context: 'none' })])
+    expect(await readUncommitted('1', read)).to.deep.equal(['old', 'old'])
+    expect([await keyed.group.has('1'), await a.has('1')]).to.deep.equal([true, true])
   })
 
   it('lets no claim store a value, and passes the claim on', async () => {
@@ -184,63 +195,136 @@ describe('a write scope', () => {
     })
   })
 
-  describe('whose transaction waits in a queue', () => {
-    const IDS = ['1', '2', '3', '4']
-    /** The queue runs all later jobs in the context of the first. */
-    const firstJobs: Record<string, (add: ReturnType<typeof createQueue>) => Promise<unknown>> = {
-      'another write': add => cache.write(() => add(() => sleep(10))),
-      'a write that goes on': add => cache.write(() => add(() => sleep(10)).then(() => sleep(1_000))),
-      'a request without a write': add => add(() => sleep(10))
+  it('repeats nothing of other requests, and removes nothing of theirs if it fails', async () => {
+    const row = memoizeAll(cluster, table.select, ROW_TAGS)
+    const { a, b } = await cluster.group({ load: undefined })
+    const others = async (): Promise<void> => {
+      await Promise.all([a.clear(), row.a.remove('1'), cache.write(() => row.a.remove('2'))])
+      await Promise.all([a.set('set', 'kept'), a.getOrSet('made', () => 'kept'), row.b('1'), row.b('2')])
+    }
+    await Promise.all([cache.write(() => sleep(50)), readUncommitted('1', () => sleep(50)), others()])
+    await Promise.all([row.b('1'), row.b('2')])
+    expect([await b.getMany(['set', 'made']), row.runs]).to.deep.equal([['kept', 'kept'], 2])
+  })
+
+  it('clears the groups instead of removing more than 100,000 distinct tags', async () => {
+    const { a, b } = await cluster.group({ load: undefined })
+    const many = (distinct: number): string[] => Array.from({ length: 100_001 }, (_, i) => `row:${i % distinct}`)
+    for (const remove of [(tags: string[]) => cache.write(() => tags, { tags: all => all }), a.removeByTag.bind(a)]) {
+      await a.set('untagged', 'set')
+      await remove(many(10))
+      expect(await b.get('untagged')).to.equal('set')
+      await remove(many(Infinity))
+      expect(await b.get('untagged')).to.equal(undefined)
+    }
+  })
+
+  describe('that has ended', () => {
+    /** Runs `work` in the context of a write that has ended, while another one is open. */
+    async function afterCommit<T> (work: () => Promise<T>): Promise<T> {
+      const [committed, done] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+      const other = cache.write(() => done.promise)
+      const { later } = await cache.write(() => ({ later: committed.promise.then(work) }))
+      committed.resolve()
+      return later.finally(() => { done.resolve(); return other })
     }
 
-    for (const [first, begin] of Object.entries(firstJobs)) {
-      for (const delay of [0, 5]) {
-        it(`behind ${first} repeats a removal that comes after ${delay} ms`, async () => {
-          const row = memoizeAll(cluster, table.select, ROW_TAGS)
-          const add = createQueue(1)
-          await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => Promise.all([begin(add), ...IDS.map(async id => {
-            await cache.write(() => add(async () => {
-              if (delay > 0) await sleep(delay)
-              await row.a.remove(id)
-              await sleep(5)
-              await row.b(id)
-              table.update(id)
-            }))
-            expect(await row.b(id), id).to.equal('new')
-          })]))
-        })
-      }
+    it('leaves the work that follows it cached, without a warning', async () => {
+      const service = { row: cache.memoize('template', table.select, ROW_TAGS) }
+      const { a } = await cluster.group({ load: undefined })
+      const mail = (): Promise<unknown> => Promise.all([
+        service.row('1'), a.set('set', 'x'), a.getOrSet('made', () => 'x', { context: 'none' })
+      ])
+      expect(await warningsOf('GroupcacheWarning', () => afterCommit(() => mail().then(mail)))).to.deep.equal([])
+      expect([service.row.group.stats().loads, await a.getMany(['set', 'made'])]).to.deep.equal([1, ['x', 'x']])
+    })
+
+    it('stores nothing of code that could see a transaction there, and names the option', async () => {
+      const { a } = await cluster.group({ load: undefined })
+      const inContext = memoizeAll(cluster, table.select, { context: 'caller' })
+      const byArgument = cache.memoize('after a write', (_id: string, tx: () => string) => tx(), { key: id => id })
+      const warnings = await warningsOf('GROUPCACHE_CALLER_CONTEXT', () =>
+        afterCommit(() => Promise.all([a.getOrSet('1', () => 'x'), inContext.a('1'), byArgument('1', () => 'x')])))
+      expect(await Promise.all([a, inContext.a.group, byArgument.group].map(group => group.has('1'))))
+        .to.deep.equal([false, false, false])
+      expect(warnings.map(text => text.includes("context: 'none'"))).to.deep.equal([true, true])
+    })
+
+    it('still belongs to the write around it', async () => {
+      const row = memoizeAll(cluster, table.select, ROW_TAGS)
+      expect(await readUncommitted('1', async () => {
+        const { later } = await cache.write(() => ({ later: sleep(10).then(() => row.a('1')) }))
+        return later
+      })).to.equal('uncommitted')
+    })
+
+    it('has its late removal repeated by open writes, unless it has set the key since', async () => {
+      const { a, b } = await cluster.group({ load: undefined })
+      await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => afterCommit(async () => {
+        await a.removeMany(['own', 'of another'])
+        await Promise.all([a.set('own', 'set'), b.set('of another', 'set')])
+      }))
+      expect(await b.getMany(['own', 'of another'])).to.deep.equal(['set', undefined])
+    })
+  })
+
+  describe('whose transaction waits in a queue', () => {
+    const IDS = ['1', '2', '3', '4']
+    type Add = ReturnType<typeof createQueue>
+    /** The queue runs all later jobs in the context of the first. Only one that has ended shows that. */
+    const firstJobs: Record<string, { begin: (add: Add) => Promise<unknown>, isBound: boolean }> = {
+      'a write that ends': { begin: add => cache.write(() => add(() => sleep(10))), isBound: false },
+      'a write that goes on, if it is bound,': {
+        begin: add => cache.write(() => add(() => sleep(10)).then(() => sleep(1_000))), isBound: true
+      },
+      'a request without a write, if it is bound,': { begin: add => add(() => sleep(10)), isBound: true }
+    }
+
+    for (const [first, { begin, isBound }] of Object.entries(firstJobs)) {
+      const bind = <T>(job: () => T): () => T => isBound ? AsyncResource.bind(job) : job
+
+      it(`behind ${first} repeats its removal`, async () => {
+        const row = memoizeAll(cluster, table.select, ROW_TAGS)
+        const add = createQueue(1)
+        await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => Promise.all([begin(add), ...IDS.map(async id => {
+          await cache.write(() => add(bind(async () => {
+            await sleep(5)
+            await row.a.remove(id)
+            await row.b(id)
+            table.update(id)
+          })))
+          expect(await row.b(id), id).to.equal('new')
+        })]))
+      })
 
       it(`behind ${first} leaves no rolled-back value`, async () => {
         const { a, b } = await cluster.group({ load: undefined })
         const add = createQueue(1)
-        await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => Promise.all([begin(add), ...IDS.map(async id => {
-          await readUncommitted(id, () => add(async () => {
+        await warningsOf('GROUPCACHE_CALLER_CONTEXT', () => Promise.all([begin(add), ...IDS.map(async id => {
+          await readUncommitted(id, () => add(bind(async () => {
             await sleep(5)
             await a.getOrSet(id, () => 'uncommitted')
             await (await a.claim(`claim ${id}`) as Claim<string>).set('uncommitted')
-          }))
+          })))
           expect(await b.getMany([id, `claim ${id}`])).to.deep.equal([undefined, undefined])
         })]))
       })
     }
 
-    it("repeats no other write's removal if it has seen one of its own, or if the key was set since", async () => {
-      const row = memoizeAll(cluster, table.select, ROW_TAGS)
-      const { a, b } = await cluster.group({ load: undefined })
-      const long = cache.write(() => row.a.remove('1').then(() => sleep(1_000)))
-      await cache.write(() => row.a.remove('2'))
-      await row.b('2')
-      await long
-      const replace = (): Promise<void> => a.remove('k').then(() => a.set('k', 'set'))
-      await Promise.all([cache.write(() => sleep(1_000)), cache.write(replace)])
-      expect([await row.b('2'), row.runs, await b.get('k')]).to.deep.equal(['old', 1, 'set'])
-    })
-
-    it('keeps the values that others set meanwhile, although it fails', async () => {
-      const { a, b } = await cluster.group({ load: undefined })
-      await Promise.all([readUncommitted('1', () => sleep(50)), a.remove('k').then(() => a.set('k', 'session'))])
-      expect(await b.get('k')).to.equal('session')
+    it('repeats a number of removals that grows linearly with the queue [long]', async () => {
+      const { a, b } = await cluster.group({ load: table.select })
+      const add = createQueue(1)
+      const traces = channel('tracing:groupcache:remove:start')
+      let removed = 0
+      const count = (trace: unknown): void => { removed += (trace as { keys: string[] }).keys.length }
+      const ids = Array.from({ length: 300 }, (_, i) => String(i))
+      traces.subscribe(count)
+      const rows = await Promise.all(ids.map(id => cache.write(() => add(async () => {
+        await sleep(1).then(() => a.remove(id)).then(() => b.get(id))
+        table.update(id)
+      })).then(() => b.get(id)))).finally(() => traces.unsubscribe(count))
+      expect([...new Set(rows)]).to.deep.equal(['new'])
+      expect(removed / ids.length).to.be.within(2, 102)
     })
 
     it('causes one warning, unless its job is bound as the warning says', async () => {
@@ -250,7 +334,7 @@ describe('a write scope', () => {
         const job = (): Promise<void> => sleep(5).then(() => alone.removeByTag('rows'))
         const warnings = await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () =>
           Promise.all(IDS.map(() => alone.write(() => add(isBound ? AsyncResource.bind(job) : job)))))
-        expect(warnings.map(text => text.includes('AsyncResource.bind()'))).to.deep.equal(isBound ? [] : [true])
+        expect(warnings.map(text => /AsyncResource\.bind.*Promise\.race/.test(text))).to.eql(isBound ? [] : [true])
       }
     })
   })

@@ -18,6 +18,8 @@ export class CountingOrigin {
   readonly load = async (key: string, context: LoadContext): Promise<string> => {
     const { promise, resolve } = Promise.withResolvers<void>()
     const number = this.loads.push({ key, context, end: resolve })
+    // only a loader that has taken its signal is aborted
+    context.signal.throwIfAborted()
     context.setTags(['t'])
     if (this.isSlow) await promise
     if (this.isDown) throw new Error(`load ${number} failed`)

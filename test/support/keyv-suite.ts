@@ -1,6 +1,7 @@
 // Two members for the tests of groupcache/keyv, and the tests that every version of Keyv must pass.
 
 import { expect } from 'chai'
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { mock } from 'node:test'
 import { KeyvGroupcache, wrap, type WrapOptions } from '../../src/integrations/keyv/index.js'
 import { rejection } from './thrown.js'
@@ -92,6 +93,40 @@ export function describeKeyv (version: 5 | 6, load: () => typeof Keyv): void {
       await a.set('k', 'old', 60_000)
       const waits = [1, 2].map(() => duration(wrap(a, 'k', make, { refreshThreshold: 70_000 })))
       expect([await Promise.all(waits), await b.get('k')]).to.deep.equal([[1_500, 0], 1])
+    })
+
+    it('wrap() warns once that its caller waits for a refresh, unless `context` is set', async () => {
+      const store = new KeyvGroupcache(cluster.member('a'), { group: `warns ${version}` })
+      const keyv = new Version({ store })
+      await keyv.set('k', 'old', 60_000)
+      for (const [context, count] of [['caller', 0], ['none', 0], [undefined, 1], [undefined, 0]] as const) {
+        const refresh = (): Promise<unknown> => wrap(keyv, 'k', make, { ttl: '1m', refreshThreshold: '2m', context })
+        expect(await warningsOf('GROUPCACHE_CALLER_CONTEXT', () => Promise.all([refresh(), sleep(2_000)])))
+          .to.have.length(count)
+      }
+    })
+
+    it("wrap() with context: 'none' refreshes in the background and without the context, even in a write", async () => {
+      const request = new AsyncLocalStorage<string>()
+      const options = { refreshThreshold: 70_000, context: 'none' } as const
+      await a.set('k', 'old', 60_000)
+      const refresh = (): Promise<string> => wrap(a, 'k', () => sleep(100).then(() => `${request.getStore()}`), options)
+      expect(await duration(request.run('mine', () => cluster.member('a').write(refresh)))).to.equal(0)
+      expect(await sleep(200).then(() => b.get('k'))).to.equal('undefined')
+      request.disable()
+    })
+
+    it('wrap() waits 30 s for a refresh, and keeps a later value only if it cannot come from a request', async () => {
+      const request = new AsyncLocalStorage<string | undefined>()
+      a.on('error', () => {})
+      for (const [store, expected] of [['mine', 'old'], [undefined, 'new']]) {
+        await a.set('k', 'old', 600_000)
+        const refresh = (): Promise<string> => sleep(40_000).then(() => 'new')
+        const wrapped = request.run(store, () => wrap(a, 'k', refresh, { refreshThreshold: '1h' }))
+        expect([await duration(wrapped), await wrapped]).to.deep.equal([30_000, 'old'])
+        expect(await sleep(11_000).then(() => b.get('k'))).to.equal(expected)
+      }
+      request.disable()
     })
 
     it('wrap() inside a write uses a cached value, and shares nothing that it makes', async () => {

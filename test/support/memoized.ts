@@ -14,10 +14,14 @@ export function memoizeAll<Name extends string, V> (
 ): Record<Name, Memoized<[id: string], Awaited<V>>> & { runs: number } {
   const name = `fn${++functions}`
   const counts = { runs: 0 }
-  const entries = cluster.names.map(member => [member, cluster.member(member).memoize(name, (id: string) => {
-    counts.runs++
-    return fn(id, member)
-  }, { key: id => id, ...options })])
+  const entries = cluster.names.map(member => {
+    const memoized = cluster.member(member).memoize(name, (id: string) => {
+      counts.runs++
+      return fn(id, member)
+    }, { key: id => id, ...options })
+    // `row.a(id)` is not meant as a call with a `this`
+    return [member, Object.assign((id: string) => memoized(id), memoized)]
+  })
   return Object.assign(counts, Object.fromEntries(entries) as Record<Name, Memoized<[id: string], Awaited<V>>>)
 }
 

@@ -18,11 +18,11 @@ export function createQueue (limit: number): <T>(task: () => Promise<T>) => Prom
   })
 }
 
-/** Returns a function whose calls within 2 ms are all made in the context of the first. */
-export function createBatcher<T> (read: (id: string) => Promise<T>): (id: string) => Promise<T> {
+/** Returns a function whose tasks within 2 ms all run in the context of the first. */
+export function createBatcher (): <T>(task: () => Promise<T>) => Promise<T> {
   const batch: Array<() => void> = []
-  return id => new Promise(resolve => {
-    if (batch.push(() => { resolve(read(id)) }) > 1) return
+  return task => new Promise(resolve => {
+    if (batch.push(() => { resolve(task()) }) > 1) return
     void sleep(2).then(() => { for (const call of batch.splice(0)) call() })
   })
 }

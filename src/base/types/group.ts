@@ -47,7 +47,8 @@ export interface SignalOptions {
 export interface LoadContext<V = unknown> {
   /**
    * Aborts when `loadTimeout` has passed, when the last caller on any node aborts, and when the node stops. A caller's
-   * timeout does not abort it.
+   * timeout does not abort it. An aborted loader counts towards `maxConcurrentLoads` until it returns or times out. If
+   * a loader never reads `signal`, its result is cached even after its callers have aborted.
    */
   readonly signal: AbortSignal
   /**
@@ -173,8 +174,10 @@ export interface GroupOptions<V> {
    */
   ttl?: Duration | undefined
   /**
-   * For this long after its ttl, gets return the stale value at once while its owner reloads it, once
-   * for the whole cluster. A function returns the time for each value, and runs at the value's owner.
+   * For this long after its ttl, gets return the stale value while it is reloaded, once for the whole cluster. A
+   * loader runs in the background. A closure or memoized function that may use its caller's request runs while one
+   * caller in each process waits, for up to `loadTimeout`; see {@link GetOrSetOptions.context}. A function returns the
+   * time for each value, and runs at the value's owner.
    *
    * @default 0
    */
@@ -212,7 +215,8 @@ export interface GroupOptions<V> {
   /**
    * Loads of this group that run at a time on this node, counting a call of `loadMany` as one. Up to 16,384 more wait
    * in a queue, for at most 30 s, or for half a second while loads arrive faster than they finish. Gets beyond that
-   * fail with an OverloadedError. A load does not count while it waits for another key.
+   * fail with an OverloadedError. A load also counts while it waits for another key. At the limit, the loads of this
+   * group that it waits for run in its slot, one at a time.
    *
    * @default 1_000
    */
@@ -245,8 +249,8 @@ export interface GroupOptions<V> {
   copies?: 1 | 2 | undefined
   /**
    * A value gets the tags of every cached value that its loader reads, so that their removal reaches it too. A value
-   * that is built from a stale one is cached for only a second. On Node.js 20 and 22, every await in the process is
-   * slower while such a loader runs.
+   * that is built from a stale one, or from a failed read, is cached for only a second. On Node.js 20 and 22, every
+   * await in the process is slower while such a loader runs.
    *
    * @default true for a memoized function, false for other groups
    */
@@ -294,6 +298,18 @@ export interface GetOrSetOptions extends GetOptions {
   ttl?: Duration | undefined
   /** Tags of the new value, unless `load` calls `setTags`. */
   tags?: readonly string[] | undefined
+  /**
+   * Whether `load` uses its caller's request: its async context, its connection or its signal.
+   *
+   * 'none': it does not, so it runs like a loader. It sees no async context, even in `cache.write`, renews a stale
+   * value in the background, and its result is cached after the caller has stopped waiting.
+   *
+   * 'caller': it runs in the caller's context, and only while that caller waits. A later result is discarded.
+   *
+   * @default as 'caller', with a warning when that discards a result or makes a caller wait. A late result is kept if
+   * the caller has no async context
+   */
+  context?: 'caller' | 'none' | undefined
 }
 
 /**
@@ -377,8 +393,8 @@ export interface Group<V, Absent = never> {
   /**
    * Returns the value of a key. If there is none, one caller in the whole cluster runs its `load`, in its own process.
    * The other callers wait for that value; if the load fails, the next caller's `load` runs. A hit costs what `get`
-   * costs. Meant for groups without a loader. `load` runs in its caller's async context, so it must not return rows
-   * that an open transaction has changed. To renew a stale value, it runs while its caller waits.
+   * costs. Meant for groups without a loader. `load` runs in its caller's async context, so wrap transactions in
+   * `cache.write`. To renew a stale value, it runs while its caller waits. `context: 'none'` changes both.
    *
    * ```ts
    * const rates = cache.group('rates', { ttl: 60_000 })

@@ -380,9 +380,10 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * const order = await cache.write(() => db.transaction(checkout), { tags: ['orders'] })
    * ```
    *
-   * Inside, closures, claims and memoized functions with tags, `key` or `context: 'caller'` run for the caller alone,
-   * and store nothing. Removals inside, including those of nested writes, are repeated before the write resolves. If
-   * `fn` throws, the values that it has set are removed.
+   * Inside, closures, claims and memoized functions with tags, `key`, a `this` or `context: 'caller'` run for the
+   * caller alone, and store nothing. Removals inside, including those of nested writes, are repeated before the write
+   * resolves. If `fn` throws, the values that it has set are removed. A call is inside if it has the async context of
+   * `fn`, so wrap a task for a shared queue or pool in `AsyncResource.bind()`.
    *
    * @throws NotStartedError, without calling `fn`, if the node has stopped or is about to; what `fn` throws; otherwise
    * as {@link removeByTag}

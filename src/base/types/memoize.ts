@@ -27,7 +27,13 @@ export interface MemoizeOptions<Args extends unknown[], V>
    * The async context in which the function runs. 'none': it sees no context, such as an open transaction. 'caller':
    * it sees that of the call that misses, so `key` must contain whatever the result takes from there. It then runs only
    * while that call waits, also to renew a stale value.
-   * @default 'none'; but 'caller', with a warning, for a call whose `key` depends on the context
+   *
+   * An explicit 'none' also declares that neither `this` nor an argument holds a connection or transaction. The
+   * function then always renews in the background, and its late result is kept. In `cache.write` it is cached, unless
+   * it has tags.
+   *
+   * @default no context; but 'caller', with a warning, for a call whose `key` depends on the context. A call whose
+   * `this` or arguments may hold a connection runs only while its caller waits, with a warning when that has an effect
    */
   context?: 'caller' | 'none' | undefined
   /** Tags for `removeByTag`: the same for all results, or computed from each result and its arguments. */

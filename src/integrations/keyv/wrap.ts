@@ -1,10 +1,15 @@
 // A `wrap()` that Keyv lacks and cache-manager cannot provide: it makes a value once for the cluster, however long that
 // takes, and waiting callers notice a failure.
 
+import { TimeoutError } from '@libp2p/interface'
 import { rootCauseOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
 import { countedAs } from './wrap-reads.js'
 import { lifetime, lifetimeOption, optionsObject, refuse } from '../../base/validation.js'
+import { systemClock, within } from '../../util/clock.js'
+import { DEFAULT_LOAD_TIMEOUT } from '../../util/constants.js'
+import { contextOption, inferenceOfClosure, warnOfInference, type Inference } from '../../base/context-option.js'
+import { hasRequestContext, outsideButTraced, resultOutside } from '../../util/outside.js'
 import { warn } from '../../util/warnings.js'
 import type { Duration } from '../../index.js'
 import type { Counted, InternalGroup } from '../internals.js'
@@ -20,8 +25,17 @@ export interface Wrapped {
 export interface WrapOptions {
   /** @default the `ttl` of the Keyv */
   ttl?: Duration | undefined
-  /** When less time is left, one caller in each process waits while the value is renewed. @default 0 */
+  /**
+   * When less time is left, the value is renewed. One caller in each process waits for that, for up to 30 s, unless
+   * `context` is 'none'. @default 0
+   */
   refreshThreshold?: Duration | undefined
+  /**
+   * Whether `make` uses its caller's request, as for `getOrSet`. 'none': it sees no async context, even in
+   * `cache.write`, and renews the value in the background.
+   * @default as 'caller', with a warning when that discards a result or makes a caller wait
+   */
+  context?: 'caller' | 'none' | undefined
 }
 
 interface FoundEntry { readonly value: unknown, readonly expires?: number | null | undefined }
@@ -32,7 +46,12 @@ interface SharedCall {
   readonly until: number
   /** The call has its lock, so its value may be older than a removal that comes from now on. */
   hasBegun: boolean
+  /** Ends the call and releases its lock. `make` then does not begin, and its result is not stored. */
+  readonly discard: () => void
 }
+
+/** The outcome of a call that was discarded. */
+const DISCARDED = Symbol('discarded')
 
 /** The values that callers of this process are making or waiting for, by group and name. */
 const inProgress = new WeakMap<object, Map<string, SharedCall>>()
@@ -50,13 +69,16 @@ export async function wrap<T> (
   make: () => T | Promise<T>,
   options: WrapOptions = {}
 ): Promise<T> {
-  optionsObject('options', options, ['ttl', 'refreshThreshold'])
+  optionsObject('options', options, ['ttl', 'refreshThreshold', 'context'])
   const ttl = typeof options.ttl === 'string' ? lifetime('ttl', options.ttl) : options.ttl
   const refreshThreshold = lifetimeOption('refreshThreshold', options.refreshThreshold, 0)
+  const context = contextOption(options.context)
   const { store } = keyv
   if (!isStore(store)) refuse('keyv', 'one whose store is a KeyvGroupcache', store)
   const group: InternalGroup<unknown> = store.group
   const name = `wrap ${encodeURIComponent(keyv.namespace ?? '')} ${key}`
+  const inference = (): Inference | undefined =>
+    context === undefined ? inferenceOfClosure('wrap()', group.name, make) : undefined
 
   const calls = inProgress.get(group) ?? new Map<string, SharedCall>()
   inProgress.set(group, calls)
@@ -81,17 +103,19 @@ export async function wrap<T> (
     return old === undefined || (await read())?.expires === old.expires
   }
 
-  async function makeWithLock (old: FoundEntry | undefined, onLocked: () => void): Promise<T> {
+  async function makeWithLock (
+    old: FoundEntry | undefined, onLocked: () => void, run: () => unknown
+  ): Promise<unknown> {
     const lock = await (group.steps ?? group).claim(name).catch(() => undefined)
     onLocked()
     try {
       const found = await read()
-      if (found !== undefined && (old === undefined || found.expires !== old.expires)) return found.value as T
+      if (found !== undefined && (old === undefined || found.expires !== old.expires)) return found.value
       // an old value stays for the others until there is a new one
       const claim = found === undefined ? await begin() : undefined
       try {
-        const value = await query()
-        if (claim?.made() ?? await isUnchanged(found)) await keyv.set(key, value, ttl)
+        const value = await run()
+        if (value !== DISCARDED && (claim?.made() ?? await isUnchanged(found))) await keyv.set(key, value, ttl)
         return value
       } finally {
         claim?.end()
@@ -104,9 +128,21 @@ export async function wrap<T> (
   function joinOrStart (old?: FoundEntry): SharedCall {
     const running = calls.get(name)
     if (running !== undefined && performance.now() < running.until) return running
-    const value = makeWithLock(old, () => { call.hasBegun = true })
-      .finally(() => { if (calls.get(name) === call) calls.delete(name) })
-    const call: SharedCall = { value, until: performance.now() + MAX_WAIT, hasBegun: false }
+    const discarded = Promise.withResolvers<typeof DISCARDED>()
+    let isDiscarded = false
+    const forget = (): void => { if (calls.get(name) === call) calls.delete(name) }
+    const queryUnlessDiscarded = (): unknown => isDiscarded ? DISCARDED : Promise.race([query(), discarded.promise])
+    const run = (): Promise<unknown> => makeWithLock(old, () => { call.hasBegun = true }, queryUnlessDiscarded)
+    const call: SharedCall = {
+      value: (context === 'none' ? resultOutside(run, outsideButTraced()) : run()).finally(forget),
+      until: performance.now() + MAX_WAIT,
+      hasBegun: false,
+      discard () {
+        isDiscarded = true
+        discarded.resolve(DISCARDED)
+        forget()
+      }
+    }
     calls.set(name, call)
     return call
   }
@@ -114,21 +150,34 @@ export async function wrap<T> (
   /** Callers that come late take the value only if it was kept. Otherwise they share one more call. */
   async function makeOnce (): Promise<unknown> {
     const { value, hasBegun } = joinOrStart()
-    if (!hasBegun) return await value
-    await value
-    return (await read() ?? joinOrStart()).value
+    let made = await value
+    if (hasBegun) made = await (await read() ?? joinOrStart()).value
+    return made === DISCARDED ? await makeOnce() : made
+  }
+
+  /** `make` may use its caller's connection or signal, which last only while the caller waits. */
+  async function renew (old: FoundEntry): Promise<void> {
+    const running = calls.get(name)
+    const call = joinOrStart(old)
+    if (call === running) return
+    const renewing = call.value.catch((err: unknown) => { emitError(store as KeyvGroupcache, err) })
+    if (context === 'none') return
+    warnOfInference(inference(), 'waits')
+    if (await within(systemClock, DEFAULT_LOAD_TIMEOUT, renewing, () => DISCARDED) !== DISCARDED) return
+    if (context === undefined && !hasRequestContext()) return
+    call.discard()
+    emitError(store as KeyvGroupcache, new TimeoutError(`the value was not renewed within ${DEFAULT_LOAD_TIMEOUT} ms`))
   }
 
   const found = await read('get')
   // in a write, `make` may read uncommitted rows, which are for its caller alone
-  if (group.isInWrite === true) return found === undefined ? await query() : found.value as T
-  if (found === undefined) return await makeOnce() as T
-  if (typeof found.expires === 'number' && found.expires - Date.now() < refreshThreshold) {
-    const running = calls.get(name)
-    const call = joinOrStart(found)
-    // `make` may use its caller's connection or signal, which last only while the caller waits
-    if (call !== running) await call.value.catch((err: unknown) => { emitError(store, err) })
+  if (group.isInWrite === true && context !== 'none') {
+    if (found !== undefined) return found.value as T
+    if (group.isAfterWrite === true) warnOfInference(inference(), 'after write')
+    return await query()
   }
+  if (found === undefined) return await makeOnce() as T
+  if (typeof found.expires === 'number' && found.expires - Date.now() < refreshThreshold) await renew(found)
   return found.value as T
 }
 

@@ -9,7 +9,8 @@ import { execute, usePackages } from '../../support/installed.js'
 import { leaveOut } from '../../support/leave-out.js'
 
 const [OLD, NEW] = [100, 200]
-const FOREIGN = ['GROUPCACHE_FOREIGN_CONTEXT']
+const [INFERRED, FOREIGN] = ['GROUPCACHE_CALLER_CONTEXT', 'GROUPCACHE_FOREIGN_CONTEXT']
+const LOST = [INFERRED, FOREIGN]
 
 describe('the async context in real libraries [long]', function () {
   this.timeout(120_000)
@@ -43,17 +44,24 @@ describe('the async context in real libraries [long]', function () {
     })
   }
 
+  it('shows no loader a transaction of cls-hooked, even if that has imported the package', async () => {
+    expect(await run('ended-transaction')).to.deep.equal({ transactions: ['none'], warnings: [] })
+  })
+
   for (const waitsFor of ['pool.connect(callback)', 'p-queue']) {
-    it(`leaves no stale or rolled-back row after ${waitsFor}, and warns unless the job is bound`, async () => {
+    it(`leaves no stale or rolled-back row if ${waitsFor} runs bound jobs, or only those of writes`, async () => {
       const rows = { afterRollback: [OLD], afterCommit: [NEW] }
-      expect(await run('queued-writes', waitsFor)).to.deep.equal({ ...rows, warnings: FOREIGN })
+      expect(await run('queued-writes', waitsFor)).to.deep.equal({ ...rows, warnings: LOST })
       expect(await run('queued-writes', `${waitsFor}, bound`)).to.deep.equal({ ...rows, warnings: [] })
     })
   }
 
-  for (const [shared, remedy] of [['p-queue', 'p-queue, bound'], ['a shared DataLoader', 'a DataLoader of its own']]) {
-    it(`leaves no stale page that reads through ${shared}, and removes no other with ${remedy}`, async () => {
-      expect(await run('shared-reads', shared)).to.deep.include({ afterCommit: [NEW] })
+  it('leaves no stale page whose read in p-queue outlives its context, and warns', async () => {
+    expect(await run('shared-reads', 'p-queue')).to.deep.include({ afterCommit: [NEW], warnings: [FOREIGN] })
+  })
+
+  for (const remedy of ['p-queue, bound', 'a DataLoader of its own']) {
+    it(`leaves no stale page, and removes no other, with ${remedy}`, async () => {
       expect(await run('shared-reads', remedy)).to.eql({ afterCommit: [NEW], areOthersKept: [true], warnings: [] })
     })
   }
@@ -68,6 +76,6 @@ describe('the async context in real libraries [long]', function () {
   })
 
   it("gives no tenant another's rows with row-level security, while values are renewed and verified", async () => {
-    expect(await run('tenants')).to.deep.equal({ areOwnRows: [true], areRenewed: [true], warnings: [] })
+    expect(await run('tenants')).to.deep.equal({ areOwnRows: [true], areRenewed: [true], warnings: [INFERRED] })
   })
 })

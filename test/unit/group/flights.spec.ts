@@ -8,11 +8,11 @@ const failureOf = (flight: Flight, caller?: Cancellation): Promise<Error> =>
 
 describe('the single-flight table', () => {
   let flights: Flights
-  let mayJoinStrayed: boolean
+  let mayJoinDiverted: boolean
   const start = (key: string, kind = 'plain'): Flight => new Flight(flights, key, kind)
   beforeEach(() => {
-    mayJoinStrayed = true
-    flights = new Flights({ barsOver: () => [], lacksQuorum: false, mayJoinStrayed: () => mayJoinStrayed })
+    mayJoinDiverted = true
+    flights = new Flights({ barsOver: () => [], lacksQuorum: false, mayJoinDiverted: () => mayJoinDiverted })
   })
 
   it('gives all waiters the same outcome in the same tick, and then deletes the flight', () => {
@@ -61,7 +61,7 @@ describe('the single-flight table', () => {
 
   it('withholds a result that a bar covers from all who came after its flight began', () => {
     const bar = { effectOn: () => 'removed' as const }
-    flights = new Flights({ barsOver: () => [bar], lacksQuorum: false, mayJoinStrayed: () => true })
+    flights = new Flights({ barsOver: () => [bar], lacksQuorum: false, mayJoinDiverted: () => true })
     const before = flights.serial
     const flight = start('k')
     expect([flights.joinable('k', 'plain'), flight.mayKeep([])]).to.deep.equal([flight, false])
@@ -69,9 +69,9 @@ describe('the single-flight table', () => {
   })
 
   it('detaches a flight that has used a source other than the owner for too long', () => {
-    const flight = Object.assign(start('k'), { strayedAt: 0 })
+    const flight = Object.assign(start('k'), { divertedAt: 0 })
     expect(flights.joinable('k', 'plain')).to.equal(flight)
-    mayJoinStrayed = false
+    mayJoinDiverted = false
     expect([flights.joinable('k', 'plain'), flight.mayKeep([])]).to.deep.equal([undefined, false])
   })
 

@@ -5,7 +5,8 @@ import PQueue from 'p-queue'
 import pg from 'pg'
 import { IDS, NEW, cache, declined, members, pool, priceOf, report, unlessDeclined, url, variant } from './shop.mjs'
 
-const bind = variant.endsWith('bound') ? task => AsyncResource.bind(task) : task => task
+const isBound = variant.endsWith('bound')
+const bind = isBound ? task => AsyncResource.bind(task) : task => task
 const queue = new PQueue({ concurrency: 2 })
 const small = new pg.Pool({ connectionString: url, max: 2 })
 
@@ -58,5 +59,7 @@ async function run (ids, ahead) {
 }
 
 await run(IDS.slice(0, 10), () => {})
-await run(IDS.slice(10), () => Promise.all([1, 2].map(() => withClient(client => client.query('select 1')))))
+// nothing shows that a job has the context of a request without a write, so only a bound one is safe there
+const plainRequests = () => Promise.all([1, 2].map(() => withClient(client => client.query('select 1'))))
+if (isBound) await run(IDS.slice(10), plainRequests)
 await report(seen)

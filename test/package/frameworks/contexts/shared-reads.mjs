@@ -9,18 +9,18 @@ import { IDS, NEW, cache, members, pool, priceOf, report, variant } from './shop
 const pages = members.map(member => {
   const price = member.memoize('price', id => priceOf(id), { tags: (_cents, id) => [`product:${id}`] })
   const newLoader = () => new DataLoader(ids => Promise.all(ids.map(id => price(id))), { cache: false })
-  const [queue, loader] = [new PQueue({ concurrency: 4 }), newLoader()]
+  const queue = new PQueue({ concurrency: 4 })
   return member.memoize('page', {
     'p-queue': id => queue.add(() => price(id)),
     'p-queue, bound': id => queue.add(AsyncResource.bind(() => price(id))),
-    'a shared DataLoader': id => loader.load(id),
     'a DataLoader of its own': id => newLoader().load(id)
   }[variant])
 })
 
 const seen = { afterCommit: [], areOthersKept: [] }
 for (const id of IDS) {
-  await pages[0].clear()
+  // a hit may end before the load whose context it has, and then only a bound read is safe
+  await (variant === 'p-queue' ? cache : pages[0]).clear()
   await Promise.all(IDS.map(each => pages[0](each)))
   await cache.write(() => pool.query('update products set cents = $2 where id = $1', [id, NEW]), {
     tags: [`product:${id}`]

@@ -99,7 +99,7 @@ export const mutations: readonly Mutation[] = [
     name: 'the value of a hedge is kept as if its owner were dead',
     scenario: loads.hedgeOfCutOffMember,
     apply: () => patch(Loads<unknown>, 'land', original => function (this: Loads<unknown>, flight, result, role) {
-      original.call(this, flight, result, role, new FallbackLease(flight.inPlaceOf ?? '', flight.strayedAt ?? 0))
+      original.call(this, flight, result, role, new FallbackLease(flight.inPlaceOf ?? '', flight.divertedAt ?? 0))
     })
   },
   {

@@ -1,0 +1,27 @@
+// Turns the tags that the application passes to `cache.write` or `removeByTag` into removals.
+
+import { refuse, tagOption } from '../base/validation.js'
+import { MAX_REMOVED_TAGS } from '../util/constants.js'
+import type { Removal } from '../rpc/wire/removal.js'
+import type { Warn } from '../util/warnings.js'
+
+/**
+ * Too many tags clear the group instead, before anything is built for each of them. Their write has usually been
+ * committed, so refusing them would leave its values stale.
+ *
+ * @param what - how an error names the array
+ * @throws InvalidParametersError
+ */
+export function removalsOfTags (what: string, group: string, tags: unknown, warn: Warn): Removal[] {
+  if (!Array.isArray(tags)) refuse(what, 'an array of strings', tags)
+  const distinct = new Set<unknown>()
+  const check = (tag: unknown): string => tagOption(`a tag in ${what}`, tag)
+  for (const tag of tags) {
+    if (typeof tag !== 'string') check(tag)
+    if (distinct.size <= MAX_REMOVED_TAGS) distinct.add(tag)
+  }
+  if (distinct.size <= MAX_REMOVED_TAGS) return Array.from(distinct, tag => ({ kind: 'tag', group, tag: check(tag) }))
+  const problem = `a removal names ${tags.length} tags, and at most ${MAX_REMOVED_TAGS} are removed one by one`
+  warn('GROUPCACHE_TOO_MANY_REMOVED_TAGS', `${problem}, so all values of their groups are removed instead`)
+  return [{ kind: 'all', group }]
+}
