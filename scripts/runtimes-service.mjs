@@ -6,10 +6,10 @@ import { bootstrap, createGroupcache, stopOnSignals } from '../dist/index.js'
 
 /** Milliseconds for which the request goes on after the signal: longer than a cache takes to stop. */
 const REQUEST_TIME = 1_500
-const [cluster, peer] = process.argv.slice(2)
+const [cluster, peer, folder] = process.argv.slice(2)
 
 const discovery = [bootstrap([peer])]
-const cache = await createGroupcache({ cluster, name: 'service', listen: ['127.0.0.1:0'], discovery })
+const cache = await createGroupcache({ cluster, name: 'service', listen: ['127.0.0.1:0'], discovery, folder })
 const rows = cache.group('rows', { load: key => `${key} from the service` })
 await cache.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
 

@@ -28,7 +28,7 @@ const RUNTIMES = {
     // without --allow-sys
     command: folder => [
       process.execPath, join(folder, 'node_modules/deno/bin.cjs'), 'run', '--no-prompt',
-      '--allow-net', '--allow-read', '--allow-env'
+      '--allow-net', '--allow-read', '--allow-env', `--allow-write=${folder}`
     ]
   },
   bun: {
@@ -77,10 +77,10 @@ for (const name of names) {
 /** Sends SIGTERM to a service while it answers a request, and checks what a member on Node.js is left with. */
 async function stopDuringRequest (name) {
   const cluster = `runtimes-${process.pid}-${name}-stop`
-  const cache = await createGroupcache({ cluster, listen: ['127.0.0.1:0'], discovery: [] })
+  const cache = await createGroupcache({ cluster, listen: ['127.0.0.1:0'], discovery: [], folder: join(folder, name) })
   const rows = cache.group('rows', { load: key => `${key} from Node.js` })
   const [program, ...args] = RUNTIMES[name].command(folder)
-  const child = spawn(program, [...args, SERVICE, cluster, String(cache.multiaddrs[0])], {
+  const child = spawn(program, [...args, SERVICE, cluster, String(cache.multiaddrs[0]), join(folder, name)], {
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: TIMEOUT
   })

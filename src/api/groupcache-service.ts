@@ -7,7 +7,6 @@ import {
 import { TypedEventEmitter } from 'main-event'
 import { hash } from 'node:crypto'
 import { EventEmitter } from 'node:events'
-import { uptime } from 'node:os'
 import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { thisApplication } from '../cluster/applications.js'
@@ -30,6 +29,7 @@ import { availableMemory } from '../util/available-memory.js'
 import { setRealTimeout, systemClock, type Timer } from '../util/clock.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
 import { outside } from '../util/outside.js'
+import { machineUptime } from '../util/system-facts.js'
 import { deduplicated, warnOnce } from '../util/warnings.js'
 import { notStarted, show } from '../base/errors.js'
 import { checkOptions } from './group-handle.js'
@@ -197,7 +197,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       storage: diskStorage(resolve(folder, own)),
       keys: folderKeysOf(this.#components.upgrader),
       hasSearched: () => this.#readiness.search.isOver,
-      moment: () => ({ time: Date.now(), uptime: 1_000 * uptime(), boot: thisMachine() }),
+      // without the uptime, the wall clock is the only one
+      moment: () => ({ time: Date.now(), uptime: machineUptime() ?? Date.now(), boot: thisMachine() }),
       warn: message => { this.#monitor.log.warn('GROUPCACHE_FOLDER', `folder ${show(folder)}: ${message}`) }
     })
   }

@@ -1,6 +1,6 @@
 // Facts about the system that the cache can do without. Deno refuses them without `--allow-sys`.
 
-import { hostname, totalmem } from 'node:os'
+import { hostname, totalmem, uptime } from 'node:os'
 
 function orUnknown<T> (read: () => T): T | undefined {
   try {
@@ -17,3 +17,6 @@ export const machineMemory = (): number | undefined => orUnknown(totalmem)
 
 /** Bytes; 0 = there is no limit. */
 export const containerMemory = (): number | undefined => orUnknown(() => process.constrainedMemory())
+
+/** Milliseconds since the machine has started. */
+export const machineUptime = (): number | undefined => orUnknown(() => 1_000 * uptime())
