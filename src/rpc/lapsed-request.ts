@@ -7,15 +7,15 @@ import { PendingRequest } from './pending-request.js'
 import type { Message } from './messages/message.js'
 import type { Failure } from './wire/frames.js'
 
-interface Caller { call<Question, Answer> (message: Message<Question, Answer>, question: Question): Promise<Answer> }
+interface Callable { call<Question, Answer> (message: Message<Question, Answer>, question: Question): Promise<Answer> }
 
 export class LapsedRequest extends PendingRequest {
   readonly kind: PendingRequest['kind']
   readonly mayBeLarge = false
   private readonly group: string | undefined
-  private readonly stream: Caller
+  private readonly stream: Callable
 
-  constructor ({ id, sentAt, left, kind: { name }, turnsOf }: PendingRequest, stream: Caller) {
+  constructor ({ id, sentAt, left, kind: { name }, turnsOf }: PendingRequest, stream: Callable) {
     super()
     this.id = id
     this.sentAt = sentAt
