@@ -39,15 +39,17 @@ interface Watch {
 export class StallDetector {
   private readonly peer: Pingable
   private readonly sample: () => Pingable[]
+  private readonly clock: Clock
   private readonly awake: Clock
   /** By the scale of their delays. */
   private readonly watches = new Map<number, Watch>()
   private isRefused = false
 
   /** @param sample - returns some other members that own keys. They show whether only this peer is slow */
-  constructor (peer: Pingable, sample: () => Pingable[], awake: Clock) {
+  constructor (peer: Pingable, sample: () => Pingable[], { clock, awake }: { clock: Clock, awake: Clock }) {
     this.peer = peer
     this.sample = sample
+    this.clock = clock
     this.awake = awake
   }
 
@@ -92,14 +94,16 @@ export class StallDetector {
     const isAlone = since < now && !isMostly(this.sample(), ({ silence }) => silence.answeredAt < since)
     const watch: Watch = { waits: [], interval, countsFrom: isAlone ? since : now }
     this.watches.set(scale, watch)
-    this.schedule(scale, watch, now)
+    this.schedule(scale, watch)
     return watch
   }
 
-  private schedule (scale: number, watch: Watch, now: number): void {
-    this.awake.setTimeout(() => { this.check(scale, watch, now + watch.interval) }, watch.interval)
+  private schedule (scale: number, watch: Watch): void {
+    const dueAt = this.clock.now() + watch.interval
+    this.awake.setTimeout(() => { this.check(scale, watch, dueAt) }, watch.interval)
   }
 
+  /** @param dueAt - in real time */
   private check (scale: number, watch: Watch, dueAt: number): void {
     const { interval, waits } = watch
     const { silence } = this.peer
@@ -108,12 +112,12 @@ export class StallDetector {
       return
     }
     const now = this.awake.now()
-    this.schedule(scale, watch, now)
+    this.schedule(scale, watch)
     if (now - silence.answeredAt < interval) return
     const sample = this.sample()
-    // The awake clock takes a pause of less than a tick for running time, which is too coarse for a short delay. And
-    // if most members are slow, their machines are saturated, and hedging would pass the load on to the source.
-    const isLate = now - dueAt > Math.max(interval, TICK / 10)
+    // If this process or most members are slow, the machines are saturated, and hedging would pass the load on to the
+    // source. The awake clock would only put that off.
+    const isLate = this.clock.now() - dueAt > Math.max(interval, TICK / 10)
     if (isLate || isMostly(sample, other => other.silence.duration >= 2 * interval)) watch.countsFrom = now
     const checks = Math.round(this.silentFor(watch, now) / interval)
     if (checks >= 1) this.peer.ping()

@@ -137,17 +137,19 @@ describe('hedged gets', () => {
     expect(await a.get(cluster.key('b', 'a'))).to.match(/from b/)
   })
 
-  it('a process does not hedge while its own event loop is late', async () => {
-    const cluster = await startCluster(['a', 'b'])
-    const { a } = await cluster.group({ hedge: '20ms' })
-    stall(cluster, 'b')
-    const getting = a.get(cluster.key('b'))
-    for (let round = 0; round < 10; round++) {
-      expect(await within(1, getting)).to.equal('waiting')
-      cluster.stall(30)
-    }
-    expect(await within(30, getting)).to.match(/from a/)
-  })
+  for (const [hedge, roundTime] of [[20, 30], [1_000, 450]] as const) {
+    it(`a process does not hedge after ${hedge} ms while its own event loop is late`, async () => {
+      const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
+      const { a } = await cluster.group({ hedge })
+      stall(cluster, 'b')
+      const getting = a.get(cluster.key('b'))
+      for (let round = 0; round < 10; round++) {
+        expect(await within(1, getting)).to.equal('waiting')
+        cluster.stall(roundTime)
+      }
+      expect(await within(1.5 * hedge, getting)).to.match(/from a/)
+    })
+  }
 
   it('getOrSet makes the value if the owner stalls, before or after it has granted the claim', async () => {
     const cluster = await startCluster(['a', 'b', 'c'])
