@@ -1,11 +1,13 @@
 // A group as its users see it: checks their arguments, and passes the work to the read path or the cluster.
 
+import { AsyncResource } from 'node:async_hooks'
 import { inspect } from 'node:util'
 import { GET, GET_MANY, traced, tracedRemoval, type GetTrace } from '../base/tracing.js'
 import { Batch, getOne, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/batch.js'
 import { currentDependencies, noteRead, noteWritten } from '../group/dependencies.js'
 import { jittered } from '../group/load-run.js'
 import { ageOf, keysOf, locate } from '../group/locate.js'
+import { unstoredValue, untilOwnerIsCurrent } from '../group/own-writes.js'
 import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
@@ -22,6 +24,7 @@ import { getUnshared } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker } from '../group/offer.js'
 import type { MemoizedFunction } from '../group/settings.js'
+import type { Bulk } from '../invalidation/writes/bulk-sets.js'
 import type { Turn } from '../rpc/turns.js'
 import type { Removal } from '../rpc/wire/removal.js'
 import type {
@@ -32,8 +35,6 @@ import type { WriteScopes } from './write-scope.js'
 
 /** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
 const AGE_PATIENCE = 1_000
-/** One `setMany` runs at most this many sets at a time. */
-const MAX_SETS = 1_000
 
 type MakerOf<V> = () => Maker<V> | Promise<Maker<V>>
 
@@ -196,6 +197,8 @@ export class GroupHandle<V> implements Group<V> {
     checkKey(key, this.#group)
     const group = this.#group
     group.checkOpen()
+    const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined
+    if (current !== undefined && !await current) return false
     const known = await ageOf(group, key)
     if (known !== undefined) return known.ttl > 0
     // a get also finds a value whose owner cannot be asked. But it would run a loader, even one whose announcement has
@@ -287,7 +290,7 @@ export class GroupHandle<V> implements Group<V> {
     this.#host.onMake()
     const now = group.clock.now()
     const isCounted = report?.counted !== 'nothing'
-    if (group.memory.describe(key, now, 'fresh') !== undefined) {
+    if (((unstoredValue(group, key) ?? group.memory.describe(key, now, 'fresh'))?.ttl ?? 0) > 0) {
       return { value: (isCounted ? group.reader.lookUp(key, now, currentDependencies()) : this.peek(key)) as V }
     }
     if (isCounted) group.counts.gets++
@@ -330,8 +333,10 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     const { memory } = group
     const now = group.clock.now()
-    const held = memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
+    const unstored = unstoredValue(group, key)
+    const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
     noteRead(group.reads, currentDependencies(), held)
+    if (unstored !== undefined) return group.decode(key, unstored)
     const value = memory.peekDecoded(key, now)
     if (value !== MISS) return value
     const entry = memory.peek(key, now, 'servable')
@@ -349,8 +354,8 @@ export class GroupHandle<V> implements Group<V> {
     return this.#set(key, value, options)
   }
 
-  /** @param isOrdered - see {@link Remover.set} */
-  async #set (key: string, value: V, options: SetOptions = {}, isOrdered = false): Promise<void> {
+  /** @param bulk - see {@link Remover.set} */
+  async #set (key: string, value: V, options: SetOptions = {}, bulk?: Bulk): Promise<void> {
     checkKey(key, this.#group)
     checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
     const { name: group, encoder, peers } = this.#group
@@ -364,7 +369,7 @@ export class GroupHandle<V> implements Group<V> {
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     return tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
-      peers.removals.set(newValue, wait, options.signal, isOrdered))
+      peers.removals.set(newValue, wait, options.signal, bulk))
   }
 
   async setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
@@ -383,22 +388,18 @@ export class GroupHandle<V> implements Group<V> {
       all.set(entry[0], entry[1])
     }
     const failures = new Map<string, unknown>()
-    const left = all.entries()
-    const isPaced = all.size > MAX_SETS
-    const setSome = async (): Promise<void> => {
-      for (const [key, value] of left) {
-        await this.#set(key, value, options, isPaced).catch((err: unknown) => failures.set(key, err))
-        await this.#group.round.giveWay(this.#group.clock.now())
-      }
+    const { name: group, peers, round, clock } = this.#group
+    const bulk: Bulk = {
+      group,
+      tags: tagsOption('tags', options?.tags),
+      keys: new Set(all.keys()),
+      calledAt: clock.now(),
+      // a later call may begin a set, and must not lend it its write scope
+      set: AsyncResource.bind((key: string) =>
+        this.#set(key, all.get(key) as V, options, bulk).catch((err: unknown) => failures.set(key, err))),
+      giveWay: () => round.giveWay(clock.now())
     }
-    const { removals } = this.#group.peers
-    const setAll = async (): Promise<void> => {
-      await Promise.all(Array.from({ length: Math.min(MAX_SETS, all.size) }, setSome))
-    }
-    const tags = tagsOption('tags', options?.tags)
-    // later calls must not overtake the sets that have not begun
-    if (isPaced) await removals.setMany({ group: this.name, keys: [...all.keys()], tags }, setAll)
-    else await setAll()
+    await peers.removals.setMany(bulk)
     for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
   }
 

@@ -2,6 +2,7 @@
 
 import { isTimeout } from '../util/cancellation.js'
 import { Flight } from './flights.js'
+import type { EarlierRemovals } from '../invalidation/writes/own-removals.js'
 import type { MakeOffer } from './offer.js'
 
 /**
@@ -21,6 +22,8 @@ export class GetFlight extends Flight<GetKind> {
   request: { cancel (flight: GetFlight, reason: Error): void } | undefined = undefined
   /** If that member has stalled: the flight that seeks the value elsewhere meanwhile. */
   hedge: GetFlight | undefined = undefined
+  /** The removals of this process that were in progress when the get was sent. */
+  earlierRemovals: EarlierRemovals | undefined = undefined
 
   override abort (reason: Error): void {
     this.request?.cancel(this, reason)

@@ -23,6 +23,7 @@ import { Gathering } from './gathering.js'
 import { GetFlight } from './get-flight.js'
 import { Makers, NO_TURN } from './makers.js'
 import { MakeOffer } from './offer.js'
+import { unstoredValue, untilCurrent } from './own-writes.js'
 import { RemoteRead, type FailedRead, type ReadHandler } from './remote-read.js'
 import type { Turn } from '../rpc/turns.js'
 import type { Value } from '../rpc/wire/ask.js'
@@ -65,6 +66,13 @@ export class GroupReader<V> implements ReadHandler<V> {
     group.checkOpen()
     counts.gets++
     if (--usage.left < 0) usage.look(group.name, key)
+    const unstored = unstoredValue(group, key)
+    if (unstored !== undefined) {
+      counts.hotHits++
+      memory.hit = unstored.ttl > 0 ? 'copy' : 'stale'
+      noteRead(reads, dependencies, unstored)
+      return group.decode(key, unstored)
+    }
     const isWatched = dependencies !== undefined
     let value
     try {
@@ -117,7 +125,9 @@ export class GroupReader<V> implements ReadHandler<V> {
     const maySplit = this.lastWaiting >= 2 * MIN_HALF && group.settings.loadMany === undefined
     if (this.unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
     const loadsHere = group.settings.loadAt === 'caller' && group.isReadThrough
+    const earlierRemovals = group.peers.removals.earlierRemovals()
     for (const flight of flights) {
+      flight.earlierRemovals = earlierRemovals
       if (loadsHere) flight.offer ??= this.offerLoader()
       const owner = group.remoteOwner(flight.key)
       if (owner === undefined) {
@@ -201,6 +211,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       void this.askLoaders(flight)
       return undefined
     }
+    if (this.repeatsIfOld(flight, read.attempt, value.tags)) return undefined
     const { memory, encoder, settings: { hot } } = group
     const { bytes, ttl, tags, loadTime } = value
     if (loadTime !== undefined) group.times.took(loadTime)
@@ -231,6 +242,15 @@ export class GroupReader<V> implements ReadHandler<V> {
     if (flight.isCounted) group.counts.peerHits++
     flight.settle({ bytes, ttl, tags, id, decoded, isRenewable: ttl === 0 && value.mayKeep })
     return undefined
+  }
+
+  /** Asks a member again if its answer may be older than a removal of this process. @returns whether it does */
+  private repeatsIfOld (flight: GetFlight, attempt: GetAttempt, tags: readonly string[]): boolean {
+    const current = untilCurrent(this.group, flight, attempt.member, tags)
+    if (current === undefined) return false
+    flight.offer?.answered()
+    void current.then(() => { if (!flight.isOver) this.addTo(new Map(), attempt, flight).send() })
+    return true
   }
 
   onTurn (flight: GetFlight, turn: Turn): void {
@@ -264,6 +284,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       hedge.isCounted = flight.isCounted
       hedge.isHedge = true
       hedge.offer = flight.offer
+      hedge.earlierRemovals = flight.earlierRemovals
       // Later gets must not join. Otherwise:
       // 1. The successor begins to load, and the key is removed.
       // 2. This member is notified first. A get begins, and its hedge joins that load.
@@ -308,7 +329,8 @@ export class GroupReader<V> implements ReadHandler<V> {
     const reads = new Map<string, RemoteRead<V>>()
     for (const failure of failures) {
       const { flight, err, isFinal } = failure
-      if (flight.isOver) continue
+      // the member may have remembered the failure, for example of a row that has been inserted since
+      if (flight.isOver || (isLoadFailure(err) && this.repeatsIfOld(flight, attempt, []))) continue
       flight.offer?.answered()
       if (flight.hedge?.isOver === false) {
         // the hedge has taken this route already
@@ -388,6 +410,8 @@ export class GroupReader<V> implements ReadHandler<V> {
             if (err instanceof GroupNotFoundError) ring.lacksGroup(member)
           })
         if (value === undefined || !encoder.isReadable(value.format, value.bytes)) continue
+        const current = untilCurrent(this.group, flight, member, value.tags)
+        if (current !== undefined) return await current.then(() => this.askLoaders(flight, earlier))
         if (flight.isCounted) counts.peerHits++
         flight.settle(value)
         return

@@ -24,7 +24,9 @@ export function handleReads (
       held?.turn.release(typeof failure === 'object' ? toError(failure, group, held.key, peerId, isPrivate) : failure)
     })
     .on(HOW_OLD, async (peer, { group, key }) => {
-      await meet(peer)
+      // in this tick if possible, or a removal that follows on the stream would overtake the question
+      const meeting = meet(peer)
+      if (meeting !== undefined) await meeting
       return findAge(groupOf(group), key)
     })
     .on(KEYS, (_peer, { group, prefix, from }) => groupOf(group).memory.keysFrom(from, prefix))

@@ -4,6 +4,7 @@ import { GroupNotFoundError } from '../base/errors.js'
 import { HOW_OLD, KEYS, type Age, type KeysPage } from '../rpc/messages/read.js'
 import { nextRound } from '../util/clock.js'
 import { UNSET_TTL } from '../util/constants.js'
+import { unstoredValue } from './own-writes.js'
 import type { Located, Member } from '../base/types/group.js'
 import type { Value } from '../rpc/wire/ask.js'
 import type { Content, Entry } from '../store/types.js'
@@ -77,6 +78,8 @@ function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefine
 /** Asks for {@link findAge}, which a copy does not tell: the owner, or else the member that finds the replica. */
 export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
   const { name, ring, peers: { self, network } } = group
+  const unstored = unstoredValue(group, key)
+  if (unstored !== undefined) return toAge(unstored)
   const ask = (member = self): Promise<Age | undefined> =>
     member === self ? findAge(group, key) : network.peer(member).call(HOW_OLD, { group: name, key })
   const owner = ring.owner(key) ?? self

@@ -27,10 +27,49 @@ describe('maxWriteWait', () => {
       expect(await isPending(stopped, 1_000)).to.equal(true)
       release()
       await stopped
-      const current = name === 'set' ? 'set' : 'v2'
-      expect([await b.get(key), await c.get(key)]).to.deep.equal([current, current])
+      expect([await b.get(key), await c.get(key)]).to.deep.equal(['v2', 'v2'])
     })
   }
+
+  it('keeps the value of a set that the owner has stored, while a third member is blocked', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'], OPTIONS)
+    const { a, c } = await cluster.group({ load: undefined })
+    const key = cluster.key('b')
+    const release = cluster.hold('a', 'c')
+    for (const value of ['first', 'second']) await a.set(key, value)
+    release()
+    await sleep(1_000)
+    expect(await c.get(key)).to.equal('second')
+  })
+
+  it('keeps the value of a set whose caller was busy meanwhile', async () => {
+    const cluster = await startCluster(['a', 'b'], OPTIONS)
+    const { a, b } = await cluster.group({ load: undefined })
+    const key = cluster.key('b')
+    for (const value of ['first', 'second']) {
+      const release = cluster.hold('b', 'a')
+      const set = a.set(key, value)
+      await sleep(1)
+      cluster.stall(2 * MAX_WAIT)
+      await sleep(1)
+      release()
+      await set
+      await sleep(1_000)
+      expect(await b.get(key)).to.equal(value)
+    }
+  })
+
+  it('lets a long setMany store all its values, and report a failure', async () => {
+    const cluster = await startCluster(['a', 'b'], OPTIONS)
+    const { a, b } = await cluster.group({ load: undefined, maxValueBytes: 100 })
+    const keys = Array.from({ length: 1_100 }, (_, i) => `k${i}`)
+    const release = cluster.hold('a', 'b')
+    const failure = rejection(a.setMany([...keys.map(key => [key, 'new'] as const), ['last', 'x'.repeat(200)]]))
+    await sleep(MAX_WAIT / 2)
+    release()
+    expect((await failure).name).to.equal('ValueTooLargeError')
+    expect(new Set(await b.getMany(keys))).to.deep.equal(new Set(['new']))
+  })
 
   it('changes nothing for a write that is complete in time', async () => {
     const cluster = await startCluster(['a', 'b'], OPTIONS)

@@ -181,7 +181,7 @@ describe('members whose network breaks while they run', function () {
     expect(workers.flatMap(({ events }) => events.filter(({ event }) => event === 'member:fail'))).to.deep.equal([])
   })
 
-  it('relay a large set if large packets are lost, or else remove the old value and reject', async () => {
+  it('reject a large set if large packets are lost, and remove the old value', async () => {
     lan = new Lan('10.231.14')
     const at = lan.addSwitch()
     const hosts = [lan.addHost(at), lan.addHost(at), lan.addHost(at)] as [Host, Host, Host]
@@ -190,16 +190,11 @@ describe('members whose network breaks while they run', function () {
     const names = Array.from({ length: 100 }, (_, i) => `k${i}`)
     const owners = await Promise.all(names.map(key => setter.call('owner', key)))
     const [key = '', small = ''] = names.filter((_, i) => owners[i] === owner.name)
-    const large = (letter: string): string => letter.repeat(300_000)
     await setter.call('set', key, 'old')
     for (const worker of workers) expect(await worker.call('get', key)).to.equal('old')
-    lan.loseLarge(hosts[0], 1_400, hosts[2])
-    await setter.call('set', key, large('a'))
-    expect(await owner.call('get', key) === large('a'), 'the value that came through the other member').to.equal(true)
-
     lan.loseLarge(hosts[2], 1_400)
     const begin = systemClock.now()
-    const failure = await setter.call('set', key, large('b')).then(() => 'it was set', String)
+    const failure = await setter.call('set', key, 'b'.repeat(300_000)).then(() => 'it was set', String)
     console.log(`    failed after ${Math.round(systemClock.now() - begin)} ms`)
     expect(failure).to.match(/OwnerUnreachableError: .* large packets between the two are lost/)
     expect(systemClock.now() - begin).to.be.lessThan(15_000)

@@ -22,8 +22,11 @@ describe('the removal of a tag leaves nothing stale, and caching resumes,', () =
       remover.loseNext(BAR, late)
       void remover.removeByTagEverywhere()
       await world.wait(MOMENT)
-      await reached.get(world.keys)
+      // the loads at the remover wait until the late member has applied its removal
+      const reading = reached.get(world.keys)
+      await world.wait(MOMENT)
       remover[fault]()
+      await reading
       await world.wait(fault === 'crash' ? 20 * MOMENT : SETTLED)
       await expectCurrentAndCached(world, [reached, late])
     })

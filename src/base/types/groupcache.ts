@@ -194,7 +194,8 @@ export interface GroupcacheInit {
   quorum?: number | undefined
   /**
    * The longest time that a removal or a set keeps its caller waiting, for example for a frozen member. The call then
-   * resolves, and the write goes on in the background: until it is complete, reads may be stale. Not with `quorum`.
+   * resolves, and the write goes on in the background: until it is complete, reads may be stale. A set whose owner has
+   * not stored the value by then ends as a removal. Not with `quorum`.
    *
    * @default no limit: a call resolves when its write is complete
    */

@@ -110,7 +110,7 @@ export class Broadcaster {
     const onBar = (request: BarRequest, from: RequestOrigin, isFirst: boolean): Promise<number[]> =>
       new Promise(resolve => { this.#machine.onBar(request, from, isFirst, resolve) })
     answerers
-      .on(SUBMIT, (_peer, submission) => this.#lead(submission))
+      .on(SUBMIT, (_peer, submission) => this.#onSubmit(submission))
       .on(FIRST_BAR, (peer, request, stream) => onBar(request, { peer, stream }, true))
       .on(BAR, async (peer, request, stream) => { await onBar(request, { peer, stream }, false) })
       .on(LIFT, (_peer, request) => { this.#machine.onLift(request) })
@@ -130,6 +130,17 @@ export class Broadcaster {
   submit (submission: Submission, mayDelegate = true): Promise<BroadcastEnd> {
     if (!mayDelegate) return this.#lead(submission)
     return (submission.isRecovery ? this.#submitRecovery : this.#submitWrite)(submission.removals)
+  }
+
+  /**
+   * A SUBMIT is repeated if its stream is lost, and its first broadcast may have been cancelled. The members would not
+   * apply the same tickets again, and would still wait for the repetition. So it is answered as cancelled.
+   */
+  #onSubmit (submission: Submission): Promise<BroadcastEnd> {
+    const { removals, isRecovery } = submission
+    const isRepeated = !isRecovery && !isOfKeys(removals) && removals.some(({ ticket }) => this.#parts.log.has(ticket))
+    const outcome = this.#lead(submission)
+    return isRepeated ? outcome.then(end => ({ ...end, isCancelled: true })) : outcome
   }
 
   #lead (submission: Submission): Promise<BroadcastEnd> {

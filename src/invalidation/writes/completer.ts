@@ -53,20 +53,23 @@ export class Completer {
   }
 
   /**
-   * Resolves when no member holds what was removed, nor can answer with it.
-   *
+   * Gives removals their tickets, and splits them into frames.
    * @param removals - either all of them are of keys, or none is
-   * @throws InvalidationIncompleteError naming the members that were not reached
    */
-  remove (removals: readonly Removal[], callers: readonly Caller[]): Promise<void> {
-    return this.afterResync(async () => {
-      const announced = removals.flatMap(partsOf).map(removal => ({ ticket: newTicket(this.#ports.random), removal }))
-      const parts = inFrames(announced, ({ removal }) => weightOf(removal))
-      await Promise.all(parts.map(part => this.complete(part, callers)))
-    })
+  announce (removals: readonly Removal[]): Announced[][] {
+    const announced = removals.flatMap(partsOf).map(removal => ({ ticket: newTicket(this.#ports.random), removal }))
+    return inFrames(announced, ({ removal }) => weightOf(removal))
   }
 
-  /** As {@link remove}, for removals that have their tickets, and fit into a frame. */
+  /**
+   * Resolves when no member holds what was removed, nor can answer with it.
+   * @throws InvalidationIncompleteError naming the members that were not reached
+   */
+  remove (frames: ReadonlyArray<readonly Announced[]>, callers: readonly Caller[]): Promise<void> {
+    return this.afterResync(async () => { await Promise.all(frames.map(frame => this.complete(frame, callers))) })
+  }
+
+  /** As {@link remove}, for one frame of a write that has started. */
   async complete (removals: readonly Announced[], callers: readonly Caller[]): Promise<void> {
     const { view, clock, network, quorum = 0 } = this.#ports
     const { group } = (removals[0] as Announced).removal

@@ -1,15 +1,16 @@
-// Takes the removals and sets of this node's callers, and merges the removals of one tick. A write then waits for
-// earlier ones in write-order.ts, and completer.ts or setter.ts carries it out.
+// Takes the removals and sets of this node's callers, merges the removals of one tick, and tells gets of the writes
+// that are in progress. write-order.ts carries the writes out.
 
 import { idOf, namesOf, removalOf, type KeyRemoval, type NewValue, type Removal } from '../../rpc/wire/removal.js'
 import { rightAfter } from '../../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_REMOVED_TAGS } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
+import { BulkSets, MAX_SETS, type Bulk } from './bulk-sets.js'
 import type { Applier } from '../applier.js'
 import type { Ports } from '../ports.js'
-import type { Setter } from './setter.js'
+import type { EarlierRemovals, OwnRemovals } from './own-removals.js'
 import type { Caller, WriteCalls } from './write-calls.js'
-import type { SetScope, WriteOrder } from './write-order.js'
+import type { WriteOrder } from './write-order.js'
 
 /** Removals of one tick that travel as one. */
 interface MergedRemovals {
@@ -24,13 +25,14 @@ interface RemoverParts {
   readonly applier: Applier
   readonly calls: WriteCalls
   readonly order: WriteOrder
-  readonly setter: Setter
+  readonly own: OwnRemovals
 }
 
 export class Remover {
   readonly #ports: Ports
   readonly #parts: RemoverParts
   readonly #order: WriteOrder
+  readonly #bulks = new BulkSets()
   /** The removals that start at the end of this tick. Undefined until the first removal of a tick. */
   #merged: Map<string, MergedRemovals> | undefined
 
@@ -48,50 +50,73 @@ export class Remover {
    * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
    */
   remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {
+    if (removals.length > MAX_REMOVED_TAGS) return this.remove(this.#clearingOf(removals), signal)
+    if (this.#bulks.isEmpty) return this.#remove(removals, signal)
+    const ofBulks = this.#bulks.overtake(removals, removal => this.#remove([removal]))
+    return Promise.all([...ofBulks, this.#remove(removals, signal)]).then(() => {})
+  }
+
+  #remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {
     const { applier, calls } = this.#parts
     const first = removals[0]
     if (first === undefined) return Promise.resolve()
-    if (removals.length > MAX_REMOVED_TAGS) return this.remove(this.#clearingOf(removals), signal)
     // a get that this process makes next finds nothing old in memory. A longer list would block the event loop
     for (const removal of removals.slice(0, MAX_BATCH_KEYS)) applier.invalidate(removal)
     if (this.#merged === undefined) {
       this.#merged = new Map()
       rightAfter(this.#flush)
-      return calls.run(first.group, signal, caller => this.#order.remove(removals, [caller]))
+      return calls.run(first.group, caller => this.#order.remove(removals, [caller]), { signal })
     }
     // removals that may have to wait for a set, or for a silent owner, do not hold the others up
     const kind = first.kind === 'keys' ? [first.isExpiry, this.#ownersOf(first), first.group] : []
-    const merged = getOrInsert(this.#merged, [this.#order.mayDelay(removals), ...kind].join(' '), (): MergedRemovals =>
+    const merged = getOrInsert(this.#merged, [this.#order.meetsSet(removals), ...kind].join(' '), (): MergedRemovals =>
       ({ removals: [], callers: [], done: Promise.withResolvers() }))
     for (const removal of removals) merged.removals.push(removal)
     const join = (caller: Caller): Promise<void> => {
       merged.callers.push(caller)
       return merged.done.promise
     }
-    if (signal !== undefined) return calls.run(first.group, signal, join)
-    return (merged.sharedCall ??= calls.run(first.group, undefined, join))
+    if (signal !== undefined) return calls.run(first.group, join, { signal })
+    return (merged.sharedCall ??= calls.run(first.group, join))
   }
 
   /**
    * Like {@link remove}, but stores a new value.
    *
    * @param wait - 'owner' = wait only for the owner, not for the other members
-   * @param isOrdered - the set is part of a write that {@link setMany} has started already
+   * @param bulk - the `setMany` that the set is part of
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
-  set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, isOrdered = false): Promise<void> {
-    const { applier, calls, setter } = this.#parts
+  set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, bulk?: Bulk): Promise<void> {
+    const { applier, calls } = this.#parts
+    const { group, key } = newValue
     // only the copies: a value that this member owns stays until it is replaced
     applier.invalidateCopies(removalOf(newValue))
-    if (isOrdered) return calls.run(newValue.group, signal, caller => setter.set(newValue, wait, [caller]), Infinity)
     this.#flush()
-    return calls.run(newValue.group, signal, caller => this.#order.set(newValue, wait, caller))
+    this.#bulks.hurry(group, key, bulk)
+    const setAt = bulk?.calledAt ?? this.#ports.clock.now()
+    return calls.run(group, caller => this.#order.set(newValue, wait, caller), { signal, setAt })
   }
 
-  /** Calls `send`, which sets many keys, when the earlier writes of this process that concern them have ended. */
-  setMany (scope: SetScope, send: () => Promise<void>): Promise<void> {
+  /** Resolves when the calls of all its sets are over. `maxWriteWait` applies to each of them. */
+  setMany (bulk: Bulk): Promise<void> {
+    const run = (): Promise<void> => this.#bulks.run(bulk)
+    // a stop waits for the sets that have not begun, too
+    return bulk.keys.size > MAX_SETS ? this.#parts.calls.run(bulk.group, run, { maxWait: Infinity }) : run()
+  }
+
+  /** The value that a get has to return because this process has set it, although its owner may not have it yet. */
+  unstoredValue (group: string, key: string): NewValue | undefined {
+    if (!this.#order.hasSets && this.#bulks.isEmpty) return undefined
     this.#flush()
-    return this.#parts.calls.run(scope.group, undefined, () => this.#order.setMany(scope, send))
+    this.#bulks.hurry(group, key)
+    return this.#order.unstoredValue(group, key)
+  }
+
+  /** The removals that a get has to see although they are still in progress, if there are any. */
+  earlierRemovals (): EarlierRemovals | undefined {
+    this.#flush()
+    return this.#parts.own.snapshot()
   }
 
   /** The write behind so many tags has usually been committed, so refusing them would leave its values stale. */
@@ -103,7 +128,8 @@ export class Remover {
   }
 
   readonly #flush = (): void => {
-    const all = this.#merged?.values() ?? []
+    if (this.#merged === undefined) return
+    const all = this.#merged.values()
     this.#merged = undefined
     for (const { removals, callers, done } of all) done.resolve(this.#order.remove(distinct(removals), callers))
   }

@@ -3,17 +3,17 @@
 //
 // - The owner first catches up, also on the sets of the key's previous owner, so that it does not hear of an earlier
 //   removal after it has stored the value.
-// - It stores the value only while the caller still waits. Until the set has resolved, no removal is later than it.
+// - It stores the value only if it has heard of no write that may have been called after the set's call was over.
 
 import { IS_AWAITED, type Setting } from '../../rpc/messages/invalidation.js'
+import { newTicket, removalOf, type Ticket } from '../../rpc/wire/removal.js'
 import { whenSettled } from '../../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
-import type { Ticket } from '../../rpc/wire/removal.js'
+import { repetitionOf, type RequestOrigin } from '../broadcast/machine.js'
 import type { CatchUp } from '../catch-up/catch-up.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
-import type { RequestOrigin } from '../broadcast/machine.js'
 import type { SetOwner } from './set-owner.js'
 
 /** The parts of the removal protocol that a set passes through. */
@@ -25,6 +25,15 @@ interface SetParts {
 }
 
 type IsAwaited = () => boolean | Promise<boolean>
+
+/**
+ * The ticket of a set is odd if its call may be over before the owner has answered, because of a signal or
+ * `maxWriteWait`. Only such sets pay for a question to their sender in a healthy cluster.
+ */
+export function newSetTicket (random: () => number, mayLeave: boolean): Ticket {
+  const ticket = newTicket(random)
+  return ticket - ticket % 2 + Number(mayLeave)
+}
 
 export class SetGate {
   readonly #ports: Ports
@@ -53,7 +62,7 @@ export class SetGate {
 
   /**
    * Runs {@link SetOwner.store}.
-   * @param waitsSince - when the set arrived, if it has waited here for a previous owner
+   * @param waitsSince - when the set arrived, if it has waited here already
    * @throws Error if the value may be old by now
    */
   readonly store = async (sender: RequestOrigin, setting: Setting, waitsSince?: number): Promise<void> => {
@@ -68,12 +77,21 @@ export class SetGate {
       ? catchUp.beforeValuesOf(from)
       : fence.resync().then(() => catchUp.beforeValuesOf(from))
     if (catchingUp !== undefined) await catchingUp
+    const mayLeave = ticket % 2 === 1 && from !== view.self
     // nobody gives up on a member within MAX_STANDSTILL of having answered it
-    const isPrompt = catchingUp === undefined && waitsSince === undefined && !log.has(ticket) &&
+    const isPrompt = !mayLeave && catchingUp === undefined && waitsSince === undefined && !log.has(ticket) &&
       (from === view.self || arrivedAt < (network.peer(from).lease?.knownUntil ?? -Infinity) + MAX_STANDSTILL)
     const since = arrivedAt - 2 * INVALIDATION_TIMEOUT
     const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since || !log.isCurrent(group, key, tags, since, () => false))
-    if (mayBeOld && !await this.#ask(from, ticket)) throw new Error('nobody waits for the set any more')
+    if (mayBeOld && from !== view.self) {
+      const [askedAt, position] = [clock.now(), log.position]
+      if (!await this.#ask(from, ticket)) throw notAwaited()
+      // the caller may have left since it answered, so a write that has arrived meanwhile may be later than the set
+      const isOvertaken = mayLeave && !log.isCurrent(group, key, tags, askedAt, (_ticket, at) => at <= position)
+      if (isOvertaken) return this.store(sender, setting, arrivedAt)
+    }
+    const isDiscarded = log.has(repetitionOf({ ticket, removal: removalOf(setting.newValue) }).ticket)
+    if (isDiscarded || (from === view.self && this.isAwaited(ticket) === false)) throw notAwaited()
     const isOwner = view.ringOf(group).owner(key) === view.self
     // this comes last, because the key may have moved here during any of the waits above
     const takingOver = isOwner || hop === 'forwarded' ? groups.get(group)?.transfer.beforeSetOf(key) : undefined
@@ -102,4 +120,8 @@ export class SetGate {
     if (clock.now() > deadline) throw new Error('the sender of a set did not say in time whether it still waits')
     return isAwaited
   }
+}
+
+function notAwaited (): Error {
+  return new Error('nobody waits for the set any more')
 }

@@ -4,18 +4,38 @@
 import { NotStartedError } from '@libp2p/interface'
 import { InvalidationIncompleteError, messageOf, notStarted } from '../../base/errors.js'
 import { abortReason, onAbortOf } from '../../util/abort-signal.js'
-import { whenSettled } from '../../util/clock.js'
+import { inNextRound, whenSettled, type Timer } from '../../util/clock.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import type { Ports } from '../ports.js'
 
 /** Milliseconds between two warnings of failed writes. The metric counts them all. */
 const REPORT_INTERVAL = 10_000
 
+/**
+ * `maxWriteWait` passes in this many steps, and a round of the event loop counts for one at most. So a caller that was
+ * busy reads its answers before it is overdue, even if the wait is shorter than a tick of the awake clock.
+ */
+const STEPS = 4
+
 /** A write is retried as long as one of its callers waits, and has not reached its deadline. */
 export interface Caller {
   /** Also true while the write goes on in the background. */
   readonly isWaiting: () => boolean
   readonly deadline: number
+  /** Whether the call may be over before its write is, because of a signal or `maxWriteWait`. */
+  readonly mayLeave: boolean
+  /** Called when the call is over. */
+  onLeave?: () => void
+  /** Reports that the owner has stored the value of its set. */
+  readonly onStored: () => void
+}
+
+interface CallOptions {
+  readonly signal?: AbortSignal | undefined
+  /** Milliseconds after which the call resolves, while the work goes on. @default the option `maxWriteWait` */
+  readonly maxWait?: number
+  /** For a set: when it was called, or the `setMany` that it is part of. */
+  readonly setAt?: number
 }
 
 export function isAwaited (callers: readonly Caller[], now: number): boolean {
@@ -31,6 +51,8 @@ export class WriteCalls {
   /** The writes in progress, each with the function that ends its call. */
   readonly #pending = new Map<Promise<void>, (err: Error) => void>()
   #reportedAt = -Infinity
+  /** The set that was stored last. */
+  #lastStored = { setAt: Infinity }
 
   constructor (ports: Ports) {
     this.#ports = ports
@@ -54,19 +76,15 @@ export class WriteCalls {
 
   /** Runs a write whose call has resolved already. */
   inBackground (group: string, work: (caller: Caller) => Promise<void>): void {
-    this.run(group, undefined, work, Infinity).catch(this.#report)
+    this.run(group, work, { maxWait: Infinity }).catch(this.#report)
   }
 
   /**
    * Runs `work` for a caller. No closure in here refers to `work`, because that would keep the value of a replaced set
    * in memory.
-   *
-   * @param maxWait - milliseconds after which the call resolves, while the work goes on
    */
-  run (
-    group: string, signal: AbortSignal | undefined, work: (caller: Caller) => Promise<void>,
-    maxWait = this.#ports.maxWriteWait ?? Infinity
-  ): Promise<void> {
+  run (group: string, work: (caller: Caller) => Promise<void>, options: CallOptions = {}): Promise<void> {
+    const { signal, setAt, maxWait = this.#ports.maxWriteWait ?? Infinity } = options
     const { view, clock } = this.#ports
     if (!view.isOpen) return Promise.reject(notStarted())
     const wasInReach = this.#reachesOwner()
@@ -74,24 +92,37 @@ export class WriteCalls {
     let onFailure: ((err: Error) => void) | undefined = reject
     const end = (err?: Error): void => {
       stopListening()
-      clock.clearTimeout(timer)
+      stopTimer?.()
       if (err === undefined) resolve()
       else onFailure?.(err)
       onFailure = undefined
+      caller.onLeave?.()
     }
     const fail = (err: Error): void => {
       if (onFailure !== undefined && view.isOpen) this.rejected++
       end(err)
     }
     const stopListening = onAbortOf(signal, () => { end(abortReason(signal)) })
-    const timer = maxWait === Infinity
+    let unstoredSince = setAt
+    const stopTimer = maxWait === Infinity
       ? undefined
-      : clock.setTimeout(() => {
+      : this.#whenOverdue(maxWait, () => unstoredSince, () => {
         this.overdue++
-        end()
+        resolve()
         onFailure = this.#report
-      }, maxWait)
-    const done = work({ isWaiting: () => onFailure !== undefined, deadline: clock.now() + INVALIDATION_TIMEOUT })
+        stopListening()
+        caller.onLeave?.()
+      })
+    const caller: Caller = {
+      isWaiting: () => onFailure !== undefined,
+      deadline: clock.now() + INVALIDATION_TIMEOUT,
+      mayLeave: signal !== undefined || stopTimer !== undefined,
+      onStored: () => {
+        this.#lastStored = { setAt: setAt ?? Infinity }
+        unstoredSince = undefined
+      }
+    }
+    const done = work(caller)
     const ended = done.then(() => {
       if (wasInReach && this.#reachesOwner()) end()
       else fail(withoutOwner(group))
@@ -100,6 +131,38 @@ export class WriteCalls {
     whenSettled(ended, () => { this.#pending.delete(ended) })
     if (signal?.aborted === true) end(abortReason(signal))
     return promise
+  }
+
+  /**
+   * Calls `onOverdue` after `maxWait` milliseconds. An overdue set loses its value, so its wait begins again while the
+   * owners are still storing the sets that were called before it. Otherwise a burst would lose most of its values.
+   *
+   * @param setAt - returns when the set was called, if the call is one, and its value is not stored yet
+   * @returns a function that ends the wait
+   */
+  #whenOverdue (maxWait: number, setAt: () => number | undefined, onOverdue: () => void): () => void {
+    const { awake, clock } = this.#ports
+    let timer: Timer | undefined
+    let seen = this.#lastStored
+    const wait = (steps: number): void => {
+      timer = awake.setTimeout(() => {
+        // timers run before the event loop reads what has arrived
+        if (steps === 1) inNextRound(clock, () => { goOn(0) })
+        else goOn(steps - 1)
+      }, Math.ceil(maxWait / STEPS))
+    }
+    const goOn = (left: number): void => {
+      if (timer === undefined) return
+      const isQueued = seen !== this.#lastStored && this.#lastStored.setAt <= (setAt() ?? -Infinity)
+      seen = this.#lastStored
+      if (isQueued || left > 0) wait(isQueued ? STEPS : left)
+      else onOverdue()
+    }
+    wait(STEPS)
+    return () => {
+      awake.clearTimeout(timer)
+      timer = undefined
+    }
   }
 
   /** A stop reports the writes that it cuts off itself. */

@@ -1,192 +1,187 @@
-// Makes the writes of this process to one key take effect in the order of their calls: a write starts when the earlier
-// ones that it conflicts with have ended. Sharing a stream would not be enough, because a request can be sent in parts,
-// forwarded, held back or retried. Stale otherwise:
+// Makes the writes of this process take effect in the order of their calls. Sharing a stream would not be enough,
+// because a request can be sent in parts, forwarded, held back or retried.
 //
-// 1. A key is set, and the request waits at a member that forwards it to a frozen owner.
-// 2. The key is removed, which that member does at once.
-// 3. The set is retried, and brings the removed value back.
+// - A removal never waits. It discards the earlier sets of its values that are not stored yet.
+// - A set waits until the earlier removals of its value have ended, and the earlier set of its key is stored. Meanwhile
+//   a later set of its key takes its place, so no queue builds up.
 //
-// No queue builds up, because nothing waits behind a set that is waiting itself. A later set of its key takes its
-// place. A later removal turns it into a removal of its key, and removals do not conflict with each other.
+// docs/internals/removals.md has the argument.
 
-import { EVERY_GROUP, isExpiry, namesOf, removalOf, type NewValue, type Removal } from '../../rpc/wire/removal.js'
+import { isExpiry, type Announced, type NewValue, type Removal } from '../../rpc/wire/removal.js'
 import { whenSettled } from '../../util/clock.js'
 import { addTo, deleteFrom } from '../../util/limits.js'
-import type { Completer } from './completer.js'
-import type { Setter } from './setter.js'
+import { PendingSet, type SetParts } from './pending-set.js'
+import { subjectOf, subjectsOf, wideSubjectsOf } from './subjects.js'
+import type { Ports } from '../ports.js'
 import type { Caller } from './write-calls.js'
 
-/** The keys that are set, and the tags of their new values. */
-export interface SetScope { readonly group: string, readonly keys: readonly string[], readonly tags: readonly string[] }
-
-/** A set that waits for earlier writes, with the callers of the sets that it has replaced. */
-interface WaitingSet {
-  /** Undefined once the set has become a removal. */
-  newValue: NewValue | undefined
-  subjects: readonly string[]
-  wait: 'all' | 'owner'
-  readonly callers: Caller[]
-  /** The ends of the writes that it waits for. */
-  readonly earlier: ReadonlyArray<Promise<void>>
-  readonly done: PromiseWithResolvers<void>
-}
-
 export class WriteOrder {
-  readonly #completer: Completer
-  readonly #setter: Setter
-  /** The sets that nothing can replace any more. */
-  readonly #sets = new PendingWrites()
-  readonly #removals = new PendingWrites()
+  readonly #ports: Ports
+  readonly #parts: SetParts
+  /** By subject. Those of a key are in the order of their calls. */
+  readonly #sets = new Map<string, Set<PendingSet>>()
+  /** Sets that are listed only under their keys, with their tags. They need no more until a tag or group is removed. */
+  readonly #listedByKey = new Map<PendingSet, readonly string[]>()
+  /** By subject, a promise that resolves when all its removals so far have ended. */
+  readonly #removals = new Map<string, Promise<void>>()
   /** Removals in progress, by their results. They need no entry for each of their keys until a set is called. */
   readonly #unlisted = new Map<Promise<void>, readonly Removal[]>()
-  /** By subject. A key has at most one. */
-  readonly #waiting = new Map<string, Set<WaitingSet>>()
 
-  constructor (completer: Completer, setter: Setter) {
-    this.#completer = completer
-    this.#setter = setter
+  constructor (ports: Ports, parts: SetParts) {
+    this.#ports = ports
+    this.#parts = parts
   }
 
-  /** Sends removals when the earlier sets of their values have ended; in this tick if there are none. */
+  get hasSets (): boolean {
+    return this.#sets.size > 0
+  }
+
+  /** The writes of a node that has stopped never end, so those after its next start must not wait for them. */
+  stop (): void {
+    for (const each of [this.#sets, this.#listedByKey, this.#removals, this.#unlisted, this.#parts.own]) each.clear()
+  }
+
+  /** The value of the last set of a key, until the owner has it. */
+  unstoredValue (group: string, key: string): NewValue | undefined {
+    const last = this.#setsOf([subjectOf('keys', group, key)]).at(-1)
+    return last?.state === 'stored' ? undefined : last?.newValue
+  }
+
+  /** Whether removals concern a set in progress, and so take longer than others. */
+  meetsSet (removals: readonly Removal[]): boolean {
+    if (removals[0]?.kind !== 'keys') this.#listByTags()
+    return this.hasSets && subjectsOf(removals).some(subject => this.#sets.has(subject))
+  }
+
+  /** Sends removals in this tick. */
   remove (removals: readonly Removal[], callers: readonly Caller[]): Promise<void> {
-    const overtaken: WaitingSet[] = []
-    for (const removal of this.#waiting.size === 0 ? [] : removals) {
-      for (const set of this.#waitingFor(subjectsOf([removal]))) {
-        if (isExpiry(removal)) set.newValue &&= { ...set.newValue, ttl: 0 }
-        else this.#discardValue(set)
-        overtaken.push(set)
-      }
+    if (!this.meetsSet(removals)) return this.#list(removals, this.#send(removals, callers))
+    const sets = this.#setsOf(subjectsOf(removals))
+    const inTransit = sets.filter(set => set.isInTransit).map(set => set.stored)
+    const expiries = removals.filter(isExpiry)
+    const removed = new Set(this.#setsOf(subjectsOf(removals.filter(removal => !isExpiry(removal)))))
+    for (const set of sets) {
+      set.neverRepeat()
+      const staysStale = !removed.has(set) && this.#ports.groups.get(set.removal.group)?.servesStale === true
+      if (staysStale) set.newValue &&= { ...set.newValue, ttl: 0 }
+      else this.#discard(set)
     }
-    const done = this.#afterSets(removals, () => this.#completer.remove(removals, callers))
-    if (overtaken.length === 0) return done
+    const rounds = [this.#send(removals, callers)]
+    // A value in transit may arrive after the first round. Then it has to expire, or others may be built from it
+    if (inTransit.length > 0 && (expiries.length > 0 || removals[0]?.kind !== 'keys')) {
+      rounds.push(Promise.all(inTransit).then(() => this.#send(removals, callers)))
+    }
     // the values that those sets replace may lack the tag, and must be gone too
-    return done.then(async () => { await Promise.allSettled(overtaken.map(set => set.done.promise)) })
+    return this.#list(removals, Promise.all(rounds).then(() => {}))
+      .then(async () => { await Promise.allSettled(sets.map(set => set.done)) })
   }
 
-  /** Whether removals have to wait for a set. */
-  mayDelay (removals: readonly Removal[]): boolean {
-    return !this.#sets.isEmpty && this.#sets.endsOf(subjectsOf(removals)).length > 0
-  }
-
-  /** Sends a set when the earlier writes of its key, its tags and its group have ended. */
+  /** Sends a set when the earlier writes of its value allow it; in this tick if there are none. */
   set (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): Promise<void> {
-    const { keys, all: subjects } = subjectsOfSet({ group: newValue.group, keys: [newValue.key], tags: newValue.tags })
-    const earlier = this.#before(keys, subjects)
-    let [set] = this.#waitingFor(keys)
-    if (set === undefined && earlier.length === 0) {
-      return this.#sets.add(subjects, this.#setter.set(newValue, wait, [caller]))
+    const { group, key, tags } = newValue
+    const subject = subjectOf('keys', group, key)
+    const ofKey = [...this.#sets.get(subject) ?? []]
+    let set = ofKey.find(({ state }) => state === 'waiting')
+    for (const other of ofKey) {
+      if (other !== set) other.neverRepeat()
+      if (other.state === 'stored') this.#unlist(other)
     }
-    if (set === undefined) set = this.#enqueue(earlier)
-    else if (containsAll(set.earlier, earlier)) this.#unlist(set)
-    else {
-      // if its callers waited until the newer set may start, steady writes could keep them waiting forever
-      this.#discardValue(set)
-      set = this.#enqueue(this.#before(keys, subjects))
+    const before = (): Array<Promise<void>> => {
+      const sets = ofKey.filter(({ state }) => state === 'storing').map(({ stored }) => stored)
+      const hasRemovals = this.#unlisted.size + this.#removals.size > 0
+      return hasRemovals ? [...sets, ...this.#endsOf([subject, ...wideSubjectsOf(group, tags)])] : sets
     }
-    set.newValue = newValue
-    set.subjects = subjects
-    set.callers.push(caller)
-    if (wait === 'all') set.wait = wait
-    for (const subject of subjects) addTo(this.#waiting, subject, set)
-    return set.done.promise
+    // if its callers waited until the newer set may start, steady writes could keep them waiting forever
+    if (set !== undefined && !containsAll(set.earlier, before())) this.#discard(set)
+    if (set?.state === 'waiting') this.#unlist(set)
+    else set = this.#enqueue(newValue, before())
+    set.replace(newValue, wait, caller)
+    set.subjects = [subject]
+    addTo(this.#sets, subject, set)
+    this.#listedByKey.set(set, tags)
+    this.#discardOnLeave(set, caller)
+    if (set.earlier.length === 0) set.start()
+    return set.done
   }
 
-  /** Calls `send`, which sets many keys, as one write. */
-  setMany (scope: SetScope, send: () => Promise<void>): Promise<void> {
-    const { keys, all } = subjectsOfSet(scope)
-    for (const set of this.#waitingFor(keys)) {
-      this.#unlist(set)
-      void this.#sets.add(set.subjects, set.done.promise)
-    }
-    return this.#sets.add(all, after(this.#before(keys, all), send))
-  }
-
-  #enqueue (earlier: ReadonlyArray<Promise<void>>): WaitingSet {
-    const done = Promise.withResolvers<void>()
-    const set: WaitingSet = { newValue: undefined, subjects: [], wait: 'owner', callers: [], earlier, done }
-    void Promise.all(earlier).then(() => {
-      if (set.newValue === undefined) return
-      this.#unlist(set)
-      done.resolve(this.#sets.add(set.subjects, this.#setter.set(set.newValue, set.wait, set.callers)))
-    })
+  #enqueue (newValue: NewValue, earlier: ReadonlyArray<Promise<void>>): PendingSet {
+    const set = new PendingSet(this.#parts, newValue, earlier)
+    if (earlier.length > 0) void Promise.all(earlier).then(() => { set.start() })
+    whenSettled(set.done, () => { this.#unlist(set) })
     return set
   }
 
-  /** Turns a waiting set into the removal of the value that it would have replaced. */
-  #discardValue (set: WaitingSet): void {
-    const removal = removalOf(set.newValue as NewValue)
-    set.newValue = undefined
-    this.#unlist(set)
-    set.done.resolve(this.#afterSets([removal], () => this.#setter.removeForSet(removal, set.callers)))
+  /** Once the call that has given the value is over, any write of any process is later than that value. */
+  #discardOnLeave (set: PendingSet, caller: Caller): void {
+    caller.onLeave = () => {
+      if (set.callers.at(-1) !== caller) return
+      set.neverRepeat()
+      this.#discard(set)
+    }
   }
 
-  #afterSets (removals: readonly Removal[], send: () => Promise<void>): Promise<void> {
-    const done = this.#sets.isEmpty ? send() : after(this.#sets.endsOf(subjectsOf(removals)), send)
+  /** Ends a set that is not stored yet as a removal of its key, which is later than the key's earlier sets too. */
+  #discard (set: PendingSet): void {
+    const isOpen = ({ state }: PendingSet): boolean => state === 'waiting' || state === 'storing'
+    if (!isOpen(set)) return
+    const ofKey = this.#setsOf(subjectsOf([set.removal]))
+    for (const each of [...ofKey.slice(0, ofKey.indexOf(set)), set].filter(isOpen)) {
+      const removals = [each.removal]
+      each.discard(announced => this.#list(removals, this.#send(removals, each.callers, announced && [announced])))
+      if (!each.isInTransit) this.#unlist(each)
+    }
+  }
+
+  #send (
+    removals: readonly Removal[], callers: readonly Caller[],
+    frames: ReadonlyArray<readonly Announced[]> = this.#parts.completer.announce(removals)
+  ): Promise<void> {
+    const done = this.#parts.completer.remove(frames, callers)
+    // a member applies a frame as a whole
+    this.#parts.own.add(removals, frames.map(frame => (frame.at(-1) as Announced).ticket), done)
+    return done
+  }
+
+  /** Makes later sets wait for removals. @returns `done` */
+  #list (removals: readonly Removal[], done: Promise<void>): Promise<void> {
     this.#unlisted.set(done, removals)
     whenSettled(done, () => { this.#unlisted.delete(done) })
     return done
   }
 
-  /** The ends of the writes that a set has to wait for: the sets of its keys, and the removals of all its subjects. */
-  #before (keys: readonly string[], subjects: readonly string[]): Array<Promise<void>> {
-    for (const [done, removals] of this.#unlisted) void this.#removals.add(subjectsOf(removals), done)
-    this.#unlisted.clear()
-    return [...this.#sets.endsOf(keys), ...this.#removals.endsOf(subjects)]
-  }
-
-  #waitingFor (subjects: readonly string[]): WaitingSet[] {
-    return subjects.flatMap(subject => [...this.#waiting.get(subject) ?? []])
-  }
-
-  #unlist (set: WaitingSet): void {
-    for (const subject of set.subjects) deleteFrom(this.#waiting, subject, set)
-  }
-}
-
-/** For each key, tag and group, a promise that resolves when all its writes so far have ended. */
-class PendingWrites {
-  readonly #ends = new Map<string, Promise<void>>()
-
-  get isEmpty (): boolean {
-    return this.#ends.size === 0
-  }
-
-  endsOf (subjects: readonly string[]): Array<Promise<void>> {
-    return subjects.flatMap(subject => this.#ends.get(subject) ?? [])
-  }
-
-  /** @returns `write` */
-  add (subjects: readonly string[], write: Promise<void>): Promise<void> {
-    for (const subject of subjects) {
-      const release = (): void => { if (this.#ends.get(subject) === end) this.#ends.delete(subject) }
-      const end: Promise<void> = (this.#ends.get(subject)?.then(() => write) ?? write).then(release, release)
-      this.#ends.set(subject, end)
+  /** The ends of the removals of some subjects. They never reject. */
+  #endsOf (subjects: readonly string[]): Array<Promise<void>> {
+    const ends = this.#removals
+    for (const [done, removals] of this.#unlisted) {
+      for (const subject of subjectsOf(removals)) {
+        const release = (): void => { if (ends.get(subject) === end) ends.delete(subject) }
+        const end: Promise<void> = (ends.get(subject)?.then(() => done) ?? done).then(release, release)
+        ends.set(subject, end)
+      }
     }
-    return write
+    this.#unlisted.clear()
+    return subjects.flatMap(subject => ends.get(subject) ?? [])
   }
-}
 
-function after (earlier: ReadonlyArray<Promise<void>>, send: () => Promise<void>): Promise<void> {
-  return earlier.length === 0 ? send() : Promise.all(earlier).then(send)
+  #listByTags (): void {
+    for (const [set, tags] of this.#listedByKey) {
+      const subjects = wideSubjectsOf(set.removal.group, tags)
+      set.subjects = [...set.subjects, ...subjects]
+      for (const subject of subjects) addTo(this.#sets, subject, set)
+    }
+    this.#listedByKey.clear()
+  }
+
+  #setsOf (subjects: readonly string[]): PendingSet[] {
+    return [...new Set(subjects.flatMap(subject => [...this.#sets.get(subject) ?? []]))]
+  }
+
+  #unlist (set: PendingSet): void {
+    this.#listedByKey.delete(set)
+    for (const subject of set.subjects) deleteFrom(this.#sets, subject, set)
+  }
 }
 
 function containsAll<T> (all: readonly T[], some: readonly T[]): boolean {
   return some.every(item => all.includes(item))
-}
-
-/** A subject names a key, a tag or a whole group. */
-function subjectOf (kind: Removal['kind'], group: string, name: string): string {
-  return `${kind} ${group.length} ${group}${name}`
-}
-
-function subjectsOf (removals: readonly Removal[]): string[] {
-  return removals.flatMap(removal => namesOf(removal).map(name => subjectOf(removal.kind, removal.group, name)))
-}
-
-/** The subjects of a set's keys, and those of all removals that would drop its values. */
-function subjectsOfSet ({ group, keys, tags }: SetScope): { keys: string[], all: string[] } {
-  const ofKeys = subjectsOf([{ kind: 'keys', group, keys }])
-  const wider = [group, EVERY_GROUP].flatMap(group =>
-    [subjectOf('all', group, group), ...tags.map(tag => subjectOf('tag', group, tag))])
-  return { keys: ofKeys, all: [...ofKeys, ...wider] }
 }

@@ -68,7 +68,7 @@ describe('the guide to adapters', function () {
     for (const { code } of [...codeBlocks(readDocument('docs/adapters.md')), { code: `// member.js${MEMBER}` }]) {
       const [, file = ''] = /^\/\/ (\w+\.js)/.exec(code) ?? []
       // on a busy machine, the short times would turn hits into misses. guarantees/adapter.spec.ts tests them
-      const patient = code.replace('timeout(50)', 'timeout(60_000)').replace("'50ms'", "'60s'")
+      const patient = code.replace(/'\d+ms'/g, "'60s'")
       await writeFile(join(folder, file), patient.replace("cluster: 'shop'", `cluster: 'shop ${process.pid}'`))
     }
     return await import(pathToFileURL(join(folder, 'member.js')).href) as Member

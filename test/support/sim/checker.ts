@@ -1,23 +1,20 @@
-// What has to be so, whatever happens. Of the guarantees in docs: G1 to G4 and G6, and that all comes to an end.
+// Asserts that no read is stale, no get fails, and every call ends. load-checker.ts asserts that each key loads once,
+// and write-rules.ts what holds for writes that have not resolved.
 //
-// No stale read: when a removal resolves, the nodes that it covers are given a bar for its keys, which is
-// when it was called. Where a value is below the bar, that was born before, it is stale. A load is born
-// when it begins. A set is born when it has resolved: how one that is under way comes out beside a
-// removal, or one that has failed, is left open.
+// Each value has a time of birth. That of a load is its start. That of a set is the end of its call, also by an abort
+// or by `maxWriteWait`; before that, it may win or lose against any removal. When a removal resolves, the processes
+// that it covers must no longer serve a value of its keys that was born before its call.
 //
-// A node is covered that the remover, or the owner, holds alive both when the removal is called and when
-// it resolves, and one that was frozen all the while.
-// - All that run are covered, and nothing is between them: a get anywhere, from whomever its answer comes.
-// - Else what a covered node has in its own memory. A get may be answered by one that is not covered, and what such a
-//   one answers may be kept by a node that takes it for the owner, being back there, until it has met those who
-//   removed.
-// - What a node has that the network kept from the remover: that may have taken the key for its own, but
-//   where it still takes the owner for the owner, its copies are covered.
-// - When all has been well again for a while: everything everywhere, if one of those who knew of it is left.
+// A removal covers the processes that the remover or the owner takes for alive from its call to its end, and those that
+// are frozen throughout. What is checked depends on whom it covers:
 //
-// With a quorum there are no such exceptions: a removal covers every get of every process, later ones included.
+// - If it covers all processes, and no link between them was cut: every later get.
+// - Otherwise: what the covered processes have in memory. Their gets may be answered by a process that is not covered.
+// - At a process that was cut off from the remover: only its local copies, while it agrees about their owner.
+// - Once the cluster has healed: everything, if a process that knew of the removal is still running.
 //
-// Of what has expired the same holds, but for one thing: it may be answered with as long as nobody takes it for fresh.
+// With a quorum, a removal covers every get of every process, later ones included. An expiry is checked like a removal,
+// except that the value may still be served as a stale one.
 
 import { ageOfOwned } from '../../../src/group/locate.js'
 import { AllBars } from './bars.js'
@@ -25,6 +22,7 @@ import { hasOnlyFrozen, longestBesideFrozen } from './coverage.js'
 import { Coverage } from './coverage.js'
 import { LoadChecker } from './load-checker.js'
 import { INJECTED } from './origin.js'
+import { WriteRules } from './write-rules.js'
 import type { Versioned } from './origin.js'
 import type { Change, Get } from './operations.js'
 import type { LoadCheckerInit } from './load-checker.js'
@@ -78,11 +76,13 @@ export class Checker {
   readonly #gone = new AllBars()
   readonly #old = new AllBars()
   readonly #coverage: Coverage
+  readonly #rules: WriteRules
   readonly #init: CheckerInit
 
   constructor (init: CheckerInit) {
     this.#init = init
     this.#coverage = new Coverage(init.network)
+    this.#rules = new WriteRules({ ...init, isOneView: () => this.isOneView(), fail: what => { this.fail(what) } })
     this.loads = new LoadChecker({
       ...init,
       now: () => this.now,
@@ -130,6 +130,7 @@ export class Checker {
       key,
       bar: this.#gone.gets.at(node, key),
       freshBar: this.#old.gets.at(node, key),
+      ownWrite: this.#rules.lastWrite(node, key),
       beganAt: this.now,
       mayLeave
     }
@@ -148,6 +149,8 @@ export class Checker {
       `get ${get.key} → ${value === undefined ? 'nothing' : `v${value.version}, source ${value.source}`}`
     )
     if (value !== undefined) this.#checkAge(value, get)
+    const source = value && this.#init.origin.sources.get(value.source)
+    if (source !== undefined && !this.#mayLackQuorum) this.#rules.checkRead(get, source)
     if (value !== undefined) {
       this.#check(
         value,
@@ -212,7 +215,7 @@ export class Checker {
       return
     }
     this.fail(
-      `G2: get of ${get.key} at ${get.node.name}, begun at ${get.beganAt.toFixed(2)}, failed with ${err.name}: ` +
+      `get of ${get.key} at ${get.node.name}, begun at ${get.beganAt.toFixed(2)}, failed with ${err.name}: ` +
         `${err.message}`
     )
   }
@@ -232,7 +235,7 @@ export class Checker {
     } else if (value.version > this.#init.origin.version(key)) {
       this.fail(`a version that never was: ${what} was answered with ${JSON.stringify(value)}`)
     } else if (source.born < bar) {
-      this.fail(`G3: ${what} was answered with v${value.version} of source ${value.source}, from before a removal`)
+      this.fail(`stale read: ${what} was answered with v${value.version} of source ${value.source}`)
     }
   }
 
@@ -257,6 +260,7 @@ export class Checker {
       `calls ${what} of ${keys.join()}, owned by ${owners.map(owner => owner?.name ?? '?').join()}`
     )
     this.changes.add(change)
+    this.#rules.called(change)
     this.loads.removalBegins(what, keys)
     this.counts.changes++
     return change
@@ -293,16 +297,13 @@ export class Checker {
     this.audit(keys)
   }
 
-  /**
-   * The owner has a new value, and the others are being notified. Until they know, they may answer with the one before;
-   * but what is removed later is gone.
-   */
-  stored (change: Change): void {
+  /** The call has resolved, by `wait: 'owner'` or `maxWriteWait`. The write goes on, so reads may be stale. */
+  goesOn (change: Change): void {
     if (!this.#over(change, LONGEST_ECHO)) return
     this.counts.resolved++
     this.#init.trace.add(
       change.node.name,
-      `${change.what} of ${change.keys.join()} called at ${change.calledAt.toFixed(2)} is stored`
+      `${change.what} of ${change.keys.join()} called at ${change.calledAt.toFixed(2)} goes on`
     )
   }
 
@@ -408,6 +409,7 @@ export class Checker {
       }
     }
     this.loads.tick()
+    this.#rules.tick()
     for (const { group } of this.#init.network.processes.values()) {
       const { items, bytes, hotItems, hotBytes } = group.stats()
       if (Math.min(items, bytes, hotItems, hotBytes) < 0) this.fail('a count below zero')

@@ -1,4 +1,4 @@
-// Loads: one at a time for a key while nothing is wrong (G1), and none that all its callers have aborted (G6).
+// Asserts that a healthy cluster runs one load of a key at a time, and none whose callers have all aborted.
 
 import { raise } from './bars.js'
 import type { Load, Origin } from './origin.js'
@@ -92,7 +92,8 @@ export class LoadChecker {
         .some(({ stallSeenAt }) => stallSeenAt >= other.beganAt - LONGEST_SPIKE)
       if (!isRemoved && !isNotified && !isTurnedAway && !isHedged) {
         fail(
-          `G1: ${load.node.name} loads ${load.key}, which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`
+          `second load: ${load.node.name} loads ${load.key}, ` +
+            `which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`
         )
       }
     }
@@ -110,7 +111,7 @@ export class LoadChecker {
       } else load.unwantedSince ??= now()
       if (load.unwantedSince !== undefined && now() - load.unwantedSince > LONGEST_UNWANTED) {
         fail(
-          `G6: nobody waits for the load of ${load.key} at ${load.node.name} begun at ${load.beganAt.toFixed(2)}, ` +
+          `nobody waits for the load of ${load.key} at ${load.node.name} begun at ${load.beganAt.toFixed(2)}, ` +
             'and it goes on'
         )
       }

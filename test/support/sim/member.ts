@@ -33,6 +33,7 @@ export interface MemberInit {
   /** Whether the member may take the ring position of one that stops. */
   mayReplace: boolean
   quorum: number | undefined
+  maxWriteWait: number | undefined
   rpcTimeout: number
   timing: Timing
   /** The machine whose folder keeps the member's values. Without one, they end with the process. */
@@ -63,8 +64,8 @@ export function createMember (process: SimNode, init: MemberInit): Member {
   const groups = new Map<string, CacheGroup<unknown>>()
   const events = new EventEmitter<NodeEvents>()
   const warnOfWrite = (_code: string, message: string): void => { init.warn(message) }
-  const { mayReplace, quorum } = init
-  const node = { self, groups, events, clock, awake, random, log, warnOfWrite, mayReplace, quorum }
+  const { mayReplace, quorum, maxWriteWait } = init
+  const node = { self, groups, events, clock, awake, random, log, warnOfWrite, mayReplace, quorum, maxWriteWait }
   const core: RingCore = new RingCore({ ...node, membership: () => membership }, {
     protocols: ['/rpc/1.6.0'],
     relayProtocol: '/relay/1.2.0',

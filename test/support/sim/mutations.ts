@@ -7,5 +7,6 @@ import { mutations as overlaps } from './mutations/overlaps.js'
 import { mutations as quorum } from './mutations/quorum.js'
 import { mutations as removals } from './mutations/removals.js'
 import { mutations as transfers } from './mutations/transfers.js'
+import { mutations as writes } from './mutations/writes.js'
 
-export const MUTATIONS = [...removals, ...quorum, ...overlaps, ...loads, ...transfers, ...folder, ...firewalls]
+export const MUTATIONS = [removals, writes, quorum, overlaps, loads, transfers, folder, firewalls].flat()

@@ -11,6 +11,8 @@ export interface Get {
   mayLeave: boolean
   /** For what is fresh. */
   freshBar: number
+  /** The last write of the key that its process had called before it. */
+  ownWrite: Change | undefined
 }
 
 export interface Change {

@@ -21,6 +21,8 @@ export interface Source {
   born: number
   /** {@link OriginInit.now} when it was there; undefined = it is not known to be. */
   madeAt?: number
+  /** The call, if it is a set. */
+  set?: { node: SimNode, called: number }
 }
 
 export interface Load {

@@ -12,6 +12,8 @@ export interface Plan {
   nodes: number
   /** The option of all members. Fewer than twice as many processes run at a time. */
   quorum?: number
+  /** The option of every other process. The writes of the rest show whether an overdue set comes back. */
+  maxWriteWait?: number
   keys: string[]
   weather: Weather
   options: GroupOptions<Versioned> & { ttl?: number | undefined, maxBytes?: number | undefined }

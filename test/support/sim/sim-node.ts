@@ -51,6 +51,7 @@ export interface SimNodeInit {
   /** It may take the place of one that stops. @default false */
   isUnnamed?: boolean
   quorum?: number | undefined
+  maxWriteWait?: number | undefined
   rpcTimeout: number
   timing: Timing
   place: Place
@@ -126,6 +127,7 @@ export class SimNode implements Host {
     isClient = false,
     isUnnamed = false,
     quorum,
+    maxWriteWait,
     rpcTimeout,
     timing,
     place,
@@ -170,6 +172,7 @@ export class SimNode implements Host {
       },
       mayReplace: isUnnamed && !onlyAsks,
       quorum,
+      maxWriteWait,
       rpcTimeout,
       timing,
       machine,

@@ -138,6 +138,7 @@ class Run {
     const plan = this.#plan = quorum ? withQuorum(basic, forFirewalls) : basic
     // the short delay exceeds a round trip, so only faults and spikes cause hedges
     plan.options.hedge = ([undefined, 100, 100, 100, undefined, 100, false] as const)[seed % 7]
+    if (seed % 5 === 1 && !quorum) plan.maxWriteWait = 50
     const now = (): number => this.#scheduler.now
     // most clusters with a folder are those of one machine
     this.#spread = seed % 5 === 0 ? 3 : 1
@@ -281,6 +282,7 @@ class Run {
       name,
       origin: this.#origin,
       quorum,
+      maxWriteWait: index % 2 === 0 ? this.#plan.maxWriteWait : undefined,
       options,
       makers: this.#makers,
       isUnnamed: (this.#seed >> 2) % 2 === 1,

@@ -9,7 +9,7 @@ import type { Makers, Plan } from './plan.js'
 import type { SimNetwork } from './sim-network.js'
 import type { SimNode } from './sim-node.js'
 import type { GetOptions } from '../../../src/base/types/group.js'
-import type { Get } from './operations.js'
+import type { Change, Get } from './operations.js'
 
 export interface WorkloadInit {
   plan: Plan
@@ -185,12 +185,19 @@ export class Workload {
 
   // ---- changing ----
 
-  #change (node: SimNode): void {
+  /** Some callers do not await a write, and go on with a get or another write of the key in the same tick. */
+  #change (node: SimNode, key = this.#key()): void {
+    this.#write(node, key)
+    const next = this.#random()
+    if (next < 0.15) this.#change(node, key)
+    else if (next < 0.4) this.#get(node, key)
+  }
+
+  #write (node: SimNode, key: string): void {
     const random = this.#random
     const { plan: { keys } } = this.#init
     const { group } = node
     const what = random()
-    const key = this.#key()
     const expires = this.#init.makers !== 'load' && this.#init.extra() < 0.5
     if (what < 0.45) {
       this.#remove(node, expires ? 'expire' : 'remove', [key], signal =>
@@ -221,7 +228,7 @@ export class Workload {
     const change = checker.call(node, what, keys, { mayLeave, isExpiry })
     this.#lookAt(keys, MEANWHILE)
     work(controller.signal).then(() => {
-      checker.resolved(change)
+      this.#resolved(change)
       this.#lookAt(keys)
     }, (err: unknown) => { checker.unresolved(change, err as Error) })
   }
@@ -229,18 +236,32 @@ export class Workload {
   #set (node: SimNode, key: string): void {
     const { checker, origin, stamp } = this.#init
     const version = origin.update(key)
-    const source: Source = { key, version, born: Infinity }
-    const change = checker.call(node, 'set', [key])
+    const mayLeave = this.#random() < 0.15
+    const change = checker.call(node, 'set', [key], { mayLeave })
+    const source: Source = { key, version, born: Infinity, set: change }
+    const controller = new AbortController()
+    if (mayLeave) node.clock.setTimeout(() => { controller.abort() }, this.#random() ** 2 * 100)
     this.#lookAt([key], MEANWHILE)
     // by the version, so that the schedule is the same for either
     const wait = version % 3 === 0 ? 'owner' : 'all'
-    node.group.set(key, { key, version, source: origin.newSource(source) }, { tags: [tagOf(key)], wait }).then(() => {
+    const options = { tags: [tagOf(key)], wait, ...mayLeave && { signal: controller.signal } } as const
+    node.group.set(key, { key, version, source: origin.newSource(source) }, options).then(() => {
       source.born = stamp()
       source.madeAt = node.network.scheduler.now
-      if (wait === 'owner') checker.stored(change)
-      else checker.resolved(change)
+      if (wait === 'owner') checker.goesOn(change)
+      else this.#resolved(change)
       this.#lookAt([key])
-    }, (err: unknown) => { checker.unresolved(change, err as Error) })
+    }, (err: unknown) => {
+      if ((err as Error).name === 'AbortError') source.born = stamp()
+      checker.unresolved(change, err as Error)
+    })
+  }
+
+  #resolved (change: Change): void {
+    const { checker } = this.#init
+    const { maxWriteWait = Infinity } = change.node.core.context
+    if (checker.now - change.calledAt < maxWriteWait) checker.resolved(change)
+    else checker.goesOn(change)
   }
 
   #lookAt (keys: readonly string[], within = CURIOUS): void {

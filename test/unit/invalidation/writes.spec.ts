@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { GroupNotFoundError, InvalidationIncompleteError, OwnerUnreachableError } from '../../../src/base/errors.js'
-import { STORE } from '../../../src/rpc/messages/invalidation.js'
+import { STORE, SUBMIT } from '../../../src/rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../../../src/rpc/peer.js'
 import { MAX_BATCH_KEYS, MAX_KEY_BYTES } from '../../../src/util/constants.js'
 import { INVALIDATION_TIMEOUT, LEASE } from '../../../src/util/time-windows.js'
@@ -114,22 +114,36 @@ describe('a set', () => {
     expect((err.cause as Error).message).to.equal('no stream')
   })
 
-  describe('of a large value, when the route to the owner loses large packets,', () => {
-    it('is relayed by the first member that large packets reach', async () => {
-      const { set, network, verbs } = await start('b', 'c', 'd', 'me')
-      network.onStore = async id => id === 'd' ? undefined : tooLarge(id)
-      await set()
-      expect(verbs().slice(0, 3)).to.deep.equal(['store b owner k', 'store c owner k', 'store d owner k'])
-    })
+  it('rejects at once and removes the old value if the route to the owner loses large packets', async () => {
+    const { set, clock, network, verbs } = await start('b', 'c', 'me')
+    network.onStore = tooLarge
+    expect(await rejection(set()))
+      .to.be.instanceOf(OwnerUnreachableError).with.property('cause').that.is.instanceOf(LargePacketsLostError)
+    expect(verbs()).to.deep.equal(['store b owner k', 'notify b', 'notify c'])
+    expect(clock.now()).to.be.below(500)
+  })
 
-    it('rejects at once and removes the old value if no member can relay it', async () => {
-      const { set, clock, network, verbs } = await start('b', 'c', 'me')
-      network.onStore = async id => id === 'b' ? tooLarge(id) : fail()
-      expect(await rejection(set()))
-        .to.be.instanceOf(OwnerUnreachableError).with.property('cause').that.is.instanceOf(LargePacketsLostError)
-      expect(verbs()).to.deep.equal(['store b owner k', 'store c owner k', 'notify b', 'notify c'])
-      expect(clock.now()).to.be.below(500)
-    })
+  it('does not wait for a removal that was in progress when the node stopped', async () => {
+    const { set, remover, coherence, network, clock, verbs } = await start('b', 'me')
+    const { onNotify } = network
+    network.onNotify = () => new Promise(() => {})
+    const removal = rejection(remover.remove([keys('k')]))
+    await clock.advance(1)
+    coherence.stop()
+    await removal
+    network.onNotify = onNotify
+    coherence.start()
+    await set()
+    expect(verbs()).to.include('store b owner k')
+  })
+})
+
+describe('a leader', () => {
+  it('answers a repeated submission of a group as cancelled, because its first broadcast may have been', async () => {
+    const { receive, finish } = await start('me', 'b', 'c')
+    const submission = { isRecovery: false, removals: [{ ticket: 7, removal: { kind: 'all', group: 'g' } as const }] }
+    const submit = async (): Promise<boolean> => (await finish(receive('b', SUBMIT, submission))).isCancelled
+    expect([await submit(), await submit()]).to.deep.equal([false, true])
   })
 })
 
@@ -144,7 +158,7 @@ describe('a member that is asked to store a value', () => {
     const { network, group, receive } = await start('b', 'me', 'c')
     await receive('c', STORE, { ticket: 7, newValue, hop: 'owner' })
     expect([network.done, group.done]).to.deep.equal([['store b forwarded k'], []])
-    await receive('c', STORE, { ticket: 8, newValue, hop: 'forwarded' })
+    await receive('c', STORE, { ticket: 10, newValue, hop: 'forwarded' })
     expect(group.done).to.deep.equal(['invalidate k', 'store k'])
   })
 
@@ -157,7 +171,7 @@ describe('a member that is asked to store a value', () => {
     const verb = isStored ? 'stores' : 'does not store'
     it(`${verb} a retried value if ${what} was removed after the first attempt`, async () => {
       const { group, coherence, receive, finish } = await start('me', 'b')
-      await finish(coherence.broadcaster.passOn([{ ticket: 7, removal: keys('k') }, { ticket: 8, removal }]))
+      await finish(coherence.broadcaster.passOn([{ ticket: 7, removal: keys('k') }, { ticket: 10, removal }]))
       await receive('b', STORE, { ticket: 7, newValue, hop: 'owner' })
       expect(group.done.includes('store k')).to.equal(isStored)
     })

@@ -1,0 +1,76 @@
+// Paces the sets of a long `setMany`, which would otherwise block the event loop and overload the owners. The call
+// still takes effect at once: a set that has not begun does so as soon as a later call concerns its key.
+
+import { subjectsOf, wideSubjectsOf } from './subjects.js'
+import type { KeyRemoval, Removal } from '../../rpc/wire/removal.js'
+
+/** One `setMany` runs this many sets at a time. */
+export const MAX_SETS = 1_000
+
+export interface Bulk {
+  readonly group: string
+  /** Those of all its values. */
+  readonly tags: readonly string[]
+  /** The keys whose sets have not begun. */
+  readonly keys: Set<string>
+  readonly calledAt: number
+  /** Encodes and sets the value of a key. Never rejects. */
+  readonly set: (key: string) => Promise<unknown>
+  /** Returns a promise if the event loop should run before the next set. */
+  readonly giveWay: () => Promise<void> | undefined
+}
+
+export class BulkSets {
+  /** In the order of their calls, each with the writes that later calls have begun for it. */
+  readonly #open = new Map<Bulk, Array<Promise<unknown>>>()
+
+  get isEmpty (): boolean {
+    return this.#open.size === 0
+  }
+
+  /** Begins the first {@link MAX_SETS} sets in this tick, and resolves when all have ended. */
+  async run (bulk: Bulk): Promise<void> {
+    const { keys, set, giveWay } = bulk
+    const hurried: Array<Promise<unknown>> = []
+    const setSome = async (): Promise<void> => {
+      for (const key of keys) {
+        keys.delete(key)
+        await set(key)
+        await giveWay()
+      }
+    }
+    if (keys.size > MAX_SETS) this.#open.set(bulk, hurried)
+    await Promise.all(Array.from({ length: Math.min(MAX_SETS, keys.size) }, setSome))
+    this.#open.delete(bulk)
+    await Promise.all(hurried)
+  }
+
+  /** Begins the sets of a key. @param before - only those of the calls before this one */
+  hurry (group: string, key: string, before?: Bulk): void {
+    for (const [bulk, hurried] of this.#open) {
+      if (bulk === before) return
+      if (bulk.group === group && bulk.keys.delete(key)) hurried.push(bulk.set(key))
+    }
+  }
+
+  /**
+   * Call this before removals start. The sets that they would discard are replaced by one removal of their keys.
+   * @param remove - carries that removal out
+   * @returns the ends of those removals
+   */
+  overtake (removals: readonly Removal[], remove: (removal: KeyRemoval) => Promise<void>): Array<Promise<void>> {
+    const subjects = new Set(subjectsOf(removals))
+    return [...this.#open].flatMap(([{ group, tags, keys }, hurried]) => {
+      const named = wideSubjectsOf(group, tags).some(subject => subjects.has(subject))
+        ? [...keys]
+        : removals.flatMap(removal => removal.kind === 'keys' && removal.group === group ? removal.keys : [])
+      const overtaken = named.filter(key => keys.delete(key))
+      if (overtaken.length === 0) return []
+      const done = remove({ kind: 'keys', group, keys: overtaken })
+      // run() reports a failure, but only at its end
+      done.catch(() => {})
+      hurried.push(done)
+      return done
+    })
+  }
+}

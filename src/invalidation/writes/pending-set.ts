@@ -1,0 +1,145 @@
+// A set of this process, from its call to its end. It has two steps under one ticket: the key's owner stores the value
+// (setter.ts), and then a broadcast removes the old value everywhere else.
+//
+//     waiting ──► storing ◄──► stored      back to storing if the owner ends before the broadcast does
+//        └───────────┴───────► discarded   the set ends as a removal of its key
+//
+// write-order.ts decides when it starts, and whether it is discarded.
+
+import { InvalidationIncompleteError } from '../../base/errors.js'
+import { removalOf, type Announced, type KeyRemoval, type NewValue } from '../../rpc/wire/removal.js'
+import { repetitionOf } from '../broadcast/machine.js'
+import type { Applier } from '../applier.js'
+import type { Completer } from './completer.js'
+import type { OwnRemovals } from './own-removals.js'
+import type { Setter } from './setter.js'
+import type { Caller, WriteCalls } from './write-calls.js'
+
+export interface SetParts {
+  readonly applier: Applier
+  readonly calls: WriteCalls
+  readonly completer: Completer
+  readonly own: OwnRemovals
+  readonly setter: Setter
+}
+
+export class PendingSet {
+  state: 'waiting' | 'storing' | 'stored' | 'discarded' = 'waiting'
+  /** Undefined once it will not be sent again. */
+  newValue: NewValue | undefined
+  subjects: readonly string[] = []
+  /** The last one has given the value. The sets of the others were replaced while they waited. */
+  readonly callers: Caller[] = []
+  readonly removal: KeyRemoval
+  /** The ends of the writes that it waits for. */
+  readonly earlier: ReadonlyArray<Promise<void>>
+  readonly #parts: SetParts
+  readonly #done = Promise.withResolvers<void>()
+  #stored = Promise.withResolvers<void>()
+  #wait: 'all' | 'owner' = 'owner'
+  #sent: Announced | undefined
+  #mayRepeat = true
+
+  constructor (parts: SetParts, newValue: NewValue, earlier: ReadonlyArray<Promise<void>>) {
+    this.#parts = parts
+    this.removal = removalOf(newValue)
+    this.earlier = earlier
+  }
+
+  get done (): Promise<void> {
+    return this.#done.promise
+  }
+
+  /** Resolves when the value has been stored, or never will be. */
+  get stored (): Promise<void> {
+    return this.#stored.promise
+  }
+
+  /** Whether the value may be on its way to the owner. */
+  get isInTransit (): boolean {
+    return this.state === 'storing' || (this.state === 'discarded' && this.#sent !== undefined)
+  }
+
+  /** @param wait - 'owner' = this caller waits only for the first step */
+  replace (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): void {
+    this.newValue = newValue
+    this.callers.push(caller)
+    if (wait === 'all') this.#wait = wait
+  }
+
+  start (): void {
+    if (this.state !== 'waiting') return
+    this.state = 'storing'
+    this.#parts.completer.afterResync(() => this.#run()).then(
+      () => { if (this.state !== 'discarded') this.#end() },
+      (err: unknown) => { if (this.state !== 'discarded') this.#end(err) }
+    )
+  }
+
+  /** Makes sure that the value is not stored a second time, because a later write may have taken effect by then. */
+  neverRepeat (): void {
+    this.#mayRepeat = false
+    if (this.state === 'stored') this.newValue = undefined
+  }
+
+  /**
+   * Ends a set that is not stored yet as a removal of its key. If the value has been sent, that takes two tickets. The
+   * set's own ends the owner's bar. The next one drops the value if it has arrived, or makes the owner refuse it.
+   *
+   * @param remove - carries out the removal, under these tickets if there are any
+   */
+  discard (remove: (announced: readonly Announced[] | undefined) => Promise<void>): void {
+    const { applier, setter } = this.#parts
+    const { removal } = this
+    const { group, keys: [key = ''] } = removal
+    this.state = 'discarded'
+    this.newValue = undefined
+    applier.invalidate(removal)
+    remove(this.#sent && [this.#sent, repetitionOf(this.#sent)]).then(() => { this.#end() }, (err: unknown) => {
+      const [owner] = err instanceof InvalidationIncompleteError ? err.members : []
+      this.#end(owner === undefined ? err : setter.unreachable(group, key, String(owner), err))
+    })
+  }
+
+  async #run (): Promise<void> {
+    const { applier, calls, completer, own, setter } = this.#parts
+    const { callers, removal } = this
+    const isStoring = (): boolean => this.state === 'storing'
+    if (!isStoring()) return
+    const sent = this.#sent = { ticket: setter.newTicket(callers.at(-1) as Caller), removal }
+    completer.checkQuorum([sent])
+    for (;;) {
+      const owner = await setter.store(sent, this.newValue as NewValue, callers, isStoring)
+      if (!isStoring()) return
+      this.state = 'stored'
+      if (!this.#mayRepeat) this.newValue = undefined
+      // in this tick, so that this process does not answer its callers with the value that they have replaced
+      applier.hear([sent])
+      this.#stored.resolve()
+      for (const caller of callers) caller.onStored()
+      const broadcast = (callers: readonly Caller[]): Promise<void> => {
+        const done = completer.complete([sent], callers)
+        // a get that fails over may reach a member that still has the old value
+        own.add([removal], [sent.ticket], done, owner)
+        return done
+      }
+      if (this.#wait === 'owner') {
+        completer.checkQuorum([sent])
+        return calls.inBackground(removal.group, caller => broadcast([caller]))
+      }
+      await broadcast(callers)
+      // an owner that has ended meanwhile may have taken the value with it
+      if (!this.#mayRepeat || !setter.mustRepeat(owner, callers)) return
+      this.state = 'storing'
+      this.#stored = Promise.withResolvers()
+    }
+  }
+
+  #end (err?: unknown): void {
+    if (this.state === 'storing') this.state = 'stored'
+    this.newValue = undefined
+    this.#stored.resolve()
+    if (err === undefined) this.#done.resolve()
+    else this.#done.reject(err)
+  }
+}

@@ -1,0 +1,140 @@
+// The three rules of docs/coherence.md for writes that nobody awaits, for every kind of write.
+
+import { expect } from 'chai'
+import { Keyv } from 'keyv'
+import { KeyvGroupcache } from '../../src/integrations/keyv/index.js'
+import { rejection } from '../support/thrown.js'
+import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { abortedAfter, duration, sleep } from '../support/virtual-time.js'
+import type { Group, SetOptions } from '../../src/index.js'
+
+type Write = (group: Group<string>, key: string, options?: SetOptions) => Promise<unknown>
+
+const TAGGED = { tags: ['t'] }
+/** So many that the set of a key after them has not begun when the call returns. */
+const OTHERS = Array.from({ length: 1_000 }, (_, i) => [`other ${i}`, ''] as const)
+/** Milliseconds: less than any wait for a member that is blocked. */
+const AT_ONCE = 100
+
+const SETS: Record<string, Write> = {
+  set: (group, key, options) => group.set(key, 'new', { ...TAGGED, ...options }),
+  setMany: (group, key, options) => group.setMany([[key, 'new']], { ...TAGGED, ...options })
+}
+const longSetMany: Write = (group, key) => group.setMany([...OTHERS, [key, 'new']], TAGGED)
+const REMOVALS: Record<string, Write> = {
+  remove: (group, key) => group.remove(key),
+  removeByTag: group => group.removeByTag('t'),
+  expire: (group, key) => group.expire(key),
+  clear: group => group.clear()
+}
+
+describe('a write that nobody awaits', () => {
+  useVirtualTime()
+
+  for (const [name, write] of Object.entries({ ...SETS, ...REMOVALS })) {
+    it(`is seen by the next reads of its process, while a third member is blocked: ${name}`, async () => {
+      const cluster = await startCluster(['a', 'b', 'c'])
+      const { a } = await cluster.group({ load: undefined })
+      // the first miss after a join asks the previous owners
+      await a.getMany([cluster.key('a'), cluster.key('b')])
+      const expected = name in SETS ? 'new' : undefined
+      for (const key of [cluster.key('a'), cluster.key('b')]) {
+        await a.set(key, 'old', TAGGED)
+        await a.get(key)
+        const release = cluster.hold('c', 'a')
+        // the write has to queue behind the broadcast of this one
+        const earlier = a.remove('another key')
+        await sleep(1)
+        const writing = write(a, key)
+        const reads = Promise.all([a.get(key), a.getMany([key]), a.has(key), Promise.resolve(a.peek(key))])
+        expect(await duration(reads)).to.be.below(AT_ONCE)
+        expect(await reads).to.deep.equal([expected, [expected], name in SETS, expected])
+        release()
+        await Promise.all([earlier, writing])
+      }
+    })
+  }
+
+  it('is seen after an earlier one, even while that is held up', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a, b } = await cluster.group({ load: undefined })
+    const key = cluster.key('b')
+    const writes = [a.remove('another key'), a.set(key, 'o'.repeat(150_000)), a.remove(key)]
+    const reads = [a.get(key)]
+    writes.push(a.set(key, 'last'))
+    reads.push(a.get(key), a.getOrSet(key, () => 'made'))
+    expect(await Promise.all(reads)).to.deep.equal([undefined, 'last', 'last'])
+    await Promise.all(writes)
+    expect(await b.get(key)).to.equal('last')
+  })
+
+  it('is seen, and keeps its place, if it is the end of a long setMany', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const { a, b } = await cluster.group({ load: undefined })
+    const key = cluster.key('b')
+    expect((await Promise.all([longSetMany(a, key), a.get(key)]))[1]).to.equal('new')
+    for (const remove of [() => a.remove(key), () => a.removeByTag('t')]) {
+      expect((await Promise.all([longSetMany(a, key), remove(), a.get(key)]))[2]).to.equal(undefined)
+      expect(await b.get(key)).to.equal(undefined)
+    }
+  })
+
+  it('is seen through Keyv', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const open = (name: 'a' | 'b'): Keyv => new Keyv({ store: new KeyvGroupcache(cluster.member(name)) })
+    const keyv = open('a')
+    open('b')
+    await sleep(1_000)
+    for (const key of ['k1', 'k2', 'k3', 'k4']) {
+      for (const remove of [() => keyv.delete(key), () => keyv.clear()]) {
+        await keyv.set(key, 'old')
+        await keyv.get(key)
+        expect((await Promise.all([remove(), keyv.get(key)]))[1], String(remove)).to.equal(undefined)
+      }
+    }
+  })
+
+  for (const [name, remove] of Object.entries(REMOVALS)) {
+    for (const owner of ['b', 'c'] as const) {
+      const what = owner === 'b' ? 'broadcast' : 'owner'
+      it(`does not wait behind a set whose ${what} is blocked: ${name}`, async () => {
+        const cluster = await sharedCluster('a', 'b', 'c')
+        const { a, b } = await cluster.group({ load: undefined })
+        const key = cluster.key(owner)
+        await a.set(key, 'old', TAGGED)
+        await b.get(key)
+        expect(b.peek(key)).to.equal('old')
+        const release = cluster.hold('a', 'c')
+        const set = a.set(key, 'new', TAGGED)
+        await sleep(1)
+        const removal = remove(a, key)
+        await sleep(AT_ONCE)
+        expect(b.peek(key)).to.equal(undefined)
+        release()
+        await Promise.all([set, removal])
+        expect(await b.get(key)).to.equal(undefined)
+      })
+    }
+  }
+
+  for (const [name, set] of Object.entries(SETS)) {
+    for (const how of ['overdue', 'aborted'] as const) {
+      it(`never undoes a later removal of another process, once it is ${how}: ${name}`, async () => {
+        const cluster = await startCluster(['a', 'b', 'c'], member =>
+          member === 'a' && how === 'overdue' ? { maxWriteWait: 50 } : {})
+        const { a, b, c } = await cluster.group({ load: undefined })
+        const key = cluster.key('c')
+        await a.set(key, 'old')
+        await c.get(cluster.key('a'))
+        const release = cluster.hold('a', 'c')
+        await (how === 'overdue' ? set(a, key) : rejection(set(a, key, abortedAfter(50))))
+        await b.remove(key)
+        release()
+        for (const ms of [0, 1, 1_000]) {
+          await sleep(ms)
+          expect([c.peek(key), await a.get(key), await b.get(key)]).to.deep.equal([undefined, undefined, undefined])
+        }
+      })
+    }
+  }
+})
