@@ -15,7 +15,7 @@ import type { OwnRemovals } from './own-removals.js'
 import type { Setter } from './setter.js'
 import type { Caller, WriteCalls } from './write-calls.js'
 
-export interface SetParts {
+export interface WriteParts {
   readonly applier: Applier
   readonly calls: WriteCalls
   readonly completer: Completer
@@ -33,14 +33,14 @@ export class PendingSet {
   readonly removal: KeyRemoval
   /** The ends of the writes that it waits for. */
   readonly earlier: ReadonlyArray<Promise<void>>
-  readonly #parts: SetParts
+  readonly #parts: WriteParts
   readonly #done = Promise.withResolvers<void>()
   #stored = Promise.withResolvers<void>()
   #wait: 'all' | 'owner' = 'owner'
   #sent: Announced | undefined
   #mayRepeat = true
 
-  constructor (parts: SetParts, newValue: NewValue, earlier: ReadonlyArray<Promise<void>>) {
+  constructor (parts: WriteParts, newValue: NewValue, earlier: ReadonlyArray<Promise<void>>) {
     this.#parts = parts
     this.removal = removalOf(newValue)
     this.earlier = earlier

@@ -30,7 +30,7 @@ export interface Caller {
   readonly onStored: () => void
 }
 
-interface CallOptions {
+interface WriteCallOptions {
   readonly signal?: AbortSignal | undefined
   /** Milliseconds after which the call resolves, while the work goes on. @default the option `maxWriteWait` */
   readonly maxWait?: number
@@ -83,7 +83,7 @@ export class WriteCalls {
    * Runs `work` for a caller. No closure in here refers to `work`, because that would keep the value of a replaced set
    * in memory.
    */
-  run (group: string, work: (caller: Caller) => Promise<void>, options: CallOptions = {}): Promise<void> {
+  run (group: string, work: (caller: Caller) => Promise<void>, options: WriteCallOptions = {}): Promise<void> {
     const { signal, setAt, maxWait = this.#ports.maxWriteWait ?? Infinity } = options
     const { view, clock } = this.#ports
     if (!view.isOpen) return Promise.reject(notStarted())

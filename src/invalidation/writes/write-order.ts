@@ -10,14 +10,14 @@
 import { isExpiry, type Announced, type NewValue, type Removal } from '../../rpc/wire/removal.js'
 import { whenSettled } from '../../util/clock.js'
 import { addTo, deleteFrom } from '../../util/limits.js'
-import { PendingSet, type SetParts } from './pending-set.js'
+import { PendingSet, type WriteParts } from './pending-set.js'
 import { subjectOf, subjectsOf, wideSubjectsOf } from './subjects.js'
 import type { Ports } from '../ports.js'
 import type { Caller } from './write-calls.js'
 
 export class WriteOrder {
   readonly #ports: Ports
-  readonly #parts: SetParts
+  readonly #parts: WriteParts
   /** By subject. Those of a key are in the order of their calls. */
   readonly #sets = new Map<string, Set<PendingSet>>()
   /** Sets that are listed only under their keys, with their tags. They need no more until a tag or group is removed. */
@@ -27,7 +27,7 @@ export class WriteOrder {
   /** Removals in progress, by their results. They need no entry for each of their keys until a set is called. */
   readonly #unlisted = new Map<Promise<void>, readonly Removal[]>()
 
-  constructor (ports: Ports, parts: SetParts) {
+  constructor (ports: Ports, parts: WriteParts) {
     this.#ports = ports
     this.#parts = parts
   }
