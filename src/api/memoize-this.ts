@@ -2,7 +2,7 @@
 // caused must never reach a real call.
 
 import { UnknownArgumentsError } from '../base/errors.js'
-import { isArrow } from '../group/loader-warnings.js'
+import { isArrow, sourceOf } from '../util/source-text.js'
 
 /** Finds a test for `this`, such as `this?.log` or `if (this)`, also after a compiler has rewritten it. */
 const TESTS_THIS = /\bthis\s*(?:\?|&&|\|\||[!=]=|instanceof\b)|(?:!|\btypeof\s+|\bif\s*\(\s*)this\b(?!\s*[.[])/
@@ -17,7 +17,7 @@ const HIDES_THIS = /\bthis\s*\.\s*#|(?<!\.(?:apply|call|bind)|__awaiter|__genera
 export async function runWithoutThis<V> (
   fn: (...args: never[]) => unknown, run: (self: unknown) => Promise<V>, unshare: () => void
 ): Promise<V> {
-  const source = Function.prototype.toString.call(fn)
+  const source = sourceOf(fn)
   if (isArrow(source)) return run(undefined)
   const isOptional = TESTS_THIS.test(source)
   const isUnobservable = isOptional || HIDES_THIS.test(source)

@@ -11,6 +11,7 @@ import { noteRead } from '../group/dependencies.js'
 import { GROUP_OPTIONS, type MemoizedFunction } from '../group/settings.js'
 import { abortReason, firstOf } from '../util/abort-signal.js'
 import { resultOutside } from '../util/outside.js'
+import { isArrow, isPlainList, sourceOf } from '../util/source-text.js'
 import { warnOnce } from '../util/warnings.js'
 import { GroupHandle } from './group-handle.js'
 import { copyOf, isPlain, signalsOf } from './memoize-arguments.js'
@@ -156,7 +157,8 @@ export function memoize<V> (
    */
   async function callInWrite (key: string, self: unknown, args: unknown[], signal?: AbortSignal): Promise<V> {
     const maker = makerOf(key, self, copyOf(args))
-    const mayHoldTransaction = declared !== 'none' && (customKey !== undefined || (self ?? undefined) !== undefined)
+    const hasThis = (self ?? undefined) !== undefined && !isArrow(sourceOf(fn))
+    const mayHoldTransaction = declared !== 'none' && (customKey !== undefined || hasThis)
     noteRead(reads, undefined, state.memory.describe(key, state.clock.now(), 'servable'))
     if (reads.hasTags || mayHoldTransaction || maker.makeInBackground === undefined) {
       return getUnshared(state, key, maker, reads.hasTags ? 'none' : 'untagged', { signal })
@@ -218,11 +220,13 @@ function signalOf (args: unknown[]): AbortSignal | undefined {
   return signal
 }
 
-/** Many `tags` functions use only the arguments. One that needs the result throws, or names the wrong tags. */
+/**
+ * Many `tags` functions use only the arguments. One that needs the result throws, or names the wrong tags. One that
+ * may have a side effect is not called.
+ */
 function tagsWithoutResult (tags: (value: never, ...args: unknown[]) => unknown, key: string): readonly string[] {
   try {
-    const known = tags(undefined as never, ...decodeArguments(key) ?? [])
-    return Array.isArray(known) ? known as string[] : []
+    return isPlainList(sourceOf(tags)) ? tags(undefined as never, ...decodeArguments(key) ?? []) as string[] : []
   } catch {
     return []
   }

@@ -69,8 +69,10 @@ type CallSite = NodeJS.CallSite & Partial<Record<'getScriptHash', () => string>>
 function frameOf (site: Partial<CallSite>): Frame[] {
   const url = site.getScriptNameOrSourceURL?.() ?? site.getFileName?.() ?? ''
   if (url === '') return []
-  // the function that a module's code is wrapped in begins with the script, perhaps after a parenthesis
-  const isTopLevel = site.getEnclosingLineNumber?.() === 1 && Number(site.getEnclosingColumnNumber?.()) <= 2
+  // the function that a module's code is wrapped in begins with the script, or in an `eval` after a parenthesis
+  const column = site.getEnclosingColumnNumber?.()
+  const isTopLevel = site.getEnclosingLineNumber?.() === 1 &&
+    (site.isEval?.() === true ? Number(column) <= 2 : column === 1 && site.getFunctionName?.() === null)
   // Node.js evaluates a URL only once, so a second call from there comes from a loop
   const mayRepeat = isTopLevel && !/^(?:file|data):/.test(url)
   return [{

@@ -8,6 +8,7 @@ import { LoadTimes } from '../usage/load-times.js'
 import { GroupStore } from '../store/group-store.js'
 import { DEFAULT_HEDGE, MAX_ASKED, UNSET_TTL } from '../util/constants.js'
 import { MOMENT } from '../util/time-windows.js'
+import { mayReadPrevious, sourceOf } from '../util/source-text.js'
 import { CycleDetector } from './cycle-detector.js'
 import { Encoder } from './encoder.js'
 import { Flights, NOTHING, type Flight, type FlightResult } from './flights.js'
@@ -103,8 +104,7 @@ export class GroupState<V> {
   readonly times = new LoadTimes()
   /** The group was closed for good. */
   isEnded = false
-  /** See {@link GroupTerms.readsPrevious}. */
-  readsPrevious = false
+  private hasClosureWithPrevious = false
 
   constructor (name: string, settings: GroupSettings<V>, peers: Peers, host: GroupHost) {
     this.name = name
@@ -155,10 +155,15 @@ export class GroupState<V> {
     return this.settings.privateKeys || this.ring.hasPrivateKeys
   }
 
-  /** Call when a loader reads `previous`, whether or not there is such a value. */
-  notePreviousRead (): void {
-    if (this.readsPrevious) return
-    this.readsPrevious = true
+  /** See {@link GroupTerms.readsPrevious}. */
+  get readsPrevious (): boolean {
+    return this.hasClosureWithPrevious || (!this.isMemoized && this.settings.readsPrevious)
+  }
+
+  /** Call this before a closure of `getOrSet` makes a value. */
+  noteClosure (closure: (...args: never[]) => unknown): void {
+    if (this.readsPrevious || !mayReadPrevious(sourceOf(closure), 0)) return
+    this.hasClosureWithPrevious = true
     this.host.onTerms?.()
   }
 

@@ -201,25 +201,17 @@ export class LoadRun<V> {
   }
 }
 
-interface ContextRun { readonly signal: AbortSignal, readonly group: Pick<GroupState<unknown>, 'notePreviousRead'> }
-
 /**
  * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one
  * getter: with a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each load.
  */
 class WithSignal {
   declare readonly signal: AbortSignal
-  readonly #run: ContextRun
+  readonly #run: Pick<LoadRun<unknown>, 'signal'>
 
-  constructor (run: ContextRun) {
+  constructor (run: Pick<LoadRun<unknown>, 'signal'>) {
     this.#run = run
     Object.defineProperty(this, 'signal', WithSignal.#SIGNAL)
-  }
-
-  /** An own property replaces this if there is a previous value. */
-  get previous (): undefined {
-    this.#run.group.notePreviousRead()
-    return undefined
   }
 
   static readonly #SIGNAL: PropertyDescriptor = {

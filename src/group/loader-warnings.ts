@@ -1,6 +1,7 @@
 // Warnings about a group's loader, each emitted once per process and group.
 
 import { show } from '../base/errors.js'
+import { isArrow, sourceOf } from '../util/source-text.js'
 import { warnOnce } from '../util/warnings.js'
 
 /** @param problem - continues the sentence "the loader of group …" */
@@ -13,7 +14,7 @@ export function warnOfLoader (code: string, group: string, problem: string): voi
  * undefined is cached like any other value, so only the application's users would notice.
  */
 export function warnOfMissingReturn (group: string, load: (...args: never[]) => unknown): void {
-  if (!lacksReturn(Function.prototype.toString.call(load))) return
+  if (!lacksReturn(sourceOf(load))) return
   const advice = 'If that is meant, write `return undefined`'
   warnOfLoader('GROUPCACHE_NO_RETURN', group, `has no \`return\`, so each of its values is undefined. ${advice}`)
 }
@@ -24,9 +25,4 @@ export function warnOfMissingReturn (group: string, load: (...args: never[]) => 
 export function lacksReturn (text: string): boolean {
   if (/\breturn\b/.test(text) || text.includes('[native code]')) return false
   return !isArrow(text) || /=>\s*\{/.exec(text)?.index === text.indexOf('=>')
-}
-
-/** Whether this is the source text of an arrow function. */
-export function isArrow (text: string): boolean {
-  return /^(?:async\b\s*)?(?:\(|[\w$]+\s*=>)/.test(text)
 }

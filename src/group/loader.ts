@@ -88,12 +88,11 @@ export class Loader<V> {
         const previous = {
           age: entry.age,
           get value () {
-            group.notePreviousRead()
             run.reuse(row, entry.tags)
             return group.decode(key, entry)
           }
         }
-        return make(Object.defineProperty(context, 'previous', { value: previous, enumerable: true }))
+        return make(Object.assign(context, { previous }))
       },
       collect: (run, value) => {
         if (value === undefined && source !== undefined) warnOfMissingReturn(group.name, source)

@@ -76,6 +76,16 @@ describe('an expired value', () => {
     expect(cluster.member('fresh').stats().groups.g1?.items).to.equal(1)
   })
 
+  it('stays for a loader or closure that may read `previous`, even if it has never done so', async () => {
+    const cluster = await startCluster(['a'])
+    const next = ({ previous }: LoadContext<number>): number => (previous?.value ?? 0) + 1
+    const { a: loaded } = await cluster.group({ ttl: 100, load: (_key, context) => next({ ...context }) })
+    const { a: made } = await cluster.group<number>({ ttl: 100, load: undefined })
+    await Promise.all([loaded.set('k', 1), made.getOrSet('k', _context => 1)])
+    await sleep(3 * FREED_AFTER)
+    expect([await loaded.get('k'), await made.getOrSet('k', next)]).to.deep.equal([2, 2])
+  })
+
   it('stays for a loader that reads `previous`, also at a store', async () => {
     const load = (_key: string, { previous }: LoadContext<number>): number => (previous?.value ?? 0) + 1
     for (const hasStore of [false, true]) {

@@ -156,6 +156,12 @@ describe('a write scope', () => {
     }
   })
 
+  it('stores the result of an arrow function, which cannot see the `this` of its call', async () => {
+    let runs = 0
+    const api = { rate: cache.memoize('arrow', () => ++runs) }
+    expect(await cache.write(async () => [await api.rate(), await api.rate()])).to.deep.equal([1, 1])
+  })
+
   it("leaves code with context: 'none' cached, and outside the transaction", async () => {
     const { a } = await cluster.group({ load: undefined })
     const keyed = cache.memoize('declared', table.select, { key: id => id, context: 'none' })

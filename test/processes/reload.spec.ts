@@ -25,7 +25,9 @@ const PROGRAMS: Array<[string, boolean, string]> = [
     "await (await import('./cache.mjs?t=1')).cache.stop(); await import('./cache.mjs?t=2')"],
   ['starts several members', false, `const start = () => ${CREATE}
     for (const each of [1, 2]) await Promise.all([start(), ${CREATE}])
-    await import('./cache.mjs')`]
+    await import('./cache.mjs')`],
+  ['starts several members in a function on its first line', false,
+    "await (await import('./loop.cjs')).default(createGroupcache)"]
 ]
 
 describe('a module that creates a cache', () => {
@@ -33,6 +35,8 @@ describe('a module that creates a cache', () => {
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'groupcache-reload-'))
     await writeFile(join(folder, 'cache.mjs'), `${IMPORT}export const cache = await ${CREATE}`)
+    await writeFile(join(folder, 'loop.cjs'),
+      `async function main (createGroupcache) { for (const each of [1, 2]) await ${CREATE} }\nmodule.exports = main`)
   })
   after(() => rm(folder, { recursive: true }))
 

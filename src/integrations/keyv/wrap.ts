@@ -4,6 +4,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { rootCauseOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
+import { warnOfWrongOptions } from './wrong-options.js'
 import { countedAs } from './wrap-reads.js'
 import { lifetime, lifetimeOption, optionsObject, refuse } from '../../base/validation.js'
 import { systemClock, within } from '../../util/clock.js'
@@ -69,7 +70,7 @@ export async function wrap<T> (
   make: () => T | Promise<T>,
   options: WrapOptions = {}
 ): Promise<T> {
-  optionsObject('options', options, ['ttl', 'refreshThreshold', 'context'])
+  warnOfWrongOptions('wrap()', () => optionsObject('options', options, ['ttl', 'refreshThreshold', 'context']))
   const ttl = typeof options.ttl === 'string' ? lifetime('ttl', options.ttl) : options.ttl
   const refreshThreshold = lifetimeOption('refreshThreshold', options.refreshThreshold, 0)
   const context = contextOption(options.context)
