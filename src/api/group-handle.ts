@@ -79,6 +79,7 @@ export class GroupHandle<V> implements Group<V> {
       return this.peek(key) ?? await new Batch(reader, [key], 'value', { counted }).run(undefined, clock.now()) as V
     },
     claim: (key: string, options?: GetOptions) => this.#claim(key, options, { counted: 'nothing' }),
+    has: (key: string) => this.#hasNow(key),
     countMiss: (): void => { this.#group.times.emptyGets++ }
   }
 
@@ -198,7 +199,12 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     group.checkOpen()
     const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined
-    if (current !== undefined && !await current) return false
+    return (current === undefined || await current) && this.#hasNow(key)
+  }
+
+  /** Asks in this tick, so it may not see the removals of this process that are in progress. */
+  async #hasNow (key: string): Promise<boolean> {
+    const group = this.#group
     const known = await ageOf(group, key)
     if (known !== undefined) return known.ttl > 0
     // a get also finds a value whose owner cannot be asked. But it would run a loader, even one whose announcement has
@@ -395,9 +401,8 @@ export class GroupHandle<V> implements Group<V> {
       tags: tagsOption('tags', options?.tags),
       keys: new Set(all.keys()),
       calledAt: clock.now(),
-      // a later call may begin a set, and must not lend it its write scope
-      set: AsyncResource.bind((key: string) =>
-        this.#set(key, all.get(key) as V, options, bulk).catch((err: unknown) => failures.set(key, err))),
+      set: key => this.#set(key, all.get(key) as V, options, bulk).catch((err: unknown) => failures.set(key, err)),
+      context: new AsyncResource('groupcache'),
       giveWay: () => round.giveWay(clock.now())
     }
     await peers.removals.setMany(bulk)

@@ -104,6 +104,7 @@ export class GroupState<V> {
   readonly times = new LoadTimes()
   /** The group was closed for good. */
   isEnded = false
+  private hasSeenClosure = false
   private hasClosureWithPrevious = false
 
   constructor (name: string, settings: GroupSettings<V>, peers: Peers, host: GroupHost) {
@@ -162,7 +163,11 @@ export class GroupState<V> {
 
   /** Call this before a closure of `getOrSet` makes a value. */
   noteClosure (closure: (...args: never[]) => unknown): void {
-    if (this.readsPrevious || !mayReadPrevious(sourceOf(closure), 0)) return
+    // Reading the source costs 3 % of a miss. A closure without named parameters takes the context only if it is a
+    // wrapper, and then the group's first closure is one too.
+    if (this.readsPrevious || (closure.length === 0 && this.hasSeenClosure)) return
+    this.hasSeenClosure = true
+    if (!mayReadPrevious(sourceOf(closure), 0)) return
     this.hasClosureWithPrevious = true
     this.host.onTerms?.()
   }

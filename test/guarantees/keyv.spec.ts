@@ -36,6 +36,13 @@ describe('groupcache/keyv', () => {
     }
   })
 
+  it('delete() reports a key that was there, also while a tag is being removed', async () => {
+    for (const each of atBoth(store => store)) {
+      await each.set('k', 1)
+      expect(await Promise.all([each.group.removeByTag('other'), each.delete('k')])).to.deep.equal([undefined, true])
+    }
+  })
+
   it('wrap() refuses a Keyv with another store', async () => {
     expect((await rejection(wrap(new Keyv(), 'k', make))).name).to.equal('InvalidParametersError')
   })

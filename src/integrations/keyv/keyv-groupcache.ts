@@ -275,7 +275,7 @@ export class KeyvGroupcache extends EventEmitter {
 
   async #delete (keys: string[]): Promise<boolean[]> {
     const ids = keys.map(key => this.#id(key))
-    const asking = Promise.all(ids.map(id => this.#group.has(id)))
+    const asking = Promise.all(ids.map(id => (this.#group.steps ?? this.#group).has(id)))
     // the removal starts in this tick, because the caller may go on without awaiting it
     const [wereThere] = await Promise.all([asking, this.#group.removeMany(ids)])
     return wereThere

@@ -2,6 +2,7 @@
 // still takes effect at once: a set that has not begun does so as soon as a later call concerns its key.
 
 import { subjectsOf, wideSubjectsOf } from './subjects.js'
+import type { AsyncResource } from 'node:async_hooks'
 import type { KeyRemoval, Removal } from '../../rpc/wire/removal.js'
 
 /** One `setMany` runs this many sets at a time. */
@@ -16,6 +17,8 @@ export interface Bulk {
   readonly calledAt: number
   /** Encodes and sets the value of a key. Never rejects. */
   readonly set: (key: string) => Promise<unknown>
+  /** The async context of the call. A later call that begins a set must not lend it its own write scope. */
+  readonly context: AsyncResource
   /** Returns a promise if the event loop should run before the next set. */
   readonly giveWay: () => Promise<void> | undefined
 }
@@ -32,8 +35,9 @@ export class BulkSets {
   async run (bulk: Bulk): Promise<void> {
     const { keys, set, giveWay } = bulk
     const hurried: Array<Promise<unknown>> = []
+    const left = keys.values()
     const setSome = async (): Promise<void> => {
-      for (const key of keys) {
+      for (const key of left) {
         keys.delete(key)
         await set(key)
         await giveWay()
@@ -49,7 +53,8 @@ export class BulkSets {
   hurry (group: string, key: string, before?: Bulk): void {
     for (const [bulk, hurried] of this.#open) {
       if (bulk === before) return
-      if (bulk.group === group && bulk.keys.delete(key)) hurried.push(bulk.set(key))
+      if (bulk.group !== group || !bulk.keys.delete(key)) continue
+      hurried.push(bulk.context.runInAsyncScope(() => bulk.set(key)))
     }
   }
 

@@ -35,13 +35,18 @@ export class PendingSet {
   readonly earlier: ReadonlyArray<Promise<void>>
   readonly #parts: WriteParts
   readonly #done = Promise.withResolvers<void>()
-  #stored = Promise.withResolvers<void>()
+  readonly #onEnd: (set: PendingSet) => void
+  /** Made only if a later write waits for it. */
+  #stored: PromiseWithResolvers<void> | undefined
   #wait: 'all' | 'owner' = 'owner'
   #sent: Announced | undefined
   #mayRepeat = true
 
-  constructor (parts: WriteParts, newValue: NewValue, earlier: ReadonlyArray<Promise<void>>) {
+  constructor (
+    parts: WriteParts, newValue: NewValue, earlier: ReadonlyArray<Promise<void>>, onEnd: (set: PendingSet) => void
+  ) {
     this.#parts = parts
+    this.#onEnd = onEnd
     this.removal = removalOf(newValue)
     this.earlier = earlier
   }
@@ -50,9 +55,9 @@ export class PendingSet {
     return this.#done.promise
   }
 
-  /** Resolves when the value has been stored, or never will be. */
+  /** For a set that is in transit: resolves when the value has been stored, or never will be. */
   get stored (): Promise<void> {
-    return this.#stored.promise
+    return (this.#stored ??= Promise.withResolvers()).promise
   }
 
   /** Whether the value may be on its way to the owner. */
@@ -115,7 +120,7 @@ export class PendingSet {
       if (!this.#mayRepeat) this.newValue = undefined
       // in this tick, so that this process does not answer its callers with the value that they have replaced
       applier.hear([sent])
-      this.#stored.resolve()
+      this.#stored?.resolve()
       for (const caller of callers) caller.onStored()
       const broadcast = (callers: readonly Caller[]): Promise<void> => {
         const done = completer.complete([sent], callers)
@@ -131,14 +136,15 @@ export class PendingSet {
       // an owner that has ended meanwhile may have taken the value with it
       if (!this.#mayRepeat || !setter.mustRepeat(owner, callers)) return
       this.state = 'storing'
-      this.#stored = Promise.withResolvers()
+      this.#stored = undefined
     }
   }
 
   #end (err?: unknown): void {
     if (this.state === 'storing') this.state = 'stored'
     this.newValue = undefined
-    this.#stored.resolve()
+    this.#stored?.resolve()
+    this.#onEnd(this)
     if (err === undefined) this.#done.resolve()
     else this.#done.reject(err)
   }

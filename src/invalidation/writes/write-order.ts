@@ -105,9 +105,8 @@ export class WriteOrder {
   }
 
   #enqueue (newValue: NewValue, earlier: ReadonlyArray<Promise<void>>): PendingSet {
-    const set = new PendingSet(this.#parts, newValue, earlier)
+    const set = new PendingSet(this.#parts, newValue, earlier, this.#unlist)
     if (earlier.length > 0) void Promise.all(earlier).then(() => { set.start() })
-    whenSettled(set.done, () => { this.#unlist(set) })
     return set
   }
 
@@ -176,7 +175,7 @@ export class WriteOrder {
     return [...new Set(subjects.flatMap(subject => [...this.#sets.get(subject) ?? []]))]
   }
 
-  #unlist (set: PendingSet): void {
+  readonly #unlist = (set: PendingSet): void => {
     this.#listedByKey.delete(set)
     for (const subject of set.subjects) deleteFrom(this.#sets, subject, set)
   }
