@@ -186,8 +186,8 @@ export class Broadcaster {
   }
 
   /** Applies a removal that a peer is about to broadcast, and takes over if it does not. */
-  expect (announced: Announced, from: RequestOrigin): void {
-    this.#machine.open(newTicket(this.#ports.random), [announced], { ...from, covered: undefined })
+  expect (announced: Announced, { peer, stream }: RequestOrigin): void {
+    this.#machine.open(newTicket(this.#ports.random), [announced], { peer, stream, covered: undefined })
   }
 
   /** Notifies one peer of removals that are complete. Rejects if it does not acknowledge. */

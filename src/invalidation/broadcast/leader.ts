@@ -61,14 +61,14 @@ export class Leader {
   }
 
   /** Never rejects. A submission must fit into a frame, and is never split. */
-  submit (submission: Submission, appliedBy?: string): Promise<BroadcastEnd> {
+  submit ({ removals, isRecovery }: Submission, appliedBy?: string): Promise<BroadcastEnd> {
     const { promise, resolve } = Promise.withResolvers<BroadcastEnd>()
     this.outcomes.add(promise)
     const onEnd: Queued['resolve'] = outcome => {
       this.outcomes.delete(promise)
       resolve(outcome)
     }
-    this.#queue.push({ ...submission, appliedBy, resolve: onEnd })
+    this.#queue.push({ removals, isRecovery, appliedBy, resolve: onEnd })
     if (!this.#isDue && this.#last.size === 0) rightAfter(this.#startBatch)
     this.#isDue ||= this.#last.size === 0
     return promise

@@ -128,7 +128,7 @@ export class Machine {
     acknowledge: (uncovered: number[]) => void
   ): void {
     const { peers, lacksLease, isGone } = this.#host
-    const source = { ...from, covered }
+    const source = { peer: from.peer, stream: from.stream, covered }
     const broadcast = this.broadcasts.get(id) ?? this.open(id, removals, source)
     if (broadcast.source !== undefined) broadcast.source = source
     // Only one sender waits for each peer, or members that notify each other would wait for each other. That sender

@@ -79,7 +79,7 @@ export class Completer {
       // another leader may keep failing to reach a member that answers this one
       const outcome = await this.#broadcaster.submit({ removals, isRecovery: attempts > 0 }, attempts < 2)
       const silent = this.#silentOwners(removals, members, new Set(outcome.acknowledged))
-      await Promise.all(silent.map(id => this.#untilBack(id, callers)))
+      if (silent.length > 0) await Promise.all(silent.map(id => this.#untilBack(id, callers)))
       const rest = silent.filter(id => this.#mayServe(id))
       if (rest.length > 0 && !isAwaited(callers, clock.now())) {
         const cause = this.#awaited.get(rest[0] as string)?.cause

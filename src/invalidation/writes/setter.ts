@@ -68,7 +68,7 @@ export class Setter {
     const { view, network, clock, log } = this.#ports
     const { group, key } = setting.newValue
     const ownerNow = (): string => view.ringOf(group).owner(key) ?? view.self
-    const forwarded: Setting = { ...setting, hop: 'forwarded' }
+    const forwarded: Setting = { ticket: setting.ticket, newValue: setting.newValue, hop: 'forwarded' }
     let asked = view.self
     const ask = (id: string, setting: Setting): Promise<void> => {
       asked = id
