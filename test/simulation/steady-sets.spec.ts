@@ -62,7 +62,8 @@ async function rollingRestart (delay: number): Promise<{ loaded: string[], slowe
     const release = cluster.cut([restarted], [slow])
     await traffic(delay)
     release()
-    await traffic(SETTLED, () => restarted.core.view.size === 4)
+    // until the late member's first answer has arrived, a get of its keys is hedged at once
+    await traffic(SETTLED, () => restarted.core.view.size === 4 && !restarted.core.network.peer(slow.id).isSilent)
     serving.add(restarted)
     await traffic(2_000)
   }
