@@ -77,7 +77,8 @@ export class Fleet {
   /** Starts a process, which takes calls once it is ready. @param cores - default: those of the fleet */
   async start (cores = this.cores): Promise<SimNode> {
     const node = this.#launch(cores)
-    while (node.core.view.size < 2) await this.wait(10)
+    // new processes may find each other first, and the guarantee does not cover them until they have found the others
+    while (!this.serving.some(({ id }) => node.core.view.has(id))) await this.wait(10)
     await node.core.lease.untilSettled()
     this.serving.push(node)
     return node
