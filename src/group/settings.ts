@@ -108,6 +108,7 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
     load: known.load === undefined ? undefined : methodOption(known, 'load'),
     // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
     source: known.load ?? known.loadMany,
+    // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
     readsPrevious: known.load !== undefined && mayReadPrevious(sourceOf(known.load), 1),
     loadMany: known.loadMany === undefined ? undefined : methodOption(known, 'loadMany'),
     loadAt: oneOf('loadAt', known.loadAt, ['owner', 'caller'], 'owner'),
