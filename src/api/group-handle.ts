@@ -402,7 +402,7 @@ export class GroupHandle<V> implements Group<V> {
       keys: new Set(all.keys()),
       calledAt: clock.now(),
       set: key => this.#set(key, all.get(key) as V, options, bulk).catch((err: unknown) => failures.set(key, err)),
-      context: new AsyncResource('groupcache'),
+      setEarly: AsyncResource.bind((key: string) => bulk.set(key)),
       giveWay: () => round.giveWay(clock.now())
     }
     await peers.removals.setMany(bulk)

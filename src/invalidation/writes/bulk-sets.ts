@@ -2,7 +2,6 @@
 // still takes effect at once: a set that has not begun does so as soon as a later call concerns its key.
 
 import { subjectsOf, wideSubjectsOf } from './subjects.js'
-import type { AsyncResource } from 'node:async_hooks'
 import type { KeyRemoval, Removal } from '../../rpc/wire/removal.js'
 
 /** One `setMany` runs this many sets at a time. */
@@ -17,8 +16,8 @@ export interface Bulk {
   readonly calledAt: number
   /** Encodes and sets the value of a key. Never rejects. */
   readonly set: (key: string) => Promise<unknown>
-  /** The async context of the call. A later call that begins a set must not lend it its own write scope. */
-  readonly context: AsyncResource
+  /** As `set`, in the async context of the `setMany`. A later call must not lend the set its own write scope. */
+  readonly setEarly: (key: string) => Promise<unknown>
   /** Returns a promise if the event loop should run before the next set. */
   readonly giveWay: () => Promise<void> | undefined
 }
@@ -53,8 +52,7 @@ export class BulkSets {
   hurry (group: string, key: string, before?: Bulk): void {
     for (const [bulk, hurried] of this.#open) {
       if (bulk === before) return
-      if (bulk.group !== group || !bulk.keys.delete(key)) continue
-      hurried.push(bulk.context.runInAsyncScope(() => bulk.set(key)))
+      if (bulk.group === group && bulk.keys.delete(key)) hurried.push(bulk.setEarly(key))
     }
   }
 
