@@ -21,7 +21,7 @@ const EFFECTS = {
 
 /** @returns undefined if the option is not set */
 export function contextOption (value: unknown): 'caller' | 'none' | undefined {
-  return value === undefined ? undefined : oneOf('context', value, ['caller', 'none'], 'none')
+  return value === undefined ? undefined : oneOf('context', value, ['caller', 'none'] as const, 'none')
 }
 
 /** @param api - the method that was given the closure */
