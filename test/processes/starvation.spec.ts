@@ -49,10 +49,13 @@ describe(`${SIZE} processes that are starved of CPU time`, function () {
       await sleep(ms)
       for (const worker of workers) worker.signal('SIGCONT')
     }
-    await Promise.all([...calls, work(), sleep(WINDOW)])
+    await Promise.all(calls)
+    // each wake costs a ping for each peer, so only a window with the same length and work is comparable
+    const woken = await count()
+    await Promise.all([work(), sleep(WINDOW)])
     const recovered = await count()
 
     expect(recovered).to.include({ closed: healthy.closed, loads: healthy.loads })
-    expect(recovered.pings - healthy.pings).to.be.at.most(2 * (healthy.pings - start.pings))
+    expect(recovered.pings - woken.pings).to.be.at.most(2 * (healthy.pings - start.pings))
   })
 })
