@@ -161,7 +161,9 @@ export class Network {
 
   /** The peers that this node has a stream to, except those that `unless` names. */
   asked (unless?: (id: string) => boolean): Peer[] {
-    return [...this.active].filter(peer => unless?.(peer.id) !== true && peer.isAsked)
+    const asked: Peer[] = []
+    for (const peer of this.active) if (unless?.(peer.id) !== true && peer.isAsked) asked.push(peer)
+    return asked
   }
 
   /**

@@ -68,7 +68,11 @@ export class Transfers {
       serve: (request, now) => previous.serve(request, now),
       stored: key => { this.#replication.stored(group, key) },
       beforeSetOf: key => sets.before(key),
-      backupsOf: key => this.#replication.backupsOf(group, key).concat(this.handOver.replacement ?? []),
+      backupsOf: key => {
+        const backups = this.#replication.backupsOf(group, key)
+        const { replacement } = this.handOver
+        return replacement === undefined ? backups : [...backups, replacement]
+      },
       keep: (from, newValue) => this.#receiver.keep(group, from, newValue),
       replicated: (...args) => this.#replication.replicated(group, ...args),
       configured: () => { this.#replication.ringChanged(group) },

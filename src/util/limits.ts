@@ -24,11 +24,15 @@ export function getOrInsert<K, V> (map: Map<K, V>, key: K, make: () => NoInfer<V
 
 /** Adds an item to the set of a key. */
 export function addTo<K, V> (sets: Map<K, Set<V>>, key: K, item: V): void {
-  sets.set(key, (sets.get(key) ?? new Set<V>()).add(item))
+  const set = sets.get(key)
+  if (set === undefined) sets.set(key, new Set<V>().add(item))
+  else set.add(item)
 }
 
-/** Undoes {@link addTo}, and leaves no empty set. */
+/** Undoes {@link addTo}, and leaves no empty set. A set that leaves the map keeps its last item. */
 export function deleteFrom<K, V> (sets: Map<K, Set<V>>, key: K, item: V): void {
   const set = sets.get(key)
-  if (set?.delete(item) === true && set.size === 0) sets.delete(key)
+  // deleting the last item would make V8 allocate a new table for a set that is dropped anyway
+  if (set?.size === 1 && set.has(item)) sets.delete(key)
+  else set?.delete(item)
 }

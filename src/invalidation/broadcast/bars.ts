@@ -2,7 +2,7 @@
 // be old, and so may a value that it builds from that. So a flight that begins under a bar treats the removal as if it
 // had arrived right afterwards. machine.ts raises and lifts the bars.
 
-import { EVERY_GROUP, namesOf, type Announced } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, type Announced } from '../../rpc/wire/removal.js'
 import { addTo, deleteFrom, getOrInsert } from '../../util/limits.js'
 import { ANY_TAG } from '../../util/reserved-tags.js'
 
@@ -49,15 +49,18 @@ export class Bars {
   raise (removals: readonly Announced[]): () => void {
     const wide = removals.filter(({ removal }) => removal.kind !== 'keys')
     // copies, because one removal may have several bars
-    const ofKeys = removals.filter(({ removal }) => removal.kind === 'keys').map(each => ({ ...each }))
-    const index = (change: typeof addTo): void => {
-      for (const each of ofKeys) for (const key of namesOf(each.removal)) change(this.#byKey, key, each)
-    }
+    const copies = removals.map(({ ticket, removal }) => ({ ticket, removal }))
     if (wide.length > 0) this.#wide.set(wide, undefined)
-    index(addTo)
+    this.#indexKeys(copies, addTo)
     return () => {
       this.#wide.delete(wide)
-      index(deleteFrom)
+      this.#indexKeys(copies, deleteFrom)
+    }
+  }
+
+  #indexKeys (removals: readonly Announced[], change: typeof addTo): void {
+    for (const each of removals) {
+      if (each.removal.kind === 'keys') for (const key of each.removal.keys) change(this.#byKey, key, each)
     }
   }
 

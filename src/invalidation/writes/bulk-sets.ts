@@ -39,7 +39,8 @@ export class BulkSets {
       for (const key of left) {
         keys.delete(key)
         await set(key)
-        await giveWay()
+        const nextRound = giveWay()
+        if (nextRound !== undefined) await nextRound
       }
     }
     if (keys.size > MAX_SETS) this.#open.set(bulk, hurried)

@@ -78,7 +78,7 @@ export class Completer {
       const members = view.others()
       // another leader may keep failing to reach a member that answers this one
       const outcome = await this.#broadcaster.submit({ removals, isRecovery: attempts > 0 }, attempts < 2)
-      const silent = this.#silentOwners(removals, members, new Set(outcome.acknowledged))
+      const silent = this.#silentOwners(removals, members, outcome.acknowledged)
       if (silent.length > 0) await Promise.all(silent.map(id => this.#untilBack(id, callers)))
       const rest = silent.filter(id => this.#mayServe(id))
       if (rest.length > 0 && !isAwaited(callers, clock.now())) {
@@ -117,10 +117,11 @@ export class Completer {
 
   /** The members that have not acknowledged a broadcast, and may own values that it has removed. */
   #silentOwners (
-    removals: readonly Announced[], members: readonly string[], acknowledged: ReadonlySet<number>
+    removals: readonly Announced[], members: readonly string[], acknowledged: readonly number[]
   ): string[] {
     const { view } = this.#ports
-    return members.filter(id => !acknowledged.has(hash32(id)) && this.#mayServe(id) && removals.some(({ removal }) => {
+    const silent = members.filter(id => !acknowledged.includes(hash32(id)))
+    return silent.filter(id => this.#mayServe(id) && removals.some(({ removal }) => {
       if (removal.kind !== 'keys') return true
       const ring = view.ringOf(removal.group)
       return removal.keys.some(key => ring.owner(key) === id)

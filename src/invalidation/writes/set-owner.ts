@@ -77,10 +77,10 @@ export class SetOwner {
     const { view, network, log } = this.#ports
     const { key, bytes } = setting.newValue
     // a peer that is about to join may own the key already on its own ring
-    const backups = new Set([...transfer.backupsOf(key), ...network.asked(id => view.has(id)).map(({ id }) => id)])
+    const backups = [...transfer.backupsOf(key), ...network.asked(id => view.has(id)).map(({ id }) => id)]
     const answers = new Map<string, Promise<boolean>>()
-    backups.delete(view.self)
     for (const id of bytes.length <= MAX_REPLACED_BYTES ? backups : []) {
+      if (id === view.self || answers.has(id)) continue
       answers.set(id, network.peer(id).call(REPLACE, setting).catch((err: unknown) => {
         log('%s did not take the value of a set - %e', id, err)
         return false

@@ -68,7 +68,6 @@ export class Setter {
     const { view, network, clock, log } = this.#ports
     const { group, key } = setting.newValue
     const ownerNow = (): string => view.ringOf(group).owner(key) ?? view.self
-    const forwarded: Setting = { ticket: setting.ticket, newValue: setting.newValue, hop: 'forwarded' }
     let asked = view.self
     const ask = (id: string, setting: Setting): Promise<void> => {
       asked = id
@@ -76,6 +75,7 @@ export class Setter {
     }
     const attempt = (): Promise<void> => ask(ownerNow(), setting).catch((err: unknown) => {
       if (asked === view.self || !(network.peer(asked).isGone || err instanceof GroupNotFoundError)) throw err
+      const forwarded: Setting = { ...setting, hop: 'forwarded' }
       const next = asked === ownerNow()
         ? ask(view.ringOf(group).successor(key) ?? view.self, forwarded)
         : ask(ownerNow(), setting)
@@ -85,11 +85,15 @@ export class Setter {
         return this.#storeAt(view.self, forwarded)
       })
     })
-    await retry(this.#ports, RETRY, attempt, err => {
-      log('%s did not store a value - %e', asked, err)
-      return view.isOpen && isWanted() && !(err instanceof LargePacketsLostError) && isAwaited(callers, clock.now())
-    }).catch((cause: unknown) => { throw this.unreachable(group, key, asked, cause) })
-    return asked
+    try {
+      await retry(this.#ports, RETRY, attempt, err => {
+        log('%s did not store a value - %e', asked, err)
+        return view.isOpen && isWanted() && !(err instanceof LargePacketsLostError) && isAwaited(callers, clock.now())
+      })
+      return asked
+    } catch (cause) {
+      throw this.unreachable(group, key, asked, cause)
+    }
   }
 
   #storeAt (id: string, setting: Setting): Promise<void> {

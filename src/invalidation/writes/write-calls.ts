@@ -4,7 +4,7 @@
 import { NotStartedError } from '@libp2p/interface'
 import { InvalidationIncompleteError, messageOf, notStarted } from '../../base/errors.js'
 import { abortReason, onAbortOf } from '../../util/abort-signal.js'
-import { inNextRound, whenSettled, type Timer } from '../../util/clock.js'
+import { inNextRound, type Timer } from '../../util/clock.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import type { Ports } from '../ports.js'
 
@@ -126,9 +126,12 @@ export class WriteCalls {
     const ended = done.then(() => {
       if (wasInReach && this.#reachesOwner()) end()
       else fail(withoutOwner(group))
-    }, fail)
+      this.#pending.delete(ended)
+    }, (err: Error) => {
+      fail(err)
+      this.#pending.delete(ended)
+    })
     this.#pending.set(ended, end)
-    whenSettled(ended, () => { this.#pending.delete(ended) })
     if (signal?.aborted === true) end(abortReason(signal))
     return promise
   }

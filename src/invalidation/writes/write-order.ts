@@ -11,7 +11,7 @@ import { isExpiry, type Announced, type NewValue, type Removal } from '../../rpc
 import { whenSettled } from '../../util/clock.js'
 import { addTo, deleteFrom } from '../../util/limits.js'
 import { PendingSet, type WriteParts } from './pending-set.js'
-import { subjectOf, subjectsOf, wideSubjectsOf } from './subjects.js'
+import { subjectOf, subjectsOf, subjectsOfValue, wideSubjectsOf } from './subjects.js'
 import type { Ports } from '../ports.js'
 import type { Caller } from './write-calls.js'
 
@@ -80,21 +80,17 @@ export class WriteOrder {
   set (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): Promise<void> {
     const { group, key, tags } = newValue
     const subject = subjectOf('keys', group, key)
-    const ofKey = [...this.#sets.get(subject) ?? []]
+    const listed = this.#sets.get(subject)
+    const ofKey = listed === undefined ? [] : [...listed]
     let set = ofKey.find(({ state }) => state === 'waiting')
     for (const other of ofKey) {
       if (other !== set) other.neverRepeat()
       if (other.state === 'stored') this.#unlist(other)
     }
-    const before = (): Array<Promise<void>> => {
-      const sets = ofKey.filter(({ state }) => state === 'storing').map(({ stored }) => stored)
-      const hasRemovals = this.#unlisted.size + this.#removals.size > 0
-      return hasRemovals ? [...sets, ...this.#endsOf([subject, ...wideSubjectsOf(group, tags)])] : sets
-    }
     // if its callers waited until the newer set may start, steady writes could keep them waiting forever
-    if (set !== undefined && !containsAll(set.earlier, before())) this.#discard(set)
+    if (set !== undefined && !containsAll(set.earlier, this.#before(newValue, ofKey))) this.#discard(set)
     if (set?.state === 'waiting') this.#unlist(set)
-    else set = this.#enqueue(newValue, before())
+    else set = this.#enqueue(newValue, this.#before(newValue, ofKey))
     set.replace(newValue, wait, caller)
     set.subjects = [subject]
     addTo(this.#sets, subject, set)
@@ -102,6 +98,13 @@ export class WriteOrder {
     this.#discardOnLeave(set, caller)
     if (set.earlier.length === 0) set.start()
     return set.done
+  }
+
+  /** The ends of the writes that a set has to wait for. @param ofKey - the earlier sets of its key */
+  #before ({ group, key, tags }: NewValue, ofKey: readonly PendingSet[]): Array<Promise<void>> {
+    const sets = ofKey.filter(({ state }) => state === 'storing').map(({ stored }) => stored)
+    const hasRemovals = this.#unlisted.size + this.#removals.size > 0
+    return hasRemovals ? [...sets, ...this.#endsOf(subjectsOfValue(group, key, tags))] : sets
   }
 
   #enqueue (newValue: NewValue, earlier: ReadonlyArray<Promise<void>>): PendingSet {
