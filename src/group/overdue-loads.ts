@@ -35,10 +35,11 @@ export class OverdueLoads<V> {
   }
 
   private async check (): Promise<void> {
-    const { loads, clock, settings } = this.group
+    const { loads, settings } = this.group
     for (const load of loads.all()) {
-      if (load.kind !== 'load' || !this.isOverdue(load) || !this.group.isMissing(load, clock.now())) continue
-      const mayRepeat = !load.isHedge && settings.hedge !== false && !this.backOff.isFailing
+      if (load.kind !== 'load' || !this.isOverdue(load)) continue
+      this.endIfCached(load)
+      const mayRepeat = !load.isOver && !load.isHedge && settings.hedge !== false && !this.backOff.isFailing
       if (mayRepeat && load.joiners !== undefined) await this.repeat(load)
     }
     this.timer = undefined
@@ -66,9 +67,9 @@ export class OverdueLoads<V> {
     this.endIfCached(first)
   }
 
-  /** Gives a load's waiters the value of the other one, and aborts its query. */
+  /** If another load or a set has brought the value, gives it to a load's waiters, and aborts its query. */
   private endIfCached (load: LoadFlight): void {
     if (load.isOver || this.group.isMissing(load, this.group.clock.now())) return
-    load.abort(new AbortError('another load has brought the value'))
+    load.abort(new AbortError('another load or a set has brought the value'))
   }
 }

@@ -249,6 +249,23 @@ describe('a source that is slow', () => {
     expect(await duration(a.get('next'))).to.equal(990)
   })
 
+  const newerValues: Record<string, (group: Group<string>) => Promise<unknown>> = {
+    'a get after a removal': group => group.remove('k').then(() => group.get('k')),
+    'a set': group => group.set('k', 'k')
+  }
+  for (const [name, bringValue] of Object.entries(newerValues)) {
+    it(`has a stuck query aborted when ${name} has brought the value`, async () => {
+      const signals: AbortSignal[] = []
+      const { a } = await (await sharedCluster('a')).group({
+        load: (key, { signal }) => signals.push(signal) === 1 ? new Promise<string>(() => {}) : key
+      })
+      const first = a.get('k')
+      await sleep(10)
+      await bringValue(a)
+      expect([await first, signals[0]?.aborted]).to.deep.equal(['k', true])
+    })
+  }
+
   it('gets no second query for an overdue load if nothing was removed', async () => {
     let queries = 0
     const load = (key: string): Promise<string> => { queries++; return sleep(3_000).then(() => key) }
