@@ -60,7 +60,7 @@ export function prose (markdown: string): string {
   return markdown.replace(/^```[^]*?^```/gm, '').replace(/`[^`\n]*`/g, '')
 }
 
-/** The anchors of its headings, as code hosts make them. */
+/** The anchors of its headings, as code hosts make them, and those that keep the links to a renamed heading alive. */
 export function anchors (markdown: string): string[] {
   const seen = new Map<string, number>()
   return [...markdown.replace(/^```[^]*?^```/gm, '').matchAll(/^#+ +(.*)$/gm)].map(([, heading = '']) => {
@@ -73,5 +73,5 @@ export function anchors (markdown: string): string[] {
     const times = seen.get(anchor) ?? 0
     seen.set(anchor, times + 1)
     return times === 0 ? anchor : `${anchor}-${times}`
-  })
+  }).concat(Array.from(markdown.matchAll(/^<a id="([\w-]+)">/gm), ([, id = '']) => id))
 }
