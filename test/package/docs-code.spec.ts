@@ -1,19 +1,34 @@
-// Compiles the TypeScript in the documents, and runs the blocks that can run here. Needs the build, because they import
-// the package by name.
+// Checks the code in the documents. The language of a block says how: `ts` is compiled, `typescript` is compared with
+// an example, and `javascript` in a guide is run, and must print what its comments say. Needs the build, because the
+// blocks import the package by name.
 
 import { expect } from 'chai'
-import { rmSync, writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createInterface } from 'node:readline'
+import { runExample, statedOutput } from '../support/doc-examples.js'
 import { codeBlocks, documents, readDocument, ROOT } from '../support/documents.js'
 import { runInShell } from '../support/shell.js'
 import { typeErrors } from '../support/type-errors.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { sleep } from '../support/virtual-time.js'
+import type { Groupcache } from '../../src/index.js'
 
 const FOLDER = `${ROOT}test/package/`
+const GUIDES = ['how-it-works', 'coherence', 'caching', 'loaders', 'with-your-database']
 
 interface Snippet { name: string, code: string }
 
 const snippets: Snippet[] = documents().flatMap(path => codeBlocks(readDocument(path))
   .filter(({ language }) => language === 'ts')
   .map(({ code, line }) => ({ name: `${path}:${line}`, code })))
+
+const examples = GUIDES.map(guide => `docs/${guide}.md`).flatMap(path => codeBlocks(readDocument(path))
+  .filter(({ language }) => language === 'javascript')
+  .map(block => ({ ...block, path })))
+/** The blocks of "Follow one key", which are one program. It ends by stopping its cluster. */
+const walk = examples.slice(0, examples.findIndex(({ code }) => code.includes('await cluster.stop()')) + 1)
 
 /**
  * Compiles each snippet as its own module, with prelude.d.ts.
@@ -63,6 +78,115 @@ describe('the code in the documents', function () {
       } finally {
         rmSync(file)
       }
+    })
+  }
+
+  it('runs the program of the README, whose write replaces the report', async () => {
+    // inside the package, where its own name leads to it
+    const folder = mkdtempSync(`${ROOT}.tmp-`)
+    // with the defaults, the program would look for members on the LAN
+    writeFileSync(`${folder}/report.mjs`, (codeBlocks(readDocument('README.md'))[0]?.code ?? '')
+      .replace('createGroupcache()', "createGroupcache({ discovery: [], listen: ['127.0.0.1:0'] })")
+      .replace(', 2000)', ', 50)'))
+    const child = spawn(process.execPath, ['report.mjs'], {
+      cwd: folder, stdio: ['pipe', 'pipe', 'inherit'], timeout: 60_000
+    })
+    const exited = once(child, 'exit')
+    const lines: string[] = []
+    for await (const line of createInterface({ input: child.stdout })) {
+      if (line.startsWith('{') && line === lines.at(-1)) continue
+      if (lines.push(line) === 2) child.stdin.write('Sales\n')
+      if (line.includes('Sales')) child.kill()
+    }
+    await exited
+    rmSync(folder, { recursive: true })
+    expect(lines).to.deep.equal([
+      'making report 7', `{ id: '7', madeBy: ${child.pid} }`,
+      'making report 7', `{ id: '7', title: 'Sales', madeBy: ${child.pid} }`
+    ])
+  })
+
+  it('runs the program that follows one key', async () => {
+    const code = walk.map(block => block.code).join('')
+    const file = `${FOLDER}run-${process.pid}.mjs`
+    writeFileSync(file, code)
+    try {
+      const { code: exit, stdout, stderr } = await runInShell(`node '${file}'`, { timeout: 60_000 })
+      expect([exit, stdout], stderr).to.deep.equal([0, `${statedOutput(code).join('\n')}\n`])
+    } finally {
+      rmSync(file)
+    }
+  })
+})
+
+describe('an example in a guide prints what its comments say', () => {
+  useVirtualTime()
+
+  // those of a single process come first, so that they share one member
+  const sorted = examples.slice(walk.length)
+    .sort((a, b) => Number(a.code.includes('inEachProcess')) - Number(b.code.includes('inEachProcess')))
+  for (const { path, heading, line, code } of sorted) {
+    it(`${path}:${line} ${heading}`, async () => {
+      expect(statedOutput(code)).to.not.have.length(0)
+      expect(await runExample(code)).to.deep.equal(statedOutput(code))
+    })
+  }
+})
+
+describe('the table of the calls that are cached', () => {
+  useVirtualTime()
+
+  type Call = (key: string) => Promise<unknown>
+  const memoized = (options: object) => (cache: Groupcache, query: () => number): Call =>
+    cache.memoize('calls', (_key: string) => query(), options)
+  const closure = (options: object) => (cache: Groupcache, query: () => number): Call => {
+    const group = cache.group('calls', {})
+    return key => group.getOrSet(key, query, options)
+  }
+  /** One call for each row, in their order. */
+  const calls: Array<(cache: Groupcache, query: () => number) => Call> = [
+    (cache, load) => {
+      const group = cache.group('calls', { load })
+      return key => group.get(key)
+    },
+    closure({ context: 'none', tags: ['t'] }),
+    closure({ context: 'caller' }),
+    (cache, query) => {
+      const group = cache.group('calls', {})
+      return async key => {
+        const claim = await group.claim(key)
+        if (!('value' in claim)) await claim.set(query(), { tags: ['t'] })
+      }
+    },
+    memoized({ context: 'caller' }),
+    memoized({ tags: ['t'] }),
+    memoized({ context: 'none', key: (key: string) => key }),
+    memoized({ key: (key: string) => key }),
+    memoized({})
+  ]
+  const rows = readDocument('docs/tenants-and-transactions.md').split('\n')
+    .filter(line => /^\|.*\| (?:Yes|No) \|$/.test(line))
+    .map(line => line.slice(2, -2).split(' | '))
+
+  for (const [i, define] of calls.entries()) {
+    const [name, ...cells] = rows[i] ?? []
+    it(`is right about row ${i + 1}: ${name}`, async () => {
+      const cache = (await sharedCluster('A')).member('A')
+      let queries = 0
+      const call = define(cache, () => ++queries)
+      const isHit = async (key: string): Promise<boolean> => {
+        const before = queries
+        await call(key)
+        return queries === before
+      }
+      await cache.write(() => call('inside'))
+      const isStoredInside = await isHit('inside')
+      await call('before')
+      const isUsedInside = await cache.write(() => isHit('before'))
+      const { later } = await cache.write(() => ({ later: sleep(10).then(() => call('after')) }))
+      await cache.write(() => later)
+      expect(rows).to.have.length(calls.length)
+      expect([isStoredInside, isUsedInside, await isHit('after')]).to.deep.equal(cells.map(cell => cell !== 'No'))
     })
   }
 })
