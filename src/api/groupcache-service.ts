@@ -149,8 +149,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   /** Reports the node's events to the monitor, to the application, and to the callers of `ready`. */
   #report (events: EventEmitter<NodeEvents>, monitor: Monitor): void {
     events
-      .on('member', (kind, member) => {
-        monitor.onMember(kind, member)
+      .on('member', (kind, member, { isClient }) => {
+        // serverless functions and scripts are frozen or ended without notice all the time
+        monitor.onMember(isClient && kind === 'fail' ? 'leave' : kind, member)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
       })
       .on('ring', () => {
@@ -301,6 +302,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   /** Whether this node is a newcomer that is still meeting the cluster. */
   get isJoining (): boolean {
     return this.#cluster.core.lease.joining !== undefined
+  }
+
+  /** Whether this node has looked for its cluster, and has met it if there is one. From then on it can take values. */
+  get hasJoined (): boolean {
+    return (this.#readiness.search.isOver || this.#cluster.view.size > 1) && !this.isJoining
   }
 
   /** Whether this node is started. Its addresses do not show that: it may have none. */
@@ -474,6 +480,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     }
     this.#memory.clear()
     for (const group of this.#groups.values()) group.close()
+  }
+
+  /** See {@link Cluster.leaveAtExit}. */
+  protected leaveAtExit (): void {
+    this.#cluster.leaveAtExit()
   }
 
   /** Leaves without notifying anyone, and hands over nothing. Call {@link stop} next. */

@@ -34,7 +34,7 @@ export class ManualMembership {
     const { clock, roster, network } = this.#node
     this.self = { ...this.self, addresses }
     this.#stopPinging = every(clock, PING_INTERVAL, () => {
-      for (const id of roster.view.others()) void network.ping(id, PING_TIMEOUT)
+      for (const id of roster.view.peers()) void network.ping(id, PING_TIMEOUT)
     })
   }
 

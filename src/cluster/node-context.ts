@@ -16,8 +16,10 @@ import type { Logger } from '@libp2p/interface'
  * removals and transfers have adapted to a change before the application hears of it.
  */
 export interface NodeEvents {
-  /** For `hasEnded`, see MemberChange. */
-  member: [kind: 'join' | 'leave' | 'fail', member: Member, hasEnded?: boolean | undefined]
+  /** For `hasEnded`, see MemberChange. `isClient`: the member is client-only. */
+  member: [
+    kind: 'join' | 'leave' | 'fail', member: Member, facts: { isClient: boolean, hasEnded?: boolean | undefined }
+  ]
   /** The ring of some group has changed. Emitted once for all changes of a tick. */
   ring: []
   /**

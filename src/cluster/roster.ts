@@ -59,21 +59,26 @@ export class Roster {
     const isNew = !this.view.has(record.id)
     const put = this.view.put(record)
     if (put === undefined) return
-    if (isNew) this.#node.events.emit('member', 'join', put.member)
-    if (put.groupsChanged) this.#node.events.emit('groups')
+    if (isNew) this.#node.events.emit('member', 'join', put.member, { isClient: this.view.isClient(record.id) })
+    if (put.groupsChanged && this.view.isPeer(record.id)) this.#node.events.emit('groups')
+    else if (put.groupsChanged) this.#clientsChanged()
     // a member of weight 0 may stay only for a moment, and owns no keys of its groups
     if (put.ringChanged || (put.groupsChanged && !isNew && record.weight > 0)) this.#ringChanged()
   }
 
   drop (id: string, kind: 'leave' | 'fail', hasEnded?: boolean): void {
+    const isClient = this.view.isClient(id)
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
-    this.#node.events.emit('member', kind, removed.member, hasEnded)
+    this.#node.events.emit('member', kind, removed.member, { isClient, hasEnded })
     this.#node.events.emit('groups')
     // a member that says goodbye may have given up its keys already
     if (removed.ringChanged) this.#ringChanged()
     rightAfter(() => { if (!this.view.has(id)) this.#node.events.emit('gone', id) })
   }
+
+  /** One batch of news may bring hundreds of clients. */
+  readonly #clientsChanged = oncePerTick(() => { this.#node.events.emit('groups') })
 
   /**
    * Reports all changes of a tick at once: one member table may bring many changes, and each report makes the groups

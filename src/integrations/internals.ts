@@ -17,7 +17,9 @@ export type { Channel } from '../rpc/channel.js'
  * What a member has beyond its public interface. All of it is absent if an application passes its own implementation of
  * `Groupcache`. The member may come from another copy of this package, so these names have to stay.
  */
-type MemberInternals = Partial<Pick<GroupcacheService, 'openChannel' | 'lapses' | 'store' | 'isRunning'>> & {
+type MemberInternals = Partial<Pick<
+  GroupcacheService, 'openChannel' | 'lapses' | 'store' | 'isRunning' | 'hasJoined'
+>> & {
   /** A member of version 0.5 lacks the optional methods. */
   readonly monitor?: GroupcacheService['monitor'] & Partial<Pick<Monitor, 'hasCallKeys' | 'pendingWeightOf'>>
 }

@@ -30,6 +30,13 @@ export type IndirectReport = 'heard' | 'ended' | 'unknown'
  */
 export type ProbeResult = 'answers' | 'silent' | 'gone' | 'unheard'
 
+/** What an owner tells a client-only member of the others; see client-news.ts. */
+export interface News {
+  /** The records are those of all present members. Otherwise they are those that have changed since the last batch. */
+  readonly isWhole: boolean
+  readonly records: readonly MemberRecord[]
+}
+
 /** The network, as the membership sees it. Members are named by peer id. */
 export interface MembershipTransport {
   /** Gossips a record to all members, best effort. */
@@ -41,6 +48,11 @@ export interface MembershipTransport {
    * @returns whether the member has the record now
    */
   push (id: string, record: MemberRecord): Promise<boolean>
+  /**
+   * Sends news to {@link Membership.hearNews} at a client, without dialling. Never rejects.
+   * @returns whether the client has taken it
+   */
+  report (id: string, news: News): Promise<boolean>
   /** Connects, unless connected. 'refused' = its host answers that nothing listens there, or another peer does. */
   connect (id: string): Promise<'connected' | 'refused' | 'failed'>
   isConnected (id: string): boolean

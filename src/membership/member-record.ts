@@ -44,6 +44,13 @@ export interface MemberRecord {
    * another member passes it on.
    */
   readonly lease?: string | undefined
+  /**
+   * 'client' = the user gave the member weight 0. 'owner' = any other member, also while it owns no keys. Absent in
+   * version 0.5. It also counts when another member passes it on.
+   */
+  readonly role?: string | undefined
+  /** The id of the worker thread that the member runs in; absent = it runs in a main thread. */
+  readonly thread?: string
   /** The newest version of the request protocol that the member speaks. Absent before version 0.3. */
   readonly protocol?: string
 }
@@ -58,6 +65,8 @@ const METADATA = {
   machine: MAX_NAME_BYTES,
   label: MAX_NAME_BYTES,
   lease: MAX_NAME_BYTES,
+  role: MAX_NAME_BYTES,
+  thread: MAX_NAME_BYTES,
   protocol: MAX_NAME_BYTES
 } as const
 type Metadata = Pick<MemberRecord, keyof typeof METADATA>
@@ -85,9 +94,22 @@ export function isPresent<T extends { state: MemberState }> (
   return record?.state === 'alive' || record?.state === 'suspect'
 }
 
-/** Whether all these members have weight 0 and no open port. They reach each other only through a third member. */
-export function areClientOnly (...records: ReadonlyArray<MemberRecord | undefined>): boolean {
-  return records.every(record => record?.weight === 0 && record.addresses.length === 0)
+/**
+ * Whether a member is client-only. Weight 0 alone does not say so: an owner has it while it joins and while it leaves.
+ * A client of version 0.5 is recognised only if it has no open port.
+ */
+export function isClient (record: MemberRecord | undefined): boolean {
+  return record?.weight === 0 && (record.role === undefined ? record.addresses.length === 0 : record.role === 'client')
+}
+
+/** Whether a record has the metadata that its member has set. */
+export function isDescribed (record: MemberRecord): boolean {
+  return record.protocol !== undefined
+}
+
+/** Returns a record that another member has passed on, with the metadata that is known from the member itself. */
+export function asRelayed (relayed: MemberRecord, known: MemberRecord | undefined): MemberRecord {
+  return describedBy({ ...known, lease: relayed.lease, role: relayed.role ?? known?.role }, relayed)
 }
 
 /** @returns the record in a value that came over the network, or undefined if it is not one */

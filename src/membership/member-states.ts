@@ -1,7 +1,7 @@
 // The state machine of each other member: alive, suspect, dead or left. What changes it is the member's own record,
 // reports of others, any of which may be mistaken, and this node's probes.
 
-import { areClientOnly, describedBy, isPresent, supersedes, type MemberRecord } from './member-record.js'
+import { asRelayed, describedBy, isDescribed, isPresent, supersedes, type MemberRecord } from './member-record.js'
 import { Suspicions } from './suspicions.js'
 import type { Candidates } from './candidates.js'
 import type { MembershipContext } from './context.js'
@@ -21,9 +21,11 @@ export interface MemberChange {
 interface MemberStatesInit extends MembershipContext {
   self: string
   table: MemberTable
-  detector: Pick<Detector, 'probe' | 'order'>
+  detector: Pick<Detector, 'probe' | 'add' | 'delete' | 'clear' | 'ownerCount'>
   candidates: Pick<Candidates, 'add' | 'pending'>
   onChange: (change: MemberChange) => void
+  /** Gossips that a member is suspect or dead. */
+  accuse: (record: MemberRecord) => void
 }
 
 /**
@@ -60,7 +62,7 @@ export class MemberStates {
     const { table, detector, candidates } = this.#init
     for (const each of [
       table,
-      detector.order,
+      detector,
       candidates.pending,
       this.#suspicions,
       this.#reported,
@@ -98,15 +100,40 @@ export class MemberStates {
 
   /** Applies a record that comes from the member itself. @returns whether that member was unknown */
   applyOwn (record: MemberRecord): boolean {
+    this.offerSponsor(record)
+    return this.#apply(record, { isOwn: true })
+  }
+
+  /**
+   * Makes a member the sponsor if this node knows nobody yet, or any more. A client-only member is no second sponsor,
+   * because it may have been frozen for an hour, and its table with it.
+   */
+  offerSponsor (record: MemberRecord): void {
     const { table, clock } = this.#init
-    // This node knows nobody yet, or any more. A client-only member is no second sponsor. Otherwise:
-    // 1. A store declares two frozen serverless functions dead.
-    // 2. One wakes an hour later.
-    // 3. Its table lists the other one as alive, and the store believes that.
     if (isPresent(record) && table.presentCount <= 1 && (record.weight > 0 || this.#sponsor === undefined)) {
       this.#sponsor = { id: record.id, until: clock.now() + SPONSORED_FOR, since: Infinity }
     }
-    return this.#apply(record, { isOwn: true })
+  }
+
+  /** Applies a record from an owner's news. That is up to date, so only an accusation has to be checked. */
+  applyNews (from: string, record: MemberRecord): void {
+    const known = this.#init.table.get(record.id)
+    const isAccusation = record.state === 'suspect' || record.state === 'dead'
+    if (known !== undefined && isAccusation) this.applyAccusation(from, record)
+    else this.#apply(isDescribed(record) ? record : asRelayed(record, known), { isOwn: isDescribed(record) })
+  }
+
+  /** Stops watching a member, without a verdict on it. */
+  delete (id: string): void {
+    const { table, detector, candidates } = this.#init
+    for (const each of [table, detector, candidates.pending]) each.delete(id)
+    this.#endSuspicion(id)
+  }
+
+  #endSuspicion (id: string): void {
+    this.#suspicions.end(id)
+    this.#reported.delete(id)
+    this.#lastProbed.delete(id)
   }
 
   #apply (record: MemberRecord, { isOwn = false, hasEnded = false } = {}): boolean {
@@ -115,43 +142,24 @@ export class MemberStates {
     const known = table.get(id)
     const was = isPresent(known)
     const is = isPresent(record)
-    // the last table of a store that leaves still names its clients
-    if (is && areClientOnly(record) && areClientOnly(...table.present())) return false
     if (!table.merge(record, clock.now())) {
       if (isOwn && was && known.incarnation === record.incarnation) this.#complete(known, record)
       return false
     }
-    if (state !== 'suspect') {
-      this.#suspicions.end(id)
-      this.#reported.delete(id)
-      this.#lastProbed.delete(id)
-    } else this.#watchSuspects()
+    if (state !== 'suspect') this.#endSuspicion(id)
+    else this.#watchSuspects()
     candidates.pending.delete(id)
+    if (is) detector.add(record)
     if (is && !was) {
-      detector.order.add(id)
       timers.cancel(`dead ${id}`)
       onChange({ kind: 'join', member: record })
     } else if (was && !is) {
-      detector.order.delete(id)
+      detector.delete(id)
       onChange({ kind: state === 'left' ? 'leave' : 'fail', member: record, ...hasEnded ? { hasEnded } : {} })
-      if (!areClientOnly(record) && areClientOnly(...table.present())) this.#dropClients()
     } else if (is) {
       onChange({ kind: 'update', member: record })
     }
     return is && known === undefined
-  }
-
-  /**
-   * The last member that linked the client-only members has gone, so their silence means nothing. This node drops them
-   * without declaring them dead, and learns of them from the next store as a new process does.
-   */
-  #dropClients (): void {
-    const { self, table } = this.#init
-    for (const record of table.all()) {
-      if (record.id === self || !areClientOnly(record)) continue
-      this.#apply({ ...record, state: 'left' })
-      table.delete(record.id)
-    }
   }
 
   /**
@@ -160,20 +168,20 @@ export class MemberStates {
    * 2. The member sends its whole record, which is ignored because it has the same incarnation.
    */
   #complete (known: MemberRecord, own: MemberRecord): void {
-    const { table, onChange } = this.#init
+    const { table, detector, onChange } = this.#init
     const member = describedBy(own, known)
     if (member === known) return
     table.complete(member)
+    detector.add(member)
     onChange({ kind: 'update', member })
   }
 
   /** Applies the record of a third member, from the table of `from`. @returns whether that member was unknown */
   applyRelayed (from: string, relayed: MemberRecord): boolean {
-    const { self, table, awake, candidates } = this.#init
-    const { id, lease } = relayed
+    const { table, awake, candidates } = this.#init
+    const { id } = relayed
     const known = table.get(id)
-    // only the member itself sets its metadata
-    let record = describedBy({ ...known, lease }, relayed)
+    let record = asRelayed(relayed, known)
     // the peer may just have lost sight of the member, so a death counts as a suspicion, which a live member refutes
     if (isPresent(known) && !isPresent(record)) record = { ...record, state: 'suspect' }
     if (known !== undefined && !supersedes(record, known)) {
@@ -183,8 +191,7 @@ export class MemberStates {
       return false
     }
     if (known !== undefined && record.state === 'suspect' && !table.isMember(from)) return false
-    // two client-only members cannot dial each other
-    if (!this.#isTrusted(from, known) && !areClientOnly(record, table.get(self))) {
+    if (!this.#isTrusted(from, known)) {
       // the death of a member that is unknown here changes nothing
       if (isPresent(record)) candidates.add(record)
       return false
@@ -230,7 +237,7 @@ export class MemberStates {
 
   /** A member has answered neither a direct nor an indirect probe. */
   silent (id: string): void {
-    const { self, table, awake, transport } = this.#init
+    const { self, table, awake, accuse } = this.#init
     const known = table.get(id)
     if (!isPresent(known)) return
     const reported = this.#reported.get(id)
@@ -243,28 +250,29 @@ export class MemberStates {
     } else {
       const record: MemberRecord = { ...known, state: 'suspect' }
       this.#apply(record)
-      if (this.#suspicions.accuse(id, self, awake.now())) transport.publish(record)
+      if (this.#suspicions.accuse(id, self, awake.now())) accuse(record)
     }
   }
 
   /** Declares a member dead, and gossips that soon. @param hasEnded - see {@link MemberChange.hasEnded} */
   declareDead (id: string, hasEnded = false): void {
-    const { table, timers, random, transport } = this.#init
+    const { table, timers, random, accuse } = this.#init
     const known = table.get(id)
     if (!isPresent(known)) return
     const record: MemberRecord = { ...known, state: 'dead' }
     this.#apply(record, { hasEnded })
     const { perMember, max } = hasEnded ? DEATH_DELAY.ended : DEATH_DELAY.silent
     const delay = random() * Math.min(max, perMember * table.presentCount)
-    timers.after(delay, () => { transport.publish(record) }, `dead ${id}`)
+    timers.after(delay, () => { accuse(record) }, `dead ${id}`)
   }
 
   /** Once a period while there are suspects: probes those whose time is up one last time. The silent ones are dead. */
   #watchSuspects (): void {
-    const { table, detector, awake, waits, timing } = this.#init
+    const { detector, awake, waits, timing } = this.#init
     if (waits.has(this.#suspicions)) return
     waits.after(timing.probeInterval, () => {
-      for (const id of this.#suspicions.due(awake.now(), table.presentCount).slice(0, MAX_LAST_PROBES)) {
+      // clients gossip no suspicion, so they confirm none
+      for (const id of this.#suspicions.due(awake.now(), detector.ownerCount + 1).slice(0, MAX_LAST_PROBES)) {
         this.#lastProbed.add(id)
         void detector.probe(id)
       }

@@ -12,11 +12,15 @@ interface TableRow {
   isMet: boolean
   /** {@link Clock.now} when the record last changed; used only for reaping. Not the record's own `since`. */
   changedAt: number
+  /** {@link MemberTable.version} after its last change. */
+  version: number
 }
 
 export class MemberTable {
   /** The number of members that are alive or suspect. */
   presentCount = 0
+  /** Grows with each change of a record. */
+  version = 0
   readonly #rows = new Map<string, TableRow>()
 
   get (id: string): MemberRecord | undefined {
@@ -33,6 +37,10 @@ export class MemberTable {
 
   present (): MemberRecord[] {
     return this.all().filter(isPresent)
+  }
+
+  changedSince (version: number): MemberRecord[] {
+    return [...this.#rows.values()].flatMap(row => row.version > version ? row.record : [])
   }
 
   /** Notes that the member has sent this node its table, or answered its probe. */
@@ -56,7 +64,7 @@ export class MemberTable {
     if (row !== undefined && !supersedes(record, row.record)) return false
     // the death of an unknown member is stored as well: older gossip that it is alive may still arrive
     if (row === undefined && this.#rows.size >= MAX_MEMBERS && !(isPresent(record) && this.#reapOldest())) return false
-    this.#rows.set(record.id, { record, isMet: row?.isMet ?? false, changedAt: now })
+    this.#rows.set(record.id, { record, isMet: row?.isMet ?? false, changedAt: now, version: ++this.version })
     this.presentCount += Number(isPresent(record)) - Number(isPresent(row?.record))
     return true
   }
@@ -64,7 +72,7 @@ export class MemberTable {
   /** Replaces a record by one that is no newer, but has the member's own optional fields. */
   complete (record: MemberRecord): void {
     const row = this.#rows.get(record.id)
-    if (row !== undefined) row.record = record
+    if (row !== undefined) Object.assign(row, { record, version: ++this.version })
   }
 
   /** Deletes members that died or left so long ago that no late gossip about them can arrive any more. */
@@ -74,8 +82,8 @@ export class MemberTable {
     }
   }
 
-  /** Only for a member that died or left. */
   delete (id: string): void {
+    this.presentCount -= Number(this.isMember(id))
     this.#rows.delete(id)
   }
 

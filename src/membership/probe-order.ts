@@ -12,6 +12,10 @@ export class ProbeOrder {
     this.#random = random
   }
 
+  get size (): number {
+    return this.#known.size
+  }
+
   /** A new member is inserted at random, so that two that join do not wait for each other. */
   add (id: string): void {
     if (this.#known.has(id)) return
@@ -24,8 +28,7 @@ export class ProbeOrder {
   }
 
   delete (id: string): void {
-    this.#known.delete(id)
-    this.#round = this.#round.filter(other => other !== id)
+    if (this.#known.delete(id)) this.#round = this.#round.filter(other => other !== id)
   }
 
   clear (): void {

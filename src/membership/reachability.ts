@@ -44,6 +44,8 @@ export interface ReachabilityInit {
   random: () => number
   /** The ids of all other members. */
   others: () => readonly string[]
+  /** The members that are asked about one, and may relay to it. @default all others */
+  witnessesOf?: ((id: string) => readonly string[]) | undefined
   /** Whether this node has ever reached a member, or was reached by it. @default it has */
   hasMet?: ((id: string) => boolean) | undefined
   /** Probes a member, as this node does when another one asks it to. */
@@ -80,6 +82,11 @@ export class Reachability {
     return 'heard'
   }
 
+  #witnessesOf (id: string): string[] {
+    const { others, witnessesOf = others } = this.#init
+    return witnessesOf(id).filter(other => other !== id)
+  }
+
   // ---- relays ----
 
   /** The member that relays to one that this node has no connection to; undefined = no relay was needed so far. */
@@ -111,10 +118,10 @@ export class Reachability {
 
   /** Yields members that reach `id`, as their answers arrive. Asks the last relay, then some connected members. */
   async * relaysTo (id: string): AsyncGenerator<string, void> {
-    const { others, random, transport } = this.#init
+    const { random, transport } = this.#init
     const known = this.#knownRelay(id)
-    const sample = others()
-      .filter(other => other !== id && other !== known && transport.isConnected(other))
+    const sample = this.#witnessesOf(id)
+      .filter(other => other !== known && transport.isConnected(other))
       .map(other => ({ other, rank: random() }))
       .sort((a, b) => a.rank - b.rank)
       .map(({ other }) => other)
@@ -177,7 +184,7 @@ export class Reachability {
       const polled = new Map((await this.#collect(id)).map(({ member, result }) => [member, result]))
       const survey = new Map<string, ProbeResult | 'refused'>()
       const missing: string[] = []
-      for (const member of this.#init.others().filter(other => other !== id)) {
+      for (const member of this.#witnessesOf(id)) {
         const result = polled.get(hash32(member))
         if (result === undefined) missing.push(member)
         else survey.set(member, result)
@@ -190,8 +197,8 @@ export class Reachability {
 
   /** Fetches the poll of the collector: the member with the lowest id, of those that this node can ask and itself. */
   async #collect (id: string): Promise<readonly PollAnswer[]> {
-    const { self, others, transport } = this.#init
-    for (const via of others().filter(other => other < self && other !== id).sort()) {
+    const { self, transport } = this.#init
+    for (const via of this.#witnessesOf(id).filter(other => other < self).sort()) {
       if (!transport.isConnected(via)) continue
       const answers = await transport.pollBy(via, id, VERDICT_TIMEOUT + STALL_TIME)
       if (answers !== undefined) return answers
@@ -211,7 +218,7 @@ export class Reachability {
     return singleFlight(this.#polls, id, async () => {
       const answers: PollAnswer[] = []
       const heard = Promise.withResolvers<void>()
-      const members = others().filter(other => other !== id && transport.isConnected(other))
+      const members = this.#witnessesOf(id).filter(other => transport.isConnected(other))
       await Promise.race([heard.promise, Promise.all([self, ...members].map(async via => {
         const result = await (via === self ? probe(id) : transport.pingBy(via, id, VERDICT_TIMEOUT))
         if (result !== 'unheard' || transport.isConnected(via)) answers.push({ member: hash32(via), result })

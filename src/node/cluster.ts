@@ -1,6 +1,7 @@
 // Connects the parts of a member that touch the network to its rules: connections and gossip drive the membership, the
 // membership drives the ring, and the ring says which member a group asks.
 
+import { isMainThread, threadId } from 'node:worker_threads'
 import { PeerUnreachableError } from '../base/errors.js'
 import { defined } from '../base/validation.js'
 import { memberAddresses } from '../transport/addresses.js'
@@ -123,7 +124,8 @@ export class Cluster {
       this.#exchange
     )
     if (settings.membership !== 'manual') {
-      this.#gossip = new Gossip({ components, settings, dialler, refusal }, core, this.#exchange, settings.membership)
+      const context = { components, settings, dialler, refusal, warn }
+      this.#gossip = new Gossip(context, core, this.#exchange, settings.membership)
     }
     this.#membership = this.#gossip ?? new ManualMembership({ self, roster, network, clock })
     if (self.app !== undefined) this.#localCaches = new LocalCaches(core.view)
@@ -240,6 +242,13 @@ export class Cluster {
     this.#withdraw()
   }
 
+  /** Says goodbye in this tick, for a process that is exiting. Nothing is handed over. */
+  leaveAtExit (): void {
+    if (!this.view.isOpen || this.#gossip === undefined) return
+    void sayGoodbye(this.core, this.#gossip)
+    this.core.network.flush()
+  }
+
   /** Leaves without notifying the other members. */
   abandon (): void {
     this.core.close()
@@ -310,12 +319,14 @@ function firstRecordOf ({ components, settings, application, displayName }: Clus
     addresses: [],
     machine: thisMachine(),
     lease: 'held',
+    role: weight === 0 ? 'client' : 'owner',
     protocol: VERSIONS[0],
     ...defined({
       groups: membership === 'manual' || store ? undefined : '',
       // a peer that the user names becomes a member, whatever it runs
       app: membership === 'manual' ? undefined : application,
       zone,
+      thread: isMainThread ? undefined : String(threadId),
       label: name === undefined ? displayName : undefined
     })
   }

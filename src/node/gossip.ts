@@ -4,13 +4,14 @@ import { PeerUnreachableError } from '../base/errors.js'
 import { Membership } from '../membership/membership.js'
 import { newsTopic, newsTopicOf, type NewsTopic } from '../rpc/news-topic.js'
 import { gossipLinks, type GossipLinks } from '../transport/gossip-links.js'
+import { warnOfThread } from './network-warnings.js'
 import type { Timing } from '../base/types/groupcache.js'
 import type { ClusterContext } from '../cluster/context.js'
 import type { Refusal } from '../cluster/refusal.js'
 import type { TableExchange } from '../rpc/table-exchange.js'
 import type { RingCore } from './ring-core.js'
 
-interface GossipContext extends Pick<ClusterContext, 'components' | 'settings' | 'dialler'> {
+interface GossipContext extends Pick<ClusterContext, 'components' | 'settings' | 'dialler' | 'warn'> {
   readonly refusal: Refusal
 }
 
@@ -19,7 +20,7 @@ export class Gossip extends Membership {
   readonly #links: GossipLinks
 
   constructor (node: GossipContext, core: RingCore, exchange: TableExchange, timing: Timing) {
-    const { components, settings, dialler, refusal } = node
+    const { components, settings, dialler, refusal, warn } = node
     const { roster, view, network, clock, random, log } = core.context
     super({
       ...core.context,
@@ -35,6 +36,7 @@ export class Gossip extends Membership {
           }
         },
         push: (id, record) => network.push(id, record),
+        report: (id, news) => network.report(id, news),
         connect: id => dialler.tryConnect(view.peerId(id)),
         isConnected: id => dialler.isConnected(view.peerId(id)),
         isReaching: id => dialler.isReaching(view.peerId(id)),
@@ -43,9 +45,11 @@ export class Gossip extends Membership {
         pingBy: (via, id, timeout) => network.pingBy(via, id, timeout)
       },
       onDeclaredDead: () => { core.onDeclaredDead() },
+      onFirstMeeting: core.lease.onFirstMeeting,
       onChange: change => {
         const { id } = change.member
         roster.apply(change)
+        warnOfThread({ view, warn }, change.member)
         // the connection is useless now, and would be mistaken for a live one if the member came back
         if (change.kind === 'fail') dialler.abort(view.peerId(id), new PeerUnreachableError(id, 'it no longer answers'))
       }
@@ -63,7 +67,8 @@ export class Gossip extends Membership {
   }
 
   override start (addresses: readonly string[]): void {
-    this.#news.start()
+    // a client only publishes, and gets its news from an owner
+    if (this.self.role !== 'client') this.#news.start()
     this.#links.start()
     super.start(addresses)
   }

@@ -25,7 +25,7 @@ export async function handOver (core: RingCore, membership: Membership, limits: 
   const start = clock.now()
   const end = start + limits.timeout
   const timeFor = (step: keyof typeof SHARES): number => {
-    const hasOtherOwners = view.others().some(id => view.get(id)?.weight !== 0)
+    const hasOtherOwners = view.peers().some(id => view.get(id)?.weight !== 0)
     return Math.max(LEAVE_TIMEOUT, (hasOtherOwners ? start + SHARES[step] * limits.timeout : end) - clock.now())
   }
   const replacement = await succession.findReplacement(timeFor('nomination'))

@@ -1,6 +1,7 @@
-// Tells the operator of faults in the network between this node and another member.
+// Tells the operator why this node does not hear another member.
 
 import type { ClusterContext } from '../cluster/context.js'
+import type { MemberRecord } from '../membership/member-record.js'
 
 type WarningContext = Pick<ClusterContext, 'view' | 'dialler' | 'displayName' | 'warn'>
 
@@ -24,6 +25,19 @@ export function warnOfRelay (node: WarningContext, id: string, via: string): voi
     `${displayName} cannot reach ${describe(node, id)}, though ${relay} can: check the firewalls, proxies and ` +
       `routes between the two. Until then, ${relay} relays their requests`,
     view.nameOf(id)
+  )
+}
+
+/** Warns if a member in a worker thread has stopped answering, and writes wait for it. */
+export function warnOfThread (
+  { view, warn }: Pick<WarningContext, 'view' | 'warn'>, { id, state, thread, lease }: MemberRecord
+): void {
+  if (thread === undefined || state !== 'suspect' || lease === 'none') return
+  warn(
+    'GROUPCACHE_THREAD_BLOCKED',
+    `member ${JSON.stringify(view.nameOf(id))} runs in worker thread ${thread} and does not answer, so writes wait ` +
+      'for it. The idle threads of a pool such as Piscina never answer. In a thread, create the cache with ' +
+      '`weight: 0` and `listen: []`, and give each group `hot: false`'
   )
 }
 

@@ -24,42 +24,55 @@ export class OwnLease {
    * Makes this member a newcomer: it drops what it has loaded alone, and keeps nothing until it has met the cluster.
    * The caller announces that it has no lease.
    *
+   * @param sponsor - the peer whose table is to name the members
    * @returns false if this member keeps its lease instead. That is so if it has values that cannot be loaded again, and
    * with the option `quorum`, because a voter does not wait for a member that it believes to have no lease
    */
-  beginJoining (): boolean {
+  beginJoining (sponsor: string): boolean {
     const { groups, quorum } = this.#context
     const isReloadable = [...groups.values()].every(({ hasLoader, memory }) => hasLoader || memory.size === 0)
     if (!isReloadable || quorum !== undefined) return false
     const lift = this.#coherence.bars.raiseOverAll()
     this.#dropValues()
-    this.joining = this.#join().finally(() => {
+    this.joining = this.#join(sponsor).finally(() => {
       lift()
       this.joining = undefined
+      void this.update()
     })
     return true
   }
 
-  async #join (): Promise<void> {
+  /** Makes a client-only member a newcomer, before it sends or applies its first table. */
+  readonly onFirstMeeting = (sponsor: string): void => {
+    const membership = this.#context.membership()
+    const mayJoin = this.joining === undefined && membership.self.lease === 'held'
+    if (mayJoin && this.beginJoining(sponsor)) void membership.takeLease?.('none')
+  }
+
+  async #join (sponsor: string): Promise<void> {
     const { view, clock, awake, membership } = this.#context
-    // the first table names the members
-    await waitUntil(awake, HANDSHAKE_TIMEOUT, () => membership().records().length > 1 || !view.isOpen)
+    const hasTable = (): boolean => membership().records().length > 1 || membership().isMeeting?.(sponsor) === false
+    await waitUntil(awake, HANDSHAKE_TIMEOUT, () => hasTable() || !view.isOpen)
     // if most members are slow to meet, the cluster lacks CPU time, and one more lease holder would add to its load
     const hasMetMost = (): boolean => 2 * this.#connected().length > this.#owners().length + this.#candidates.length
     const end = awake.now() + HANDSHAKE_TIMEOUT
     while (!await this.#untilConnected(LEASE) && !hasMetMost() && awake.now() < end);
-    const isConfirmed = await membership().take?.({ ...membership().self, lease: 'held' })
+    if (this.#keepsNothing) {
+      this.#coherence.fence.leasedFrom = Infinity
+      return
+    }
+    const isConfirmed = await membership().takeLease?.('held')
     // a member that has not heard of the lease may still complete a removal without this one
     if (isConfirmed !== true && view.isOpen) await pause(clock, LEASE)
   }
 
   /**
    * Resolves when this member has connected to the cluster, and may keep values. It should not take requests before,
-   * and the member that it replaces should not be stopped yet. A client-only member does not wait.
+   * and the member that it replaces should not be stopped yet.
    */
   async untilSettled (): Promise<void> {
-    const { self, view, clock } = this.#context
-    if (self.weight === 0 || !await this.#untilConnected(SETTLE_PATIENCE)) return
+    const { view, clock } = this.#context
+    if (!await this.#untilConnected(SETTLE_PATIENCE)) return
     await waitUntil(clock, LEASE + SETTLE_PATIENCE, () => this.joining === undefined || !view.isOpen)
   }
 
@@ -80,7 +93,7 @@ export class OwnLease {
 
   #owners (): string[] {
     const { view } = this.#context
-    return view.others().filter(id => view.get(id)?.weight !== 0)
+    return view.peers().filter(id => view.get(id)?.weight !== 0)
   }
 
   #connected (): string[] {
@@ -97,19 +110,24 @@ export class OwnLease {
    * lease that it takes again counts only after the removals that did not wait for it have ended.
    */
   async update (): Promise<void> {
-    const { self, view, groups, clock } = this.#context
+    const { self, view, clock } = this.#context
     const { fence } = this.#coherence
     // the application may create more groups in this tick
     await Promise.resolve()
     const membership = this.#context.membership()
-    const keepsNothing = groups.size > 0 &&
-      [...groups].every(([name, { settings }]) => settings.hot === false && view.ringOf(name).owner('') !== self.id)
-    const lease = keepsNothing ? 'none' : 'held'
-    if (self.weight > 0 || !view.isOpen || membership.take === undefined || membership.self.lease === lease) return
+    if (self.weight > 0 || !view.isOpen || membership.takeLease === undefined || this.joining !== undefined) return
+    const lease = this.#keepsNothing ? 'none' : 'held'
+    if (membership.self.lease === lease) return
     fence.leasedFrom = Infinity
-    if (keepsNothing) this.#dropValues()
-    await membership.take({ ...membership.self, lease })
+    if (lease === 'none') this.#dropValues()
+    await membership.takeLease(lease)
     if (membership.self.lease === 'held') fence.leasedFrom = clock.now() + LEASE
+  }
+
+  get #keepsNothing (): boolean {
+    const { self, view, groups } = this.#context
+    return self.weight === 0 && groups.size > 0 &&
+      [...groups].every(([name, { settings }]) => settings.hot === false && view.ringOf(name).owner('') !== self.id)
   }
 
   #dropValues (): void {

@@ -7,12 +7,13 @@ import { ConnectionLostError } from '../base/errors.js'
 import { peerIdOf } from '../transport/addresses.js'
 import { FairTurns } from './fair-turns.js'
 import { within } from '../util/clock.js'
-import { PING, POLL, PROBE, RECORD, type Probed } from './messages/cluster.js'
+import { NEWS, PING, POLL, PROBE, RECORD, type Probed } from './messages/cluster.js'
 import { Relay } from './relay.js'
 import { StreamOpener } from './stream-opener.js'
 import { Reachability, type ReachabilityInit } from '../membership/reachability.js'
 import { ByteBudget } from './wire/byte-budget.js'
 import { Peer, type PeerSettings } from './peer.js'
+import type { News } from '../membership/context.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
@@ -30,6 +31,8 @@ export interface NetworkInit
   relayProtocol?: string | undefined
   /** Whether this node talks to a peer that comes through another member. */
   isWelcome: (id: string) => boolean
+  /** False for a member that this node reaches only through others. @default it may dial all */
+  mayDial?: ((id: string) => boolean) | undefined
   registrar: Pick<Registrar, 'handle' | 'unhandle'>
 }
 
@@ -113,6 +116,11 @@ export class Network {
     return this.peers.get(id) ?? this.add(id, who)
   }
 
+  /** As {@link peer}, but only if this node remembers that process. */
+  known (id: string): Peer | undefined {
+    return this.peers.get(id)
+  }
+
   /** Whether this node remembers that it has reached a process, or was reached by it. */
   hasMet (id: string): boolean {
     return this.peers.get(id)?.wasMet === true
@@ -136,9 +144,23 @@ export class Network {
 
   /** See {@link MembershipTransport.push}. */
   async push (id: string, record: MemberRecord): Promise<boolean> {
+    return this.isInReach(id) && this.peer(id).call(RECORD, record, { timeout: CONNECT_TIMEOUT })
+  }
+
+  /** See {@link MembershipTransport.report}. */
+  async report (id: string, news: News): Promise<boolean> {
+    return this.isInReach(id) && this.peer(id).call(NEWS, news).catch(() => false)
+  }
+
+  /** Whether a request to a peer needs neither a dial nor a search for a relay. */
+  private isInReach (id: string): boolean {
     const peer = this.peer(id)
-    if (!peer.isAsked && !this.init.dialler.isConnected(peer.peerId)) return false
-    return peer.call(RECORD, record, { timeout: CONNECT_TIMEOUT })
+    return peer.isAsked || this.init.dialler.isConnected(peer.peerId)
+  }
+
+  /** Sends the requests that have been written, for a process whose event loop will not run again. */
+  flush (): void {
+    for (const peer of this.active) peer.flush()
   }
 
   /**

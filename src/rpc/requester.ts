@@ -165,6 +165,11 @@ export class Requester implements Watched {
     this.outbox.flushSettled()
   }
 
+  /** Sends what has been written, without waiting for the end of the tick. */
+  flush (): void {
+    this.outbox.flush()
+  }
+
   ping (): void {
     this.silence.pinged()
     if (this.lastPing?.left === 1) return

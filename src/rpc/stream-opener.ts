@@ -13,7 +13,9 @@ import type { Logger, PeerId, Stream } from '@libp2p/interface'
 interface StreamOpenerInit {
   /** See {@link NetworkInit.protocols}. */
   protocols: string[]
-  dialler: Pick<Dialler, 'openStream' | 'isReaching'>
+  dialler: Pick<Dialler, 'openStream' | 'isReaching' | 'isConnected'>
+  /** See {@link NetworkInit.mayDial}. */
+  mayDial?: ((id: string) => boolean) | undefined
   reach: Pick<Reachability, 'relayOf' | 'relaysTo' | 'noteApart' | 'hasEnded'>
   /** Undefined = this node uses no relays. */
   relay: Pick<Relay, 'open'> | undefined
@@ -65,9 +67,10 @@ export class StreamOpener {
    * only if no other member hears the peer.
    */
   async open (peer: PeerId, timeout: number, { onDirect, onRefused, isKnownToHaveEnded }: OpenEvents): Promise<Route> {
-    const { dialler, protocols, reach, awake } = this.init
+    const { dialler, protocols, reach, awake, mayDial } = this.init
     const id = peer.toString()
     const search = { isOver: false }
+    if (mayDial?.(id) === false && !dialler.isConnected(peer)) return this.viaRelay(id, search)
     const wantedUntil = awake.now() + 2 * timeout
     // 1. The dial waits for its turn.
     // 2. One attempt to open a stream after the other times out, or is relayed.

@@ -165,7 +165,7 @@ export class ReplicaLeases {
    */
   async #askAll (elapsed: number): Promise<Inquiry> {
     const { view, network, coherence: { catchUp } } = this.#context
-    const answers = await Promise.all(view.others().map(async id => {
+    const answers = await Promise.all(view.peers().map(async id => {
       const patience = CATCH_UP_TIMEOUT - network.peer(id).silence.duration
       return patience > 0 ? catchUp.trySyncLast(id, elapsed, patience) : undefined
     }))

@@ -59,7 +59,7 @@ export class TransferGroup {
     this.encoder = group.encoder
     this.settings = group.settings
     this.history = new RingHistory(context.view.self)
-    this.#wasAlone = context.view.size <= 1
+    this.#wasAlone = context.view.peers().length === 0
   }
 
   /** At how many members a value may be found. The setting of its owner decides, not this member's. */
@@ -135,7 +135,7 @@ export class TransferGroup {
     const { view, network, hasLeft, hasSyncedWith } = this.#context
     const { memory } = this
     this.#hasLoneValues ||= this.#wasAlone && memory.size > 0
-    this.#wasAlone = view.size <= 1
+    this.#wasAlone = view.peers().length === 0
     memory.sweep()
     this.doubtSince = Infinity
     memory.reassign({

@@ -22,6 +22,11 @@ export function isRefusal (err: unknown): boolean {
   )
 }
 
+/** Whether a peer's node runs, and lacks a protocol of this cluster. */
+export function isUnserved (err: unknown): boolean {
+  return isNativeError(err) && (err.name === 'UnsupportedProtocolError' || isUnserved(err.cause))
+}
+
 /**
  * Drops from a dial error the addresses at which this node itself answered. Members with the same fixed port all
  * announce the same loopback address, and a failure there says nothing about a peer on another host.

@@ -19,6 +19,13 @@ interface Parts extends Omit<GroupcacheComponents, 'pubsub'> {
   }
 }
 
+interface HeldNode {
+  /** Whether a call waits for this node. The process keeps running while one does. */
+  readonly isCalled: () => boolean
+  /** The process is exiting because nothing keeps it running. No timer or I/O callback runs after this. */
+  readonly onExit: () => void
+}
+
 /** Milliseconds within which the first ping of a connection is usually answered. */
 const FIRST_PING = 500
 /** Milliseconds of each timer that keeps the process running while a call waits. */
@@ -26,13 +33,12 @@ const MOMENT = 20
 
 export class EventLoopHold {
   readonly #parts: Parts
-  readonly #isCalled: () => boolean
+  readonly #node: HeldNode
   #isHeld = true
 
-  /** @param isCalled - whether a call waits for this node; the process keeps running while one does */
-  constructor (parts: GroupcacheComponents, isCalled: () => boolean) {
+  constructor (parts: GroupcacheComponents, node: HeldNode) {
     this.#parts = parts as unknown as Parts
-    this.#isCalled = isCalled
+    this.#node = node
   }
 
   /** The node does not keep the process running any more. */
@@ -50,7 +56,7 @@ export class EventLoopHold {
     this.#isHeld = true
     for (const handle of this.#handles) handle?.ref?.()
     this.#parts.events.removeEventListener('connection:open', this.#onConnection)
-    process.off('beforeExit', this.#onIdle)
+    process.off('beforeExit', this.#onIdle).off('exit', this.#node.onExit)
   }
 
   readonly #onConnection = ({ detail }: CustomEvent<Connection>): void => {
@@ -59,9 +65,15 @@ export class EventLoopHold {
 
   /**
    * Runs when nothing else keeps the process alive. While a call waits, a timer keeps the event loop running, so that
-   * sockets are still read.
+   * sockets are still read. The node must not stop here, because AWS Lambda takes this event for the end of a call, and
+   * then goes on.
    */
-  readonly #onIdle = (): void => { if (this.#isCalled()) setTimeout(() => {}, MOMENT) }
+  readonly #onIdle = (): void => {
+    const { isCalled, onExit } = this.#node
+    process.off('exit', onExit)
+    if (isCalled()) setTimeout(() => {}, MOMENT)
+    else process.once('exit', onExit)
+  }
 
   get #handles (): Array<Handle | undefined> {
     const { transportManager, connectionManager, pubsub } = this.#parts

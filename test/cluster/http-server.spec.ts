@@ -4,6 +4,7 @@ import { expect } from 'chai'
 import { once } from 'node:events'
 import { request, type IncomingMessage, type RequestOptions } from 'node:http'
 import { buffer } from 'node:stream/consumers'
+import { bootstrap } from '../../src/index.js'
 import { EMPTY, encodeEnvelope } from '../../src/integrations/http-server/envelope.js'
 import { MAX_TAGS } from '../../src/util/constants.js'
 import { stopClusters, testCluster, testNodes } from '../support/clusters.js'
@@ -195,6 +196,16 @@ describe('the HTTP server', () => {
     await expectStatuses(server, { 'GET /readyz': 200, 'GET /metrics': 200 })
     await server.cache.stop()
     await expectStatuses(server, { 'GET /healthz': 200, 'GET /readyz': 503, 'GET /v1/default/k': 503 })
+  })
+
+  it('is not ready while its member is looking for the cluster', async () => {
+    const { promise: search, resolve: endSearch } = Promise.withResolvers<[]>()
+    const discovery = [bootstrap(['seed.test:4001'], { lookup: () => search })]
+    const server = await openAt(await startNode({ discovery }), {})
+    await expectStatuses(server, { 'GET /healthz': 200, 'GET /readyz': 503 })
+    endSearch([])
+    await server.cache.ready({ members: 2, allowAlone: true })
+    await expectStatuses(server, { 'GET /readyz': 200 })
   })
 
   it('needs the token for changes, and beyond loopback for all data', async () => {

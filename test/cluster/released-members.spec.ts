@@ -12,7 +12,7 @@ import { hasReleased, importReleased } from '../support/released.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
-import type { Group, StandaloneGroupcache } from '../../src/index.js'
+import type { Group, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
 
 type Version = 'released' | 'new'
 interface Member { node: StandaloneGroupcache, group: Group<string> }
@@ -44,10 +44,10 @@ describe('members of the last release and of today', function () {
   })
 
   /** One more member, once all have seen it. */
-  async function join (version: Version, name: string): Promise<Member> {
-    const discovery =
-      members.length === 0 ? [] : [bootstrap(members.flatMap(({ node }) => node.multiaddrs.map(String)))]
-    const node = await create[version]({ cluster, name, discovery, listen: ['/ip4/127.0.0.1/tcp/0'] })
+  async function join (version: Version, name: string, options: GroupcacheOptions = {}): Promise<Member> {
+    const seeds = members.flatMap(({ node }) => node.multiaddrs.map(String))
+    const discovery = seeds.length === 0 ? [] : [bootstrap(seeds)]
+    const node = await create[version]({ cluster, name, discovery, listen: ['/ip4/127.0.0.1/tcp/0'], ...options })
     const group = node.group<string>('g', {
       load: (key, context) => {
         loads.push(key)
@@ -137,6 +137,25 @@ describe('members of the last release and of today', function () {
       await expectFresh(tagged)
     }
   })
+
+  for (const owners of [['released', 'released'], ['released', 'new'], ['new', 'new']] as const) {
+    it(`see each other as clients, and get each other's removals, with owners that are ${owners.join(' and ')}`, async () => {
+      for (const [i, version] of owners.entries()) await join(version, `owner ${i}`)
+      const clients: Member[] = []
+      for (const version of ['new', 'released', 'new'] as const) {
+        clients.push(await join(version, `client ${members.length}`, { weight: 0, listen: [] }))
+        clients.push(await join(version, `client ${members.length}`, { weight: 0 }))
+      }
+      for (const [i, { group }] of clients.entries()) {
+        await expectFresh()
+        for (const key of KEYS.filter(key => tagOf(key) === `tag-${i}`)) origin.set(key, 'second')
+        await group.removeByTag(`tag-${i}`)
+      }
+      await expectFresh()
+      for (const client of clients.slice(0, 4)) await leave(client)
+      await until(() => members.every(({ node }) => node.members.length === 4), { what: 'all have seen them leave' })
+    })
+  }
 
   it('lose the values of every group when a new member clears the cache', async () => {
     const old = [await join('released', 'a'), await join('released', 'b')]

@@ -66,7 +66,7 @@ describe('a client-only member that does not listen', () => {
   afterEach(stopNodes)
   const gossipOf = (node: StandaloneGroupcache): GossipSub => node.libp2p.services['pubsub'] as GossipSub
 
-  it('exchanges gossip with a store, also after a restart', async () => {
+  it('can publish to a store without subscribing, also after a restart', async () => {
     const store = await startNode({ store: true })
     const asker = await startNode({ weight: 0, listen: [] })
     const hasNews = (node: StandaloneGroupcache): boolean =>
@@ -74,12 +74,13 @@ describe('a client-only member that does not listen', () => {
     for (const life of ['first', 'second']) {
       await asker.start()
       await asker.addPeer(addressOf(store))
-      await until(() => [asker, store].every(hasNews), { what: `news pass both ways in its ${life} life` })
+      await until(() => hasNews(asker), { what: `the store takes its gossip in its ${life} life` })
+      expect(hasNews(store)).to.equal(false)
       for (const { peerId } of [asker, store]) {
         expect((await asker.libp2p.peerStore.get(peerId)).protocols).to.include('/meshsub/1.2.0')
       }
       await asker.stop()
-      await until(() => !hasNews(store), { what: 'the store has forgotten it' })
+      await until(() => store.members.length === 1, { what: 'the store has forgotten it' })
     }
   })
 })

@@ -16,7 +16,7 @@ describe('a client-only member', () => {
   describe('that has the only loader', () => {
     it('does not run it for the has() of a member that has not heard of that loader yet', async () => {
       const cluster = await startCluster(['store', 'web', 'worker'], byName)
-      // two client-only members have no connection, so only gossip tells the worker that web announces its groups
+      // two client-only members have no connection, so only the store's news tells the worker that web announces its groups
       const { ring } = GroupHandle.stateOf(cluster.member('worker').group('other') as GroupHandle<unknown>)
       await eventually(() => ring.mayLoad().length > 0)
       const loads: string[] = []
@@ -35,6 +35,103 @@ describe('a client-only member', () => {
       await owner.get('there')
       expect([await owner.has('there'), await owner.has('missing')]).to.deep.equal([true, false])
       expect(loads).to.deep.equal(['there'])
+    })
+  })
+
+  describe('among other clients', () => {
+    const NAMES = ['store1', 'store2', 'a', 'b'] as const
+    type Name = typeof NAMES[number] | 'c'
+    const namesAt = (cluster: VirtualCluster<Name>, name: Name): string[] =>
+      cluster.member(name).members.map(member => member.name).sort()
+
+    /** The clients have open ports, and are given only the address of the first store. */
+    async function start (options: MemberOptions = {}): Promise<VirtualCluster<Name>> {
+      const cluster = await startCluster<Name>(['store1', 'store2'], name =>
+        ({ ...options, ...name.startsWith('store') ? { store: true } : { weight: 0 } }))
+      for (const name of ['a', 'b'] as const) await cluster.add(name, {}, ['store1'])
+      return cluster
+    }
+
+    it('connects only to the stores, although all have ports, and still sees every member', async () => {
+      const cluster = await start()
+      const events: string[] = []
+      for (const kind of ['join', 'leave', 'fail'] as const) {
+        cluster.member('a').addEventListener(`member:${kind}`, ({ detail }) => { events.push(`${kind} ${detail.name}`) })
+      }
+      await Promise.all([cluster.member('a').ready({ members: 5 }), cluster.add('c', {}, ['store1'])])
+      await sleep(40_000)
+      expect(namesAt(cluster, 'c')).to.deep.equal(['a', 'b', 'c', 'store1', 'store2'])
+      expect((['a', 'b', 'c'] as const).map(name => cluster.member(name).stats().connections)).to.deep.equal([2, 2, 2])
+      await cluster.stop('b')
+      await eventually(() => events.length === 2)
+      await cluster.kill('c')
+      await eventually(() => events.length === 3)
+      expect(events).to.deep.equal(['join c', 'leave b', 'fail c'])
+    })
+
+    it('reaches another client through a store, as the live page does', async () => {
+      const cluster = await start()
+      const { a, b } = await cluster.group(unlessStore({}))
+      await b.get('k')
+      const { cachedAt, unknown } = await a.locate('k')
+      expect([cachedAt.some(({ member }) => member.name === 'b'), unknown]).to.deep.equal([true, []])
+      expect(cluster.member('a').stats().connections).to.equal(2)
+    })
+
+    it('is no cause for a warning when it is frozen or killed', async () => {
+      const warnings: string[] = []
+      const cluster = await start({ log: { info () {}, warn: text => { warnings.push(text) } } })
+      await cluster.kill('a')
+      for (const name of ['store1', 'store2'] as const) cluster.hold('b', name)
+      await eventually(() => namesAt(cluster, 'store1').length + namesAt(cluster, 'store2').length === 4)
+      // the frozen client itself misses the stores
+      expect(warnings.filter(text => !/member "store\d"/.test(text))).to.deep.equal([])
+    })
+
+    it('does not wait for a frozen client when it wakes', async () => {
+      const cluster = await start()
+      const { a } = await cluster.group(unlessStore({ hot: false as const }))
+      await a.get('k')
+      for (const name of ['store1', 'store2', 'a'] as const) cluster.hold('b', name)
+      await sleep(100)
+      cluster.stall(2_500)
+      expect(await duration(a.get('k'))).to.be.below(100)
+    })
+
+    it('delays no write while it is joining', async () => {
+      const cluster = await start()
+      const { a } = await cluster.group(unlessStore({}))
+      const holds: Array<() => void> = []
+      cluster.member('store1').addEventListener('member:join', () => {
+        holds.push(cluster.hold('c', 'store1'), cluster.hold('c', 'store2'))
+      }, { once: true })
+      const adding = cluster.add('c', {}, ['store1'])
+      await eventually(() => holds.length > 0)
+      expect(await duration(a.removeByTag('t'))).to.be.below(100)
+      for (const release of holds) release()
+      await adding
+    })
+
+    it('is not stale, and can write, if it reaches only one of the stores', async () => {
+      const cluster = await start()
+      let version = 1
+      const { a, b } = await cluster.group(unlessStore({ load: () => version }))
+      const key = cluster.key('store2')
+      cluster.hold('a', 'store2')
+      cluster.hold('store2', 'a')
+      await sleep(15_000)
+      for (const [writer, reader] of [[b, a], [a, b]] as const) {
+        expect(await reader.get(key)).to.equal(version++)
+        await writer.remove(key)
+        expect(await reader.get(key)).to.equal(version)
+      }
+      expect(namesAt(cluster, 'a')).to.deep.equal(['a', 'b', 'store1', 'store2'])
+    })
+
+    it('hears of a store that only another client has found', async () => {
+      const cluster = await startCluster<Name>(['a', 'b'], { weight: 0 })
+      await cluster.add('store1', { weight: 1, store: true }, ['a'])
+      expect(namesAt(cluster, 'b')).to.deep.equal(['a', 'b', 'store1'])
     })
   })
 
@@ -93,6 +190,20 @@ describe('a client-only member', () => {
         expect(failed.filter(name => name !== 'store')).to.deep.equal([])
       })
     }
+
+    it('keeps its values, and can write throughout, if the old store stops as soon as the new one is ready', async () => {
+      const cluster = await startCluster<'store' | 'store2' | 'web'>(['store', 'web'], byName)
+      const { web } = await cluster.group(unlessStore({ hot: false as const }))
+      const keys = cluster.keys(20)
+      await Promise.all([web.getMany(keys), sleep(11_000)])
+      const deploy = { isOver: false }
+      const writing = (async () => { while (!deploy.isOver) await web.remove('other').then(() => sleep(5)) })()
+      expect(await duration(cluster.add('store2', {}, ['store']))).to.be.below(1_000)
+      await cluster.stop('store')
+      deploy.isOver = true
+      await Promise.all([writing, web.getMany(keys)])
+      expect(cluster.loads).to.have.length(keys.length)
+    })
 
     it('caches its own loads as soon as the store is killed', async () => {
       const cluster = await startCluster(['store', ...WEBS], byName)

@@ -14,6 +14,18 @@ describe('members', () => {
     expect(await duration(cluster.member('a').ready({ members: 2 }))).to.be.within(50, 100)
   })
 
+  it('cache at once if their first peer belongs to another cluster', async () => {
+    const cluster = await startCluster<'a' | 'b'>(['a'])
+    const [blog] = cluster.member('a').multiaddrs
+    cluster.isolate('a')
+    await cluster.add('b', { cluster: 'shop' })
+    cluster.heal()
+    await rejection(cluster.member('b').addPeer(String(blog)))
+    const { b } = await cluster.group()
+    for (let i = 0; i < 3; i++) await b.get('k').then(() => sleep(10))
+    expect([cluster.loads, await duration(b.set('other', 'value'))]).to.deep.equal([['b k'], 0])
+  })
+
   it('do not add a peer when the caller gives up, or when the peer is removed meanwhile', async () => {
     const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
     const [a, b] = [cluster.member('a'), cluster.member('b')]

@@ -2,6 +2,7 @@
 
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { promisify } from 'node:util'
 import { host } from '../../src/index.js'
 import { addressOf, startNode, stopNodes } from '../support/nodes.js'
@@ -22,6 +23,14 @@ describe('a process whose cache was unref()ed', () => {
     // longer than all it asks for takes by itself: it is waited for
     node.group('g', { load: async key => { await new Promise(resolve => { setTimeout(resolve, 200) }); return key } })
     expect(await run(cluster, addressOf(node), LOOPBACK)).to.equal('8 values')
+  })
+
+  it('says goodbye as it exits', async () => {
+    const node = await startNode({ cluster: `unref-goodbye-${process.pid}` })
+    node.group('g', { load: key => key })
+    const end = Promise.race(['member:leave', 'member:fail'].map(type => once(node, type).then(() => type)))
+    await run(node.cluster, addressOf(node), LOOPBACK)
+    expect(await end).to.equal('member:leave')
   })
 
   it('stops the cache and exits by itself, also with multicast discovery', async () => {

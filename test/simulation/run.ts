@@ -2,7 +2,7 @@
 // One of them, with its trace: npm run simulate -- coherence --seed 17
 // With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, faults,
 // deploys, crashes, restarts, firewalls or islands, those faults occur. With --quorum, all clusters have a quorum, and
-// no read may be stale during their partitions either.
+// no read may be stale during their partitions either. With --clients, most members are client-only.
 
 import { parseArgs } from 'node:util'
 import { checkLossBudget } from '../support/sim/loss-budget.js'
@@ -18,11 +18,13 @@ const { values } = parseArgs({
     failures: { type: 'string', default: '1' },
     makers: { type: 'string' },
     kind: { type: 'string' },
-    quorum: { type: 'boolean' }
+    quorum: { type: 'boolean' },
+    clients: { type: 'boolean' }
   }
 })
 const options = {
   ...values.quorum === true && { quorum: true },
+  ...values.clients === true && { clients: true },
   ...values.makers === undefined ? {} : { makers: values.makers as Makers },
   ...values.kind === undefined ? {} : { kind: values.kind as PlanKind }
 }

@@ -60,6 +60,7 @@ export function startMembership ({
       publish: news => { published.push(news) },
       exchange: async id => { exchanged.push(id) },
       push: async id => confirms.get(id)?.() ?? connected.has(id),
+      report: async () => true,
       connect: async id => {
         dialled.push(id)
         if (outcome.next === 'connected') connected.add(id)

@@ -243,8 +243,11 @@ export class VirtualCluster<Name extends string> {
     return keys
   }
 
-  /** Starts a member with this test's groups. Resolves as soon as it and the running members see each other. */
-  async add (name: Name, options: MemberOptions = {}): Promise<void> {
+  /**
+   * Starts a member with this test's groups. Resolves as soon as it and the running members see each other.
+   * @param seeds - the members whose addresses it is given; by default all
+   */
+  async add (name: Name, options: MemberOptions = {}, seeds?: readonly Name[]): Promise<void> {
     this.#checkUnshared()
     const { metrics, listen, ...init } = {
       ...(typeof this.#options === 'function' ? this.#options(name) : this.#options),
@@ -268,7 +271,7 @@ export class VirtualCluster<Name extends string> {
     this.#createGroups(name, this.#groups)
     await cache.start()
     // a member without a port has to dial
-    await Promise.all(others.map(async other => {
+    await Promise.all((seeds?.map(seed => this.member(seed)) ?? others).map(async other => {
       const [from, to] = other.multiaddrs.length > 0 ? [cache, other] : [other, cache]
       if (to.multiaddrs.length > 0) await from.addPeer(String(to.multiaddrs[0]))
     }))

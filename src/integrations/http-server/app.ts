@@ -57,6 +57,7 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
   app.get('/healthz', c => c.json({ status: 'ok' }))
   app.get('/readyz', c => {
     if (!isReady(server)) throw new HttpError(503, 'NotReady', 'the member has not started, or is stopping')
+    if (server.cache.hasJoined === false) throw new HttpError(503, 'NotReady', 'the member is still joining')
     return c.json({ status: 'ready' })
   })
   app.get('/metrics', async c => {

@@ -1,5 +1,6 @@
 // Connects the state machine of the broadcast to the network, and decides which member leads a removal.
 
+import { hash32 } from '../../ring/hash-ring.js'
 import {
   BAR, FIRST_BAR, LIFT, SUBMIT, type BarRequest, type BroadcastEnd, type Submission
 } from '../../rpc/messages/invalidation.js'
@@ -21,6 +22,8 @@ import type { Bars } from './bars.js'
 
 /** The least milliseconds between two batches of recovery: of the member that needs it, and of its leader. */
 const RECOVERY_INTERVAL = STALL_TIME / 2
+/** The most owners that a client asks to lead a removal, one after the other. */
+const MAX_LEADERS = 2
 
 class LeaderStalledError extends Error {}
 
@@ -52,6 +55,8 @@ export class Broadcaster {
   readonly #submitWrite: Submit
   readonly #submitRecovery: Submit
   readonly #leadRecovery: Submit
+  /** By a BAR, the same request as clients get it. */
+  readonly #forClients = new WeakMap<BarRequest, BarRequest>()
   #ringChangedAt = -Infinity
   /** The lost member, if its loss was the only cause of the last ring change. */
   #lost: string | undefined
@@ -61,7 +66,8 @@ export class Broadcaster {
   constructor (ports: Ports, parts: BroadcasterParts) {
     const { view, network, clock, lacksLease } = this.#ports = ports
     const { bars, applier } = this.#parts = parts
-    const peers = (): string[] => [...new Set([...view.others(), ...network.holders().keys()])]
+    const peers = (): string[] =>
+      [...new Set([...view.peers(), ...network.holders().keys()])].filter(id => view.isPeer(id))
     const courier: Courier = {
       send: this.#sendBar,
       leaseEnd: this.#leaseEnd,
@@ -148,16 +154,16 @@ export class Broadcaster {
   }
 
   async #delegate (submission: Submission): Promise<BroadcastEnd> {
-    const { view, clock, log, quorum = 0 } = this.#ports
+    const { clock, log, quorum = 0 } = this.#ports
     const { removals, isRecovery } = submission
-    const leader = this.#chooseLeader(submission)
     let mayBeCancelled = false
     let isLeaderLost = false
-    if (leader !== view.self) {
+    for (const leader of this.#chooseLeaders(submission)) {
       try {
         const outcome = await this.#submitTo(leader, submission)
         const { applier, log } = this.#parts
         applier.hear(removals.filter(({ ticket }) => !log.has(ticket)))
+        if (mayBeCancelled) return { ...outcome, isCancelled: true }
         if (outcome.isCancelled || outcome.quorum >= quorum) return outcome
       } catch (err) {
         log('%s did not lead a removal - %e', leader, err)
@@ -197,23 +203,32 @@ export class Broadcaster {
     this.#sendLift(peer, { id, outcome: 'complete' })
   }
 
+  /** Returns the members that are asked to lead. If none of them does, this member leads. */
+  #chooseLeaders (submission: Submission): string[] {
+    const { view, network, ownsNothing } = this.#ports
+    if (!view.isClient(view.self)) return [this.#chooseLeader(submission)].filter(id => id !== view.self)
+    const owners = view.peers().filter(id => !ownsNothing(id) && !network.peer(id).isGone).sort()
+    const isAsked = (id: string): number => Number(network.peer(id).isAsked)
+    return owners.sort((a, b) => isAsked(b) - isAsked(a)).slice(0, MAX_LEADERS)
+  }
+
   /**
    * Chooses among the members that are leading, and so does every other member: all leaders but one then run out of
    * removals. The choice is among all members if many are likely to submit at once, or if this one may lack
    * connections.
    */
   #chooseLeader ({ isRecovery }: Submission): string {
-    const { view, network, isClientOnly, lacksLease } = this.#ports
-    const isOutsider = isClientOnly(view.self) || lacksLease(view.self)
+    const { view, network, ownsNothing, lacksLease } = this.#ports
+    const isOutsider = lacksLease(view.self)
     const isAmongAll = isRecovery || isOutsider || this.#parts.hasJustWoken()
     const candidates = isAmongAll
-      ? view.others()
+      ? view.peers()
       : [...this.#machine.broadcasts.values()].flatMap(({ source }) =>
           source?.covered === undefined || source.stream.isClosed ? [] : source.peer)
     let chosen = (isAmongAll ? !isOutsider : this.#leader.outcomes.size > 0) ? view.self : undefined
     for (const id of candidates) {
       const peer = network.peer(id)
-      const mayLead = view.has(id) && !isClientOnly(id) && (isRecovery ? !peer.isGone : peer.isAsked)
+      const mayLead = view.has(id) && !ownsNothing(id) && (isRecovery ? !peer.isGone : peer.isAsked)
       if (mayLead && (chosen === undefined || id < chosen)) chosen = id
     }
     return chosen ?? view.self
@@ -228,8 +243,21 @@ export class Broadcaster {
   }
 
   readonly #sendBar: Courier['send'] = (id, request, isFirst) => {
-    const peer = this.#ports.network.peer(id)
-    return isFirst ? peer.call(FIRST_BAR, request) : peer.call(BAR, request).then(() => [])
+    const { view, network } = this.#ports
+    const peer = network.peer(id)
+    const sent = view.roleOf(id) === 'client' ? this.#withoutClients(request) : request
+    return isFirst ? peer.call(FIRST_BAR, sent) : peer.call(BAR, sent).then(() => [])
+  }
+
+  /** A client notifies no other client. If it were sent their names, a broadcast would grow with their square. */
+  #withoutClients (request: BarRequest): BarRequest {
+    const { view } = this.#ports
+    let short = this.#forClients.get(request)
+    if (short === undefined) {
+      const clients = new Set(view.peers().filter(id => view.isClient(id)).map(id => hash32(id)))
+      this.#forClients.set(request, short = { ...request, covered: request.covered.filter(hash => !clients.has(hash)) })
+    }
+    return short
   }
 
   /** A peer that misses this has lost its stream, and takes over. */

@@ -13,7 +13,7 @@ import type { RemovalLog } from '../removal-log.js'
  * Milliseconds between two checks: the least, plus a random part that grows with the cluster. So the first member to
  * take over usually finishes before the others would begin.
  */
-const CHECK_INTERVAL = { least: TICK, perMember: TICK / 2 }
+const CHECK_INTERVAL = { least: TICK, perOwner: TICK / 2 }
 
 interface TakeoverParts extends Pick<Host, 'peers'> {
   readonly machine: Machine
@@ -49,16 +49,18 @@ export class Takeover {
   checkLater (): void {
     const { view, awake, random } = this.#ports
     if (this.#timer !== undefined || !view.isOpen) return
+    const owners = view.peers().filter(id => !view.isClient(id))
     this.#timer = awake.setTimeout(() => {
       this.#timer = undefined
       if (this.#parts.isCurrent()) this.#check()
       if (this.#parts.machine.broadcasts.size > 0) this.checkLater()
-    }, CHECK_INTERVAL.least + random() * CHECK_INTERVAL.perMember * view.others().length)
+    }, CHECK_INTERVAL.least + random() * CHECK_INTERVAL.perOwner * owners.length)
   }
 
   #check (): void {
     const { machine: { broadcasts }, recover, log } = this.#parts
-    const now = this.#ports.awake.now()
+    const { view, awake } = this.#ports
+    const now = awake.now()
     const slowLeaders = new Set<string>()
     const activeLeaders = new Set<string>()
     for (const broadcast of broadcasts.values()) {
@@ -75,7 +77,8 @@ export class Takeover {
       else if (source !== undefined && !isOfKeys(removals)) slowLeaders.add(source.peer)
     }
     for (const peer of activeLeaders) slowLeaders.delete(peer)
-    this.#watchOnly(slowLeaders)
+    // a client is not told whom a broadcast covers, so it cannot complete one without its leader
+    if (!view.isClient(view.self)) this.#watchOnly(slowLeaders)
   }
 
   #watchOnly (leaders: ReadonlySet<string>): void {

@@ -86,7 +86,7 @@ export class CatchUp {
 
   /** This node is about to take over values from another member. */
   onTakeOver (): void {
-    this.#knownAtTakeOver ??= new Set([...this.#ports.view.others(), ...this.#ports.candidates()])
+    this.#knownAtTakeOver ??= new Set([...this.#ports.view.peers(), ...this.#ports.candidates()])
   }
 
   /** Catches up with a peer on the whole time without contact. Rejects when the peer does not answer. */
@@ -101,7 +101,7 @@ export class CatchUp {
    * 3. Another member reports that set as a missed removal, and this node drops the value.
    */
   get isComplete (): boolean {
-    return this.#ports.view.others().every(id => this.#caughtUp.has(id))
+    return this.#ports.view.peers().every(id => this.#caughtUp.has(id))
   }
 
   /** Whether a peer has reported which removals this node missed. */
@@ -120,7 +120,7 @@ export class CatchUp {
   }
 
   /** Resolves when this node has caught up with these members, they fail to answer, or ANSWER_TIME has passed. */
-  async syncAllOrDrop (ids = this.#ports.view.others()): Promise<void> {
+  async syncAllOrDrop (ids = this.#ports.view.peers()): Promise<void> {
     const asked = ids.filter(id => !this.#caughtUp.has(id)).map(id => this.syncOrDrop(id))
     if (asked.length > 0) await within(this.#ports.awake, ANSWER_TIME, Promise.allSettled(asked), () => {})
   }
@@ -139,8 +139,8 @@ export class CatchUp {
   }
 
   #withKnownOwners (peer: string): Promise<unknown> | undefined {
-    const { view, isClientOnly } = this.#ports
-    const behind = this.isJoining ? view.others().filter(id => !isClientOnly(id) && !this.#caughtUp.has(id)) : []
+    const { view, ownsNothing } = this.#ports
+    const behind = this.isJoining ? view.peers().filter(id => !ownsNothing(id) && !this.#caughtUp.has(id)) : []
     const asking = this.#inProgress.get(peer)
     if (behind.length === 0) return asking
     return Promise.all([asking, this.syncAllOrDrop(behind)])
@@ -239,7 +239,7 @@ export class CatchUp {
    * @returns in `unheard`, the removals that this node has missed and whose text the peer has forgotten
    */
   async #ask (id: string, elapsed: number, timeout: number): Promise<CaughtUp & { unheard: Ticket[] | 'unknown' }> {
-    const { view, clock, isClientOnly } = this.#ports
+    const { view, clock, ownsNothing } = this.#ports
     const { missed, forgotten, witnessedFor, isResyncing } = await this.#report(id, elapsed, timeout)
     const now = clock.now()
     const peer = { witnessSince: now - witnessedFor, isResyncing }
@@ -249,7 +249,7 @@ export class CatchUp {
     }
     this.#missed.apply(missed.filter(({ ticket }) => !this.#removals.has(ticket)), id)
     // a script's removals go through another member, which may be slow to notify this node of so many
-    const mayBeScript = !view.has(id) || isClientOnly(id)
+    const mayBeScript = !view.has(id) || ownsNothing(id)
     // a node that has just joined has nothing to lose yet, but would have after the wait
     const isNew = this.#caughtUp.size === 0 || (!mayBeScript && this.hasJustJoined)
     if (!isNew) await this.untilHeard(forgotten, mayBeScript ? CATCH_UP_TIMEOUT : ANSWER_TIME)

@@ -112,7 +112,7 @@ export class Resync {
 
   /** A member that comes back may have been on the other side of a partition, where removals were made. */
   onJoin (id: string): void {
-    const { view, network, clock, awake, lacksLease, isClientOnly } = this.#ports
+    const { view, network, clock, awake, lacksLease, ownsNothing } = this.#ports
     this.#joinedAt = clock.now()
     // if a freeze follows, the member must not seem to have restarted during it
     this.fence.renew()
@@ -120,8 +120,8 @@ export class Resync {
     network.peer(id).reached()
     // a member without a lease has completed no removal without an owner, and may be frozen again already
     if (lacksLease(id)) return
-    if (isClientOnly(id) && this.#catchUp.isUpToDateWith(id)) return
-    const patience = isClientOnly(id) ? CLIENT_PATIENCE : CATCH_UP_TIMEOUT
+    if (ownsNothing(id) && this.#catchUp.isUpToDateWith(id)) return
+    const patience = ownsNothing(id) ? CLIENT_PATIENCE : CATCH_UP_TIMEOUT
     // if the member cannot be asked, this node drops nothing, as if that member were still away
     this.fence.suspendFor(() => within(awake, patience, this.#insist(id, () => this.#catchUp.syncOrDrop(id)), () => {}))
   }
@@ -157,7 +157,7 @@ export class Resync {
     this.#running++
     await this.#askAll(ask, since)
     this.#running--
-    if (view.others().some(hasGivenUp)) onStandstill()
+    if (view.peers().some(hasGivenUp)) onStandstill()
   }
 
   /**
@@ -170,8 +170,8 @@ export class Resync {
    * @param since - when this process froze. If it did not, every member that answers is a witness
    */
   async #askAll (ask: AskMember, since = Infinity): Promise<void> {
-    const { view, network, lacksLease, isClientOnly } = this.#ports
-    const isOnlyOwner = this.#lostAt < since && view.others().every(id => isClientOnly(id))
+    const { view, network, lacksLease, ownsNothing } = this.#ports
+    const isOnlyOwner = this.#lostAt < since && view.peers().every(id => ownsNothing(id))
     const contributions = new Set<Contribution>()
     const contributionOf = (id: string, outcome: CaughtUp | undefined): Contribution => {
       // no removal completes without this process within MAX_STANDSTILL
@@ -180,8 +180,8 @@ export class Resync {
       return outcome.isResyncing || (lacksLease(id) && !isOnlyOwner) ? 'partial' : 'witness'
     }
     // a client-only member has only local copies to lose, whose leases have ended
-    const isNeeded = (): boolean => !contributions.has('witness') && !isClientOnly(view.self)
-    await Promise.all(view.others().map(async id => {
+    const isNeeded = (): boolean => !contributions.has('witness') && !ownsNothing(view.self)
+    await Promise.all(view.peers().map(async id => {
       contributions.add(contributionOf(id, await this.#insist(id, ask, isNeeded)))
     }))
     const needsWitness = contributions.has('absent') || this.#lostAt >= since

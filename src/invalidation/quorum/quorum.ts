@@ -48,7 +48,7 @@ export class Quorum {
   readonly #asking = new Set<string>()
   /** By member, since when it has been asked without success. */
   readonly #unansweredSince = new Map<string, number>()
-  /** The members that have said that they are client-only. */
+  /** The members that have said that they are client-only. A record of version 0.5 may not show that. */
   readonly #abstainers = new Set<string>()
   #startedAt = 0
   /** Whether this member had the quorum when it last reported that; undefined = it has reported nothing. */
@@ -85,9 +85,9 @@ export class Quorum {
 
   /** The other members that count, or may count: one of weight 0 may be waiting to replace another. */
   voters (): string[] {
-    const { view, isClientOnly, lacksLease } = this.#ports
-    return view.others().filter(id =>
-      !isClientOnly(id) || !(this.#abstainers.has(id) || lacksLease(id) || view.get(id)?.multiaddrs?.length === 0))
+    const { view, ownsNothing, lacksLease } = this.#ports
+    return view.peers().filter(id =>
+      !ownsNothing(id) || !(view.isClient(id) || this.#abstainers.has(id) || lacksLease(id)))
   }
 
   /** Resolves when this member has the quorum, or knows too few members for it, and at the latest after LEASE. */
@@ -143,12 +143,12 @@ export class Quorum {
    * which the votes expire. Without the quorum, or if it is about to expire, all members are asked.
    */
   #renew (): void {
-    const { clock, random, isClientOnly } = this.#ports
+    const { clock, random, ownsNothing } = this.#ports
     const now = clock.now()
     const ranked = this.voters()
       .map(id => ({ id, left: Math.max(0, (this.#votes.get(id)?.until ?? now) - now), lot: random() }))
       .sort((a, b) => b.left - a.left || Number(this.#asking.has(b.id)) - Number(this.#asking.has(a.id)) ||
-        Number(isClientOnly(a.id)) - Number(isClientOnly(b.id)) || a.lot - b.lot)
+        Number(ownsNothing(a.id)) - Number(ownsNothing(b.id)) || a.lot - b.lot)
     let wanted = this.#parts.fence.hasQuorum(now + 2 * STALL_TIME) ? this.#needed : Infinity
     for (const { id, left } of ranked) {
       if (wanted === 0) break

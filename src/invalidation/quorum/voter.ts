@@ -37,7 +37,7 @@ export class Voter {
 
   /** Whether this member counts towards quorums. One that waits to replace another does, although it owns no keys. */
   get counts (): boolean {
-    return !this.#ports.isClientOnly(this.#ports.view.self)
+    return !this.#ports.ownsNothing(this.#ports.view.self)
   }
 
   /** Gives a peer a vote for `duration` milliseconds. @returns its series, or NO_VOTE */

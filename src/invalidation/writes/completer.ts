@@ -75,7 +75,7 @@ export class Completer {
     const { group } = (removals[0] as Announced).removal
     this.checkQuorum(removals)
     for (let attempts = 0; view.isOpen; attempts++) {
-      const members = view.others()
+      const members = view.peers().filter(id => !view.isClient(id))
       // another leader may keep failing to reach a member that answers this one
       const outcome = await this.#broadcaster.submit({ removals, isRecovery: attempts > 0 }, attempts < 2)
       const silent = this.#silentOwners(removals, members, outcome.acknowledged)

@@ -182,8 +182,8 @@ export class WriteCalls {
    * store may be running behind a proxy or a firewall. They are still logged, and the store asks for them on contact.
    */
   #reachesOwner (): boolean {
-    const { view, network, isClientOnly } = this.#ports
-    return !isClientOnly(view.self) || view.others().some(id => !isClientOnly(id) && !network.peer(id).isGone)
+    const { view, network, ownsNothing } = this.#ports
+    return !ownsNothing(view.self) || view.peers().some(id => !ownsNothing(id) && !network.peer(id).isGone)
   }
 }
 

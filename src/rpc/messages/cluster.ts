@@ -6,8 +6,9 @@ import {
   readFigures, readQuestion, writeFigures, writeQuestion, type Figures, type FiguresQuestion
 } from '../wire/figures.js'
 import { decodeRecord, encodeRecord } from '../wire/record-codec.js'
-import { list, oneOf, shortText, struct, text, u16, u32 } from './layout.js'
+import { flag, list, oneOf, shortText, struct, text, u16, u32, type Layout } from './layout.js'
 import { DONE, WHETHER, answer, done, type FrameBody, type Message } from './message.js'
+import type { News } from '../../membership/context.js'
 import type { MemberRecord } from '../../membership/member-record.js'
 import type { PollAnswer } from '../../membership/reachability.js'
 
@@ -75,14 +76,33 @@ export const RECORD: Message<MemberRecord, boolean> = {
   type: 61,
   maxBytes: MAX_RECORD_BYTES,
   write: (_fields, record) => encodeRecord(record),
-  read: fields => {
-    const record = decodeRecord(fields.rest())
-    if (record === undefined) throw new ProtocolViolationError('a request whose body is no member record')
-    return record
-  },
+  read: fields => recordIn(fields.rest()),
   answer: WHETHER,
   isUrgent: true,
   reachesGivenUp: true
+}
+
+function recordIn (bytes: Uint8Array): MemberRecord {
+  const record = decodeRecord(bytes)
+  if (record === undefined) throw new ProtocolViolationError('a request whose body is no member record')
+  return record
+}
+
+const listedRecord: Layout<MemberRecord> = {
+  write: (fields, record) => { fields.text(Buffer.from(encodeRecord(record)).toString()) },
+  read: fields => recordIn(fields.bytes(fields.u16()))
+}
+
+/**
+ * Brings a client-only member the records of other members; see membership/client-news.ts. The answer says whether it
+ * has taken them. Only a member whose record has the role 'client' knows this request.
+ */
+export const NEWS: Message<News, boolean> = {
+  name: 'news',
+  type: 69,
+  ...struct<News>({ isWhole: flag, records: list(u16, listedRecord) as Layout<News['records']> }),
+  answer: WHETHER,
+  isUrgent: true
 }
 
 /**

@@ -164,6 +164,11 @@ export class ProcessTransport implements MembershipTransport {
     if (!this.#process.isGone) membership.learn(id, theirs)
   }
 
+  /** This simulation has no clients. */
+  async report (): Promise<boolean> {
+    return false
+  }
+
   async push (id: string, record: MemberRecord): Promise<boolean> {
     if (!this.isConnected(id)) return false
     const { connections } = this.#network

@@ -43,6 +43,7 @@ export interface CheckerInit extends Pick<
 > {
   /** Members that have the loader come and go, apart from those that own keys. */
   loadersGo: boolean
+  hasClients: boolean
   quorum?: number | undefined
   network: SimNetwork
   stamp: () => number
@@ -317,7 +318,7 @@ export class Checker {
     if (change.node.isStopped || (change.mayLeave && err.name === 'AbortError')) return
     if (err.message.includes('did not reach a quorum') && !this.isCalmSince(change.calledAt)) return
     // a client-only member has no store in reach
-    if (this.#init.loadersGo && (err as { members?: unknown[] }).members?.length === 0) return
+    if (this.#init.hasClients && change.node.isClient && !this.#mustReachOwner(change, err)) return
     if (this.#init.network.hasOnlyFirewalls(change.calledAt - this.#init.calmAfter)) {
       this.fail(
         'a removal failed though others reach whomever it did not: ' +
@@ -330,6 +331,13 @@ export class Checker {
           `${err.name}: ${err.message}`
       )
     }
+  }
+
+  #mustReachOwner ({ calledAt }: Change, err: Error): boolean {
+    const { network, calmAfter } = this.#init
+    const isOwnerUp = [...network.processes.values()].some(({ isClient }) => !isClient)
+    return (err as { members?: unknown[] }).members?.length !== 0 ||
+      (isOwnerUp && (network.hasOnlyFirewalls(calledAt - calmAfter) || this.isCalmSince(calledAt)))
   }
 
   #over (change: Change, echo = 0): boolean {

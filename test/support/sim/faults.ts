@@ -232,8 +232,8 @@ export class Faults {
   }
 
   #join (): void {
-    const { network, start, onRing } = this.#init
-    if (network.processes.size >= 6) return
+    const { network, plan, start, onRing } = this.#init
+    if (network.processes.size >= 6 + (plan.clients ?? 0) / 2) return
     start()
     onRing()
   }

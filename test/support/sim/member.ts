@@ -82,6 +82,7 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     transport: transport.forMembership(),
     timing,
     onDeclaredDead: () => { core.onDeclaredDead() },
+    onFirstMeeting: core.lease.onFirstMeeting,
     onChange: change => {
       core.roster.apply(change)
       if (change.kind === 'fail') transport.abort(peerIdOf(change.member.id), new Error('it does not answer any more'))

@@ -68,7 +68,7 @@ export class OverlapsRun {
     this.#plan = {
       hasPages,
       owners: this.#pick([2, 3, 3, 4]),
-      clients: this.#pick([0, 0, 1]),
+      clients: this.#pick([0, 0, 1, 2]),
       isUnnamed: this.#random() < 0.5,
       hasMixedCopies: this.#random() < 0.25,
       weather: { latency: this.#pick([0.05, 0.5, 3]), jitter: this.#pick([0.5, 5, 20]), ...lateStreams, loss: 0 },

@@ -9,7 +9,10 @@ export type FaultKind =
   'freeze' | 'partition' | 'split' | 'one way' | 'break' | 'crash' | 'join' | 'leave' | 'restart' | 'outage'
 
 export interface Plan {
+  /** The owners that start at first. */
   nodes: number
+  /** The client-only members that start with them. Then every other later process is one too. */
+  clients?: number
   /** The option of all members. Fewer than twice as many processes run at a time. */
   quorum?: number
   /** The option of every other process. The writes of the rest show whether an overdue set comes back. */
@@ -139,6 +142,15 @@ export function withFirewalls (plan: Plan, kind: PlanKind, random: () => number)
 export function withQuorum (plan: Plan, random: () => number): Plan {
   const partitions = Array.from({ length: 1 + Math.floor(random() * 2) }, () => random() < 0.6 ? 'split' : 'partition')
   return { ...plan, quorum: Math.floor(plan.nodes / 2) + 1, faults: [...plan.faults, ...partitions] }
+}
+
+/** Adds clients. Without a quorum, two owners are left, or sometimes one. */
+export function withClients (plan: Plan, random: () => number): Plan {
+  const owners = plan.quorum === undefined ? 1 + Number(random() < 0.85) : 3
+  const clients = 2 + Math.floor(random() * 2)
+  // a firewall often leaves a client with only one of its owners
+  const firewalls = Math.max(plan.firewalls, Number(random() < 0.5))
+  return { ...plan, nodes: owners, clients, firewalls, ...plan.quorum !== undefined && { quorum: 2 } }
 }
 
 /**

@@ -34,6 +34,8 @@ export class SimNetwork {
   readonly scheduler: Scheduler
   /** Processes that run, frozen ones included, by id. */
   readonly processes = new Map<string, SimNode>()
+  /** The ids of the processes that listen nowhere. */
+  readonly withoutPort = new Set<string>()
   readonly random: () => number
   weather: Weather
   /** How many were sent so far, gossip included. */
@@ -170,6 +172,8 @@ export class SimNetwork {
       third =>
         third !== a &&
         third !== b &&
+        // a client has contact only with owners
+        (!third.isClient || (!a.isClient && !b.isClient)) &&
         third.isUp &&
         !third.isFrozen &&
         Math.max(third.wokenAt, third.startedAt) < since - SETTLED_AFTER &&
@@ -201,6 +205,7 @@ export class SimNetwork {
 
   /** A new connection. @throws as a dial does: refused by the host, or no answer in time */
   dial (from: SimNode, id: string): Promise<ConnectionEnd> {
+    if (this.withoutPort.has(id)) return Promise.reject(new Error('the peer has no address'))
     const { promise, resolve, reject } = Promise.withResolvers<ConnectionEnd>()
     let isOver = false
     const timesOutAt = this.scheduler.now + CONNECT_TIMEOUT

@@ -48,6 +48,8 @@ export interface SimNodeInit {
   makers?: Makers
   /** It has weight 0. @default false */
   isClient?: boolean
+  /** Others can dial it. @default true */
+  hasPort?: boolean
   /** It may take the place of one that stops. @default false */
   isUnnamed?: boolean
   quorum?: number | undefined
@@ -71,6 +73,8 @@ export type WakeOrder = 'as it came' | 'timers first' | 'io first'
 export class SimNode implements Host {
   readonly id: string
   readonly name: string
+  readonly isClient: boolean
+  readonly hasPort: boolean
   readonly clock: SimClock
   readonly awake: AwakeClock
   readonly cpu: ProcessCpu | undefined
@@ -125,6 +129,7 @@ export class SimNode implements Host {
     otherGroups,
     makers = 'load',
     isClient = false,
+    hasPort = true,
     isUnnamed = false,
     quorum,
     maxWriteWait,
@@ -146,7 +151,9 @@ export class SimNode implements Host {
     this.awake = new AwakeClock(this.clock)
     this.cpu = cores && new ProcessCpu(cores, network.scheduler)
     this.transport = new SimTransport(this)
-    const onlyAsks = isClient || (makers === 'others' && Number(name.slice(1)) % 2 === 1)
+    this.hasPort = hasPort
+    if (!hasPort) network.withoutPort.add(id)
+    const onlyAsks = this.isClient = isClient || (makers === 'others' && Number(name.slice(1)) % 2 === 1)
     const loaders: Record<Makers, GroupOptions<Versioned>> = {
       load: { load: (key, context) => origin.load(this, key, context) },
       loadMany: { loadMany: (keys, context) => origin.loadMany(this, keys, context) },
@@ -166,6 +173,7 @@ export class SimNode implements Host {
         since: Math.floor(network.scheduler.now),
         addresses: [],
         lease: 'held',
+        role: onlyAsks ? 'client' : 'owner',
         protocol: '1.6.0',
         ...place,
         ...groups
@@ -248,7 +256,7 @@ export class SimNode implements Host {
     this.network.upset()
     void this.core.network.start()
     this.core.open()
-    this.membership.start(['/ip4/127.0.0.1/tcp/4001'])
+    this.membership.start(this.hasPort ? ['/ip4/127.0.0.1/tcp/4001'] : [])
     this.core.view.put(this.membership.self)
     this.#findSeeds(seeds)
     if (this.#kept !== undefined) this.clock.setTimeout(() => { this.#hasLooked = true }, LOOKED_AFTER)

@@ -184,6 +184,7 @@ export class SimTransport {
       publish: news => { if (this.#node.core.succession.mayBeAnnounced) this.#publish(news) },
       exchange: id => this.#exchange(id),
       push: (id, record) => this.#node.core.network.push(id, record),
+      report: (id, news) => this.#node.core.network.report(id, news),
       connect: id => this.tryConnect(id),
       isConnected: id => this.connectionTo(id) !== undefined,
       unreached: (id, isRefused) => this.#node.core.network.reach.unreached(id, isRefused),
@@ -192,7 +193,7 @@ export class SimTransport {
     }
   }
 
-  /** To all whom it can reach over links that have formed. */
+  /** To all whom it can reach over links that have formed. Clients do not subscribe. */
   #publish (news: MemberRecord): void {
     const { network, id } = this.#node
     const reached = new Map([[this.#node, 0]])
@@ -201,6 +202,7 @@ export class SimTransport {
       for (const end of at.transport.#ends) {
         if (
           reached.has(end.peer) ||
+          end.peer.isClient ||
           end.age < GOSSIP_LINK_AFTER ||
           network.isBlocked(at, end.peer) ||
           network.random() < network.weather.loss

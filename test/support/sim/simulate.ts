@@ -10,7 +10,7 @@ import { withoutStacks } from './no-stacks.js'
 import { Origin } from './origin.js'
 import { OverlapsRun } from './overlaps.js'
 import { Pages } from './pages.js'
-import { placesOf, planOf, withFirewalls, withMakers, withQuorum } from './plan.js'
+import { placesOf, planOf, withClients, withFirewalls, withMakers, withQuorum } from './plan.js'
 import { Scheduler } from './sim-clock.js'
 import { SimMachine } from './sim-machine.js'
 import { SimNetwork } from './sim-network.js'
@@ -67,10 +67,12 @@ export interface SimulateOptions {
   makers?: Makers
   /** The members have a quorum, except in 'overlaps'. @default by the seed, unless `kind` or `makers` is given */
   quorum?: boolean
+  /** Most members are client-only, except in 'overlaps'. @default by the seed, unless `kind` or `makers` is given */
+  clients?: boolean
 }
 
-function kindOf (seed: number, needsQuorum = false): PlanKind | 'overlaps' {
-  if (seed % 5 >= 3 && !needsQuorum) return 'overlaps'
+function kindOf (seed: number, { quorum, clients }: SimulateOptions): PlanKind | 'overlaps' {
+  if (seed % 5 >= 3 && quorum !== true && clients !== true) return 'overlaps'
   return seed % 3 === 0 ? 'deploys' : 'faults'
 }
 
@@ -79,11 +81,12 @@ function makersOf (seed: number): Makers {
 }
 
 export async function simulate (seed: number, options: SimulateOptions = {}): Promise<Outcome> {
-  const { isTraced = false, timing = 'lan', kind = kindOf(seed, options.quorum), makers = makersOf(seed) } = options
-  const { quorum = (options.kind ?? options.makers) === undefined && seed % 11 < 3 } = options
+  const { isTraced = false, timing = 'lan', kind = kindOf(seed, options), makers = makersOf(seed) } = options
+  const isFree = (options.kind ?? options.makers) === undefined
+  const { quorum = isFree && seed % 11 < 3, clients = isFree && seed % 13 < 4 } = options
   const run = kind === 'overlaps'
     ? new OverlapsRun(seed, isTraced)
-    : new Run(seed, isTraced, timing, kind, makers, quorum)
+    : new Run(seed, isTraced, timing, kind, makers, { quorum, clients })
   await withoutStacks(isTraced, () => run.go())
   return run.outcome()
 }
@@ -115,7 +118,10 @@ class Run {
   #stamp = 0
   #started = 0
 
-  constructor (seed: number, isTraced: boolean, timing: TimingPreset, kind: PlanKind, makers: Makers, quorum: boolean) {
+  constructor (
+    seed: number, isTraced: boolean, timing: TimingPreset, kind: PlanKind, makers: Makers,
+    { quorum, clients }: { quorum: boolean, clients: boolean }
+  ) {
     this.#makers = makers
     // a stream of its own for each concern: the schedule does not change with what the code makes of it
     const [forPlan, forNetwork, forOrigin, forWorkload, forFaults, forNodes, forMakers, forFirewalls, forPlaces] =
@@ -135,7 +141,8 @@ class Run {
     this.#random = forNodes
     this.#places = placesOf(IDS.length, forPlaces)
     const basic = withFirewalls(withMakers(planOf(kind, forPlan), makers, forMakers), kind, forFirewalls)
-    const plan = this.#plan = quorum ? withQuorum(basic, forFirewalls) : basic
+    const ofOwners = quorum ? withQuorum(basic, forFirewalls) : basic
+    const plan = this.#plan = clients ? withClients(ofOwners, forFirewalls) : ofOwners
     // the short delay exceeds a round trip, so only faults and spikes cause hedges
     plan.options.hedge = ([undefined, 100, 100, 100, undefined, 100, false] as const)[seed % 7]
     if (seed % 5 === 1 && !quorum) plan.maxWriteWait = 50
@@ -175,6 +182,7 @@ class Run {
       ttl: plan.options.ttl,
       knowsTime: () => machines.every(({ knowsTime }) => knowsTime),
       loadersGo: makers === 'others',
+      hasClients: clients || makers === 'others',
       goOn: makers === 'callers' || 'loadAt' in options || options.staleWhileRevalidate !== undefined,
       answersOld: (options.staleWhileRevalidate ?? options.staleIfError) !== undefined,
       hasSpikes: plan.weather.spikes > 0,
@@ -219,7 +227,7 @@ class Run {
   }
 
   async go (): Promise<void> {
-    for (let left = this.#plan.nodes; left > 0; left--) this.#start()
+    for (let left = this.#plan.nodes + (this.#plan.clients ?? 0); left > 0; left--) this.#start()
     await this.#runFor(WARM_UP)
     this.#workload.begin()
     this.#faults.begin()
@@ -227,6 +235,10 @@ class Run {
     await this.#runFor(this.#plan.duration)
     this.#faults.end()
     while (this.#faults.isOut && this.#checker.failure === undefined) await this.#runFor(TICK)
+    // clients find each other only through an owner
+    const hasOwner = (): boolean => this.#nodes.some(({ isUp, isClient }) => isUp && !isClient)
+    if (this.#plan.clients !== undefined) await this.#runFor(HAND_OVER)
+    if (this.#plan.clients !== undefined && !hasOwner()) this.#start(this.#nodes[0])
     await this.#heal()
     this.#checker.settled()
     this.#workload.readAll()
@@ -262,8 +274,9 @@ class Run {
   #start (again?: SimNode): SimNode | undefined {
     const { quorum } = this.#plan
     // the manual's rule: fewer than twice the quorum, counting the processes whose votes may outlive them
-    const counted = this.#nodes.filter(({ endedAt }) => this.#scheduler.now < endedAt + LEASE)
-    if (counted.length + 1 >= 2 * (quorum ?? Infinity)) {
+    const counted = this.#nodes.filter(({ endedAt, isClient }) => !isClient && this.#scheduler.now < endedAt + LEASE)
+    const isClient = again?.isClient ?? this.#isClient(this.#started)
+    if (!isClient && counted.length + 1 >= 2 * (quorum ?? Infinity)) {
       if (counted.some(({ isUp }) => !isUp)) this.#scheduler.after(TICK, () => { this.#start(again) })
       return undefined
     }
@@ -285,6 +298,7 @@ class Run {
       maxWriteWait: index % 2 === 0 ? this.#plan.maxWriteWait : undefined,
       options,
       makers: this.#makers,
+      ...this.#isClient(index) && { isClient, hasPort: (this.#seed + index) % 3 === 0 },
       isUnnamed: (this.#seed >> 2) % 2 === 1,
       rpcTimeout,
       timing: TIMINGS[this.#timing],
@@ -298,8 +312,14 @@ class Run {
     this.#nodes.push(node)
     this.#checker.starts(node)
     assertInvariants(node, what => { this.#checker.fail(what) })
-    node.start(IDS.slice(0, this.#started))
+    // as DNS would, a client's seeds name the owners that start later
+    node.start(this.#isClient(index) ? IDS.filter((_, i) => !this.#isClient(i)) : IDS.slice(0, this.#started))
     return node
+  }
+
+  #isClient (index: number): boolean {
+    const { nodes, clients } = this.#plan
+    return clients !== undefined && index >= nodes && (index < nodes + clients || index % 2 === 0)
   }
 
   /** Where processes keep values in a folder. */
@@ -350,8 +370,9 @@ class Run {
   async #loseOne (): Promise<void> {
     this.#network.calm()
     await this.#runFor(COPIED)
-    const [victim] = this.#network.processes.values()
-    if (victim === undefined || this.#network.processes.size <= Math.max(2, this.#plan.quorum ?? 0)) return
+    const owners = [...this.#network.processes.values()].filter(({ isClient }) => !isClient)
+    const [victim] = owners
+    if (victim === undefined || this.#network.processes.size <= 2 || owners.length <= (this.#plan.quorum ?? 1)) return
     const had = this.#plan.keys.filter(key => {
       // there is none where all others still wait for a place
       const [owner, second] = placement(victim.core.view.ringOf(victim.cacheGroup.name).current, hash32(key), 2)

@@ -80,8 +80,8 @@ const NONE = { name: A, weight: 0 }
 
 describe('succession:', () => {
   it('a new process takes its own position if the first member is new too, or cannot answer', async () => {
-    const unknown = (): never => { throw new UnsupportedProtocolError('what?') }
-    for (const answer of [() => false, unknown]) {
+    const silent = (): never => { throw new Error('it does not answer') }
+    for (const answer of [() => false, silent]) {
       const { succession, taken } = start(answer)
       // else it would be announced with a position that it may not have
       expect(succession.mayBeAnnounced).to.equal(false)
@@ -89,6 +89,13 @@ describe('succession:', () => {
       expect(succession.mayBeAnnounced).to.equal(true)
       expect([taken, await succession.succeed(B, { name: B, weight: 1 })]).to.deep.equal([[], false])
     }
+  })
+
+  it('a new process decides nothing when it meets a peer of another cluster', async () => {
+    const { succession, taken, lease } = start(() => { throw new UnsupportedProtocolError('what?') })
+    lease.mayJoin = true
+    await succession.meet(B)
+    expect([succession.mayBeAnnounced, taken, lease.joining]).to.deep.equal([false, [], undefined])
   })
 
   it('a process takes its own position if it has a name, or has been alone for a while', async () => {

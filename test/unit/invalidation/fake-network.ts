@@ -50,7 +50,10 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
 
   get (): undefined {}
   has (id: string): boolean { return this.ring.includes(id) }
-  others (): string[] { return this.ring.filter(id => id !== this.self) }
+  peers (): string[] { return this.ring.filter(id => id !== this.self) }
+  isPeer (): boolean { return true }
+  isClient (): boolean { return false }
+  roleOf (): string { return 'owner' }
   ringOf (): this { return this }
   owner (_key: string): string | undefined { return this.ring[0] }
   successor (_key: string): string | undefined { return this.ring[1] }

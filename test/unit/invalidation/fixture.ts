@@ -36,7 +36,7 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     random: seeded(1),
     log: fakeLog(),
     ownedLately: () => network.wasOwner,
-    isClientOnly: () => false,
+    ownsNothing: () => false,
     lacksLease: () => false,
     candidates: () => network.named,
     meet: () => undefined,

@@ -1,7 +1,6 @@
 import { expect } from 'chai'
 import { MemberStates } from '../../../src/membership/member-states.js'
 import { MemberTable } from '../../../src/membership/member-table.js'
-import { ProbeOrder } from '../../../src/membership/probe-order.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { contextOf } from '../../support/membership-context.js'
 import { alive } from '../../support/records.js'
@@ -19,15 +18,14 @@ function survivors (
     const table = new MemberTable()
     for (const id of ['x', ...ids]) table.merge(alive(id), 0)
     return new MemberStates({
-      ...contextOf(clock, random, {
-        publish: record => {
-          published.push(self)
-          clock.setTimeout(() => { for (const other of all) other.applyAccusation(self, record) }, 20)
-        }
-      }),
+      ...contextOf(clock, random, {}),
+      accuse: record => {
+        published.push(self)
+        clock.setTimeout(() => { for (const other of all) other.applyAccusation(self, record) }, 20)
+      },
       self,
       table,
-      detector: { order: new ProbeOrder(random), probe: async () => {} },
+      detector: { add () {}, delete () {}, clear () {}, ownerCount: count, probe: async () => {} },
       candidates: { add: () => {}, pending: new Map() },
       onChange: () => {}
     })

@@ -3,6 +3,7 @@ import { Detector } from '../../../src/membership/detector.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
 import { contextOf } from '../../support/membership-context.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
+import { alive } from '../../support/records.js'
 import { seeded } from '../../support/seeds.js'
 import type { Timing } from '../../../src/base/types/groupcache.js'
 
@@ -33,6 +34,7 @@ function start (ids: string[], timing: Partial<Timing> = {}): Started {
   const pause = (ms: number): Promise<void> => context.waits.sleep(ms)
   const detector = new Detector({
     ...context,
+    isClient: false,
     timing: { ...TIMINGS.lan, ...timing },
     onAnswer: id => { heard.push(id) },
     onSilence: id => { silent.push(id) },
@@ -54,7 +56,7 @@ function start (ids: string[], timing: Partial<Timing> = {}): Started {
       }
     }
   })
-  for (const id of ids) detector.order.add(id)
+  for (const id of ids) detector.add(alive(id))
   return { clock, detector, heard, silent, pinged, asked, connected, behaviour, helpers }
 }
 

@@ -51,7 +51,8 @@ describe('a record from the network', () => {
   const wrong: Record<
     Exclude<
       keyof MemberRecord,
-      'app' | 'groups' | 'adopted' | 'pendingWeight' | 'zone' | 'machine' | 'label' | 'lease' | 'protocol'
+      'app' | 'groups' | 'adopted' | 'pendingWeight' | 'zone' | 'machine' | 'label' | 'lease' | 'role' | 'thread' |
+      'protocol'
     >,
     unknown[]
   > = {

@@ -1,6 +1,5 @@
 import { expect } from 'chai'
 import { MemberTable } from '../../../src/membership/member-table.js'
-import { ProbeOrder } from '../../../src/membership/probe-order.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
 import { contextOf } from '../../support/membership-context.js'
 import { SPONSORED_FOR, MemberStates } from '../../../src/membership/member-states.js'
@@ -36,13 +35,19 @@ function start (known?: MemberRecord): Started {
   ]
   const table = new MemberTable()
   table.merge(alive('m'), 0)
-  const order = new ProbeOrder(random)
-  const publish = (news: MemberRecord): void => { published.push(news) }
+  const watched = new Set<string>()
   const states = new MemberStates({
     self: 'm',
-    ...contextOf(clock, random, { publish }),
+    ...contextOf(clock, random, {}),
+    accuse: record => { published.push(record) },
     table,
-    detector: { order, probe: async id => { probed.push(id) } },
+    detector: {
+      add: ({ id }) => { watched.add(id) },
+      delete: id => { watched.delete(id) },
+      clear: () => { watched.clear() },
+      get ownerCount () { return watched.size },
+      probe: async id => { probed.push(id) }
+    },
     candidates: {
       add: ({ id }) => {
         introduced.push(id)
@@ -67,7 +72,7 @@ function start (known?: MemberRecord): Started {
     introduced,
     settled,
     x,
-    order: () => order.sample(9, () => true).sort()
+    order: () => [...watched].sort()
   }
 }
 

@@ -99,17 +99,28 @@ describe('a member', () => {
 })
 
 describe('a new record of a member', () => {
-  const POSITION = { name: 'n', weight: 2 }
-
   it('is confirmed by all others, without a table exchange', async () => {
     const { membership, exchanged } = await startWith(['x', 'y'])
-    expect([await membership.take(POSITION), exchanged]).to.deep.equal([true, []])
+    expect([await membership.takeLease('held'), exchanged]).to.deep.equal([true, []])
   })
 
   it('reaches a member that does not confirm it by a table exchange, and counts as unconfirmed', async () => {
     const { membership, exchanged, confirms } = await startWith(['x', 'y'])
     confirms.set('y', async () => false)
-    expect([await membership.take(POSITION), exchanged]).to.deep.equal([false, ['y']])
+    expect([await membership.takeLease('held'), exchanged]).to.deep.equal([false, ['y']])
+  })
+
+  it('counts as confirmed once that table exchange has brought the member the record', async () => {
+    const { membership, exchanged, confirms } = await startWith(['x', 'y'])
+    confirms.set('y', async () => exchanged.includes('y'))
+    expect(await membership.takeLease('held')).to.equal(true)
+  })
+
+  it('counts as confirmed without the answer of a client', async () => {
+    const { membership, confirms } = await startWith(['x'])
+    membership.learn('c', [{ ...alive('c'), weight: 0, role: 'client' }])
+    confirms.set('c', () => new Promise(() => {}))
+    expect(await membership.takeLease('held')).to.equal(true)
   })
 
   const obstacles: Record<string, (started: OneMembership) => unknown> = {
@@ -124,7 +135,7 @@ describe('a new record of a member', () => {
     it(`counts as unconfirmed if a member ${what}`, async () => {
       const started = await startWith(['x', 'y'])
       arrange(started)
-      expect([await started.membership.take(POSITION), started.exchanged]).to.deep.equal([false, []])
+      expect([await started.membership.takeLease('held'), started.exchanged]).to.deep.equal([false, []])
     })
   }
 

@@ -41,7 +41,7 @@ function start (
   let directs = 0
   const opener = new StreamOpener({
     protocols: ['/rpc/1.1.0'],
-    dialler: { openStream: direct, isReaching },
+    dialler: { openStream: direct, isReaching, isConnected: () => false },
     reach: {
       relayOf: () => undefined,
       noteApart: (id, via) => { apart.push(`${id} ${via}`) },

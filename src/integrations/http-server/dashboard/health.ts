@@ -128,7 +128,10 @@ export function memberFindings (members: readonly MemberFacts[]): (member: Membe
 
   function * ofPresence (member: MemberFacts): Generator<Finding> {
     const { state, weight, pendingWeight, share, since, silentFor, measured } = member
-    if (silentFor > SILENT_AFTER) yield warning(`has not answered for ${duration(silentFor)}`, HELP.silent)
+    const silence = `has not answered for ${duration(silentFor)}`
+    // a client-only member may be a serverless function, which is frozen between its calls
+    const isClient = weight === 0 && pendingWeight === undefined
+    if (silentFor > SILENT_AFTER) yield isClient ? note(silence) : warning(silence, HELP.silent)
     // only a note: the member still answers here, and one lost probe is harmless
     else if (state === 'suspect') yield note('did not answer another member in time')
     if (pendingWeight !== undefined) yield note('waits for its keys, for up to a minute')

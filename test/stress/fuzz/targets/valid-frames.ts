@@ -139,6 +139,14 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     answer: random => random.chance(0.5),
     isOpen: true
   },
+  NEWS: {
+    question: random => ({
+      isWhole: random.chance(0.5),
+      records: random.list(4, () => ({ ...alive(idOf(random.int(8)), random.u32()), addresses: [] }))
+    }),
+    answer: random => random.chance(0.5),
+    isOpen: true
+  },
   DISMISS: { question: random => ({ name: random.text(8), id: random.text(8) }), answer: () => undefined },
   OFFER: {
     question: random => ({

@@ -1,0 +1,127 @@
+// The other client-only members, as a client knows them. It has no contact with them, so it takes the word of one
+// owner, its reporter: see client-news.ts.
+
+import { isDeepStrictEqual } from 'node:util'
+import { asRelayed, isClient, isDescribed, isPresent, supersedes, type MemberRecord } from './member-record.js'
+import { MemberTable } from './member-table.js'
+import type { MembershipContext, News } from './context.js'
+import type { MemberChange, MemberStates } from './member-states.js'
+
+interface ClientListInit extends Pick<MembershipContext, 'clock'> {
+  self: string
+  /** The members that this node watches itself, which are the owners. */
+  table: Pick<MemberTable, 'get' | 'isMember' | 'presentCount'>
+  states: Pick<MemberStates, 'delete' | 'offerSponsor'>
+  onChange: (change: MemberChange) => void
+}
+
+export class ClientList {
+  readonly #init: ClientListInit
+  readonly #list = new MemberTable()
+  /** The owner that has last sent a whole list. Only its changes fit that list. */
+  #reporter: string | undefined
+
+  constructor (init: ClientListInit) {
+    this.#init = init
+  }
+
+  get (id: string): MemberRecord | undefined {
+    return this.#list.get(id)
+  }
+
+  present (): MemberRecord[] {
+    return this.#list.present()
+  }
+
+  /** Whether a record is that of another client, and so belongs here. */
+  readonly takes = (record: MemberRecord): boolean =>
+    record.id !== this.#init.self && isClient(asRelayed(record, this.#known(record.id)))
+
+  /** Applies the clients in an owner's news. @returns false = this node needs the whole list from that owner */
+  hear (from: string, { isWhole, records }: News): boolean {
+    if (isWhole) {
+      const named = new Set(records.map(({ id }) => id))
+      this.#dropUnless(id => named.has(id))
+      this.#reporter = from
+    }
+    if (this.#reporter !== from) return false
+    // whatever their incarnations: an earlier reporter may have declared a live client dead
+    for (const record of records.filter(this.takes)) this.#replace(this.#adopt(record))
+    return true
+  }
+
+  /** Applies a record from a member table. The word of a client counts only for itself, and only without an owner. */
+  learn (from: string, record: MemberRecord): void {
+    const { table, states } = this.#init
+    if (record.id === from) states.offerSponsor(record)
+    if (!table.isMember(from) && (record.id !== from || this.#hasOwner)) return
+    const adopted = this.#adopt(record)
+    const known = this.#list.get(record.id)
+    if (known === undefined || !supersedes(known, adopted)) this.#replace(adopted)
+  }
+
+  /** An owner is lost. If it was the last one, the next owner says which clients are left. */
+  onOwnerLost (): void {
+    if (!this.#hasOwner) this.#dropUnless(() => false)
+  }
+
+  /** Without an owner, only its connection shows that a client is there. */
+  disconnected (id: string): void {
+    if (!this.#hasOwner) this.#dropUnless(other => other !== id)
+  }
+
+  /** Deletes the record of a member that has turned out to be an owner. */
+  delete (id: string): void {
+    this.#list.delete(id)
+  }
+
+  reap (): void {
+    this.#list.reap(this.#init.clock.now())
+  }
+
+  clear (): void {
+    this.#reporter = undefined
+    this.#list.clear()
+  }
+
+  get #hasOwner (): boolean {
+    return this.#init.table.presentCount > 1
+  }
+
+  #known (id: string): MemberRecord | undefined {
+    return this.#init.table.get(id) ?? this.#list.get(id)
+  }
+
+  /**
+   * Returns a record with the metadata that is known of its client. This node may have watched that client so far,
+   * because a table of version 0.5 does not say that a member with an open port is one.
+   */
+  #adopt (record: MemberRecord): MemberRecord {
+    const { table, states, clock } = this.#init
+    const known = this.#known(record.id)
+    const watched = table.get(record.id)
+    states.delete(record.id)
+    if (watched !== undefined) this.#list.merge(watched, clock.now())
+    return isDescribed(record) ? { ...record, role: record.role ?? known?.role } : asRelayed(record, known)
+  }
+
+  #replace (record: MemberRecord): void {
+    const { clock, onChange } = this.#init
+    const known = this.#list.get(record.id)
+    if (isDeepStrictEqual(known, record)) return
+    this.#list.delete(record.id)
+    this.#list.merge(record, clock.now())
+    if (isPresent(record)) onChange({ kind: isPresent(known) ? 'update' : 'join', member: record })
+    else if (isPresent(known)) onChange({ kind: record.state === 'left' ? 'leave' : 'fail', member: record })
+  }
+
+  /** Drops the clients for which nobody vouches any more. They may be alive, so any later record brings them back. */
+  #dropUnless (isKept: (id: string) => boolean): void {
+    this.#reporter = undefined
+    for (const record of this.#list.present()) {
+      if (isKept(record.id)) continue
+      this.#list.delete(record.id)
+      this.#init.onChange({ kind: 'leave', member: { ...record, state: 'left' } })
+    }
+  }
+}

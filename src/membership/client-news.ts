@@ -1,0 +1,93 @@
+// Tells client-only members of the changes in this owner's member table. Clients take no part in gossip, whose cost for
+// each of them would grow with their number. Instead each client has one owner as its reporter, which sends it at most
+// one batch in each NEWS_INTERVAL, and nothing while nothing changes.
+
+import { hash32 } from '../ring/hash-ring.js'
+import { getOrInsert } from '../util/limits.js'
+import { STALL_TIME } from '../util/patience.js'
+import type { MembershipContext, News } from './context.js'
+import type { MemberRecord } from './member-record.js'
+import type { MemberTable } from './member-table.js'
+
+/** The least milliseconds between two batches. */
+const NEWS_INTERVAL = STALL_TIME
+
+interface ClientNewsInit extends Pick<MembershipContext, 'timers' | 'transport'> {
+  self: string
+  table: Pick<MemberTable, 'present' | 'version' | 'changedSince' | 'isMember'>
+}
+
+export class ClientNews {
+  readonly #init: ClientNewsInit
+  /** By client, the version of the table that it has acknowledged. A client without an entry gets the whole table. */
+  readonly #versions = new Map<string, number>()
+  /** The clients that have yet to answer a batch. A frozen one is sent no further batches. */
+  readonly #sending = new Set<string>()
+  readonly #sendThrottled: () => void
+
+  constructor (init: ClientNewsInit) {
+    this.#init = init
+    this.#sendThrottled = init.timers.throttled(NEWS_INTERVAL, () => { this.#send(id => !this.#sending.has(id)) })
+  }
+
+  /** Call this when the table has changed, or a client has connected. */
+  sendSoon (): void {
+    const { timers } = this.#init
+    // one table may bring many changes
+    if (!timers.has(this)) timers.after(0, this.#sendThrottled, this)
+  }
+
+  /**
+   * Call this before this owner gives up its keys. Otherwise:
+   * 1. It is the only owner, and a second one joins.
+   * 2. It withdraws before the next batch is due.
+   * 3. Its clients know no owner, and reject their writes.
+   */
+  sendNow (): void {
+    this.#send(() => true)
+  }
+
+  /** A client has left or died. It may miss any change until it is back. */
+  onLost (id: string): void {
+    this.#versions.delete(id)
+  }
+
+  clear (): void {
+    this.#versions.clear()
+  }
+
+  /** An owner that is a client's reporter no longer sends one last batch, which names the new reporter. */
+  #send (isDue: (id: string) => boolean): void {
+    const { self, table, transport } = this.#init
+    const { version } = table
+    const present = table.present()
+    const reporters = present.filter(({ role, weight }) => role === 'owner' && weight > 0)
+    // most clients have the same version
+    const batches = new Map<number | undefined, News>()
+    for (const { id, role } of present) {
+      if (role !== 'client' || !isDue(id)) continue
+      const isReporter = (reporterOf(id, reporters) ?? self) === self
+      const since = this.#versions.get(id)
+      if (since === version || (since === undefined && !isReporter)) continue
+      const news = getOrInsert(batches, since, () =>
+        ({ isWhole: since === undefined, records: since === undefined ? present : table.changedSince(since) }))
+      this.#sending.add(id)
+      void transport.report(id, news).then(isTaken => {
+        this.#sending.delete(id)
+        if (isTaken && isReporter && table.isMember(id)) this.#versions.set(id, version)
+        else this.#versions.delete(id)
+        if (!isTaken || table.version !== version) this.sendSoon()
+      })
+    }
+  }
+}
+
+/** Rendezvous hashing: all owners that know the same owners agree, and few clients move when those change. */
+function reporterOf (client: string, owners: readonly MemberRecord[]): string | undefined {
+  let best: { id: string, score: number } | undefined
+  for (const { id } of owners) {
+    const score = hash32(id + client)
+    if (best === undefined || score > best.score) best = { id, score }
+  }
+  return best?.id
+}

@@ -1,0 +1,15 @@
+// A worker thread that creates a member, and then blocks like an idle thread of a pool.
+
+import { parentPort, workerData } from 'node:worker_threads'
+import { bootstrap, createGroupcache } from '../../src/index.js'
+
+const { cluster, seed, isClient } = workerData as { cluster: string, seed: string, isClient: boolean }
+const cache = await createGroupcache({
+  cluster,
+  discovery: [bootstrap([seed])],
+  ...isClient ? { weight: 0, listen: [] } : { listen: ['127.0.0.1:0'] }
+})
+const group = cache.group('g', { load: key => key, ...isClient && { hot: false } })
+await cache.ready({ members: 2 })
+parentPort?.postMessage(await group.get('k'))
+Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)
