@@ -88,16 +88,6 @@ describe('a client-only member', () => {
       expect(warnings.filter(text => !/member "store\d"/.test(text))).to.deep.equal([])
     })
 
-    it('does not wait for a frozen client when it wakes', async () => {
-      const cluster = await start()
-      const { a } = await cluster.group(unlessStore({ hot: false as const }))
-      await a.get('k')
-      for (const name of ['store1', 'store2', 'a'] as const) cluster.hold('b', name)
-      await sleep(100)
-      cluster.stall(2_500)
-      expect(await duration(a.get('k'))).to.be.below(100)
-    })
-
     it('delays no write while it is joining', async () => {
       const cluster = await start()
       const { a } = await cluster.group(unlessStore({}))

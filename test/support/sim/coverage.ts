@@ -99,14 +99,19 @@ export class Coverage {
   }
 }
 
-/** Call it when a removal begins. @returns whether, by its end, the remover has taken no running process for dead */
+/**
+ * Call it when a removal begins.
+ * @returns whether, by its end, the remover has taken no running process for dead, and no client all its owners
+ */
 export function reachesAll (remover: SimNode, network: SimNetwork): () => boolean {
   const calledAt = network.scheduler.now
   const others = [...network.processes.values()].filter(process => process !== remover)
   const { view } = remover.core
   const knowsAll = others.every(({ id }) => view.has(id))
-  return () => knowsAll && others.every(({ id, isUp }) =>
-    !isUp || ((remover.lostAt.get(id) ?? -Infinity) < calledAt && !remover.core.network.peer(id).isGone))
+  const isTakenForDead = (id: string): boolean =>
+    (remover.lostAt.get(id) ?? -Infinity) >= calledAt || remover.core.network.peer(id).isGone
+  return () => knowsAll && others.every(({ id, isUp, isClient, core }) =>
+    !isUp || (!isTakenForDead(id) && !(isClient && core.view.ownerCount === 0)))
 }
 
 function know (a: SimNode, b: SimNode): boolean {

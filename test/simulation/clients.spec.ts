@@ -1,0 +1,117 @@
+// What client-only members cost, counted in messages, and whom they wait for.
+
+import { expect } from 'chai'
+import { Membership } from '../../src/membership/membership.js'
+import { BAR, FIRST_BAR, type BarRequest } from '../../src/rpc/messages/invalidation.js'
+import { Peer } from '../../src/rpc/peer.js'
+import { all, patch } from '../support/patch.js'
+import { ClientFleet } from '../support/sim/client-fleet.js'
+import { ConnectionEnd } from '../support/sim/sim-connection.js'
+import type { SimNode } from '../support/sim/sim-node.js'
+
+/** Milliseconds. The idle time has one periodic exchange of tables. */
+const [IDLE, ACTION] = [30_000, 1_500]
+
+/** `items` are the member records, and the names of members, that clients have received. */
+interface Traffic { packets: number, items: number, betweenClients: number, ledByClients: number }
+type Costs = Record<'start' | 'idle' | 'write' | 'join', Traffic>
+
+/** Counts what clients send and receive while `work` runs. */
+async function trafficOf ({ stores }: ClientFleet, work: () => Promise<unknown>): Promise<Traffic> {
+  const traffic = { packets: 0, items: 0, betweenClients: 0, ledByClients: 0 }
+  const undo = all(
+    patch(ConnectionEnd, 'transmit', original => function (this: ConnectionEnd, ...args) {
+      if (this.process.isClient || this.peer.isClient) traffic.packets++
+      if (this.process.isClient && this.peer.isClient) traffic.betweenClients++
+      original.apply(this, args)
+    }),
+    // this also sees the requests that would go through a relay
+    patch(Peer, 'call', original => function (this: Peer, message, question, options) {
+      const isToClient = stores.every(({ id }) => id !== this.id)
+      const isFromClient = stores.every(({ core }) => core.network.known(this.id) !== this)
+      if (isToClient && isFromClient) traffic.betweenClients++
+      if (isFromClient && message === FIRST_BAR as never) traffic.ledByClients++
+      if (isToClient && [BAR, FIRST_BAR].includes(message as never)) {
+        traffic.items += (question as BarRequest).covered.length
+      }
+      return original.call(this, message, question, options) as never
+    }),
+    patch(Membership, 'learn', original => function (this: Membership, from, records) {
+      if (this.self.weight === 0) traffic.items += records.length
+      original.call(this, from, records)
+    }),
+    patch(Membership, 'hearNews', original => function (this: Membership, from, news) {
+      traffic.items += news.records.length
+      return original.call(this, from, news)
+    })
+  )
+  await work().finally(undo)
+  return traffic
+}
+
+/** Returns the traffic for each client. That of a write and of a join is what they add to the idle traffic. */
+async function costsOf (clients: number): Promise<Costs> {
+  const fleet = new ClientFleet()
+  const start = await trafficOf(fleet, () => fleet.start(clients))
+  const idle = await trafficOf(fleet, () => fleet.run(IDLE))
+  const write = await trafficOf(fleet, () => Promise.all([fleet.clients[0]?.group.removeByTag('t'), fleet.run(ACTION)]))
+  const join = await trafficOf(fleet, () => {
+    fleet.addClient()
+    return fleet.run(ACTION)
+  })
+  expect(new Set(fleet.clients.map(({ core }) => core.view.size))).to.have.keys(clients + 3 as never)
+  const each = (traffic: Traffic, idleShare = 0): Traffic => ({
+    ...traffic,
+    packets: (traffic.packets - idleShare * idle.packets) / clients,
+    items: (traffic.items - idleShare * idle.items) / clients
+  })
+  return { start, idle: each(idle), write: each(write, ACTION / IDLE), join: each(join, ACTION / IDLE) }
+}
+
+describe('each client of two stores', function () {
+  this.timeout(600_000)
+  let few: Costs
+  before(async () => { few = await costsOf(8) })
+
+  for (const [clients, mark] of [[64, ''], [500, ' [long]']] as const) {
+    it(`costs no more among ${clients} clients than among 8, and sends nothing to another client${mark}`, async () => {
+      const many = await costsOf(clients)
+      const shown = JSON.stringify({ few, many })
+      for (const { betweenClients, ledByClients } of [...Object.values(few), ...Object.values(many)]) {
+        expect([betweenClients, ledByClients], shown).to.deep.equal([0, 0])
+      }
+      for (const what of ['packets', 'items'] as const) {
+        expect(many.idle[what] / few.idle[what], `idle ${what} in ${shown}`).to.be.within(0.8, 1.2)
+        expect(many.write[what] / few.write[what], `${what} of a write in ${shown}`).to.be.below(1.5)
+        expect(many.join[what] / few.join[what], `${what} of a join in ${shown}`).to.be.below(1.5)
+      }
+    })
+  }
+})
+
+describe('a client', () => {
+  let fleet: ClientFleet
+  let client: SimNode
+  beforeEach(async () => {
+    fleet = new ClientFleet()
+    await fleet.start(3)
+    client = fleet.clients[0] as SimNode
+  })
+
+  it('does not wait for frozen clients when it wakes', async () => {
+    for (const each of fleet.clients) each.freeze()
+    await fleet.run(2_500)
+    client.thaw('as it came')
+    expect(await fleet.duration(client.group.get('k'))).to.be.below(50)
+  })
+
+  for (const index of [0, 1]) {
+    it(`has the other store lead its removal while store ${index + 1} is frozen`, async () => {
+      fleet.stores[index]?.freeze()
+      const { ledByClients } = await trafficOf(fleet, async () => {
+        expect(await fleet.duration(client.group.removeByTag('t'))).to.be.below(15_000)
+      })
+      expect(ledByClients).to.equal(0)
+    })
+  }
+})
