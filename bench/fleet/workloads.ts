@@ -98,7 +98,7 @@ export const WORKLOADS = {
       if (tick % PROCESSES === calls.index) calls.within(50, () => { calls.write(tick) })
     },
     phases: [{
-      title: 'Stale values left by writes during reads',
+      title: 'Outdated values left by writes during reads',
       cell: ({ stale, times }) => `${new Set(stale).size} of ${whole(times.remove.length)}`
     }]
   },

@@ -23,7 +23,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $value | humanizePercentage }} of the gets of {{ $labels.job }} fail'
-          description: A loader or its source, such as the database, is failing. `npx --no-install groupcache check` says which one, and why.
+          description: A loader or its database is failing. `npx --no-install groupcache check` says which one, and why.
           manual: /manual#a-loader-fails
 
       - alert: GroupcacheMemberMissing
@@ -66,7 +66,7 @@ groups:
           severity: warning
         annotations:
           summary: Removals or sets of {{ $labels.job }} were rejected
-          description: Members may serve old values. Repeat the removals once all members reach each other.
+          description: Members may serve outdated values. Repeat the removals once all members reach each other.
           manual: /manual#removals-are-rejected
 
       - alert: GroupcacheMemoryTooSmall

@@ -40,7 +40,7 @@ export class Readiness {
       // a bare timeout would not say what was waited for
       const pending = names.isPending ? ', and it is not yet known whether another member has this name' : ''
       const message = `found only ${view.size} of ${wanted} members in time${pending}; ` +
-        'DEBUG=groupcache:discovery* shows what the sources of `discovery` do'
+        'DEBUG=groupcache:discovery* shows what discovery does'
       throw Object.assign(new TimeoutError(message), { cause })
     })
   }

@@ -66,7 +66,7 @@ describe('the live page', () => {
     await open(cluster.member('a'))
     expect(page.look.whole.groups[0]).to.include({ verified: 4, mismatches: 2 })
     await eventually(() => reasons() !== '')
-    expect(reasons()).to.equal('verify has found 2 stale hits in g1 in the last half minute')
+    expect(reasons()).to.equal('verify has found 2 outdated hits in g1 in the last half minute')
     await eventually(() => page.look.whole.verdict.level === 'well', 40_000)
   })
 

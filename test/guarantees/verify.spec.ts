@@ -125,7 +125,7 @@ describe('verify', () => {
       await Promise.all([read('ada'), read('bob'), sleep(3_000)])
     }
     expect(lines).to.deep.equal([
-      `groupcache: a cached value of group "${name}" differs from its source at users[0].password, and no removal ` +
+      `groupcache: a cached value of group "${name}" differs from the database at users[0].password, and no removal ` +
       'has reached it. It is 5 s old, and has the tags "rows"'
     ])
   })

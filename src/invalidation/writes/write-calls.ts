@@ -173,7 +173,7 @@ export class WriteCalls {
     const { view, clock, warnOfWrite } = this.#ports
     if (!view.isOpen || clock.now() < this.#reportedAt + REPORT_INTERVAL) return
     this.#reportedAt = clock.now()
-    const problem = 'a write failed after its call had resolved, so reads may be stale'
+    const problem = 'a write failed after its call had resolved, so reads may be outdated'
     warnOfWrite('GROUPCACHE_WRITE_NOT_REMOVED', `${problem}: ${messageOf(err)}`)
   }
 

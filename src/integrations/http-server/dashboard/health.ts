@@ -86,7 +86,7 @@ export const HELP = {
   loads: help('a-loader-fails', "Check this member's configuration, its network and its database connections."),
   outage: help(
     'a-loader-fails',
-    "Fix the loader's source, such as the database. Until then, only cached values are served."
+    "Fix the database, or whatever else the loader reads. Until then, only cached values are served."
   ),
   failing: help(
     'a-loader-fails',
@@ -94,9 +94,9 @@ export const HELP = {
   ),
   hanging: help(
     'a-loader-fails',
-    "Check the loader's source, such as the database: it accepts queries but does not answer."
+    "Check the database, or whatever else the loader reads: it accepts queries but does not answer."
   ),
-  stale: help('a-stale-value-comes-back', 'A write lacks a removal. The log names the field and the tags of a value.'),
+  stale: help('an-outdated-value-comes-back', 'A write lacks a removal. The log names the field and the tags of a value.'),
   memory: help('too-little-memory', 'Raise its maxBytes, or add members.'),
   misses: help(
     'a-group-mostly-misses',
@@ -220,7 +220,7 @@ export function groupFindings (group: GroupTotal, previous: readonly Finding[] =
     findings.push(warning(`${share} of the gets of ${name} fail${reason}`, HELP.failing, isBad ? 'bad' : 'warn'))
   }
   if (recentMismatches > 0) {
-    const found = plural(recentMismatches, 'stale hit')
+    const found = plural(recentMismatches, 'outdated hit')
     findings.push(warning(`verify has found ${found} in ${name} in the last half minute`, HELP.stale))
   }
   if (isTooSmall(group, had(HELP.memory))) {
