@@ -93,7 +93,7 @@ export class WriteScopes {
     } catch (err) {
       // the function may have committed before it failed
       await end(true).catch((failure: unknown) => {
-        const problem = 'a write failed, and so did the removal after it. If it committed anything, reads may be outdated'
+        const problem = 'a write failed, and so did the removal after it. If it committed, reads may be outdated'
         this.#log('GROUPCACHE_WRITE_NOT_REMOVED', `${problem}: ${messageOf(failure)}`)
       })
       throw err

@@ -124,9 +124,9 @@ export class Monitor {
     clock.setTimeout(() => this.#mismatched.delete(group), MISMATCH_WARNING_INTERVAL)
     const more = tags.length > MAX_SHOWN_TAGS ? ` and ${tags.length - MAX_SHOWN_TAGS} more` : ''
     const listed = tags.slice(0, MAX_SHOWN_TAGS).map(tag => JSON.stringify(tag)).join(', ') + more
-    const text = `a cached value of group ${show(group)} differs from the database${path === '' ? '' : ` at ${path}`}, ` +
-      `and no removal has reached it. It is ${Math.round(age / 1_000)} s old, and has ` +
-      (tags.length === 0 ? 'no tags' : `the tags ${listed}`)
+    const text = `a cached value of group ${show(group)} differs from the database` +
+      `${path === '' ? '' : ` at ${path}`}, and no removal has reached it. It is ${Math.round(age / 1_000)} s old, ` +
+      'and has ' + (tags.length === 0 ? 'no tags' : `the tags ${listed}`)
     this.log.always('warn', 'GROUPCACHE_MISMATCH', text, { group })
   }
 

@@ -105,6 +105,22 @@ describe('a client', () => {
     expect(await fleet.duration(client.group.get('k'))).to.be.below(50)
   })
 
+  it('leads no removal itself while both stores stall, one after the other', async () => {
+    const [second, first] = fleet.stores as [SimNode, SimNode]
+    const { ledByClients } = await trafficOf(fleet, async () => {
+      first.freeze()
+      const removal = client.group.removeByTag('t')
+      await fleet.run(400)
+      second.freeze()
+      await fleet.run(300)
+      first.thaw('as it came')
+      await fleet.run(1_200)
+      second.thaw('as it came')
+      expect(await fleet.duration(removal)).to.be.below(1_000)
+    })
+    expect(ledByClients).to.equal(0)
+  })
+
   for (const index of [0, 1]) {
     it(`has the other store lead its removal while store ${index + 1} is frozen`, async () => {
       fleet.stores[index]?.freeze()

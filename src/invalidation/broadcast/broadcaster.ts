@@ -6,7 +6,8 @@ import {
 } from '../../rpc/messages/invalidation.js'
 import { inFrames, newTicket, weightOf, type Announced } from '../../rpc/wire/removal.js'
 import { untilNextRound } from '../../util/clock.js'
-import { STALL_TIME } from '../../util/patience.js'
+import { RETRY, STALL_TIME } from '../../util/patience.js'
+import { retry } from '../../util/retry.js'
 import { LEASE } from '../../util/time-windows.js'
 import { Timers } from '../../util/timers.js'
 import { Delivery, type Courier } from './delivery.js'
@@ -24,6 +25,8 @@ import type { Bars } from './bars.js'
 const RECOVERY_INTERVAL = STALL_TIME / 2
 /** The most owners that a client asks to lead a removal, one after the other. */
 const MAX_LEADERS = 2
+/** Milliseconds for which a client asks them again, once both have failed. Only then does it lead itself. */
+const CLIENT_PATIENCE = LEASE
 
 class LeaderStalledError extends Error {}
 
@@ -153,30 +156,54 @@ export class Broadcaster {
     return submission.isRecovery ? this.#leadRecovery(submission.removals) : this.#leader.submit(submission)
   }
 
+  /**
+   * A client keeps asking the owners. Otherwise:
+   * 1. The owners are overloaded, and answer late.
+   * 2. Each client leads its own broadcasts, which every owner passes on to every client.
+   * 3. No two removals share a batch any more, and the owners never catch up.
+   */
   async #delegate (submission: Submission): Promise<BroadcastEnd> {
-    const { clock, log, quorum = 0 } = this.#ports
+    const { view, clock, awake } = this.#ports
     const { removals, isRecovery } = submission
-    let mayBeCancelled = false
-    let isLeaderLost = false
-    for (const leader of this.#chooseLeaders(submission)) {
+    const isClient = view.isClient(view.self)
+    const failures: unknown[] = []
+    let until: number | undefined
+    const mayRetry = (): boolean => isClient && view.isOpen && awake.now() < (until ??= awake.now() + CLIENT_PATIENCE)
+    let outcome = await retry(this.#ports, RETRY, () => this.#askLeaders(submission, failures), mayRetry).catch(() => {})
+    if (outcome === undefined) {
+      // all owners lose a leader at once, and must not all lead in its place
+      const isLeaderLost = !isClient && !isRecovery && failures.some(err => !(err instanceof LeaderStalledError))
+      outcome = await (isLeaderLost ? this.#submitRecovery(removals) : this.#lead(submission))
+      // The LIFT leaves in one round of the event loop, and members in this very process read it in the next. So a test
+      // that counts loads finds no bar after a removal
+      if (outcome.acknowledged.length > 1) await untilNextRound(clock).then(() => untilNextRound(clock))
+    }
+    const mayBeCancelled = failures.length > 0 && !isRecovery && !isOfKeys(removals)
+    return mayBeCancelled ? { ...outcome, isCancelled: true } : outcome
+  }
+
+  /**
+   * Has another member lead. Rejects if each one that it asks fails.
+   * @param failures - receives their errors
+   * @returns undefined = this member has to lead: there is no other leader, or none with a large enough quorum
+   */
+  async #askLeaders (submission: Submission, failures: unknown[]): Promise<BroadcastEnd | undefined> {
+    const { view, log, quorum = 0 } = this.#ports
+    const { applier, log: heard } = this.#parts
+    const leaders = this.#chooseLeaders(submission)
+    const before = failures.length
+    for (const leader of leaders) {
       try {
-        const outcome = await this.#submitTo(leader, submission)
-        const { applier, log } = this.#parts
-        applier.hear(removals.filter(({ ticket }) => !log.has(ticket)))
-        if (mayBeCancelled) return { ...outcome, isCancelled: true }
+        const hasAlternative = leader !== leaders.at(-1) || !view.isClient(view.self)
+        const outcome = await this.#submitTo(leader, submission, hasAlternative)
+        applier.hear(submission.removals.filter(({ ticket }) => !heard.has(ticket)))
         if (outcome.isCancelled || outcome.quorum >= quorum) return outcome
       } catch (err) {
         log('%s did not lead a removal - %e', leader, err)
-        mayBeCancelled = !isRecovery && !isOfKeys(removals)
-        isLeaderLost = !isRecovery && !(err instanceof LeaderStalledError)
+        if (failures.push(err) === before + leaders.length) throw err
       }
     }
-    // all members lose a leader at once, and must not all lead in its place
-    const outcome = await (isLeaderLost ? this.#submitRecovery(removals) : this.#lead(submission))
-    // The LIFT leaves in one round of the event loop, and members in this very process read it in the next. So a test
-    // that counts loads finds no bar after a removal
-    if (outcome.acknowledged.length > 1) await untilNextRound(clock).then(() => untilNextRound(clock))
-    return mayBeCancelled ? { ...outcome, isCancelled: true } : outcome
+    return undefined
   }
 
   /** Applies removals for which no caller waits, and bars them until the other members have them too. Never rejects. */
@@ -203,7 +230,7 @@ export class Broadcaster {
     this.#sendLift(peer, { id, outcome: 'complete' })
   }
 
-  /** Returns the members that are asked to lead. If none of them does, this member leads. */
+  /** Returns the other members that are asked to lead, in that order. */
   #chooseLeaders (submission: Submission): string[] {
     const { view, network, ownsNothing } = this.#ports
     if (!view.isClient(view.self)) return [this.#chooseLeader(submission)].filter(id => id !== view.self)
@@ -234,8 +261,10 @@ export class Broadcaster {
     return chosen ?? view.self
   }
 
-  #submitTo (leader: string, submission: Submission): Promise<BroadcastEnd> {
+  /** @param hasAlternative - another member can lead, so this one is not waited for if it stalls */
+  #submitTo (leader: string, submission: Submission, hasAlternative: boolean): Promise<BroadcastEnd> {
     const peer = this.#ports.network.peer(leader)
+    if (!hasAlternative) return peer.call(SUBMIT, submission)
     return new Promise((resolve, reject) => {
       const onStall = (): void => { reject(new LeaderStalledError('the leader has stalled')) }
       void peer.call(SUBMIT, submission).then(resolve, reject).then(peer.stalls.whenStalled(onStall))

@@ -96,7 +96,10 @@ export const HELP = {
     'a-loader-fails',
     "Check the database, or whatever else the loader reads: it accepts queries but does not answer."
   ),
-  stale: help('an-outdated-value-comes-back', 'A write lacks a removal. The log names the field and the tags of a value.'),
+  stale: help(
+    'an-outdated-value-comes-back',
+    'A write lacks a removal. The log names the field and the tags of a value.'
+  ),
   memory: help('too-little-memory', 'Raise its maxBytes, or add members.'),
   misses: help(
     'a-group-mostly-misses',
