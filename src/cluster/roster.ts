@@ -60,24 +60,28 @@ export class Roster {
     const put = this.view.put(record)
     if (put === undefined) return
     if (isNew) this.#node.events.emit('member', 'join', put.member, { isClient: this.view.isClient(record.id) })
-    if (put.groupsChanged && this.view.isPeer(record.id)) this.#node.events.emit('groups')
-    else if (put.groupsChanged) this.#clientsChanged()
+    if (put.groupsChanged) this.#groupsChanged(this.view.isPeer(record.id))
     // a member of weight 0 may stay only for a moment, and owns no keys of its groups
     if (put.ringChanged || (put.groupsChanged && !isNew && record.weight > 0)) this.#ringChanged()
   }
 
   drop (id: string, kind: 'leave' | 'fail', hasEnded?: boolean): void {
-    const isClient = this.view.isClient(id)
+    const [isClient, isPeer] = [this.view.isClient(id), this.view.isPeer(id)]
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
     this.#node.events.emit('member', kind, removed.member, { isClient, hasEnded })
-    this.#node.events.emit('groups')
+    this.#groupsChanged(isPeer)
     // a member that says goodbye may have given up its keys already
     if (removed.ringChanged) this.#ringChanged()
     rightAfter(() => { if (!this.view.has(id)) this.#node.events.emit('gone', id) })
   }
 
-  /** One batch of news may bring hundreds of clients. */
+  #groupsChanged (isOfPeer: boolean): void {
+    if (isOfPeer) this.#node.events.emit('groups')
+    else this.#clientsChanged()
+  }
+
+  /** One batch of news may name hundreds of clients. */
   readonly #clientsChanged = oncePerTick(() => { this.#node.events.emit('groups') })
 
   /**

@@ -40,8 +40,7 @@ export class ClientList {
   /** Applies the clients in an owner's news. @returns false = this node needs the whole list from that owner */
   hear (from: string, { isWhole, records }: News): boolean {
     if (isWhole) {
-      const named = new Set(records.map(({ id }) => id))
-      this.#dropUnless(id => named.has(id))
+      this.#dropUnnamed(records)
       this.#reporter = from
     }
     if (this.#reporter !== from) return false
@@ -50,14 +49,25 @@ export class ClientList {
     return true
   }
 
-  /** Applies a record from a member table. The word of a client counts only for itself, and only without an owner. */
+  /**
+   * Applies a record from a member table. The word of a client counts only for itself, and only without an owner. That
+   * of an owner counts only without a reporter, which would never retract a client that it has not named.
+   */
   learn (from: string, record: MemberRecord): void {
     const { table, states } = this.#init
     if (record.id === from) states.offerSponsor(record)
-    if (!table.isMember(from) && (record.id !== from || this.#hasOwner)) return
+    const isBelieved = record.id === from
+      ? table.isMember(from) || !this.#hasOwner
+      : table.isMember(from) && !this.#hasReporter
+    if (!isBelieved) return
     const adopted = this.#adopt(record)
     const known = this.#list.get(record.id)
     if (known === undefined || !supersedes(known, adopted)) this.#replace(adopted)
+  }
+
+  /** An owner of version 0.5 sends no news, so each of its tables stands for a whole list. */
+  keepOnly (records: readonly MemberRecord[]): void {
+    if (!this.#hasReporter) this.#dropUnnamed(records)
   }
 
   /** An owner is lost. If it was the last one, the next owner says which clients are left. */
@@ -88,6 +98,10 @@ export class ClientList {
     return this.#init.table.presentCount > 1
   }
 
+  get #hasReporter (): boolean {
+    return this.#reporter !== undefined && this.#init.table.isMember(this.#reporter)
+  }
+
   #known (id: string): MemberRecord | undefined {
     return this.#init.table.get(id) ?? this.#list.get(id)
   }
@@ -113,6 +127,11 @@ export class ClientList {
     this.#list.merge(record, clock.now())
     if (isPresent(record)) onChange({ kind: isPresent(known) ? 'update' : 'join', member: record })
     else if (isPresent(known)) onChange({ kind: record.state === 'left' ? 'leave' : 'fail', member: record })
+  }
+
+  #dropUnnamed (records: readonly MemberRecord[]): void {
+    const named = new Set(records.map(({ id }) => id))
+    this.#dropUnless(id => named.has(id))
   }
 
   /** Drops the clients for which nobody vouches any more. They may be alive, so any later record brings them back. */

@@ -5,8 +5,8 @@
 import { hash32 } from '../ring/hash-ring.js'
 import { getOrInsert } from '../util/limits.js'
 import { STALL_TIME } from '../util/patience.js'
+import { isClient, isPresent, type MemberRecord } from './member-record.js'
 import type { MembershipContext, News } from './context.js'
-import type { MemberRecord } from './member-record.js'
 import type { MemberTable } from './member-table.js'
 
 /** The least milliseconds between two batches. */
@@ -14,7 +14,7 @@ const NEWS_INTERVAL = STALL_TIME
 
 interface ClientNewsInit extends Pick<MembershipContext, 'timers' | 'transport'> {
   self: string
-  table: Pick<MemberTable, 'present' | 'version' | 'changedSince' | 'isMember'>
+  table: Pick<MemberTable, 'all' | 'present' | 'version' | 'changedSince' | 'isMember'>
 }
 
 export class ClientNews {
@@ -62,6 +62,8 @@ export class ClientNews {
     const { version } = table
     const present = table.present()
     const reporters = present.filter(({ role, weight }) => role === 'owner' && weight > 0)
+    // a list of clients shows who has gone, but a client needs the word on each owner
+    const whole = (): MemberRecord[] => table.all().filter(record => isPresent(record) || !isClient(record))
     // most clients have the same version
     const batches = new Map<number | undefined, News>()
     for (const { id, role } of present) {
@@ -70,7 +72,7 @@ export class ClientNews {
       const since = this.#versions.get(id)
       if (since === version || (since === undefined && !isReporter)) continue
       const news = getOrInsert(batches, since, () =>
-        ({ isWhole: since === undefined, records: since === undefined ? present : table.changedSince(since) }))
+        ({ isWhole: since === undefined, records: since === undefined ? whole() : table.changedSince(since) }))
       this.#sending.add(id)
       void transport.report(id, news).then(isTaken => {
         this.#sending.delete(id)

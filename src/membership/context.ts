@@ -32,7 +32,7 @@ export type ProbeResult = 'answers' | 'silent' | 'gone' | 'unheard'
 
 /** What an owner tells a client-only member of the others; see client-news.ts. */
 export interface News {
-  /** The records are those of all present members. Otherwise they are those that have changed since the last batch. */
+  /** The records name all present members. Otherwise they are those that have changed since the last batch. */
   readonly isWhole: boolean
   readonly records: readonly MemberRecord[]
 }

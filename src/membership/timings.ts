@@ -44,3 +44,12 @@ export const TIMINGS: Readonly<Record<TimingPreset, Timing>> = {
     exchangeInterval: 30_000
   }
 }
+
+/**
+ * A client usually takes another owner's word for the death of one, and is slow to decide that by itself. Owners are
+ * far busier than their clients, and a client that gives them all up rejects its writes and has to connect again.
+ */
+export function forClient (timing: Timing): Timing {
+  const suspicion = 2 * timing.suspicionMax
+  return { ...timing, suspicionMin: suspicion, suspicionMax: suspicion }
+}

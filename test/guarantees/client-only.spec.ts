@@ -118,6 +118,18 @@ describe('a client-only member', () => {
       expect(namesAt(cluster, 'a')).to.deep.equal(['a', 'b', 'store1', 'store2'])
     })
 
+    it('keeps its own values when it meets further clients and no store', async () => {
+      const cluster = await startCluster<Name>(['a', 'b'], { weight: 0 })
+      const { a } = await cluster.group()
+      await a.get('k')
+      cluster.isolate('a', 'b')
+      await cluster.add('c')
+      cluster.heal()
+      await cluster.member('a').addPeer(String(cluster.member('c').multiaddrs[0]))
+      await a.get('k')
+      expect(cluster.loads).to.deep.equal(['a k'])
+    })
+
     it('hears of a store that only another client has found', async () => {
       const cluster = await startCluster<Name>(['a', 'b'], { weight: 0 })
       await cluster.add('store1', { weight: 1, store: true }, ['a'])

@@ -121,6 +121,20 @@ describe('a client', () => {
     expect(ledByClients).to.equal(0)
   })
 
+  it('keeps both stores, and completes its removal, if they are frozen for eight seconds', async () => {
+    for (const store of fleet.stores) store.freeze()
+    const removal = client.group.removeByTag('t')
+    await fleet.run(8_000)
+    for (const store of fleet.stores) store.thaw('as it came')
+    expect([await fleet.duration(removal) < 1_000, client.lostAt.size]).to.deep.equal([true, 0])
+  })
+
+  it('takes the word of one store for the death of the other, whichever was its reporter', async () => {
+    fleet.stores[0]?.freeze()
+    await fleet.run(7_000)
+    expect(fleet.clients.map(({ core }) => core.view.ownerCount)).to.deep.equal([1, 1, 1])
+  })
+
   for (const index of [0, 1]) {
     it(`has the other store lead its removal while store ${index + 1} is frozen`, async () => {
       fleet.stores[index]?.freeze()

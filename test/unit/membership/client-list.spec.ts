@@ -1,0 +1,47 @@
+import { expect } from 'chai'
+import { ClientList } from '../../../src/membership/client-list.js'
+import { MemberTable } from '../../../src/membership/member-table.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { alive } from '../../support/records.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
+
+const client = (id: string, state: MemberRecord['state'] = 'alive'): MemberRecord =>
+  ({ ...alive(id), state, weight: 0, role: 'client', protocol: '1.6.0' })
+
+describe("a client's list of the other clients", () => {
+  let list: ClientList
+  const listed = (): string[] => list.present().map(({ id }) => id)
+
+  beforeEach(() => {
+    const table = new MemberTable()
+    for (const record of [client('me'), alive('s1'), alive('s2')]) table.merge(record, 0)
+    const states = { delete () {}, offerSponsor () {} }
+    list = new ClientList({ self: 'me', table, states, clock: new FakeClock(), onChange () {} })
+  })
+
+  it('takes changes only from the owner that has sent the whole list', () => {
+    const changes = { isWhole: false, records: [client('y')] }
+    expect([list.hear('s1', { isWhole: true, records: [client('x')] }), list.hear('s2', changes), listed()])
+      .to.deep.equal([true, false, ['x']])
+    expect([list.hear('s1', changes), listed()]).to.deep.equal([true, ['x', 'y']])
+  })
+
+  it('brings back a client that an earlier reporter had declared dead', () => {
+    list.hear('s1', { isWhole: true, records: [client('x')] })
+    list.hear('s1', { isWhole: false, records: [client('x', 'dead')] })
+    list.hear('s2', { isWhole: true, records: [client('x')] })
+    expect(listed()).to.deep.equal(['x'])
+  })
+
+  it("ignores a table that arrives after its reporter's list", () => {
+    list.hear('s1', { isWhole: true, records: [] })
+    list.learn('s2', client('x'))
+    expect(listed()).to.deep.equal([])
+  })
+
+  it('drops a client that the table of an owner of version 0.5 no longer names', () => {
+    for (const id of ['x', 'y']) list.learn('s1', client(id))
+    list.keepOnly([alive('s1'), client('y')])
+    expect(listed()).to.deep.equal(['y'])
+  })
+})
