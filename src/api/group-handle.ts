@@ -247,7 +247,7 @@ export class GroupHandle<V> implements Group<V> {
         ttl: options?.ttl === undefined ? this.#group.defaultTtl(key) : lifetime('ttl', options.ttl),
         tags: tagsOption('tags', options?.tags, Infinity),
         keepsContext: context !== 'none',
-        // or a source that is slower than its callers' timeout would never fill the cache
+        // or a database that is slower than its callers' timeout would never fill the cache
         mayFinishAlone: context === undefined,
         inference: context === undefined ? () => inferenceOfClosure('getOrSet', this.name, load) : undefined,
         source: load,
@@ -432,7 +432,7 @@ export class GroupHandle<V> implements Group<V> {
   async removeMany (keys: readonly string[], options?: SignalOptions): Promise<void> {
     checkKeys(keys, this.#group)
     for (const key of keys) checkKey(key, this.#group)
-    // one misspelt key must not leave the others stale
+    // one misspelt key must not leave the others outdated
     const misspelt = new Set(this.#group.ring.memoized === 'arguments' ? keys.filter(key => !isCallKey(key)) : [])
     const valid = keys.filter(key => !misspelt.has(key))
     if (valid.length > 0) await this.#remove([this.#removalOf(valid)], options)

@@ -4,7 +4,10 @@ import { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isNativeError, isReg
 import { isSignal } from '../base/validation.js'
 import { isPlainList } from '../store/codec/plain.js'
 
-/** Finds private data in the source of a class: a field, also after TypeScript, Babel, SWC or esbuild; or a WeakMap. */
+/**
+ * Finds private data in the source text of a class: a field, also after TypeScript, Babel, SWC or esbuild; or a
+ * WeakMap.
+ */
 const PRIVATE_FIELD = /\.#|_class_?private_?field|__private|\.get\(this\)/i
 /** Finds `this` where it is passed on, for example to a function that looks up the instance's data. */
 const ESCAPING_THIS = /[(,=]\s*this\b(?!\s*[.[?])/

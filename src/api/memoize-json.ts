@@ -55,7 +55,7 @@ function settingsOfDate (date: LibraryDate): unknown[] | undefined {
 }
 
 /**
- * Private fields cannot be read, so this looks for each of them in the source of `toJSON`.
+ * Private fields cannot be read, so this looks for each of them in the source text of `toJSON`.
  * @param mayBeWrapper - the instance has no properties, and its JSON is one value. A single field is then that value
  */
 function omitsPrivateFields (value: WithToJSON, mayBeWrapper: boolean): boolean {

@@ -91,7 +91,7 @@ const MIN_DURATION = 20
  */
 const MIN_DEATH = MAX_STANDSTILL + 500
 
-/** Stray characters that .env files and editors leave in a value. The first pattern that matches is reported. */
+/** Unintended characters that .env files and editors leave in a value. The first pattern that matches is reported. */
 const STRAY_CHARACTERS: ReadonlyArray<readonly [RegExp, string]> = [
   [/\r$/, 'ends with a carriage return, as lines of a file from Windows do'],
   [/\n$/, 'ends with a line break'],
@@ -107,8 +107,8 @@ const EFFECTS = {
 }
 
 /**
- * Warns of stray characters in a value, and leaves them there: members of earlier releases do, so trimming would split
- * a cluster during an upgrade.
+ * Warns of unintended characters in a value, and leaves them there: members of earlier releases do, so trimming would
+ * split a cluster during an upgrade.
  */
 function untrimmed (option: keyof typeof EFFECTS, value: string): string {
   // plain names skip the patterns, which load Unicode tables

@@ -7,7 +7,7 @@ import type { Warn } from '../util/warnings.js'
 
 /**
  * Too many tags clear the group instead, before anything is built for each of them. Their write has usually been
- * committed, so refusing them would leave its values stale.
+ * committed, so refusing them would leave its values outdated.
  *
  * @param what - how an error names the array
  * @throws InvalidParametersError

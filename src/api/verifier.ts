@@ -1,4 +1,4 @@
-// The option `verify`: makes a cached value again in the background, and reports it if the source has changed and no
+// The option `verify`: makes a cached value again in the background, and reports it if the database has changed and no
 // removal follows. A check stores nothing. Its caller waits only for a maker that may use the request; see call.ts.
 
 import { isMap, isNativeError } from 'node:util/types'
@@ -18,7 +18,7 @@ import type { Content } from '../store/types.js'
 
 /** Milliseconds that a writer has to remove a value after its change has become visible. */
 const GRACE_PERIOD = 2_000
-/** The most checks of a node that query the source at a time. Common connection pools have ten connections. */
+/** The most checks of a node that query the database at a time. Common connection pools have ten connections. */
 const MAX_RUNNING = 4
 /** The most checks of a node in progress, including those that wait for their turn or for a removal. */
 const MAX_CHECKS = 128
@@ -110,7 +110,7 @@ async function compareWithSource<V> (
   try {
     value = await recording(undefined, () => makeUncached(group, maker, unshare))
   } catch (cause) {
-    // the source says that the value no longer exists
+    // the database says that the value no longer exists
     if (isAnswer(new LoadError({ ...group.subject(key), cause }))) return ''
     throw cause
   }

@@ -1,7 +1,7 @@
 // The scopes that `cache.write` opens. A removal that is made inside a transaction comes too early:
 // 1. The writer changes a row, and removes its tag.
 // 2. Another caller reads the committed row, and caches it.
-// 3. The writer commits. The cached row is stale.
+// 3. The writer commits. The cached row is outdated.
 // So a scope records its removals, repeats them when it ends, and passes them on to the scope around it. If it fails,
 // it also removes the values that were set in it. A call belongs to a scope only if it has that scope's async context.
 //

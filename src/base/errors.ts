@@ -233,7 +233,7 @@ const NOT_FOUND_NAMES = ['EntityNotFoundError', 'NotFoundError', 'SequelizeEmpty
 const NOT_FOUND_CODES = ['P2025', 'RUNTIME.NO_ROWS']
 
 /**
- * Whether a loader threw a definite answer of its source, such as a 404. The source is healthy, and another member
+ * Whether a loader threw a definite answer of the database, such as a 404. The database is healthy, and another member
  * would get the same answer.
  */
 export function isAnswer (err: unknown): boolean {

@@ -1,4 +1,4 @@
-// Decides when a failing source is tried again: less often than callers ask, and soon after it recovers.
+// Decides when a failing database is tried again: less often than callers ask, and soon after it recovers.
 //
 // - A key that keeps failing is retried with exponential back-off, and never before `errorTtl` has passed.
 // - When several keys of one kind fail in a row, the circuit breaker of that kind opens, and lets only an occasional
@@ -6,7 +6,7 @@
 //   A key without a stale value always gets its first try.
 // - Any success closes all breakers. Refused keys are retried in the background.
 // - Every failure counts, whatever is removed meanwhile. But a failure has no tags, and any removed tag may stand for a
-//   row that was missing. So such a removal ends `errorTtl`, unless the source seems to be down: the key has failed
+//   row that was missing. So such a removal ends `errorTtl`, unless the database seems to be down: the key has failed
 //   repeatedly, and nothing has loaded since.
 //
 // The breakers are also what the log and the live page report as an outage.
@@ -31,7 +31,7 @@ const KEYS_TO_OPEN = 5
 const OPEN_AFTER = 250
 /** Replaces OPEN_AFTER while only owners have failed. This member's own tries may hang, and never fail. */
 const OPEN_AFTER_OWNERS = 1_000
-/** Milliseconds between two probes. Values should be fresh within a second after the source recovers. */
+/** Milliseconds between two probes. Values should be fresh within a second after the database recovers. */
 const PROBE_INTERVAL = 700
 /** Milliseconds after which a failure and a refused get are forgotten. */
 const MEMORY = 60_000
@@ -62,7 +62,7 @@ type Kind = 'known' | 'retried' | 'new' | 'failing' | 'failover'
 interface Breaker { keys: Set<string>, error: Error, opensAt: number, probeAt: number }
 
 interface FailedKey {
-  /** Failures in a row. 0 = the error says nothing about the source, and is kept only for `errorTtl`. */
+  /** Failures in a row. 0 = the error says nothing about the database, and is kept only for `errorTtl`. */
   readonly count: number
   readonly error: Error
   readonly since: number
@@ -97,8 +97,8 @@ export class BackOff<V> {
   }
 
   /**
-   * How many keys suggest that the source is down, up to KEYS_TO_OPEN, and since when. A key that has never loaded may
-   * not exist, so it counts only if its failure interrupts a steady flow of new keys.
+   * How many keys suggest that the database is down, up to KEYS_TO_OPEN, and since when. A key that has never loaded
+   * may not exist, so it counts only if its failure interrupts a steady flow of new keys.
    */
   get outage (): { keys: number, since: number } | undefined {
     const [widest] = [...this.breakers]
@@ -152,7 +152,7 @@ export class BackOff<V> {
     const { isKnown, hasStale } = this.historyOf(key, reason, now)
     const before = this.failureOf(key, now)
     const kind = kindOf(isKnown, before)
-    // after a 404, or a value that cannot be encoded, the source is known to be up
+    // after a 404, or a value that cannot be encoded, the database is known to be up
     const count = error instanceof LoadError && !isAnswer(error) ? (before?.count ?? 0) + 1 : 0
     if (count === 0) this.succeeded(key)
     else for (const each of [kind, 'failover'] as const) this.count(each, key, error, now + OPEN_AFTER)

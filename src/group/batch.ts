@@ -32,7 +32,7 @@ export interface WaitOptions extends SignalOptions {
 
 /**
  * How a read counts that is only one step of a call. 'get': as a get, but the caller reports whether it has asked the
- * source. 'nothing': an earlier step has counted the call.
+ * database. 'nothing': an earlier step has counted the call.
  */
 export type Counted = 'get' | 'nothing'
 

@@ -54,7 +54,8 @@ export interface WatchedLoad {
 const QUIET_LOADS = 20
 /**
  * Milliseconds that a loader waits for a flight before this member looks for a cycle through other processes. Each
- * search that finds none doubles that: a slow source, or a slow cluster, would otherwise cause more searches than gets.
+ * search that finds none doubles that: a slow database, or a slow cluster, would otherwise cause more searches than
+ * gets.
  */
 const FOLLOW_AFTER = { first: 100, max: 5_000 }
 /** Limits the keys in one answer, and the keys that one search visits. */

@@ -55,7 +55,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
   /** Nobody joins the flight, and its result is kept only as a stale value. */
   isExpired = false
   isOver = false
-  /** {@link Clock.now} at which the flight switched to a source other than the key's owner. */
+  /** {@link Clock.now} at which the flight began to seek its value elsewhere than at the key's owner. */
   divertedAt: number | undefined = undefined
   /** The flight exists because a member has stalled. It is not hedged itself, since its load may be what stalls. */
   isHedge = false

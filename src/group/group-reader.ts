@@ -154,7 +154,7 @@ export class GroupReader<V> implements ReadHandler<V> {
   /**
    * Holds a flight back for a moment, because an earlier one of its key is under way that its callers may not join.
    * Later callers join this one meanwhile. While tags are being removed, each of a crowd would else fetch the value,
-   * and those that wait for a slow source would fill the owner's quota, which all groups share.
+   * and those that wait for a slow database would fill the owner's quota, which all groups share.
    */
   fetchAfter (earlier: GetFlight, flight: GetFlight): void {
     const { group } = this
@@ -221,7 +221,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     // Check the owner again. Otherwise:
     // 1. The ring changes.
     // 2. The previous owner has not heard of that, and answers.
-    // 3. The new owner removes the value, and waits for no lease of the previous owner. The copy is stale.
+    // 3. The new owner removes the value, and waits for no lease of the previous owner. The copy is outdated.
     const isKept = value.mayKeep && hot !== false && (hot.promote === 'always' || value.isPopular) &&
       flight.mayKeep(tags) && group.ring.owner(key) === member
     let id, decoded

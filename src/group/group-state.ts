@@ -163,8 +163,8 @@ export class GroupState<V> {
 
   /** Call this before a closure of `getOrSet` makes a value. */
   noteClosure (closure: (...args: never[]) => unknown): void {
-    // Reading the source costs 3 % of a miss. A closure without named parameters takes the context only if it is a
-    // wrapper, and then the group's first closure is one too.
+    // Reading the closure's source text costs 3 % of a miss. A closure without named parameters takes the context only
+    // if it is a wrapper, and then the group's first closure is one too.
     if (this.readsPrevious || (closure.length === 0 && this.hasSeenClosure)) return
     this.hasSeenClosure = true
     if (!mayReadPrevious(sourceOf(closure), 0)) return

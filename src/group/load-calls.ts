@@ -14,9 +14,9 @@ import type { FlightResult, OnResult } from './flights.js'
 import type { GroupState } from './group-state.js'
 import type { RunFlight } from './load-flight.js'
 
-/** After a call throws, single keys probe whether the source is down. So many probes may fail in a row. */
+/** After a call throws, single keys probe whether the database is down. So many probes may fail in a row. */
 const MAX_PROBES = 5
-/** Once those are used up, a source that stays down gets one probe for this many keys. */
+/** Once those are used up, a database that stays down gets one probe for this many keys. */
 const KEYS_PER_PROBE = 50
 
 /** The loader's work for one key. */
@@ -136,7 +136,7 @@ export class LoadCalls<V> {
   }
 
   /**
-   * Calls the loader. If it throws, and a single key then loads, the source is up and some key is to blame. Then both
+   * Calls the loader. If it throws, and a single key then loads, the database is up and some key is to blame. Then both
    * halves of the other keys are loaded in the same way, so that only the keys fail that also fail alone.
    *
    * @param deadline - no retry begins after this time
@@ -163,7 +163,7 @@ export class LoadCalls<V> {
     return false
   }
 
-  /** Distinguishes a run of bad keys from a source that is down. A key that fails here is not used again. */
+  /** Distinguishes a run of bad keys from a database that is down. A key that fails here is not used again. */
   private async loadsGoodKey (call: LoadCall<V>): Promise<boolean> {
     const key = this.goodKey
     if (key === undefined || call.tasks.size === 0) return false

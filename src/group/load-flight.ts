@@ -14,7 +14,7 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   hasBegun = false
   /** {@link Clock.now} when it got its slot, or else when it started. */
   since = 0
-  /** The outcome is for the caller of its maker alone, and says nothing about the source. */
+  /** The outcome is for the caller of its maker alone, and says nothing about the database. */
   isUnshared = false
   /** Its loader has read `signal`, and so may react to an abort. */
   private hasSignal = false
@@ -28,9 +28,9 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   }
 
   /**
-   * The work goes on after its last caller has timed out, or a source that is slower than its callers would never fill
-   * the cache. So does a loader that has not taken its signal, whose query runs anyway. Work that still waits for a
-   * slot is dropped, so that a slow source gets no backlog.
+   * The work goes on after its last caller has timed out, or a database that is slower than its callers would never
+   * fill the cache. So does a loader that has not taken its signal, whose query runs anyway. Work that still waits for
+   * a slot is dropped, so that a slow database gets no backlog.
    */
   protected override abandon (reason?: Error): void {
     this.isAbandoned = !isTimeout(reason)

@@ -100,7 +100,7 @@ export class LoadRun<V> {
 
   /**
    * Runs the loader until it settles or times out. If all callers leave, its signal aborts and its result is ignored,
-   * but it keeps its slot until then: few sources can cancel a query.
+   * but it keeps its slot until then: few databases can cancel a query.
    * @throws what the loader throws, which may be anything
    */
   call<T> (watched: WatchedLoad | undefined, loader: () => T | Promise<T>): Promise<T> {

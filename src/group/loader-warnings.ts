@@ -20,7 +20,7 @@ export function warnOfMissingReturn (group: string, load: (...args: never[]) => 
 }
 
 /**
- * Judges by the function's source text. A bound or built-in function has no source, and is assumed to return something.
+ * Judges by the function's source text. A bound or built-in function has none, and is assumed to return something.
  */
 export function lacksReturn (text: string): boolean {
   if (/\breturn\b/.test(text) || text.includes('[native code]')) return false

@@ -83,7 +83,8 @@ export class Loader<V> {
         } satisfies Omit<LoadContext<V>, 'signal'>)
         const entry = task.previous?.() ??
           (run.isNew ? undefined : group.memory.peek(key, group.clock.now(), 'expired'))
-        // a value that was built from a stale one has to be built again, even if its own source is unchanged
+        // a value that was built from a stale one has to be built again, even if its own data in the database is
+        // unchanged
         if (entry === undefined || entry.tags[0] === BRIEF_TAG) return make(context)
         const previous = {
           age: entry.age,
@@ -129,7 +130,7 @@ export class Loader<V> {
     return call
   }
 
-  /** Fails a task whose key failed a moment ago, or whose source has failed so often that it must wait. */
+  /** Fails a task whose key failed a moment ago, or whose database has failed so often that it must wait. */
   private admit ({ flight: { key }, reason, done }: LoadTask): boolean {
     const failure = reason.isAdmitted === true ? undefined : this.backOff.refusal(key, reason)
     if (failure === undefined) return true

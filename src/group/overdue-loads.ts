@@ -1,9 +1,9 @@
 // Frees the callers that wait for a stuck load after a write. A load's tags are known only when it ends, so later gets
 // join it even after the removal of a tag, and would wait for a query on a dead connection until `loadTimeout`.
 //
-// A stuck load cannot be told from a slow one. So second loads run one at a time, and not while the source fails: a
-// slow source gets at most one more query than it would otherwise. Until a typical time is known, nothing shows that a
-// load is slower than usual, so it is repeated only if its result is known to be removed already.
+// A stuck load cannot be told from a slow one. So second loads run one at a time, and not while the database fails: a
+// slow database gets at most one more query than it would otherwise. Until a typical time is known, nothing shows that
+// a load is slower than usual, so it is repeated only if its result is known to be removed already.
 
 import { AbortError } from '@libp2p/interface'
 import { outside } from '../util/outside.js'

@@ -30,7 +30,7 @@ export type InternalGroup<V> = Group<V, undefined> & {
   readonly isInWrite?: boolean
   /** It has the async context of a `cache.write` that has ended. */
   readonly isAfterWrite?: boolean
-  /** For a call that takes several steps, and should count as one get. `countMiss`: it asks the source. */
+  /** For a call that takes several steps, and should count as one get. `countMiss`: it asks the database. */
   readonly steps?: GroupHandle<V>['steps']
 }
 

@@ -17,9 +17,9 @@ export class Applier {
 
   /**
    * Whether a notification has to drop this member's own values. It does so again for a tag or a group that the member
-   * had only found in a log, without a bar. Stale otherwise:
+   * had only found in a log, without a bar. Otherwise a read is outdated:
    * 1. This member wakes, and catches up on the removal of a tag.
-   * 2. It builds a page from the old row of a member that the removal has not reached yet.
+   * 2. It builds a page from the outdated row of a member that the removal has not reached yet.
    */
   isNew ({ ticket, removal }: Announced): boolean {
     const part = this.#log.partOf(ticket)
@@ -62,7 +62,7 @@ export class Applier {
   }
 
   /**
-   * Ends the streams to peers that are not notified of removals. Stale otherwise:
+   * Ends the streams to peers that are not notified of removals. Otherwise a read is outdated:
    * 1. B has this node on its ring, but is not on this node's ring.
    * 2. A key is removed, and B is not notified.
    * 3. B joins this node's ring, assumes that it was notified of every removal, and keeps the value.

@@ -13,7 +13,7 @@ import type { RingCore } from '../node/ring-core.js'
 import type { StaleAnswers } from '../group/group-state.js'
 import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
 
-/** Least milliseconds between two warnings that a group serves stale values: a source may fail on and off. */
+/** Least milliseconds between two warnings that a group serves stale values: a database may fail on and off. */
 const STALE_WARNING_INTERVAL = 60_000
 /** Least milliseconds between two warnings of mismatches in a group, and the most tags that one lists. */
 const MISMATCH_WARNING_INTERVAL = 60_000
@@ -114,7 +114,7 @@ export class Monitor {
     }
   }
 
-  /** Reports a cached value that the option `verify` has found to differ from its source. */
+  /** Reports a cached value that the option `verify` has found to differ from the database. */
   readonly onMismatch = (mismatch: Mismatch): void => {
     const { cache, clock } = this.#node
     const { group, tags, age, path } = mismatch

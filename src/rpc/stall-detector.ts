@@ -116,7 +116,7 @@ export class StallDetector {
     if (now - silence.answeredAt < interval) return
     const sample = this.sample()
     // If this process or most members are slow, the machines are saturated, and hedging would pass the load on to the
-    // source. The awake clock would only put that off.
+    // database. The awake clock would only put that off.
     const isLate = this.clock.now() - dueAt > Math.max(interval, TICK / 10)
     if (isLate || isMostly(sample, other => other.silence.duration >= 2 * interval)) watch.countsFrom = now
     const checks = Math.round(this.silentFor(watch, now) / interval)

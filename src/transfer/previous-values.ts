@@ -227,7 +227,8 @@ export class PreviousValues {
       })
       if (keys.length === 0) return
       await this.#probe(id)
-      // each notification of a set puts its key in doubt again, even if the member holds the value of that very set
+      // each notification of a set makes the values of its key fail the check again, even if the member holds the value
+      // of that very set
       const isWritten = keys.some(key => !log.isCurrent(name, key, [], askedAt, () => false))
       const startsOver = isWritten && awake.now() < deadline
       attemptsLeft = (startsOver ? MAX_ATTEMPTS : attemptsLeft) - 1

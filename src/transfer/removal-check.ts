@@ -12,9 +12,9 @@
 // 2. B becomes the key's owner.
 // 3. A has not been notified yet, and sends the value. B refuses it.
 //
-// Each PULL names the removals that the sender has not confirmed yet, and the answer says which of them it lacks. Those
-// are in doubt, and so are all that this member has heard of since it asked. Usually none is, and no value needs a
-// look.
+// Each PULL names the removals that the sender has not confirmed yet, and the answer says which of them it lacks. The
+// sender's values may be older than those removals, and than all that this member has heard of since it asked. Usually
+// there are no such removals, and no value has to be checked.
 
 import { getOrInsert } from '../util/limits.js'
 import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../util/time-windows.js'

@@ -10,7 +10,7 @@
 // (c) The holder is cut off.
 //     1. The owner removes the value, and cannot notify the holder.
 //     2. It waits until the holder's lease has ended.
-//     3. The owner dies, and the replica is stale.
+//     3. The owner dies, and the replica is outdated.
 //     So a replica counts for no longer than that lease. If there is contact again before step 3, the holder asks the
 //     owner what was removed meanwhile. Otherwise it asks all other members after step 3, since a member that made or
 //     acknowledged a removal knows of it, and answers nothing from memory meanwhile. A silent member may be dead as
@@ -25,8 +25,8 @@
 //     2. That one is off the ring too.
 //     It might have been alive in between, and have removed the value: the holder asks all others, as in (c).
 // (g) The owner is silent, and not declared dead yet. A get wants the replica, whose lease may have ended: the holder
-//     asks all others, as in (c), and needs the answer of one that ran when the lease was last renewed. Without it
-//     the get misses. Stale otherwise:
+//     asks all others, as in (c), and needs the answer of one that ran when the lease was last renewed. Without it the
+//     get misses. Otherwise a read is outdated:
 //     1. There are only these two members, or the others have joined later.
 //     2. The owner waits out the lease, and completes a removal.
 //     3. Nobody is there to report it, and the holder serves the removed value.
@@ -116,7 +116,7 @@ export class ReplicaLeases {
 
   /**
    * Asks the other members what owners that have gone may have removed without notifying this member: see (c) and (f).
-   * @param onResolved - called when the values in doubt have got their new roles
+   * @param onResolved - called when the values that they may have removed have got their new roles
    */
   ringChanged (onResolved: () => void): void {
     const { view, groups, clock, coherence: { fence } } = this.#context

@@ -36,7 +36,7 @@ export class TransferGroup {
   mayHaveMoving = false
   /**
    * From this {@link Clock.now} on, members that have gone may have removed moving values without notifying this
-   * member. Infinity = no value is in doubt.
+   * member. Infinity = no value can have been removed in that way.
    */
   doubtSince = Infinity
   /** Counts the values that came from other members, replicas or the folder instead of the loader. */
@@ -130,7 +130,7 @@ export class TransferGroup {
     this.#reassign(this.history.current, true, inquiry)
   }
 
-  /** @param mayDoubt - the store must report its values in doubt at once */
+  /** @param mayDoubt - the store must report at once which of its values may have been removed unnoticed */
   #reassign (ring: HashRing, mayDoubt: boolean, inquiry: InquiryState = 'pending'): void {
     const { view, network, hasLeft, hasSyncedWith } = this.#context
     const { memory } = this

@@ -3,7 +3,10 @@
 
 import { TAKE_OVER_WINDOW } from '../util/time-windows.js'
 
-/** The sources after one change of the ring: by id, whether the member has said that it holds some values. */
+/**
+ * The members that may hold values of this one after one change of the ring: by id, whether the member has said that it
+ * holds some values.
+ */
 export class ValueSources extends Map<string, boolean> {
   /** How often those that have not answered were asked, and when they may be asked again. */
   probes = 0
@@ -29,7 +32,7 @@ export class ValueSources extends Map<string, boolean> {
     return now > (this.#expiresAt.get(id) ?? -Infinity)
   }
 
-  /** The sources that remain after another change of the ring. Their answers so far no longer count. */
+  /** Those members that remain after another change of the ring. Their answers so far no longer count. */
   carriedOver (now: number): ValueSources {
     const next = new ValueSources()
     for (const [id, expiresAt] of this.#expiresAt) {

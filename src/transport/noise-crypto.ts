@@ -1,4 +1,4 @@
-// Noise's option `crypto`: the standard algorithms, each from the fastest source that needs no WebAssembly.
+// Noise's option `crypto`: the standard algorithms, each from the fastest implementation that needs no WebAssembly.
 
 import { defaultCrypto, nodeCrypto } from '@libp2p/noise/crypto'
 import { streamXOR } from '@stablelib/chacha'

@@ -1,5 +1,5 @@
-// Measures the flow of values from a loader's source: its rate, and the loads that the source has not answered.
-// The circuit breakers in group/back-off.ts decide whether the source is down.
+// Measures the flow of values from the database that a loader reads: its rate, and the loads that the database has not
+// answered. The circuit breakers in group/back-off.ts decide whether the database is down.
 
 /** Milliseconds over which the rate is averaged, and the longest gap in a steady flow of new keys. */
 const SPAN = 10_000
@@ -8,7 +8,7 @@ const STEADY = 1_000
 const MAX_OVERDUE = 5
 
 export class LoadFlow {
-  /** Since this time loads have been waiting, and the source has answered none. Undefined while none waits. */
+  /** Since this time loads have been waiting, and the database has answered none. Undefined while none waits. */
   unansweredSince: number | undefined
   private running = 0
   /** The keys whose loads were abandoned as too slow since the last answer. */
@@ -35,7 +35,7 @@ export class LoadFlow {
     if (this.unanswered === 0) this.unansweredSince = undefined
   }
 
-  /** The source has answered a load, with a value or an error. */
+  /** The database has answered a load, with a value or an error. */
   answered (now: number): void {
     this.running--
     if (this.overdue.size > 0) this.overdue.clear()

@@ -78,7 +78,7 @@ export class LoadTimes {
 
   /**
    * A caller has stopped waiting for `keys` keys. A timeout counts as a failure: if callers are less patient than
-   * `loadTimeout`, nothing else reveals a source that hangs.
+   * `loadTimeout`, nothing else reveals a database that hangs.
    */
   givenUp (reason: Error, keys: number, now: number): void {
     if (reason.name !== 'TimeoutError') return

@@ -52,7 +52,7 @@ function withEmptyNamespaces<R> (work: () => R): R {
 }
 
 /**
- * Leaves the contexts of AsyncLocalStorage and cls-hooked. Code that may query the source needs
+ * Leaves the contexts of AsyncLocalStorage and cls-hooked. Code that may query the database needs
  * {@link outsideButTraced}, which leaves those of other libraries too.
  *
  * Each call gets a resource of its own. Node.js 20 and 22 keep a store on the current resource, so with a shared one,

@@ -1,4 +1,4 @@
-// The one way to retry: with exponential back-off and jitter, for as long as the caller says.
+// Retries with exponential back-off and jitter, for as long as the caller says.
 
 import { backoff, type Schedule } from './backoff.js'
 import { pause, type Clock } from './clock.js'

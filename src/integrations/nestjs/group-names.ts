@@ -1,6 +1,6 @@
 // Finds the instances with decorated methods in an application, and names a group for each cached method of each.
 //
-// Two instances of one class may read from different sources, so they never share a group. A name must also mean the
+// Two instances of one class may read from different databases, so they never share a group. A name must also mean the
 // same instance in every process, so it never depends on the order in which instances are made or called.
 
 import { InvalidParametersError } from '@libp2p/interface'

@@ -1,6 +1,6 @@
 // The removals that this member has applied, while other members may not have. Whatever it gets from them meanwhile may
-// be old, and so may a value that it builds from that. So a flight that begins under a bar treats the removal as if it
-// had arrived right afterwards. machine.ts raises and lifts the bars.
+// be outdated, and so may a value that it builds from that. So a flight that begins under a bar treats the removal as
+// if it had arrived right afterwards. machine.ts raises and lifts the bars.
 
 import { EVERY_GROUP, type Announced } from '../../rpc/wire/removal.js'
 import { addTo, deleteFrom, getOrInsert } from '../../util/limits.js'
@@ -78,7 +78,7 @@ export class Bars {
 
   /**
    * The raised bars that may concern a flight. They do not change, so the flight can keep them.
-   * @param key - that of a get. A load gives none: it reads the source, or checks what it takes over against the log
+   * @param key - that of a get. A load gives none: it reads the database, or checks what it takes over against the log
    */
   over (group: string, key?: string): readonly Bar[] {
     if (this.#isOverAll) return [OVER_ANY_TAGS]

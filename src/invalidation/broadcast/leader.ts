@@ -145,7 +145,7 @@ export class Leader {
     }, this)
   }
 
-  /** Waiting for a stalled peer takes seconds, in which every read of the barred values would go to the source. */
+  /** Waiting for a stalled peer takes seconds, in which every read of the barred values would go to the database. */
   #cancelAtStall (broadcast: Broadcast, late: readonly string[]): void {
     if (broadcast.state !== 'open') return
     this.#running.set(broadcast, late.map(peer => this.#ports.network.peer(peer).stalls.whenStalled(() => {

@@ -2,7 +2,7 @@
 // runs two rounds:
 //
 // 1. BAR: each member drops the values, and raises a bar, under which it stores no such value (bars.ts).
-// 2. LIFT, when all have acknowledged: no old value is left to fetch or to build on, so each member lifts its bar.
+// 2. LIFT, when all have acknowledged: no outdated value is left to fetch or to build on, so each member lifts its bar.
 //
 //             ┌─ all have acknowledged, or are cut off ──► complete
 //     open ───┤
@@ -118,8 +118,8 @@ export class Machine {
   }
 
   /**
-   * Does this member's part in the first round. The request names the peers that are covered, and this member passes
-   * it on to its other peers, or names them to the leader. Stale otherwise:
+   * Does this member's part in the first round. The request names the peers that are covered, and this member passes it
+   * on to its other peers, or names them to the leader. Otherwise a read is outdated:
    * 1. A newcomer has met this member, but not the leader.
    * 2. It takes a value from this member, and the removal completes without it.
    */
@@ -162,7 +162,7 @@ export class Machine {
 
   /**
    * Sends BAR to some peers, in as many rounds as it takes. If one stays silent, the others get it again without that
-   * peer's name, so that each of them notifies it or cuts it off. Stale otherwise:
+   * peer's name, so that each of them notifies it or cuts it off. Otherwise a read is outdated:
    * 1. The leader cannot reach X, and waits until the lease that it gave X has ended.
    * 2. X is still in contact with B, and serves its copies of B's values.
    *

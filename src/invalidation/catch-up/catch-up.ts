@@ -259,7 +259,7 @@ export class CatchUp {
 
   /**
    * The peer counts `elapsed` back from when it reads the question, and allows a lease for its way. So this node asks
-   * again if the answer has taken longer in real time. Stale otherwise:
+   * again if the answer has taken longer in real time. Otherwise a read is outdated:
    * 1. This node asks for the removals of the last minute.
    * 2. The machine pauses for a minute.
    * 3. The peer reads the question, and reports only the removals during the pause.
@@ -319,7 +319,7 @@ export class CatchUp {
 
   /**
    * Whether a peer belongs to the cluster that this node joined, and so has notified the members whose values this node
-   * takes over. Any other peer is asked for all that it remembers. Stale otherwise:
+   * takes over. Any other peer is asked for all that it remembers. Otherwise a read is outdated:
    * 1. A and B are partitioned.
    * 2. B removes a key.
    * 3. This node starts next to A, and takes over what A still has.

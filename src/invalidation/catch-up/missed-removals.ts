@@ -32,7 +32,7 @@ export class MissedRemovals {
   }
 
   /**
-   * A member that has been running passes the removals on. Stale otherwise:
+   * A member that has been running passes the removals on. Otherwise a read is outdated:
    * 1. A and B are cut off from C, which removes a key.
    * 2. A catches up, asks B for the key, and keeps a copy.
    * 3. B catches up, and A's copy stays.
@@ -50,10 +50,10 @@ export class MissedRemovals {
 
   /**
    * Resolves when this member's peers know the removals that it has missed. The gets of a new stream wait for that.
-   * Stale otherwise:
+   * Otherwise a read is outdated:
    * 1. This member and B are cut off, and A completes the removal of a tag.
    * 2. This member is back, and catches up. A, which has lifted its bar, asks it for a page.
-   * 3. This member builds the page from B's old row. It does not store that page, but A builds on it.
+   * 3. This member builds the page from B's outdated row. It does not store that page, but A builds on it.
    */
   untilBroadcast (): Promise<unknown> | undefined {
     if (this.#broadcasts.size === 0) return undefined

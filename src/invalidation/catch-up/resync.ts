@@ -127,7 +127,7 @@ export class Resync {
   }
 
   /**
-   * Answers nothing from memory until this process knows what it missed. Stale otherwise:
+   * Answers nothing from memory until this process knows what it missed. Otherwise a read is outdated:
    * 1. It is starved of CPU: its event loop turns, but it answers the others too late.
    * 2. They declare it dead, and remove values that it still holds.
    * 3. It refutes its death, and serves those values.
@@ -162,7 +162,7 @@ export class Resync {
 
   /**
    * Catches up with all members. Until a witness has answered, it waits for a slow one as long as that is a member. It
-   * drops everything if one of them is absent and none is a witness. Stale otherwise:
+   * drops everything if one of them is absent and none is a witness. Otherwise a read is outdated:
    * 1. This process is frozen.
    * 2. A member removes a value that this process holds, and then stops or restarts.
    * 3. This process wakes. Those that answer have just started, or were frozen too, and report nothing.
@@ -219,7 +219,7 @@ export class Resync {
 
   /**
    * Retries until the member answers or leaves, which may take a while. Values that this node takes from other members
-   * meanwhile may be old, if those members have not caught up either.
+   * meanwhile may be outdated, if those members have not caught up either.
    */
   async #keepAsking (id: string): Promise<void> {
     await retry(this.#ports, BACKGROUND_RETRY, () => this.#catchUp.syncOrDrop(id), () => this.#isMember(id))
@@ -230,7 +230,7 @@ export class Resync {
 
   /**
    * Pings a member for REJOIN_TIME, because a peer that was in contact within the last lease is notified.
-   * Stale otherwise:
+   * Otherwise a read is outdated:
    * 1. The member declares this process dead while it is frozen.
    * 2. This process wakes, and asks what it missed.
    * 3. A key is removed before that member has it on its ring again. This process keeps the value.

@@ -208,7 +208,7 @@ export class Quorum {
 
   /**
    * Decides what happens to the values from before the quorum was lost. They stay only if enough of the voters have
-   * been running since then. Stale otherwise:
+   * been running since then. Otherwise a read is outdated:
    * 1. A and B are cut off from C, D and E, which remove a key.
    * 2. C restarts on the side of A and B.
    * 3. These three are a quorum, and none of them knows of the removal.

@@ -42,7 +42,7 @@ export class Completer {
   }
 
   /**
-   * Starts a write once the read fence is open. Stale otherwise:
+   * Starts a write once the read fence is open. Otherwise a read is outdated:
    * 1. This process is frozen, and the others declare it dead.
    * 2. It wakes, and takes its old members and its old ring for the present ones.
    */

@@ -1,9 +1,11 @@
-// Lets a get see the removals that this process has called before it, while they are in progress. Stale otherwise:
+// Lets a get see the removals that this process has called before it, while they are in progress. Otherwise a read is
+// outdated:
 //
 // 1. This process calls `remove`, which goes to a leader.
 // 2. It calls `get`, which goes to the owner, and arrives before the leader's BAR.
 //
-// Only the answer says which tags a value has. So the get is sent as usual, and is repeated if its answer may be old.
+// Only the answer says which tags a value has. So the get is sent as usual, and is repeated if its answer may be
+// outdated.
 
 import { HEARD } from '../../rpc/messages/invalidation.js'
 import { EVERY_GROUP, type Removal, type Ticket } from '../../rpc/wire/removal.js'

@@ -60,7 +60,7 @@ export class Remover {
     const { applier, calls } = this.#parts
     const first = removals[0]
     if (first === undefined) return Promise.resolve()
-    // a get that this process makes next finds nothing old in memory. A longer list would block the event loop
+    // a get that this process makes next finds nothing outdated in memory. A longer list would block the event loop
     for (const removal of removals.slice(0, MAX_BATCH_KEYS)) applier.invalidate(removal)
     if (this.#merged === undefined) {
       this.#merged = new Map()
@@ -119,7 +119,7 @@ export class Remover {
     return this.#parts.own.snapshot()
   }
 
-  /** The write behind so many tags has usually been committed, so refusing them would leave its values stale. */
+  /** The write behind so many tags has usually been committed, so refusing them would leave its values outdated. */
   #clearingOf (removals: readonly Removal[]): Removal[] {
     const problem = `a removal names ${removals.length} tags, and at most ${MAX_REMOVED_TAGS} are removed one by one`
     const outcome = 'so all values of their groups are removed instead'

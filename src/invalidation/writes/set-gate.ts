@@ -63,7 +63,7 @@ export class SetGate {
   /**
    * Runs {@link SetOwner.store}.
    * @param waitsSince - when the set arrived, if it has waited here already
-   * @throws Error if the value may be old by now
+   * @throws Error if the value may be outdated by now
    */
   readonly store = async (sender: RequestOrigin, setting: Setting, waitsSince?: number): Promise<void> => {
     const { view, network, clock, groups } = this.#ports
@@ -102,7 +102,7 @@ export class SetGate {
   }
 
   /**
-   * Asks the sender of a set whether its caller still waits. Stale otherwise:
+   * Asks the sender of a set whether its caller still waits. Otherwise a read is outdated:
    * 1. The set is held up in the network, or this member is frozen.
    * 2. Another owner stores the value, and the set resolves.
    * 3. The key is removed.

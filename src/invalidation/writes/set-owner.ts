@@ -102,7 +102,7 @@ export class SetOwner {
     // the owner may hear of such a removal after the set, and then the value must not survive here
     const isContested = bars.all(key).some(({ ticket, removal }) => [group, EVERY_GROUP].includes(removal.group) &&
       concerns(removal, key, tags) && log.partOf(ticket) !== 'replaced')
-    // Missed writes count too. Stale otherwise:
+    // Missed writes count too. Otherwise a read is outdated:
     // 1. This member is frozen, and the value waits at its sender for a stream.
     // 2. The set resolves, and the key is removed.
     // 3. This member wakes, hears of the set from a third member, and catches up on the removal.

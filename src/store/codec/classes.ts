@@ -27,7 +27,7 @@ interface Instance {
 /** The listed classes, by the names under which their instances travel. */
 export type Classes = ReadonlyMap<string, ListedClass>
 
-/** A private field in the source of a class, as it was written or as TypeScript and esbuild compile it. */
+/** A private field in the source text of a class, as it was written or as TypeScript and esbuild compile it. */
 const PRIVATE_FIELD = /this\.#|private\w*Get\(this/i
 /** The names that a minifier gives. They may stand for other classes in the next build. */
 const MINIFIED_NAME = /^.{1,2}$/

@@ -28,7 +28,8 @@ export class RunFiles {
   }
 
   /**
-   * Writes the marker of this run. If that fails, it deletes the values of earlier processes. Stale otherwise:
+   * Writes the marker of this run. If that fails, it deletes the values of earlier processes. Otherwise a read is
+   * outdated:
    * 1. The disk is full.
    * 2. This process removes a value, and ends without a trace.
    * 3. The next one restores the removed value.

@@ -5,12 +5,12 @@
 // After a crash:
 // 1. A and B stop.
 // 2. C starts, takes the values of A over, removes one, and is killed.
-// 3. D starts. It cannot use A's values, because only C knew which are stale.
+// 3. D starts. It cannot use A's values, because only C knew which are outdated.
 //
 // After graceful stops:
 // 1. A stops, and B keeps running.
 // 2. B removes a key, and stops.
-// 3. Both start again. B's removals show which of A's values are stale.
+// 3. Both start again. B's removals show which of A's values are outdated.
 
 import { getOrInsert } from '../../util/limits.js'
 import { ANY_TAG } from '../../util/reserved-tags.js'
@@ -231,7 +231,7 @@ export class Removed {
  * 3. Both stop, and each has missed the other's removal.
  */
 function mayHaveMissed (run: EndedRun, { by, ago }: KnownRemoval): boolean {
-  // This holds however old the removal is, though that costs valid values. Stale otherwise:
+  // This holds however old the removal is, though that costs valid values. Otherwise a read is outdated:
   // 1. B removes a key while A is cut off.
   // 2. C starts, and takes the value over from A, which leaves.
   // 3. C stops before B has notified it of the removal.

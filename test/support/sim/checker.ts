@@ -1,11 +1,12 @@
-// Asserts that no read is stale, no get fails, and every call ends. load-checker.ts asserts that each key loads once,
-// and write-rules.ts what holds for writes that have not resolved.
+// Asserts that no read is outdated, no get fails, and every call ends. load-checker.ts asserts that each key loads
+// once, and write-rules.ts what holds for writes that have not resolved.
 //
-// Each value has a time of birth. That of a load is its start. That of a set is the end of its call, also by an abort
-// or by `maxWriteWait`; before that, it may win or lose against any removal. When a removal resolves, the processes
-// that it covers must no longer serve a value of its keys that was born before its call.
+// Each value has a time of birth. A loaded value is born when its load starts. The value of a set is born when the call
+// ends, also if it ends by an abort or by `maxWriteWait`; until then, the set may win or lose against any removal. When
+// a removal resolves, the processes that it covers must no longer serve a value of its keys that was born before the
+// removal was called.
 //
-// A removal covers the processes that the remover or the owner takes for alive from its call to its end, and those that
+// A removal covers the processes that the remover or the owner considers alive from its call to its end, and those that
 // are frozen throughout. What is checked depends on whom it covers:
 //
 // - If it covers all processes, and no link between them was cut: every later get.
@@ -33,9 +34,9 @@ import type { Trace } from './trace.js'
 /** Virtual milliseconds within which a caller has its answer: owner and successor silent, then the loader. */
 const LONGEST_GET = 60_000
 const LONGEST_REMOVAL = 75_000
-/** So much of its ttl a value may gain on its way. */
+/** The most milliseconds by which a value's ttl may grow on its way between members. */
 const MOST_GAINED = 15_000
-/** A removal that its caller does not wait for any more goes on for so long. */
+/** Milliseconds for which a removal goes on after its caller has stopped waiting. */
 const LONGEST_ECHO = 35_000
 export interface CheckerInit extends Pick<
   LoadCheckerInit,
@@ -50,9 +51,9 @@ export interface CheckerInit extends Pick<
   ttl: number | undefined
   /** Whether clocks that were set leave it known how much time has passed. */
   knowsTime: () => boolean
-  /** A get may be answered with what is old. */
+  /** A get may be answered with a stale value. */
   answersOld: boolean
-  /** How long after a disturbance all is as if there had been none. */
+  /** Milliseconds after a fault from which the cluster must behave as if there had been none. */
   calmAfter: number
   trace: Trace
 }

@@ -43,8 +43,8 @@ export const plural = (number, noun) => `${count(number)} ${noun}${count(number)
 
 /** @typedef {Record<'gets' | 'loads' | 'misses', number | null>} Rates */
 
-/** How often the source is asked: by a loader, or by the application after a miss. @param {Rates} rates */
+/** How often the database is asked: by a loader, or by the application after a miss. @param {Rates} rates */
 export const sourceLoad = ({ loads, misses }) => Number(loads) + Number(misses)
 
-/** The share of the gets that the cache answered without the source. @param {Rates} rates */
+/** The share of the gets that the cache answered without the database. @param {Rates} rates */
 export const hitRate = rates => rates.gets ? Math.max(0, 1 - sourceLoad(rates) / rates.gets) : null
