@@ -1,7 +1,7 @@
 // The rest of a call whose caller can make the value, if memory has no fresh one: a memoized call, or `getOrSet`.
 //
 // Work that outlives a request uses nothing of it. So a maker that may use its caller's request, through its context or
-// through what its arguments or variables hold, runs only while that caller waits. Wrong otherwise:
+// through what its arguments or variables hold, runs only while that caller waits. Otherwise tenants are mixed up:
 // 1. The call returns a stale value, and the request returns its connection to the pool.
 // 2. Another tenant's request takes the connection.
 // 3. The maker queries through it, and the other tenant's rows are cached under the first one's key.
@@ -103,7 +103,10 @@ class RunningCall<V> {
     return !this.isWaiting && (this.maker.mayFinishAlone !== true || hasRequestContext())
   }
 
-  /** Renews a stale value, and waits for a check, as far as these may use the request. */
+  /**
+   * Renews a stale value, or runs the check of `verify`. The caller waits for either if it may use the caller's
+   * request.
+   */
   private async renewOrVerify (value: V, verifying: Promise<void> | false): Promise<V> {
     const { group, call: { report, wait } } = this
     try {

@@ -79,7 +79,10 @@ export class GroupRegistry {
     for (const group of this.#node.groups.values()) this.#adoptPrivacy(group)
   }
 
-  /** A member that only names a group announces that its keys are private, for the member that will replace it. */
+  /**
+   * If a group's keys are private, a member that only names the group announces that too, so that its replacement keeps
+   * them private.
+   */
   #adoptPrivacy<V> (group: CacheGroup<V>): void {
     if (!group.isOnlyNamed || group.settings.privateKeys || !group.hasPrivateKeys) return
     group.settings.privateKeys = true

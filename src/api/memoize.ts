@@ -172,7 +172,10 @@ export function memoize<V> (
     return cached === undefined ? getUnshared(state, key, maker, 'none', { signal }) : cached.value
   }
 
-  /** Work that follows a write is cached as usual, unless it could see a transaction that a queue runs there. */
+  /**
+   * Handles a call in the async context of a write that has ended. It is cached as usual, unless it could see the
+   * transaction of another write, which a queue may run in that context.
+   */
   async function callAfterWrite (key: string, self: unknown, args: unknown[], signal?: AbortSignal): Promise<V> {
     const maker = await makerOfCall(key, self, args)
     if (maker.makeInBackground !== undefined) return GroupHandle.getOrMake(group, key, signal, () => maker)

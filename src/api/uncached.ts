@@ -57,7 +57,8 @@ export async function makeUncached<V> (
 
 /**
  * Gets a value for this caller alone: in a write scope, its maker may see uncommitted data.
- * @param cachedValues - those that are used instead. A write may be about to remove a value that has tags
+ * @param cachedValues - which cached values are used instead of making one. A write may be about to remove a value that
+ * has tags
  * @param isAfterWrite - the caller's write scope has ended
  */
 export function getUnshared<V> (

@@ -5,8 +5,8 @@
 // So a scope records its removals, repeats them when it ends, and passes them on to the scope around it. If it fails,
 // it also removes the values that were set in it. A call belongs to a scope only if it has that scope's async context.
 //
-// A queue or pool runs a job in the context of an earlier one. The only evidence of that is a late removal: one in the
-// context of a scope that has ended. It may belong to any scope that is open, so they all repeat it.
+// A queue or pool may run a job in the async context of an earlier job. The only evidence of that is a late removal:
+// one in the context of a scope that has ended. It may belong to any scope that is open, so they all repeat it.
 
 import { messageOf, notStarted } from '../base/errors.js'
 import { functionOption, optionsObject, tagOption } from '../base/validation.js'

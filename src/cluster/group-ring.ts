@@ -218,7 +218,7 @@ export class GroupRing {
     const terms = loading ?? this.termsElsewhere()
     this.loaderTerms = terms?.hasLoader === true ? terms : undefined
     const all = [view.self, ...view.others()].map(id => this.termsOf(id))
-    // a member with options of its own does not go by those of an earlier application
+    // a member with options of its own does not adopt those of an earlier application
     const adopted = all[0] === undefined || all[0].isOnlyNamed === true
       ? view.others().flatMap(id => view.groupsOf(id)?.adopted?.get(this.tag) ?? [])
       : []

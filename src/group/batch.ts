@@ -1,6 +1,6 @@
-// One call that reads values: looks its keys up in memory, and waits for the flights of the others, with one
-// promise, one timer and one abort listener. A batch has no more keys under way than members work on, so a long batch
-// is slow instead of being refused.
+// One call that reads values: looks its keys up in memory, and waits for the flights of the others, with one promise,
+// one timer and one abort listener. A batch has no more keys in progress than a member accepts at a time, so a long
+// batch is slow instead of being refused.
 
 import { TimeoutError } from '@libp2p/interface'
 import { OverloadedError, OwnerUnreachableError, isAnswer, isLoadFailure } from '../base/errors.js'
@@ -31,8 +31,8 @@ export interface WaitOptions extends SignalOptions {
 }
 
 /**
- * How a read counts that is only one step of a call. 'get': as a get, but the caller reports whether it has asked the
- * database. 'nothing': an earlier step has counted the call.
+ * How the statistics count a read that is only one step of a call. 'get': as a get, but the caller reports whether it
+ * has asked the database. 'nothing': an earlier step has counted the call.
  */
 export type Counted = 'get' | 'nothing'
 
@@ -68,7 +68,10 @@ export class Batch<V> {
   private readonly keys: readonly unknown[]
   private readonly yields: 'value' | 'values' | 'outcomes'
   private readonly report: GetReport | undefined
-  /** Those of the load that makes this call. Results arrive in other async contexts. */
+  /**
+   * The dependencies of the load that makes this call. They are kept here, because results arrive in other async
+   * contexts.
+   */
   private readonly dependencies = currentDependencies()
   private readonly load = currentLoad()
   /** How the caller makes the value of its only key, if it can. */
@@ -76,7 +79,7 @@ export class Batch<V> {
   private readonly enter: Enter | undefined
   /** The purpose of the next flight; undefined = a plain get. */
   private purpose: 'make' | 'retry' | 'renew' | 'lock' | undefined = undefined
-  /** False for a renewal, and once the only key begins again. */
+  /** Whether the statistics count the get. False for a renewal, and when the batch's only key is retried. */
   private isCounted: boolean
   private readonly values: V[]
   private failures: Map<number, unknown> | undefined = undefined
@@ -266,7 +269,7 @@ export class Batch<V> {
         this.fail(index, err)
       }
     } else if (err instanceof OverloadedError && this.underWay > 0) {
-      // the batch's other keys are work enough: retry this key when some of them have ended
+      // the batch has too many keys in progress: retry this key when some of the others have ended
       this.window = Math.min(this.window, this.underWay)
       this.refused.push(index)
     } else {
@@ -287,7 +290,8 @@ export class Batch<V> {
       return result.ttl > 0 ? result === NOTHING : this.purpose === 'lock'
     }
     if (result !== undefined || !(err instanceof Unshared) || err.candidate.maker === maker) return false
-    // a caller that has outlasted a later one is evidently more patient, whatever its signal does
+    // this caller still waits although a later one has left. So its deadline, which a signal does not show, counts as
+    // far away
     if (this.deadline === this.begunAt && this.begunAt < err.candidate.since) this.deadline = Infinity
     if (err.failures > 0) this.purpose = 'retry'
     return err.failures < 2 || this.group.clock.now() - this.begunAt < SHORT_WAIT
@@ -295,7 +299,9 @@ export class Batch<V> {
 
   /** When the first failure rejects the batch, the flights of the other keys go on, and their values are kept. */
   private fail (index: number, err: unknown): void {
-    // a load may catch the error, which has no tags. Any write may insert a missing row, and other failures pass
+    // A load may catch the error and cache a result, but an error has no tags to inherit. After an answer such as a
+    // 404, the result gets every tag, since any write may insert the row. Other failures are temporary, so the result
+    // is cached only briefly.
     this.dependencies?.read(this.group.reads, [isAnswer(err) ? ANY_TAG : BRIEF_TAG])
     if (this.yields === 'outcomes') (this.failures ??= new Map()).set(index, err)
     else {

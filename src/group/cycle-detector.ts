@@ -71,7 +71,7 @@ export function currentLoad (): WatchedLoad | undefined {
 }
 
 export function isWaiting (load: WatchedLoad): boolean {
-  // only the oldest waits: to go through all of them for each key of a long list would block the process
+  // check only the oldest waits: to go through all of them for each key of a long list would block the process
   for (const [name, { flight }] of load.waits) {
     if (!flight.isOver) return true
     load.waits.delete(name)
@@ -83,7 +83,7 @@ export class CycleDetector {
   private readonly group: DetectedGroup
   private loadsToWatch = QUIET_LOADS
   private followAfter = FOLLOW_AFTER.first
-  /** One at a time, so that they become rarer when members answer slowly. */
+  /** Searches run one at a time, so that they become rarer when members answer slowly. */
   private readonly searches = new Concurrency(1)
 
   constructor (group: DetectedGroup) {
@@ -120,8 +120,8 @@ export class CycleDetector {
   }
 
   /**
-   * Records a loader's wait, and looks for a cycle through other processes at doubling intervals. One fails the flight,
-   * but only if two searches in a row find one.
+   * Records a loader's wait, and looks for a cycle through other processes at doubling intervals. If two searches in a
+   * row find a cycle, the flight fails.
    */
   follow (load: WatchedLoad, flight: Flight, ms = this.followAfter): void {
     const { clock, log } = this.group.host

@@ -1,8 +1,9 @@
 // Records which cached values a load reads, so that its result can inherit their tags. An async context tells each read
 // which load it belongs to, and a result inherits only what is read in its own context.
 //
-// A shared queue makes a read in the context of another caller. The only evidence of that is a late read: one that ends
-// after its load has succeeded. Any running load may then be its reader, so all of them inherit its tags.
+// A shared queue may run a read in the async context of another caller. The only evidence of that is a late read: one
+// that ends after the load of its context has succeeded. The read may really belong to any running load, so all of them
+// inherit its tags.
 
 import { show } from '../base/errors.js'
 import { MAX_TAGS } from '../util/constants.js'
@@ -11,7 +12,10 @@ import { ANY_TAG, BRIEF_TAG } from '../util/reserved-tags.js'
 import { warnOnce } from '../util/warnings.js'
 import type { Reads } from './reads.js'
 
-/** Late reads of a group pass on this many tags, and ANY_TAG for older ones, so that a queue takes linear memory. */
+/**
+ * The late reads of a group pass on their newest tags, up to this many. ANY_TAG stands for the older ones, so that the
+ * memory for a long queue grows only linearly.
+ */
 const MAX_LATE_TAGS = 32
 
 const context = new OnDemandContext<Dependencies>()
@@ -57,7 +61,7 @@ export class Dependencies {
   isBrief = false
   /** The tags of the values that were read. It stops growing when there are too many for one value. */
   readonly tags = new Set<string>()
-  /** That of the group whose value is loaded. */
+  /** The record of reads of the group whose value is loaded. */
   readonly #own: Reads
   readonly #serial = ++serial
   #state: 'running' | 'succeeded' | 'failed' = 'running'
@@ -85,7 +89,8 @@ export class Dependencies {
   end (hasFailed: boolean): void {
     const own = this.#own
     for (const [source, tags] of lateTags) {
-      // unless a group is known to read itself, its loads are what the late reads wait for
+      // a late read of this load's own group waits for such a load, and is not made by it, unless the group is known to
+      // read itself
       if (source === own && !own.sources.has(own)) continue
       for (const [tag, readAt] of tags) if (readAt >= this.#serial) this.inherit([tag])
     }

@@ -47,7 +47,7 @@ const NO_LOG = new TagLog()
 export class Flight<Kind extends string = string> extends Cancellation {
   readonly key: string
   readonly kind: Kind
-  /** The neighbours among the flights of the key that are not over. */
+  /** Links in the list of the key's flights that are not over. */
   older: Flight | undefined = undefined
   newer: Flight | undefined = undefined
   /** Nobody joins the flight, and its result is not kept: usually because the key was removed meanwhile. */
@@ -108,8 +108,8 @@ export class Flight<Kind extends string = string> extends Cancellation {
   }
 
   /**
-   * Whether a waiter has arrived after a removal that concerns the outcome. Any tag concerns a failure, which has no
-   * tags, and a new result with a ttl of 0: its maker need not name them.
+   * Whether a waiter has arrived after a removal that concerns the outcome. The removal of any tag concerns a failure,
+   * which has no tags. It also concerns a new result with a ttl of 0, whose maker need not name its tags.
    *
    * @param arrival - {@link Flights.serial} when the waiter arrived
    * @param err - if there is a result too, that is the stale value
@@ -186,7 +186,7 @@ interface FlightRules {
   barsOver (key: string, table: object): readonly Bar[]
   /** While this is true, flights start detached, and nobody joins the earlier ones. */
   readonly lacksQuorum: boolean
-  /** Decides for a flight that has a {@link Flight.divertedAt}. */
+  /** Whether a get may join a flight that has a {@link Flight.divertedAt}. */
   mayJoinDiverted (key: string, divertedAt: number): boolean
 }
 
@@ -214,7 +214,10 @@ export class Flights<F extends Flight = Flight> {
     return this.size - this.byKey.size
   }
 
-  /** The flight that a new caller may join. If it is touched, the caller must check {@link Flight.isTooOldFor}. */
+  /**
+   * The flight that a new caller may join. If a removal may have affected it, the caller must check
+   * {@link Flight.isTooOldFor}.
+   */
   joinable<Kind extends F['kind']> (key: string, kind: Kind): F & { kind: Kind } | undefined {
     const flight = this.newest(key, kind)
     if (flight === undefined || flight.isDetached || flight.isExpired || this.rules.lacksQuorum) return undefined

@@ -6,8 +6,8 @@ import type { EarlierRemovals } from '../invalidation/writes/own-removals.js'
 import type { MakeOffer } from './offer.js'
 
 /**
- * A caller joins only flights of its own kind. 'plain' ones seek a value. The others have callers that can make it, and
- * are named after their purposes.
+ * A caller joins only flights of its own kind. A 'plain' flight only asks for a value. The callers of the other kinds
+ * can make the value, and each kind is named after its purpose.
  */
 export type GetKind = 'plain' | 'make' | 'renew' | 'lock'
 

@@ -30,7 +30,7 @@ import type { Value } from '../rpc/wire/ask.js'
 import type { GroupState } from './group-state.js'
 import type { Loads } from './loads.js'
 
-/** Fewer keys than this are not worth a write of their own; see {@link GroupReader.fetch}. */
+/** Fewer keys than this are not worth a write to the socket of their own; see {@link GroupReader.fetch}. */
 const MIN_HALF = 8
 /** Milliseconds for which {@link GroupReader.fetchAfter} holds a request back. */
 const HOLD_BACK = 10
@@ -41,7 +41,7 @@ export class GroupReader<V> implements ReadHandler<V> {
   readonly group: GroupState<V>
   private readonly loads: Loads<V>
   private readonly makers: Makers<V>
-  /** That of this tick, if there is one. */
+  /** The gathering of this tick, if there is one. */
   private gathering: Gathering | undefined = undefined
   /** The request to each owner that the gets of this tick share, and the number of keys in them all. */
   private unsent = new Map<string, RemoteRead<V>>()
@@ -153,8 +153,9 @@ export class GroupReader<V> implements ReadHandler<V> {
 
   /**
    * Holds a flight back for a moment, because an earlier one of its key is under way that its callers may not join.
-   * Later callers join this one meanwhile. While tags are being removed, each of a crowd would else fetch the value,
-   * and those that wait for a slow database would fill the owner's quota, which all groups share.
+   * Later callers join this one meanwhile. Otherwise, while tags are being removed, each of many concurrent callers
+   * would send a request of its own. The requests that wait for a slow database would fill the owner's quota, which all
+   * groups share.
    */
   fetchAfter (earlier: GetFlight, flight: GetFlight): void {
     const { group } = this
@@ -272,8 +273,8 @@ export class GroupReader<V> implements ReadHandler<V> {
 
   /**
    * Fails over with a hedge for each open flight of a request, while the flights go on waiting for the stalled member.
-   * That member may have the value, so a hedge that finds nothing or fails ends a get only if its caller's own
-   * function has run, or the group prefers a miss.
+   * That member may have the value. So if a hedge finds nothing or fails, the get goes on waiting, unless its caller's
+   * own function has run, or the group prefers a miss.
    */
   onStall (read: RemoteRead<V>): void {
     const { gets, counts } = this.group

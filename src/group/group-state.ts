@@ -147,7 +147,9 @@ export class GroupState<V> {
     return this.settings.memoized !== undefined
   }
 
-  /** Whether a get of this node always ends with a value or an error, because it has a missing key loaded. */
+  /**
+   * Whether a get of this node has a missing key loaded, and so always ends with a value or an error.
+   */
   get isReadThrough (): boolean {
     return this.hasLoader && !this.isMemoized
   }
@@ -288,7 +290,8 @@ export class GroupState<V> {
   }
 
   /**
-   * An answer of the owner counts only while there is contact with the owner. A load in its place has no such limit:
+   * An answer of the owner counts only while there is contact with the owner. A load in place of the owner needs a
+   * similar limit. Otherwise:
    * 1. The owner cannot be reached from here, and the value is loaded in its place.
    * 2. The key is removed. This member does not acknowledge, so the removal completes when its lease ends.
    * 3. A get begins here. If it joined that load, it would return the removed value.

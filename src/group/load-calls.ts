@@ -14,7 +14,7 @@ import type { FlightResult, OnResult } from './flights.js'
 import type { GroupState } from './group-state.js'
 import type { RunFlight } from './load-flight.js'
 
-/** After a call throws, single keys probe whether the database is down. So many probes may fail in a row. */
+/** After a call throws, single keys probe whether the database is down. At most this many probes may fail in a row. */
 const MAX_PROBES = 5
 /** Once those are used up, a database that stays down gets one probe for this many keys. */
 const KEYS_PER_PROBE = 50

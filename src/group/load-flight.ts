@@ -29,8 +29,8 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
 
   /**
    * The work goes on after its last caller has timed out, or a database that is slower than its callers would never
-   * fill the cache. So does a loader that has not taken its signal, whose query runs anyway. Work that still waits for
-   * a slot is dropped, so that a slow database gets no backlog.
+   * fill the cache. A loader that has not read its signal goes on even after an abort, because its query runs anyway.
+   * Work that still waits for a slot is dropped, so that a slow database gets no backlog.
    */
   protected override abandon (reason?: Error): void {
     this.isAbandoned = !isTimeout(reason)
@@ -46,7 +46,7 @@ export class LoadFlight extends RunFlight<'load'> {
   source: 'loader' | 'turn' | 'lock' | undefined = undefined
   /** The other member that makes the value, if any. */
   holder: string | undefined = undefined
-  /** {@link Clock.now} when the request arrived that has the turn. */
+  /** {@link Clock.now} at the arrival of the request that has the turn. */
   holderSince = 0
   /** Orders the waiting requests, once the turn has been released. */
   nextTurn: TurnOrder | undefined = undefined

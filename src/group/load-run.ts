@@ -14,7 +14,7 @@ import type { GroupState } from './group-state.js'
 
 /** A value lives up to this fraction shorter than its ttl. */
 const TTL_JITTER = 0.1
-/** Milliseconds for which a value is cached that was built from a stale one. */
+/** Milliseconds for which a value is cached if it was built from a stale one. */
 const BRIEF_TTL = 1_000
 /**
  * Each key of a run inherits all tags that the run has read. So that its memory does not grow with the square of its

@@ -33,7 +33,10 @@ import type { FetchedValues } from './peers.js'
  */
 const TOUCH_TIMEOUT = 1_000
 
-/** How a turn ends without an outcome for its waiters: nothing was tried, the try has failed, or the holder stalls. */
+/**
+ * The ways in which a turn ends without an outcome for its waiters: nothing was tried, the attempt has failed, or the
+ * holder stalls.
+ */
 const RELEASED = Symbol('released')
 const FAILED = Symbol('failed')
 const STALLED = Symbol('stalled')
@@ -47,14 +50,14 @@ interface LoadOrigin extends LoadReason {
   stalled?: string | undefined
 }
 
-/** One caller's wish for a value. It ends with one call of `done` or `onTurn`, unless the caller leaves. */
+/** One caller's request for a value. It ends with one call of `done` or `onTurn`, unless the caller leaves. */
 export interface LoadRequest extends LoadOrigin {
   readonly key: string
   readonly caller: Cancellation
-  /** Gets NOTHING if nobody makes the value. If the mode is a purpose, that means "ask again". */
+  /** Gets NOTHING if nobody makes the value. If the request offers to make it, NOTHING means "ask again". */
   readonly done: OnResult
   mode: GetMode | undefined
-  /** Present if the mode is a purpose. */
+  /** Present if the request offers to make the value. */
   readonly onTurn: ((turn: Turn) => void) | undefined
   /** {@link Clock.now} when it first had to wait for a load. */
   since?: number
@@ -98,7 +101,8 @@ export class Loads<V> {
     const joinable = this.joinable(key)
     const running = joinable === overdue ? undefined : joinable
     const source = running?.source
-    // without a loader, a plain get does not wait for a caller that makes the value: it may be that caller's own
+    // without a loader, a plain get does not wait for a caller that makes the value: the get may come from that
+    // caller's own function
     const isImpatient = mode === 'cached' || mode === 'try' ||
       (mode === undefined && source !== undefined && source !== 'loader' && !this.canLoad)
     if (source !== undefined && isImpatient) {
@@ -129,7 +133,8 @@ export class Loads<V> {
   private joinable (key: string): LoadFlight | undefined {
     const group = this.group
     const newest = group.loads.newest(key, 'load')
-    // a load that has not begun is new enough for any caller. Else each removal of a popular key would queue a load
+    // a load that has not begun is new enough for any caller. Otherwise each removal of a popular key would queue a
+    // load
     if (newest?.queued !== undefined && group.lacksQuorum) return newest
     if (newest?.queued !== undefined && newest.divertedAt === undefined && group.isOwner(key)) newest.restart()
     return newest && group.loads.joinable(key, 'load')
@@ -142,8 +147,8 @@ export class Loads<V> {
   }
 
   /**
-   * Gives a request the outcome of the load that it has joined, or else one more load. That begins after the request
-   * has arrived, so no removal makes anybody wait for a third.
+   * Gives a request the outcome of the load that it has joined, or else one more load. The second load begins after the
+   * request has arrived, so no removal can make the request wait for a third.
    */
   private answer (
     request: LoadRequest, arrival: number, flight: LoadFlight, result: FlightResult | undefined, err: unknown
@@ -176,7 +181,8 @@ export class Loads<V> {
       else this.load(request, arrival, result === NOTHING || flight.source !== undefined)
     }
     if (err === STALLED && request.asker === undefined) {
-      // This member takes a stalled turn last: if the function blocks the event loop, all others would hedge once more
+      // After a holder has stalled, this member's own request asks for the turn last. The function may block the event
+      // loop, and if it blocked the owner's, all other members would hedge once more.
       inNextRound(group.clock, again)
     } else if (err === RELEASED && flight.source === 'turn' && request.since !== undefined) {
       (flight.nextTurn ??= new TurnOrder(flight.holderSince)).add(request.since, again)
@@ -186,7 +192,7 @@ export class Loads<V> {
     }
   }
 
-  /** Whether the asker runs its own loader after this failure, which is its one more load. */
+  /** Whether the asker runs its own loader after this failure. If so, it needs no second load here. */
   private failsOver ({ asker, mode }: LoadRequest, err: unknown): boolean {
     return mode === undefined && asker !== undefined && this.group.ring.termsOf(asker)?.hasLoader !== false &&
       isLoadFailure(err) && !this.group.isFinal(err)

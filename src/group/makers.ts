@@ -126,10 +126,11 @@ export class Makers<V> {
         run.settle(undefined, new Unshared(candidate, undefined, err))
         return
       }
-      // An error loses its class on the way to another process. So functions get their own, even for a 404
+      // An error loses its class on the way to another process. So the callers there usually run their own function,
+      // and get its error, even for a 404.
       const mayShare = make === undefined || (!isClosure && !settings.loadLocallyOnLoadError && !isAnswer(err))
       turn.release(mayShare && group.isFinal(err) ? err : 'private')
-      // Another caller's closure may succeed. But a refusal is shared, or each caller of a crowd would be refused
+      // Another caller's closure may succeed. But a refusal is shared, or each of many waiting callers would be refused
       // separately, and wake all the others
       const isOwn = isClosure && state.isTried
       // a closure that was aborted has probably used the signal of its own request
@@ -149,7 +150,10 @@ export class Makers<V> {
     return turn.settle(Object.assign(made, { format: this.group.encoder.format }))
   }
 
-  /** Settles another member's turn, so that all find the value once its caller has it, and keeps a local copy. */
+  /**
+   * Settles another member's turn, and keeps a local copy. By the time that the caller has the value, all other members
+   * can find it.
+   */
   private async deliver (run: RunFlight, turn: Turn, grantor: string, made: FlightResult): Promise<void> {
     const { group } = this
     const { memory, clock, settings: { hot } } = group

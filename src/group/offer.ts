@@ -17,7 +17,9 @@ export interface Maker<V> {
   readonly makeInBackground?: Maker<V>['make'] | undefined
   /** The closure as the application wrote it, for the warning of a missing `return`. */
   readonly source?: (...args: never[]) => unknown
-  /** Once `make` has begun, its result is good even if its caller stops waiting, unless that has an async context. */
+  /**
+   * Once `make` has begun, its result is good even if its caller stops waiting, unless the caller has an async context.
+   */
   readonly mayFinishAlone?: boolean
   /** Present if the cache has inferred that `make` may use its caller's request. */
   readonly inference?: (() => Inference) | undefined
@@ -31,13 +33,13 @@ export interface Maker<V> {
 
 /** Whatever takes a turn: a maker, the holder of a claim, or else the group's loader. */
 export interface Taker<V> extends Partial<Maker<V>> {
-  /** That of its first get. @default 'make' */
+  /** The purpose of its first get. @default 'make' */
   readonly purpose?: 'renew' | 'lock'
   /** Keeps the turn, to settle it later. The get then ends without a value. */
   hold? (turn: Turn): void
 }
 
-/** The async context that a maker is to see. Call this in that of the caller. */
+/** The async context that a maker is to see. Call this in the caller's async context. */
 export function contextOf ({ keepsContext }: Taker<unknown>): Enter {
   return keepsContext === true ? thisContext() : outsideButTraced()
 }
@@ -48,7 +50,10 @@ export interface Candidate {
   readonly enter: Enter
   /** {@link Clock.now} when the call began. */
   readonly since: number
-  /** When the caller stops waiting. That of a signal is unknown and counts as `since`, so later callers rank higher. */
+  /**
+   * When the caller stops waiting. For a caller with a signal this is unknown, and is set to `since`, so that later
+   * callers rank higher.
+   */
   readonly deadline: number
 }
 
@@ -70,8 +75,8 @@ export class MakeOffer {
   }
 
   /**
-   * Call this when another caller joins the get. A maker that may use its request is of no use once its caller has
-   * left, so the caller with the most time left takes the turn; see turn-order.ts.
+   * Call this when another caller joins the get. A maker that may use a connection or signal of its caller's request is
+   * of no use once its caller has left, so the caller with the most time left takes the turn; see turn-order.ts.
    */
   propose (other: Candidate): void {
     const { maker, deadline } = this.candidate

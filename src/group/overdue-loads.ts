@@ -21,7 +21,7 @@ const CHECK_INTERVAL = 200
 export class OverdueLoads<V> {
   private readonly group: GroupState<V>
   private readonly backOff: BackOff<V>
-  /** Set until the check that it starts has ended. */
+  /** The timer of the next check. It stays set until that check has ended. */
   private timer: Timer | undefined = undefined
 
   constructor (group: GroupState<V>, backOff: BackOff<V>) {
@@ -54,7 +54,10 @@ export class OverdueLoads<V> {
     return typical > 0 || !load.mayKeep(settings.memoized?.knownTags(key) ?? [])
   }
 
-  /** Moves those who have joined a load to a second one, and resolves when that ends. The first value serves both. */
+  /**
+   * Moves those who have joined a load to a second one, and resolves when that ends. Whichever load brings a value
+   * first answers the waiters of both.
+   */
   private async repeat (first: LoadFlight): Promise<void> {
     const { group } = this
     const { joiners = [] } = first

@@ -21,7 +21,7 @@ export function untilCurrent<V> (
   group: GroupState<V>, flight: GetFlight, member: string, tags: readonly string[]
 ): Promise<unknown> | undefined {
   const applied = flight.earlierRemovals?.untilApplied(member, group.name, flight.key, tags)
-  // if the member stalls, the next request brings the hedge
+  // if the member stalls, ask it again at once: that request will be hedged
   return applied && group.unlessStalled(member, applied).then(earlier => {
     if (earlier !== 'stalled') flight.earlierRemovals = earlier
   })

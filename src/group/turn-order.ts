@@ -3,8 +3,9 @@
 // 1. One query is slow. Its caller times out, and its result is discarded.
 // 2. The turn goes to the request that has waited longest, and so has the least time left.
 // 3. That caller times out too, even if the query is fast now.
-// So the newest request comes first. But one that has outlasted a later caller is evidently more patient, and comes
-// before that, or it would wait forever among callers in a hurry. offer.ts chooses among the callers of one request.
+// So the newest request comes first. The exception is a request that still waits although a later caller has timed out.
+// It must have a longer timeout, and comes before the newest, or it would wait forever among callers with short
+// timeouts. offer.ts chooses among the callers of one request.
 
 import { rightAfter } from '../util/clock.js'
 

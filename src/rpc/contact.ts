@@ -13,7 +13,7 @@
 //      3. The key is removed. The peer has not heard this node for LEASE, and does not wait for it.
 //      4. The removed value arrives.
 //    So a new lease begins as in rule 1, and those requests are repeated under it, on the same stream. Answers to
-//    earlier requests do not prove it. If the peer has given this node up, it has ended the stream, and answers none.
+//    earlier requests do not prove it. If the peer has cut this node off, it has ended the stream, and answers none.
 // 3. While copies are held under the lease, or requests are open, a ping renews it in time.
 // 4. The end of the stream is the end of the lease.
 
@@ -63,7 +63,7 @@ export class Contact {
     this.lease.until = Math.max(this.lease.until, sentAt + LEASE)
   }
 
-  /** Whether somebody holds copies that die without contact: rule 3. */
+  /** Whether somebody holds copies that expire without contact: rule 3. */
   isNeeded (now: number): boolean {
     return now < this.lease.until && now < this.lease.neededUntil
   }

@@ -7,13 +7,19 @@ import { Concurrency } from '../util/concurrency.js'
 import { ANSWER_TIME, TICK } from '../util/patience.js'
 
 const MAX_DIALS = 4
-/** Milliseconds after which a process that has time begins the next dial: silent peers must not hold up others. */
+/**
+ * Milliseconds after which a process with spare CPU time begins the next dial, so that a silent peer does not hold up
+ * the dials to others.
+ */
 const PAUSE = TICK / 20
-/** A process that lacks time waits for so many pauses: more rounds of the event loop than a handshake takes. */
+/**
+ * A process that is short of CPU time waits up to this many pauses for a dial. That is more rounds of the event loop
+ * than a handshake takes.
+ */
 const MAX_PAUSES = 20
 /**
- * Once a pause takes more than `after` ms, the process counts as lacking time for the next `for` ms: busy rounds
- * alternate with rounds in which it waits for busy peers.
+ * Once a pause takes more than `after` ms, the process counts as short of CPU time for the next `for` ms. One prompt
+ * pause proves nothing, because busy rounds alternate with rounds in which the process waits for busy peers.
  */
 const LATE = { after: 8 * PAUSE, for: ANSWER_TIME }
 

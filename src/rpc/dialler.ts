@@ -1,7 +1,8 @@
 // Connections to peers: the only code that dials.
 //
 // A new connection costs far more than any request, so a timeout never ends one. It ends only on evidence: the peer has
-// closed it, has broken the protocol or is declared dead, or path-probe.ts has found the connection itself at fault.
+// closed it, has broken the protocol or is declared dead, or path-probe.ts has found that the connection itself is
+// broken.
 
 import { MAX_PEER_CONNECTIONS, MAX_MEMBERS } from '../util/constants.js'
 import { ANSWER_TIME, CONNECT_TIMEOUT, HANDSHAKE_TIMEOUT } from '../util/patience.js'

@@ -30,7 +30,8 @@ export class LapsedRequest extends PendingRequest {
     const { group } = this
     this.left--
     if (group === undefined || !(answer instanceof Uint8Array) || answer[0] !== TURN.type) return
-    // the repeated get waits for this turn. The request fails only with the stream, which ends the turn as well
+    // release the turn, or the repeated get would wait for it. RELEASE fails only if the stream ends, which ends the
+    // turn as well
     this.stream.call(RELEASE, { group, id: readFrame(TURN, answer).id, failure: undefined }).catch(() => {})
   }
 

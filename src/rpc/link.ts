@@ -33,7 +33,7 @@ interface LinkEvents {
    * @param isRefused - the peer's host refused a connection, and no other member hears the peer
    */
   onFailed: (since: number, isRefused: boolean) => void
-  /** The peer's node runs, and takes no streams for requests. */
+  /** The peer's node runs, but does not accept streams for requests. */
   onUnserved: (err: Error) => void
   /** The stream has ended. @param contactAt - when its newest answered request was sent */
   onEnd: (reason: Error, contactAt: number | undefined) => void
@@ -96,7 +96,8 @@ export class Link {
     if (this.open !== undefined) return this.open
     const state = this.state
     if (state?.name === 'failed') {
-      // the requests that a slow peer is spared keep an attempt going, so that it is asked as soon as it is back
+      // the request fails at once, but a new attempt runs in the background, so that a slow peer is asked again as soon
+      // as it is back
       if (state.isSlow) this.attempt().catch(() => {})
       throw state.error
     }
@@ -178,8 +179,8 @@ export class Link {
   }
 
   /**
-   * The peer has stopped for certain. Requests fail as if its host refused them, without a dial, until no lease is left
-   * that they could be about, or the peer is back.
+   * The peer has stopped for certain. Requests fail as if its host refused them, without a dial, until all its leases
+   * would have ended, or the peer is back.
    */
   ended (reason: Error): void {
     this.shut(reason, true)
@@ -221,6 +222,7 @@ export class Link {
     const since = this.settings.clock.now()
     const connections = this.connections
     let route = await this.openStream(isWanted)
+    // Prefer a direct connection that has opened meanwhile. Otherwise:
     // 1. The peer has no open port, and is not connected yet.
     // 2. This node looks for a relay to it.
     // 3. The peer connects.
@@ -295,8 +297,8 @@ export class Link {
         const isCurrent = this.open === requester
         if (isCurrent) this.open = this.via = undefined
         this.events.onEnd(err, requester.contact.provenAt)
-        // a peer that was silent for so long will not answer on another stream either, unless it was the member in the
-        // middle that was silent
+        // a peer that was silent for so long will not answer on another stream either, unless the silent one was the
+        // relay
         if (isCurrent && via === undefined && err.name === 'TimeoutError') this.events.onSilence(err)
       }
     }, this.settings)

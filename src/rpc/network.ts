@@ -131,7 +131,7 @@ export class Network {
    * peer that is marked unreachable is pinged all the same. Otherwise:
    * 1. Several members cut it off, for a removal that it did not acknowledge.
    * 2. It is healthy and connected, but none of them asks it.
-   * 3. All take it for silent, and believe the first report of its death.
+   * 3. All consider it silent, and believe the first report of its death.
    */
   ping (id: string, timeout: number): Promise<boolean> {
     return this.peer(id).call(PING, undefined, { timeout, evenIfGivenUp: true }).then(() => true, () => false)

@@ -1,11 +1,11 @@
 // Replaces a connection on which nothing arrives, although the member is healthy: a firewall has forgotten it, or the
 // network loses packets above some size, which holds up all data behind them. Either looks like a frozen process. So:
 //
-// 1. Reconnect. A member has been silent for a second: this node opens a new connection, and gives that up as soon as
-//    the member answers on the old one. If it answers on the new one but not on the old one, the old one ends. It also
-//    ends if the member's host takes no new connection, while others hear the member, or after a long silence on a
-//    connection that this node had dialled. A host that does take one proves that the member is only busy.
-// 2. Fall back. For a moment the two ask each other for no values that others can supply.
+// 1. Reconnect. When a member has been silent for a second, this node opens a new connection. It closes that again as
+//    soon as the member answers on the old one. It ends the old one if the member answers only on the new one. If the
+//    member's host accepts no new connection, the old one ends if other members hear the member, or after a long
+//    silence if this node had dialled it. A host that does accept one shows that the member is only busy.
+// 2. Fall back. For a moment, the two members do not ask each other for values that they can get elsewhere.
 // 3. Warn. If a large message gets no echo on a further connection, the two fall back for a minute.
 
 import { uint32Bytes } from '../util/bytes.js'
@@ -23,7 +23,10 @@ import type { Peer } from './peer.js'
 import type { Connection, StreamHandler } from '@libp2p/interface'
 
 interface PathProbeInit extends ProtocolInit {
-  /** A member echoes each message of this protocol. One of four bytes holds the milliseconds of a fallback. */
+  /**
+   * A member echoes each message of this protocol. A message of four bytes holds the duration of a fallback, in
+   * milliseconds.
+   */
   protocol: string
   dialler: Pick<Dialler, 'connectAnew' | 'connectionsTo'>
   network: Pick<Network, 'peer' | 'reach'>
@@ -31,7 +34,10 @@ interface PathProbeInit extends ProtocolInit {
   awake: Clock
 }
 
-/** Milliseconds of a fallback when large packets are lost. If they still are then, the connection goes silent again. */
+/**
+ * Milliseconds of a fallback when large packets are lost. If they are still lost afterwards, the connection goes silent
+ * again.
+ */
 const LONG_FALLBACK = 60_000
 /** How many silent members are dialled at a time. If all are silent, the fault is with this node or its network. */
 const MAX_CHECKS = 2
@@ -135,7 +141,7 @@ export class PathProbe extends ProtocolHandler<PathProbeInit> {
     try {
       await abortOnFailure(stream, awake, CONNECT_TIMEOUT, async () => {
         for await (const message of messagesOf(stream, LIMITS)) {
-          // no member asks for longer
+          // limit the time: no member asks for a longer fallback
           if (message.byteLength === 4) {
             network.peer(remotePeer).avoidLarge(Math.min(message.getUint32(0), LONG_FALLBACK))
           }

@@ -68,8 +68,9 @@ export class RequestSender {
 
   /**
    * A stream can be lost although its peer is healthy: when both sides dialled at once, libp2p closes one of the two
-   * connections. So a request that was cut off is sent once more; every kind may be repeated. Leases may lapse again
-   * and again while this process hardly runs, so only the time in which it does limits those repetitions.
+   * connections. So a request that was cut off is sent once more; every kind may be repeated. A request whose lease has
+   * lapsed may be repeated more often, because leases lapse again and again in a process that hardly runs. Those
+   * repetitions are limited by the awake clock instead.
    */
   private mayRepeat (request: PendingRequest, err: Error): boolean {
     const { awake, timeout, isStarted } = this.settings
@@ -87,7 +88,7 @@ export class RequestSender {
     this.largeAgainAt = Math.max(this.largeAgainAt, this.settings.clock.now() + ms)
   }
 
-  /** @throws LargePacketsLostError; PeerUnreachableError while that is not known */
+  /** @throws LargePacketsLostError; PeerUnreachableError while it is not yet known whether large packets are lost */
   private checkLarge (): void {
     const left = this.largeAgainAt - this.settings.clock.now()
     if (left > BRIEF_FALLBACK) throw new LargePacketsLostError(this.peer.id, 'large packets between the two are lost')

@@ -62,15 +62,15 @@ export class Requester implements Watched {
   private readonly slots: Array<PendingRequest | undefined> = []
   private readonly freeSlots: number[] = []
   /**
-   * GETs that wait until the peer has answered enough keys. It refuses keys beyond its quota, and refusing them
-   * here would fail a burst of lists that are all in memory.
+   * GETs that wait until the peer has answered enough keys. The peer would refuse keys beyond its quota. To refuse them
+   * here would fail a burst of `getMany` calls, even if the peer has all their values in memory.
    */
   private readonly queue: PendingGet[] = []
   /** The requests that the present chunk has answers for. */
   private readonly answered: PendingRequest[] = []
   /** {@link Clock.now} when that chunk arrived; undefined = none is being read. */
   private chunkAt: number | undefined = undefined
-  /** The only ping that is sent at a time, and the callers' pings, which end with the next answer of any kind. */
+  /** Only one ping is sent at a time. The callers' pings share it, and end with the next answer of any kind. */
   private lastPing: PendingRequest | undefined = undefined
   private readonly pings: Array<Call<void, void>> = []
   /** When the stream opened, or the last request but a ping was sent. */
@@ -272,7 +272,7 @@ export class Requester implements Watched {
     this.freeSlots.push(slot)
     const now = this.chunkAt as number
     this.settings.observer?.answered(request.kind.name, request.hasFailed, now - request.sentAt)
-    // a ping that was long under way leaves little of the lease
+    // a lease counts from when the ping was sent, so after a slow answer the next ping may be due already
     if (request === this.lastPing) this.watchdog.renewLease(now)
     // an idle process should not wake for nothing. On a stream in use the timer stays, for the next request
     if (this.pending === 0 && request.sentAt - this.usedAt >= IDLE_AFTER) this.watchdog.rest()

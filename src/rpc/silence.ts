@@ -1,7 +1,7 @@
 // The one record of whether a peer answers this node. It outlasts streams, and its times are those of the awake clock.
 //
 // A peer that only takes long to load a value still answers pings. So silence begins with a ping, and ends with any
-// answer. Each reader of this record decides for itself how much of it is too much.
+// answer. Each user of this record has its own limit for the silence.
 
 import type { Clock } from '../util/clock.js'
 

@@ -1,16 +1,20 @@
-// Reports that a peer has stalled while somebody waits for it, so that the waiter can take another way. A peer that is
-// merely loading answers pings, and a stalled one answers nothing. Unlike watchdog.ts, this fails no request, and it
-// also covers the time in which a stream is being opened.
+// Reports that a peer has stalled while somebody waits for it, so that the waiter can turn to another member. A peer
+// that is merely loading answers pings, and a stalled one answers nothing. Unlike watchdog.ts, this fails no request,
+// and it also covers the time in which a stream is being opened.
 //
-// Another way costs a second load or a second broadcast. So a peer's silence counts only while this process and most
-// other members are prompt. What is prompt depends on the delay of a wait, so only waits with similar delays share
-// their checks. Otherwise a delay of 20 ms would keep restarting the count for one of 500 ms.
+// Turning elsewhere costs a second load or a second broadcast. So a peer's silence counts only while this process and
+// most other members respond promptly. What counts as prompt depends on the delay of a wait, so only waits with similar
+// delays share their checks. Otherwise the checks for a delay of 20 ms would keep restarting the count for a delay of
+// 500 ms.
 
 import { rightAfter, type Clock } from '../util/clock.js'
 import { STALL_TIME, TICK } from '../util/patience.js'
 import type { Silence } from './silence.js'
 
-/** Checks within the delay of a wait. After one without an answer the peer is pinged, and after two the sample. */
+/**
+ * The number of checks within the delay of a wait. After one check without an answer, this node pings the peer. After
+ * two, it also pings a sample of other members.
+ */
 const CHECKS = 5
 
 export interface Pingable {
@@ -41,7 +45,7 @@ export class StallDetector {
   private readonly sample: () => Pingable[]
   private readonly clock: Clock
   private readonly awake: Clock
-  /** By the scale of their delays. */
+  /** The watches, by the scale of their delays. */
   private readonly watches = new Map<number, Watch>()
   private isRefused = false
 
@@ -88,7 +92,10 @@ export class StallDetector {
     for (const watch of isRefused ? this.watches.values() : []) this.report(watch, this.awake.now())
   }
 
-  /** A silence that began earlier counts if most other members have answered since, so later gets do not wait again. */
+  /**
+   * Starts a watch. If the peer is silent already, and most other members have answered since, that silence counts too.
+   * So later gets do not wait for the whole delay again.
+   */
   private open (scale: number, interval: number, now: number): Watch {
     const { since } = this.peer.silence
     const isAlone = since < now && !isMostly(this.sample(), ({ silence }) => silence.answeredAt < since)
@@ -116,7 +123,7 @@ export class StallDetector {
     if (now - silence.answeredAt < interval) return
     const sample = this.sample()
     // If this process or most members are slow, the machines are saturated, and hedging would pass the load on to the
-    // database. The awake clock would only put that off.
+    // database. Lateness is measured in real time, since the awake clock would only postpone the hedge.
     const isLate = this.clock.now() - dueAt > Math.max(interval, TICK / 10)
     if (isLate || isMostly(sample, other => other.silence.duration >= 2 * interval)) watch.countsFrom = now
     const checks = Math.round(this.silentFor(watch, now) / interval)
@@ -145,7 +152,10 @@ export class StallDetector {
   }
 }
 
-/** In this majority, the silent peer and this process cancel each other out. */
+/**
+ * Whether most of the sample is slow. The silent peer and this process are not counted, since they would cancel each
+ * other out.
+ */
 function isMostly (sample: readonly Pingable[], isSlow: (member: Pingable) => boolean): boolean {
   return sample.filter(isSlow).length > sample.length / 2
 }

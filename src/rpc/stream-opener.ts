@@ -45,7 +45,7 @@ const PROMPT_VERDICT = TICK / 5
  * all dials are slow.
  */
 const MAX_SEARCHES = 2
-/** Names of errors that no relay helps with: the peer was reached, or is not meant to be. */
+/** Names of errors that a relay would not avoid: the peer was reached, or should not be reached. */
 const FINAL = new Set([
   'UnsupportedProtocolError',
   'HandshakeRefusedError',
@@ -72,6 +72,7 @@ export class StreamOpener {
     const search = { isOver: false }
     if (mayDial?.(id) === false && !dialler.isConnected(peer)) return this.viaRelay(id, search)
     const wantedUntil = awake.now() + 2 * timeout
+    // Open no stream for an attempt that is over. Otherwise:
     // 1. The dial waits for its turn.
     // 2. One attempt to open a stream after the other times out, or is relayed.
     // 3. The dial succeeds. All those streams would open at once, and the peer would refuse this node for that.
@@ -83,13 +84,15 @@ export class StreamOpener {
       if (await within(awake, PROMPT_VERDICT, verdict, () => undefined) === undefined) {
         if (reach.relayOf(id) === undefined && !search.isOver) onRefused()
       }
-      // the membership goes on waiting for a member that is late with its word, and then ends the link
+      // stop waiting for the verdict here. The membership goes on waiting for members that answer late, and ends the
+      // link if the peer is dead
       return within(awake, ANSWER_TIME, verdict, () => false)
     })
     let isSlow = false
     if (reach.relayOf(id) === undefined) {
       const isFinal = direct.then(() => true, (err: unknown) => FINAL.has((err as Error).name) || hasEnded)
-      // if either end only lacks time, a search for a relay adds to its load: each member that is asked pings or dials
+      // keep waiting while the dial makes progress. If either end is only short of CPU time, a search for a relay adds
+      // to its load, because each member that is asked pings or dials the peer
       do {
         const outcome = await within(awake, STALL_TIME, isFinal, () => undefined)
         if (outcome === true) return direct

@@ -31,8 +31,8 @@ export interface WatchdogSettings {
 }
 
 /**
- * The milliseconds of silence that a get waits out. The membership has usually decided within the long limit; it takes
- * longer when several members vanish at once, because fewer can confirm.
+ * The milliseconds of silence after which a get goes elsewhere. The membership has usually decided within the long
+ * limit; it takes longer when several members vanish at once, because fewer members can confirm their deaths.
  */
 const LIMITS = { briefly: ANSWER_TIME, long: LEASE - ANSWER_TIME }
 
@@ -92,7 +92,9 @@ export class Watchdog {
     if (contact.isPingDue(now) && (pending > 0 || contact.isNeeded(now))) this.watched.ping()
   }
 
-  /** This sees every new copy: a copy is stored in the tick of its answer, and the timer was already running then. */
+  /**
+   * This check misses no new copy: a copy is stored in the tick of its answer, and the timer was already running then.
+   */
   private readonly checkLease = (): void => {
     const { clock } = this.settings
     const { contact, pending } = this.watched

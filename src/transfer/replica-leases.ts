@@ -161,7 +161,8 @@ export class ReplicaLeases {
 
   /**
    * Asks all other members what was removed in the last `elapsed` milliseconds. After the loss of a machine the
-   * remaining ones are busy, so each may be silent for CATCH_UP_TIMEOUT. Those that died with it have used that up.
+   * remaining ones are busy, so each may be silent for CATCH_UP_TIMEOUT. Members that died with the machine have
+   * usually been silent for that long already.
    */
   async #askAll (elapsed: number): Promise<Inquiry> {
     const { view, network, coherence: { catchUp } } = this.#context

@@ -4,8 +4,8 @@
 import { TAKE_OVER_WINDOW } from '../util/time-windows.js'
 
 /**
- * The members that may hold values of this one after one change of the ring: by id, whether the member has said that it
- * holds some values.
+ * The members that may hold values for this member after one change of the ring. For each id: whether that member has
+ * said that it holds some.
  */
 export class ValueSources extends Map<string, boolean> {
   /** How often those that have not answered were asked, and when they may be asked again. */

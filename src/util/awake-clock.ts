@@ -1,7 +1,7 @@
 // The clock of every wait for a peer. It runs only while this process does.
 //
-// A process that is frozen, or short of CPU time, reads no answers meanwhile. What it finds unanswered when it wakes
-// says something about itself, and nothing about its peers. So this clock stops when its tick is overdue, and goes on
+// A process that is frozen, or short of CPU time, reads no answers meanwhile. So if it finds a request unanswered when
+// it wakes, that does not show that the peer is slow. This clock therefore stops when its tick is overdue, and goes on
 // when the event loop has run that tick: a round of the event loop counts for MAX_STEP at most, however long it takes.
 //
 // It is never ahead of real time, so a wait on it also lasts at least as long in real time. Whatever has to end in time

@@ -9,12 +9,12 @@ import { LEASE } from './time-windows.js'
 export const TICK = LEASE / 50
 
 /**
- * Longer than the usual pauses of a busy process. After this time without an answer, a caller that has another way
- * takes it.
+ * Longer than the usual pauses of a busy process. After this time without an answer, a caller that can turn to another
+ * member does so.
  */
 export const STALL_TIME = LEASE / 10
 
-/** A running peer answers within this time whatever needs no load. One that has not is silent. */
+/** A running peer answers any request that needs no load within this time. A peer that does not counts as silent. */
 export const ANSWER_TIME = LEASE / 5
 
 /** The time to open a connection or a stream, and to exchange member tables. */

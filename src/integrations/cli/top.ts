@@ -99,7 +99,7 @@ function screenOf (
     size(group.bytes),
     size(group.maxBytes || null)
   ])
-  // that of the busiest group; the verdict has all worse findings
+  // show the note of the busiest group; the verdict already shows all worse findings
   const note = whole.groups.flatMap(({ findings }) => findings).find(({ level }) => level === 'note')
   const sign = { well: '✓', warn: '!', bad: '✕' }[verdict.level]
   const heading = `cluster ${escaped(cluster)}, seen by ${escaped(displayName)} at ${clock(at)}`

@@ -29,9 +29,9 @@ export function isForWrap (get: (key: string) => unknown): boolean {
 }
 
 /**
- * Whether the current `set` may come from `wrap()`. If the stack cannot tell, it may, or a value of `wrap()` could
- * outlive a removal. That is so where the runtime does not say who waits for Keyv, and with `nonBlocking`, where nobody
- * waits for cache-manager's `Promise.all`.
+ * Whether the current `set` may come from `wrap()`. If the stack cannot tell, the answer is yes, or a value of `wrap()`
+ * could outlive a removal. The stack cannot tell where the runtime does not say who waits for Keyv, and with
+ * `nonBlocking`, where nobody waits for cache-manager's `Promise.all`.
  *
  * @param set - as `get` of {@link isForWrap}
  */

@@ -1,6 +1,6 @@
-// The removals that this member has applied, while other members may not have. Whatever it gets from them meanwhile may
-// be outdated, and so may a value that it builds from that. So a flight that begins under a bar treats the removal as
-// if it had arrived right afterwards. machine.ts raises and lifts the bars.
+// The bars: removals that this member has applied, but that other members may not have applied yet. A value that it
+// gets from them meanwhile may be outdated, and so may a value that it builds from one. So a flight that begins under a
+// bar treats the removal as if it had arrived right after the flight began. machine.ts raises and lifts the bars.
 
 import { EVERY_GROUP, type Announced } from '../../rpc/wire/removal.js'
 import { addTo, deleteFrom, getOrInsert } from '../../util/limits.js'
@@ -30,7 +30,7 @@ class GroupBar implements Bar {
 }
 
 export class Bars {
-  /** The bars of tags and groups, each with its index by group. That is built when a flight first needs it. */
+  /** The bars of tags and groups, each with its index by group. An index is built when a flight first needs it. */
   readonly #wide = new Map<readonly Announced[], Map<string, GroupBar> | undefined>()
   /** The barred removals of keys, by key. There may be thousands of bars, since each set has its own at the owner. */
   readonly #byKey = new Map<string, Set<Announced>>()
@@ -70,7 +70,7 @@ export class Bars {
     this.#byKey.clear()
   }
 
-  /** For a member that no removal waits for, and that must keep nothing. @returns a function that lifts the bar */
+  /** Bars all values. A member that no removal waits for must keep none. @returns a function that lifts the bar */
   raiseOverAll (): () => void {
     this.#isOverAll = true
     return () => { this.#isOverAll = false }
@@ -78,7 +78,8 @@ export class Bars {
 
   /**
    * The raised bars that may concern a flight. They do not change, so the flight can keep them.
-   * @param key - that of a get. A load gives none: it reads the database, or checks what it takes over against the log
+   * @param key - the key of a get. A load passes none, because bars over keys do not concern it: it reads the database,
+   * or checks a value that it takes over against the log
    */
   over (group: string, key?: string): readonly Bar[] {
     if (this.#isOverAll) return [OVER_ANY_TAGS]

@@ -21,7 +21,10 @@ import type { Ports } from '../ports.js'
 import type { Part, RemovalLog } from '../removal-log.js'
 import type { Bars } from './bars.js'
 
-/** The least milliseconds between two batches of recovery: of the member that needs it, and of its leader. */
+/**
+ * The least milliseconds between two batches of removals that are repeated, taken over or missed. It applies both at
+ * the member that submits them and at their leader.
+ */
 const RECOVERY_INTERVAL = STALL_TIME / 2
 /** The most owners that a client asks to lead a removal, one after the other. */
 const MAX_LEADERS = 2
@@ -42,9 +45,9 @@ interface BroadcasterParts {
 }
 
 interface PassOnOptions {
-  /** False only for keys, if a peer waits for them in the ordinary course of a write. */
+  /** See {@link Submission.isRecovery}. False only for removals of keys that a peer waits for during a normal write. */
   readonly isRecovery?: boolean
-  /** How they are logged. */
+  /** The part that this member has in the removals, as its log records it. */
   readonly part?: Part
 }
 
@@ -58,7 +61,7 @@ export class Broadcaster {
   readonly #submitWrite: Submit
   readonly #submitRecovery: Submit
   readonly #leadRecovery: Submit
-  /** By a BAR, the same request as clients get it. */
+  /** For each BAR, the version that is sent to clients, which names no clients. */
   readonly #forClients = new WeakMap<BarRequest, BarRequest>()
   #ringChangedAt = -Infinity
   /** The lost member, if its loss was the only cause of the last ring change. */
@@ -143,7 +146,8 @@ export class Broadcaster {
 
   /**
    * A SUBMIT is repeated if its stream is lost, and its first broadcast may have been cancelled. The members would not
-   * apply the same tickets again, and would still wait for the repetition. So it is answered as cancelled.
+   * apply the same tickets again, and would still wait for the repetition. So a repeated SUBMIT is answered as
+   * cancelled, which makes the remover repeat the removals under new tickets.
    */
   #onSubmit (submission: Submission): Promise<BroadcastEnd> {
     const { removals, isRecovery } = submission
@@ -171,7 +175,7 @@ export class Broadcaster {
     const mayRetry = (): boolean => isClient && view.isOpen && awake.now() < (until ??= awake.now() + CLIENT_PATIENCE)
     let outcome = await retry(this.#ports, RETRY, () => this.#askLeaders(submission, failures), mayRetry).catch(() => {})
     if (outcome === undefined) {
-      // all owners lose a leader at once, and must not all lead in its place
+      // all owners lose a leader at the same time. If each led in its place, there would be a broadcast for each
       const isLeaderLost = !isClient && !isRecovery && failures.some(err => !(err instanceof LeaderStalledError))
       outcome = await (isLeaderLost ? this.#submitRecovery(removals) : this.#lead(submission))
       // The LIFT leaves in one round of the event loop, and members in this very process read it in the next. So a test
@@ -240,9 +244,9 @@ export class Broadcaster {
   }
 
   /**
-   * Chooses among the members that are leading, and so does every other member: all leaders but one then run out of
-   * removals. The choice is among all members if many are likely to submit at once, or if this one may lack
-   * connections.
+   * Chooses the lowest id among the members that are leading. Every other member does the same, so all leaders but one
+   * run out of removals. It chooses among all members instead if many are likely to submit at once, or if this member
+   * may lack connections.
    */
   #chooseLeader ({ isRecovery }: Submission): string {
     const { view, network, ownsNothing, lacksLease } = this.#ports
@@ -278,7 +282,10 @@ export class Broadcaster {
     return isFirst ? peer.call(FIRST_BAR, sent) : peer.call(BAR, sent).then(() => [])
   }
 
-  /** A client notifies no other client. If it were sent their names, a broadcast would grow with their square. */
+  /**
+   * A client notifies no other client. If each client were sent the names of all clients, the bytes of a broadcast
+   * would grow with the square of their number.
+   */
   #withoutClients (request: BarRequest): BarRequest {
     const { view } = this.#ports
     let short = this.#forClients.get(request)
@@ -289,7 +296,7 @@ export class Broadcaster {
     return short
   }
 
-  /** A peer that misses this has lost its stream, and takes over. */
+  /** LIFT is not acknowledged. A peer misses it only if its stream is lost, and then takes the broadcast over. */
   readonly #sendLift: Host['lift'] = (id, request) => {
     this.#ports.network.peer(id).post(LIFT, request)
   }

@@ -1,9 +1,10 @@
 // Delivers the request of one round, and decides when a peer that does not acknowledge it counts as silent.
 //
-// Each peer gets MAX_STANDSTILL, as connecting may take time; one that is frozen for longer resyncs before it answers
-// anything. After that this member waits as long as the peer is in contact, INVALIDATION_TIMEOUT at most. Then it cuts
-// the peer off, and waits for its lease to end, unless the peer is back and acknowledges before that. Leases end in
-// real time, while the patience counts only the time in which this process runs.
+// This member waits at least MAX_STANDSTILL for each peer, because connecting may take time. A peer that is frozen for
+// longer resyncs before it answers anything. After that, this member waits as long as the peer is in contact, but for
+// INVALIDATION_TIMEOUT at most. Then it cuts the peer off, and waits until the peer's lease ends or the peer
+// acknowledges after all. Leases end in real time, while the other waits count only the time in which this process
+// runs.
 
 import { ConnectionLostError } from '../../base/errors.js'
 import { RETRY, STALL_TIME } from '../../util/patience.js'
@@ -26,11 +27,16 @@ export class Delivery {
   readonly #ports: Ports
   readonly #courier: Courier
   readonly #round: BarRound
-  /** The peers to which an attempt has failed. Their contact is no reason to wait. */
+  /**
+   * The peers to which an attempt has failed. Contact with them does not extend the wait.
+   */
   readonly #failed = new Set<string>()
   /** The peers that are cut off, with the end of their lease. */
   readonly #cutOff = new Map<string, number>()
-  /** Nobody is cut off before this time of the awake clock. Each acknowledgement moves it: the cluster may be slow. */
+  /**
+   * Nobody is cut off before this time of the awake clock. Each acknowledgement postpones it, because the whole cluster
+   * may be slow.
+   */
   #patientUntil = 0
   /** From this time of the awake clock on, a peer is cut off whatever else it does. */
   #deadline = 0
@@ -48,7 +54,7 @@ export class Delivery {
     // a peer that keeps no values is not worth a new stream
     for (const peer of asked) if (awaited.has(peer) || network.peer(peer).isAsked) this.#send(peer)
     if (awaited.size === 0) return
-    // a later round has what is left of the first one's time
+    // a later round gets only the time that the first one has not used
     const patience = Math.max(broadcast.openedAt + MAX_STANDSTILL - clock.now(), STALL_TIME)
     this.#patientUntil = awake.now() + patience
     this.#deadline = awake.now() + INVALIDATION_TIMEOUT
@@ -78,7 +84,10 @@ export class Delivery {
     this.#timer = awake.setTimeout(() => { if (view.isOpen) this.#check() }, Math.ceil(ms))
   }
 
-  /** Moves each peer on whose time is up, and sets the timer for the next one. */
+  /**
+   * For each peer whose time is up: cuts it off, or counts it as silent once its lease has ended. Then sets the timer
+   * for the next peer.
+   */
   #check (): void {
     const { awaited } = this.#round
     let next = STALL_TIME
@@ -102,7 +111,10 @@ export class Delivery {
     return Math.min(this.#deadline - awake.now(), Math.max(this.#patientUntil - awake.now(), contactEnd - clock.now()))
   }
 
-  /** An answer on an old stream would renew the peer's lease. A newer stream has begun with a catch-up. */
+  /**
+   * Ends the streams to a peer, because an answer on one would renew its lease. They stay if all are newer than the
+   * broadcast, since those have begun with a catch-up.
+   */
   #cut (peer: string): void {
     const { network, log } = this.#ports
     log('%s did not acknowledge a removal; waiting for its lease to end', peer)

@@ -15,7 +15,8 @@ import type { Ports } from '../ports.js'
 
 /**
  * Milliseconds after which a batch is first checked: if only a few peers are late, the next batch does not wait for
- * them. Each unanswered request adds one, and each further check takes twice as long. That of `max` is the last.
+ * them. Each unanswered request adds a millisecond. Each further check waits twice as long, and the last one waits for
+ * `max`.
  */
 const PATIENCE = { first: TICK / 5, max: MAX_STANDSTILL }
 
@@ -29,7 +30,7 @@ interface Queued extends Submission {
 }
 
 export class Leader {
-  /** Those of the submissions that wait for a batch, or are being broadcast. */
+  /** The outcomes of the submissions that wait for a batch, or are being broadcast. */
   readonly outcomes = new Set<Promise<BroadcastEnd>>()
   readonly #ports: Ports
   readonly #machine: Machine
@@ -79,7 +80,8 @@ export class Leader {
     this.#timers.cancel(this)
     this.#last = new Map()
     this.#isDue = true
-    // removals that end in different ways travel in different broadcasts, which share their packets
+    // each kind of removal gets a broadcast of its own, because only some kinds may be cancelled. The broadcasts share
+    // their packets
     const byKind = new Map<string, Queued[]>()
     let [taken, weight] = [0, 0]
     for (const queued of this.#queue) {
@@ -113,7 +115,7 @@ export class Leader {
       if (this.#last.delete(led) && this.#last.size === 0) this.#startBatch()
     })
     if (call.hasEnded) return
-    // a bar over keys only keeps members from having local copies of them
+    // a broadcast of keys need not be cancelled: its bars only keep members from storing local copies
     const mayCancel = !first.isRecovery && !isOfKeys(removals)
     if (mayCancel && this.#isStalled()) this.#cancel(broadcast)
     this.#running.set(broadcast, [])
@@ -129,7 +131,10 @@ export class Leader {
     return { acknowledged: hashes, isCancelled, quorum: isConfirmed ? quorum : 0 }
   }
 
-  /** Starts the next batch unless most peers are late. Then their machines are saturated, and more would not help. */
+  /**
+   * Starts the next batch unless most peers are late. In that case their machines are saturated, and another batch
+   * would only add to the load.
+   */
   #checkAfter (ms: number): void {
     const { lacksLease } = this.#ports
     this.#timers.after(Math.min(ms, PATIENCE.max), () => {
@@ -145,7 +150,10 @@ export class Leader {
     }, this)
   }
 
-  /** Waiting for a stalled peer takes seconds, in which every read of the barred values would go to the database. */
+  /**
+   * Cancels a broadcast if a peer stalls. To wait for that peer would take seconds, in which every read of the barred
+   * values would go to the database.
+   */
   #cancelAtStall (broadcast: Broadcast, late: readonly string[]): void {
     if (broadcast.state !== 'open') return
     this.#running.set(broadcast, late.map(peer => this.#ports.network.peer(peer).stalls.whenStalled(() => {

@@ -22,7 +22,7 @@ export interface RequestOrigin {
 
 /** The peer whose request has opened a broadcast at this member, and is to end it. */
 export interface Source extends RequestOrigin {
-  /** That of the peer's BAR; undefined = the peer is not leading yet. */
+  /** The peers that its BAR covers; undefined = the peer is not leading yet. */
   readonly covered: BarRequest['covered'] | undefined
 }
 
@@ -47,7 +47,7 @@ export interface BarRound {
   /** Whether the receivers name their peers that the request does not cover, instead of notifying them. */
   readonly isFirst: boolean
   readonly asked: readonly string[]
-  /** Those of them that may keep values, and have neither answered nor been cut off. */
+  /** The receivers that may keep values, and have neither answered nor been cut off. */
   readonly awaited: Set<string>
   /** By receiver, the hashes of the peers that it has named, if any. */
   readonly uncovered: Map<string, readonly number[]>
@@ -131,15 +131,16 @@ export class Machine {
     const source = { peer: from.peer, stream: from.stream, covered }
     const broadcast = this.broadcasts.get(id) ?? this.open(id, removals, source)
     if (broadcast.source !== undefined) broadcast.source = source
-    // Only one sender waits for each peer, or members that notify each other would wait for each other. That sender
-    // may repeat its request on a new stream
+    // For each peer, only the first sender that needs it waits for its acknowledgement. Otherwise two members that
+    // notify each other would wait forever. That sender may repeat its request on a new stream.
     const { notified, state } = broadcast
     const named = new Set(covered)
     const rest = state !== 'open'
       ? []
       : peers().filter(peer => peer !== from.peer && !named.has(hash32(peer)) && !lacksLease(peer) &&
         (!notified.has(peer) || notified.get(peer) === from.peer))
-    // if the leader has only missed a newcomer, all others would notify that one
+    // name the peers instead of notifying them. Otherwise every member would notify a newcomer that the leader has
+    // missed
     if (isFirst && !rest.every(isGone)) acknowledge(rest.map(peer => hash32(peer)))
     else this.#notify(broadcast, rest, from.peer, covered, () => { acknowledge([]) })
   }
@@ -215,7 +216,10 @@ export class Machine {
     }
   }
 
-  /** Lifts the bar here, and at the peers that have acknowledged to this member. The others follow when they do. */
+  /**
+   * Lifts the bar here, and at the peers that have acknowledged to this member. The other peers get LIFT when they
+   * acknowledge.
+   */
   #lift (broadcast: Broadcast, outcome: LiftRequest['outcome']): void {
     const { id, acknowledged } = broadcast
     broadcast.state = outcome

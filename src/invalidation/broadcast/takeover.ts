@@ -1,4 +1,5 @@
-// Finishes the broadcasts that their leaders will not finish. Bars never expire, so without this they would stay.
+// Finishes the broadcasts that their leaders will not finish. Bars never expire, so without a takeover they would stay
+// raised forever.
 
 import { hash32 } from '../../ring/hash-ring.js'
 import { TICK } from '../../util/patience.js'

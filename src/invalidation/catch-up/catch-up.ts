@@ -18,9 +18,11 @@ import type { MissedRemovals } from './missed-removals.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
 
-/** A member asks for the removals of so many milliseconds to get all that a peer remembers. */
+/** To get all removals that a peer remembers, a member asks for those of this many milliseconds. */
 const ALL_REMEMBERED = REMOVALS_KEPT_FOR - MISSED_MARGIN
-/** How many of its first members a node asks whether removals are older than it is. */
+/**
+ * The most members that a new node asks whether removals are from before its start.
+ */
 const MAX_ASKED_FOR_AGE = 3
 
 /** The outcome of a catch-up with one peer. */
@@ -95,7 +97,8 @@ export class CatchUp {
   }
 
   /**
-   * Whether this node has caught up with each member. Values should wait for that. Lost otherwise:
+   * Whether this node has caught up with each member. It should take over no values before that. Otherwise a value is
+   * lost:
    * 1. A key is set.
    * 2. This node joins, and gets the new value from the owner.
    * 3. Another member reports that set as a missed removal, and this node drops the value.
@@ -127,7 +130,7 @@ export class CatchUp {
 
   /**
    * Resolves when this node may store a value from a peer: it has caught up with that peer and, if it has just joined,
-   * with the members that own keys. Lost otherwise:
+   * with the members that own keys. Otherwise a value is lost:
    * 1. A key is removed.
    * 2. This node joins, and stores a new value.
    * 3. It hears of the removal, and drops that value.
@@ -174,7 +177,8 @@ export class CatchUp {
       this.dropAll()
       for (const ticket of unheard) this.#removals.addForgotten(ticket)
     } else if (Math.max(elapsed, clock.now() - this.#droppedAt) >= MAX_STANDSTILL) {
-      // a peer keeps answering so for some seconds after this node has dropped everything, hence the condition
+      // a peer still reports a gap for some seconds after this node has dropped everything. The condition keeps this
+      // node from dropping its new values for the same gap
       this.dropAll()
       this.#removals.markIncomplete()
       this.#droppedAt = clock.now()
@@ -248,7 +252,7 @@ export class CatchUp {
       await this.#skipOld(this.#unheard([...forgotten, ...missed.map(({ ticket }) => ticket)]))
     }
     this.#missed.apply(missed.filter(({ ticket }) => !this.#removals.has(ticket)), id)
-    // a script's removals go through another member, which may be slow to notify this node of so many
+    // a script submits its removals to another member. If there are many, that member may be slow to notify this node
     const mayBeScript = !view.has(id) || ownsNothing(id)
     // a node that has just joined has nothing to lose yet, but would have after the wait
     const isNew = this.#caughtUp.size === 0 || (!mayBeScript && this.hasJustJoined)
@@ -258,8 +262,8 @@ export class CatchUp {
   }
 
   /**
-   * The peer counts `elapsed` back from when it reads the question, and allows a lease for its way. So this node asks
-   * again if the answer has taken longer in real time. Otherwise a read is outdated:
+   * The peer counts `elapsed` back from when it reads the question, and allows one lease for the question to arrive. So
+   * this node asks again if the answer has taken longer in real time. Otherwise a read is outdated:
    * 1. This node asks for the removals of the last minute.
    * 2. The machine pauses for a minute.
    * 3. The peer reads the question, and reports only the removals during the pause.
@@ -282,7 +286,7 @@ export class CatchUp {
    * Skips the removals that this node's first members had applied well before it started. All its values are newer:
    * 1. A key is set, and then a member freezes.
    * 2. This node joins, and takes the value over.
-   * 3. The frozen member wakes. Its log has the set, which would drop its own value here.
+   * 3. The frozen member wakes. Its log has the set, which would drop the value of that very set here.
    */
   async #skipOld (tickets: readonly Ticket[]): Promise<void> {
     const { network, clock, log } = this.#ports
@@ -290,7 +294,8 @@ export class CatchUp {
     const askedAt = clock.now()
     const question = { tickets, ago: Math.ceil(askedAt - this.#startedAt + LEASE) }
     const skip = (old: readonly Ticket[]): void => {
-      // a member that reads the question late counts `ago` back from then, and calls newer removals old
+      // a member that reads the question late counts `ago` back from then, and so reports removals that came after this
+      // node's start as earlier ones
       if (clock.now() > askedAt + ANSWER_TIME) return
       for (const ticket of this.#unheard(old)) this.#removals.addTicket(ticket, 'skipped')
     }
@@ -330,8 +335,9 @@ export class CatchUp {
   }
 
   /**
-   * Whether this node meets an initial member for the first time, and had taken over values before anybody named it.
-   * That peer may be B, a second after a partition, so it is asked for all that it remembers.
+   * Whether this node meets an initial member for the first time, and had taken over values before it knew of that
+   * member. Such a peer may be B of the race at #isInitial, just after the partition has healed. So it is asked for all
+   * that it remembers.
    */
   #isUnannounced (id: string): boolean {
     return this.#knownAtTakeOver?.has(id) === false && this.#droppedAt <= this.#startedAt &&

@@ -81,12 +81,13 @@ export class Resync {
     const { view, clock } = this.#ports
     const now = clock.now()
     const isResyncing = this.#isResyncing()
-    // the asker does not know, and so does not ask, a member that has joined while it was away
+    // this member may still lack the removals of one that has just joined. The asker would miss them too, because it
+    // does not know a member that joined while it was away
     const since = Math.max(this.#startedAt, this.#catchUp.emptiedAt, isResyncing ? this.#joinedAt : -Infinity)
     return { witnessedFor: view.isOpen ? Math.floor(now - since) : 0, isResyncing }
   }
 
-  /** Whether this process has answered nothing since a freeze, before which it knew a member already. */
+  /** Whether this process is still resyncing after a freeze, and already knew this member before the freeze. */
   wasFrozenBeside (id: string): boolean {
     return this.#isResyncing() && this.#ports.view.has(id) && this.#joinedAt <= this.#frozenAt
   }
@@ -137,8 +138,9 @@ export class Resync {
   }
 
   /**
-   * Catches up after this process was frozen for `elapsed` milliseconds. A member that has given it up has ended their
-   * streams. If none has, as when all lack CPU time, the catch-up is all that the freeze costs.
+   * Catches up after this process was frozen for `elapsed` milliseconds. A member that has cut it off meanwhile has
+   * ended their streams. If no member has done so, for example because all lacked CPU time, the freeze costs only this
+   * catch-up.
    */
   async #afterFreeze (elapsed: number): Promise<void> {
     const { view, network, clock, onStandstill } = this.#ports
@@ -149,7 +151,7 @@ export class Resync {
       const askedAt = clock.now()
       const outcome = await this.#catchUp.syncLastOrDrop(id, askedAt - since)
       if (hasGivenUp(id)) void this.#keepPinging(id)
-      // a member seems younger by the time that its answer was under way
+      // a slow answer makes a member's start seem later than it was, by up to the time that the answer took
       const [took, tooYoungBy] = [clock.now() - askedAt, outcome.witnessSince - since]
       if (took > STALL_TIME && tooYoungBy > 0 && tooYoungBy <= took) throw new Error('it may or may not have restarted')
       return outcome
@@ -161,8 +163,8 @@ export class Resync {
   }
 
   /**
-   * Catches up with all members. Until a witness has answered, it waits for a slow one as long as that is a member. It
-   * drops everything if one of them is absent and none is a witness. Otherwise a read is outdated:
+   * Catches up with all members. Until a witness has answered, this process waits for a slow member until that leaves
+   * the cluster. It drops everything if a member is absent and none is a witness. Otherwise a read is outdated:
    * 1. This process is frozen.
    * 2. A member removes a value that this process holds, and then stops or restarts.
    * 3. This process wakes. Those that answer have just started, or were frozen too, and report nothing.
@@ -189,8 +191,8 @@ export class Resync {
   }
 
   /**
-   * Asks a member again and again: for CATCH_UP_TIMEOUT, then while its answer is needed, and after that in the
-   * background. The first question may be lost:
+   * Asks a member until it answers. The caller waits for CATCH_UP_TIMEOUT, and longer while the answer is needed. After
+   * that, the retries go on in the background. The first question may be lost:
    * 1. One of the two is frozen.
    * 2. The other declares it dead, and cuts their connections.
    * 3. It wakes, and asks on those connections.

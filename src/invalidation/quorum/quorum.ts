@@ -15,9 +15,15 @@ import type { ReadFence } from '../catch-up/read-fence.js'
 
 /** Milliseconds between two checks of the votes. */
 const CHECK_INTERVAL = STALL_TIME / 2
-/** Milliseconds after which a vote is renewed. They grow with the quorum, which bounds the requests per second. */
+/**
+ * Milliseconds after which a vote is renewed. The interval grows with the quorum, so that the requests per second stay
+ * bounded.
+ */
 const RENEWAL = { least: 750, perVote: 50, most: LEASE / 2 }
-/** A vote is renewed so long before it expires that a stall either leaves it valid, or causes a resync anyway. */
+/**
+ * A vote is renewed at least this many milliseconds before it expires. A shorter freeze then leaves it valid, and a
+ * longer one causes a resync anyway.
+ */
 const RESERVE = MAX_STANDSTILL + CHECK_INTERVAL
 
 interface Vote {
@@ -53,7 +59,7 @@ export class Quorum {
   #startedAt = 0
   /** Whether this member had the quorum when it last reported that; undefined = it has reported nothing. */
   #reported: boolean | undefined
-  /** Since when this member has had enough votes to regain the quorum, but too few of witnesses. */
+  /** Since when this member has had enough votes to regain the quorum, but too few of them are from witnesses. */
   #unwitnessedSince: number | undefined
   /** Ends the resync that waits for votes, if there is one. */
   #endResync: (() => void) | undefined
@@ -139,8 +145,9 @@ export class Quorum {
   }
 
   /**
-   * Renews as few votes as are needed, of the same members while they answer within STALL_TIME. That is real time, in
-   * which the votes expire. Without the quorum, or if it is about to expire, all members are asked.
+   * Renews only as many votes as are needed. It keeps asking the same members while they answer within STALL_TIME,
+   * measured in real time, because votes expire in real time. Without the quorum, or if it is about to expire, all
+   * members are asked.
    */
   #renew (): void {
     const { clock, random, ownsNothing } = this.#ports
@@ -157,7 +164,9 @@ export class Quorum {
     }
   }
 
-  /** Asks a member for its vote. One of a new series counts only after a catch-up with that member. Never rejects. */
+  /**
+   * Asks a member for its vote. A vote of a new series counts only after a catch-up with that member. Never rejects.
+   */
   async #ask (id: string): Promise<void> {
     const { view, network, clock, log } = this.#ports
     const askedAt = clock.now()
@@ -229,7 +238,10 @@ export class Quorum {
     return true
   }
 
-  /** Reports a change. A resync is no loss yet, and a process that has just started gets a lease to find the others. */
+  /**
+   * Reports that the quorum was lost or regained. It does not count as lost during a resync, and a process that has
+   * just started has the time of one lease to find the others.
+   */
   #report (now: number): void {
     const { fence } = this.#parts
     const isHeld = fence.hasQuorum(now)

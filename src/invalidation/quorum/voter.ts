@@ -35,7 +35,10 @@ export class Voter {
     this.#broadcaster = broadcaster
   }
 
-  /** Whether this member counts towards quorums. One that waits to replace another does, although it owns no keys. */
+  /**
+   * Whether this member counts towards quorums. A member that waits to replace another one counts, although it owns no
+   * keys.
+   */
   get counts (): boolean {
     return !this.#ports.ownsNothing(this.#ports.view.self)
   }

@@ -1,5 +1,5 @@
-// Paces the sets of a long `setMany`, which would otherwise block the event loop and overload the owners. The call
-// still takes effect at once: a set that has not begun does so as soon as a later call concerns its key.
+// Paces the sets of a long `setMany`, which would otherwise block the event loop and overload the owners. To later
+// calls, all its sets still seem to have begun at once: a waiting set begins as soon as a later call concerns its key.
 
 import { subjectsOf, wideSubjectsOf } from './subjects.js'
 import type { KeyRemoval, Removal } from '../../rpc/wire/removal.js'
@@ -9,21 +9,24 @@ export const MAX_SETS = 1_000
 
 export interface Bulk {
   readonly group: string
-  /** Those of all its values. */
+  /** The tags of all its values. */
   readonly tags: readonly string[]
   /** The keys whose sets have not begun. */
   readonly keys: Set<string>
   readonly calledAt: number
   /** Encodes and sets the value of a key. Never rejects. */
   readonly set: (key: string) => Promise<unknown>
-  /** As `set`, in the async context of the `setMany`. A later call must not lend the set its own write scope. */
+  /**
+   * As `set`, in the async context of the `setMany`. A set that a later call begins must not become part of that call's
+   * write scope.
+   */
   readonly setEarly: (key: string) => Promise<unknown>
   /** Returns a promise if the event loop should run before the next set. */
   readonly giveWay: () => Promise<void> | undefined
 }
 
 export class BulkSets {
-  /** In the order of their calls, each with the writes that later calls have begun for it. */
+  /** The calls of `setMany` in progress, oldest first, each with the writes that later calls have begun for it. */
   readonly #open = new Map<Bulk, Array<Promise<unknown>>>()
 
   get isEmpty (): boolean {
@@ -60,7 +63,7 @@ export class BulkSets {
   /**
    * Call this before removals start. The sets that they would discard are replaced by one removal of their keys.
    * @param remove - carries that removal out
-   * @returns the ends of those removals
+   * @returns a promise for the end of each such removal
    */
   overtake (removals: readonly Removal[], remove: (removal: KeyRemoval) => Promise<void>): Array<Promise<void>> {
     const subjects = new Set(subjectsOf(removals))

@@ -1,6 +1,7 @@
-// Sees the removals of this member's callers through to the guarantee. A broadcast does not wait for a silent member
-// beyond its lease, but a member serves its own values without one. So if a silent member may own the removed values,
-// the removal waits until that member is declared dead, or is back and has acknowledged.
+// Completes the removals of this member's callers: it waits, and repeats their broadcast, until the guarantee holds. A
+// broadcast does not wait for a silent member beyond its lease, but a member serves its own values without one. So if a
+// silent member may own the removed values, the removal waits until that member is declared dead, or is back and has
+// acknowledged.
 
 import { InvalidationIncompleteError, notStarted } from '../../base/errors.js'
 import { hash32 } from '../../ring/hash-ring.js'
@@ -44,7 +45,7 @@ export class Completer {
   /**
    * Starts a write once the read fence is open. Otherwise a read is outdated:
    * 1. This process is frozen, and the others declare it dead.
-   * 2. It wakes, and takes its old members and its old ring for the present ones.
+   * 2. It wakes, and writes as if its members and its ring had not changed.
    */
   afterResync (start: () => Promise<void>): Promise<void> {
     const { view, clock } = this.#ports
@@ -86,7 +87,7 @@ export class Completer {
         throw new InvalidationIncompleteError({ group, members: rest.map(id => network.peer(id).peerId), cause })
       }
       if (outcome.isCancelled) {
-        // a member that still has a silent one on its ring would wait for it, with the bars raised
+        // let the others declare the silent member dead too. Otherwise they would wait for it, with the bars raised
         if (members.some(id => !view.has(id) && !network.peer(id).isGone)) await pause(clock, VERDICTS_WITHIN)
         removals = removals.map(repetitionOf)
       } else if (rest.length === 0) {

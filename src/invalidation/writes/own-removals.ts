@@ -33,11 +33,11 @@ export interface EarlierRemovals {
 
 interface OwnRemoval {
   readonly removals: readonly Removal[]
-  /** A member that has heard these has applied the removals. */
+  /** A member that has heard these tickets has applied the removals. */
   readonly tickets: readonly Ticket[]
   readonly appliedBy: string | undefined
   readonly ended: Promise<void>
-  /** The serial at its end. */
+  /** The value of the serial counter when the removal ended. */
   endedAt: number
   /** Built when a get first needs them. */
   subjects?: ReadonlySet<string>
@@ -50,7 +50,7 @@ export class OwnRemovals {
   readonly #open = new Set<OwnRemoval>()
   /** A copy of {@link #open} that gets share until it changes. */
   #list: readonly OwnRemoval[] | undefined
-  /** Orders the requests of gets among the news that a member has applied a removal. */
+  /** A counter that shows which came first: the request of a get, or the news that a member has applied a removal. */
   #serial = 0
 
   constructor (ports: Ports) {
@@ -94,7 +94,10 @@ export class OwnRemovals {
     }
   }
 
-  /** A removal usually ends in a moment. If it does not, it may be waiting for a third member, so this one is asked. */
+  /**
+   * Resolves when `member` has applied a removal. The removal usually ends in a moment. If it does not, it may be
+   * waiting for a third member, so `member` is asked directly.
+   */
   #untilApplied (own: OwnRemoval, member: string): Promise<void> {
     const { view, network, awake } = this.#ports
     const { tickets, ended } = own

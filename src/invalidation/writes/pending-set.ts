@@ -28,10 +28,10 @@ export class PendingSet {
   /** Undefined once it will not be sent again. */
   newValue: NewValue | undefined
   subjects: readonly string[] = []
-  /** The last one has given the value. The sets of the others were replaced while they waited. */
+  /** The last caller has given the value. The values of the earlier callers were replaced while they waited. */
   readonly callers: Caller[] = []
   readonly removal: KeyRemoval
-  /** The ends of the writes that it waits for. */
+  /** A promise for the end of each earlier write that the set waits for. */
   readonly earlier: ReadonlyArray<Promise<void>>
   readonly #parts: WriteParts
   readonly #done = Promise.withResolvers<void>()
@@ -89,7 +89,8 @@ export class PendingSet {
 
   /**
    * Ends a set that is not stored yet as a removal of its key. If the value has been sent, that takes two tickets. The
-   * set's own ends the owner's bar. The next one drops the value if it has arrived, or makes the owner refuse it.
+   * set's own ticket lifts the owner's bar. The next ticket drops the value if it has arrived, or makes the owner
+   * refuse it.
    *
    * @param remove - carries out the removal, under these tickets if there are any
    */

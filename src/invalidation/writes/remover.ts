@@ -119,7 +119,10 @@ export class Remover {
     return this.#parts.own.snapshot()
   }
 
-  /** The write behind so many tags has usually been committed, so refusing them would leave its values outdated. */
+  /**
+   * Replaces the removal of too many tags by a `clear`. The change to the database has usually been committed, so to
+   * refuse the call would leave outdated values.
+   */
   #clearingOf (removals: readonly Removal[]): Removal[] {
     const problem = `a removal names ${removals.length} tags, and at most ${MAX_REMOVED_TAGS} are removed one by one`
     const outcome = 'so all values of their groups are removed instead'
@@ -134,7 +137,7 @@ export class Remover {
     for (const { removals, callers, done } of all) done.resolve(this.#order.remove(distinct(removals), callers))
   }
 
-  /** Names the set of the keys' owners. */
+  /** Returns a string that is the same for removals whose keys have the same owners. */
   #ownersOf ({ keys, group }: KeyRemoval): string {
     const ring = this.#ports.view.ringOf(group)
     const owners = keys.map(key => ring.owner(key))
@@ -142,7 +145,7 @@ export class Remover {
   }
 }
 
-/** Leaves out repetitions, and makes one removal of those of keys. */
+/** Leaves out duplicates, and merges the removals of keys into one. */
 function distinct (removals: readonly Removal[]): Removal[] {
   const first = removals[0] as Removal
   if (first.kind === 'keys') return [{ ...first, keys: [...new Set(removals.flatMap(namesOf))] }]

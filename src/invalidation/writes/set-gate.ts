@@ -28,7 +28,7 @@ type IsAwaited = () => boolean | Promise<boolean>
 
 /**
  * The ticket of a set is odd if its call may be over before the owner has answered, because of a signal or
- * `maxWriteWait`. Only such sets pay for a question to their sender in a healthy cluster.
+ * `maxWriteWait`. In a healthy cluster, the owner asks the sender whether the caller still waits only for such a set.
  */
 export function newSetTicket (random: () => number, mayLeave: boolean): Ticket {
   const ticket = newTicket(random)
@@ -78,7 +78,7 @@ export class SetGate {
       : fence.resync().then(() => catchUp.beforeValuesOf(from))
     if (catchingUp !== undefined) await catchingUp
     const mayLeave = ticket % 2 === 1 && from !== view.self
-    // nobody gives up on a member within MAX_STANDSTILL of having answered it
+    // a sender does not give up on this member within MAX_STANDSTILL of having answered it, so its caller still waits
     const isPrompt = !mayLeave && catchingUp === undefined && waitsSince === undefined && !log.has(ticket) &&
       (from === view.self || arrivedAt < (network.peer(from).lease?.knownUntil ?? -Infinity) + MAX_STANDSTILL)
     const since = arrivedAt - 2 * INVALIDATION_TIMEOUT

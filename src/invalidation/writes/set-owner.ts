@@ -14,7 +14,10 @@ import type { RemovalLog } from '../removal-log.js'
 /** The options of a request that asks a member to store a value. */
 export const PATIENTLY = { timeout: INVALIDATION_TIMEOUT }
 
-/** A larger value would be sent in parts, which later requests overtake. It reaches its holder as any replica does. */
+/**
+ * A larger value would be sent in parts, which later requests overtake. So it reaches its holder later, like any other
+ * replica.
+ */
 const MAX_REPLACED_BYTES = 48 * 1024
 
 interface SetOwnerParts {
@@ -69,7 +72,8 @@ export class SetOwner {
   }
 
   /**
-   * Gives the value to the members that may have to answer for its key, ahead of the broadcast. Lost otherwise:
+   * Gives the value to the members that may have to answer for its key, ahead of the broadcast. Otherwise the value is
+   * lost:
    * 1. A member drops its replica of the old value.
    * 2. The owner dies before it has sent the new one.
    */

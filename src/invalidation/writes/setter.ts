@@ -39,7 +39,7 @@ export class Setter {
   }
 
   /**
-   * Has a value stored. If that fails, the set's ticket is still broadcast. Lost otherwise:
+   * Has a value stored. If that fails, the set's ticket is still broadcast. Otherwise a value is lost:
    * 1. The request waits at a frozen owner, and the set fails.
    * 2. The key is set at the next owner.
    * 3. The first owner wakes. Nobody has heard the ticket, so the request drops the newer value.

@@ -138,7 +138,7 @@ export class WriteCalls {
 
   /**
    * Calls `onOverdue` after `maxWait` milliseconds. An overdue set loses its value, so its wait begins again while the
-   * owners are still storing the sets that were called before it. Otherwise a burst would lose most of its values.
+   * owners are still storing the sets that were called before it. Otherwise most sets of a burst would be discarded.
    *
    * @param setAt - returns when the set was called, if the call is one, and its value is not stored yet
    * @returns a function that ends the wait
@@ -168,7 +168,7 @@ export class WriteCalls {
     }
   }
 
-  /** A stop reports the writes that it cuts off itself. */
+  /** Reports a failed write, unless the node's stop has ended it: the stop reports those writes itself. */
   readonly #report = (err: Error): void => {
     const { view, clock, warnOfWrite } = this.#ports
     if (!view.isOpen || clock.now() < this.#reportedAt + REPORT_INTERVAL) return

@@ -18,13 +18,19 @@ import type { Caller } from './write-calls.js'
 export class WriteOrder {
   readonly #ports: Ports
   readonly #parts: WriteParts
-  /** By subject. Those of a key are in the order of their calls. */
+  /** The sets in progress, by subject. The sets of a key are in the order of their calls. */
   readonly #sets = new Map<string, Set<PendingSet>>()
-  /** Sets that are listed only under their keys, with their tags. They need no more until a tag or group is removed. */
+  /**
+   * Sets that are listed only under their keys, with their tags. They are listed under their other subjects only when a
+   * tag or group is removed.
+   */
   readonly #listedByKey = new Map<PendingSet, readonly string[]>()
   /** By subject, a promise that resolves when all its removals so far have ended. */
   readonly #removals = new Map<string, Promise<void>>()
-  /** Removals in progress, by their results. They need no entry for each of their keys until a set is called. */
+  /**
+   * Removals in progress, by their results. They are listed by subject only when a set is called, which saves an entry
+   * for each key.
+   */
   readonly #unlisted = new Map<Promise<void>, readonly Removal[]>()
 
   constructor (ports: Ports, parts: WriteParts) {
@@ -67,7 +73,8 @@ export class WriteOrder {
       else this.#discard(set)
     }
     const rounds = [this.#send(removals, callers)]
-    // A value in transit may arrive after the first round. Then it has to expire, or others may be built from it
+    // The value of a set in transit may arrive after this broadcast. Then it still has to expire, or other values may
+    // be built from it before it is dropped. So the removals are broadcast again afterwards.
     if (inTransit.length > 0 && (expiries.length > 0 || removals[0]?.kind !== 'keys')) {
       rounds.push(Promise.all(inTransit).then(() => this.#send(removals, callers)))
     }
@@ -87,7 +94,8 @@ export class WriteOrder {
       if (other !== set) other.neverRepeat()
       if (other.state === 'stored') this.#unlist(other)
     }
-    // if its callers waited until the newer set may start, steady writes could keep them waiting forever
+    // discard the waiting set if the new one has to wait for further writes. Otherwise a steady flow of writes could
+    // keep its callers waiting forever
     if (set !== undefined && !containsAll(set.earlier, this.#before(newValue, ofKey))) this.#discard(set)
     if (set?.state === 'waiting') this.#unlist(set)
     else set = this.#enqueue(newValue, this.#before(newValue, ofKey))
@@ -100,7 +108,10 @@ export class WriteOrder {
     return set.done
   }
 
-  /** The ends of the writes that a set has to wait for. @param ofKey - the earlier sets of its key */
+  /**
+   * Returns a promise for the end of each write that a set has to wait for.
+   * @param ofKey - the earlier sets of its key
+   */
   #before ({ group, key, tags }: NewValue, ofKey: readonly PendingSet[]): Array<Promise<void>> {
     const sets = ofKey.filter(({ state }) => state === 'storing').map(({ stored }) => stored)
     const hasRemovals = this.#unlisted.size + this.#removals.size > 0
@@ -113,7 +124,10 @@ export class WriteOrder {
     return set
   }
 
-  /** Once the call that has given the value is over, any write of any process is later than that value. */
+  /**
+   * Discards a set that is not stored when its call ends. From then on, a write of any process counts as later than the
+   * set, and must not be overwritten by it.
+   */
   #discardOnLeave (set: PendingSet, caller: Caller): void {
     caller.onLeave = () => {
       if (set.callers.at(-1) !== caller) return
@@ -151,7 +165,7 @@ export class WriteOrder {
     return done
   }
 
-  /** The ends of the removals of some subjects. They never reject. */
+  /** Returns promises for the end of the removals of some subjects. They never reject. */
   #endsOf (subjects: readonly string[]): Array<Promise<void>> {
     const ends = this.#removals
     for (const [done, removals] of this.#unlisted) {

@@ -40,14 +40,17 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
    * many values as it may must still be able to remove some. @default none: it is answered at once
    */
   readonly quota?: 'requests' | 'removals'
-  /** Sent at once, however many requests wait for the peer: its answer may show whether they wait in vain. */
+  /**
+   * Sent at once, however many requests wait for the peer, because its answer may show whether the peer will answer
+   * them.
+   */
   readonly isUrgent?: true
   /**
    * The answer describes the peer's state, which may have changed unnoticed if the lease lapses before it arrives. The
    * request is then repeated; see rpc/contact.ts. @default the answer reports what the peer has done, and stays true
    */
   readonly needsLease?: true
-  /** Sent also to a peer that is marked unreachable, for it may be back. */
+  /** Sent also to a peer that is marked unreachable, because it may be back. */
   readonly reachesGivenUp?: true
   /** Waits, as a GET does, until this node has asked the peer for missed removals: the answer has values. */
   readonly awaitsCatchUp?: true

@@ -67,7 +67,10 @@ const FAILING = { factor: 3, share: 0.05, count: 10 }
 const BUSY = { factor: 3, gets: 3_000 }
 /** If this share of a group's gets fails, the finding is 'bad'. */
 const BAD_FAILURE_SHARE = 0.1
-/** A group mostly misses from one hit rate down, until it has the other again. It takes some gets in half a minute. */
+/**
+ * A group counts as mostly missing when its hit rate falls below `from`, and until it reaches `until` again. That
+ * requires at least `gets` gets in the last half minute.
+ */
 const MOSTLY_MISSES = { from: 0.4, until: 0.5, gets: 50 }
 
 /** Advice by the anchor of its section. */
