@@ -7,7 +7,7 @@ import { MemberTable } from './member-table.js'
 import type { MembershipContext, News } from './context.js'
 import type { MemberChange, MemberStates } from './member-states.js'
 
-interface ClientListInit extends Pick<MembershipContext, 'clock'> {
+interface ClientListInit extends Pick<MembershipContext, 'clock' | 'transport'> {
   self: string
   /** The members that this node watches itself, which are the owners. */
   table: Pick<MemberTable, 'get' | 'isMember' | 'presentCount'>
@@ -20,6 +20,8 @@ export class ClientList {
   readonly #list = new MemberTable()
   /** The owner that has last sent a whole list. Only its changes fit that list. */
   #reporter: string | undefined
+  /** The clients that no owner has named, and that are listed as long as their connections last. */
+  readonly #connectedOnly = new Set<string>()
 
   constructor (init: ClientListInit) {
     this.#init = init
@@ -63,6 +65,7 @@ export class ClientList {
     const adopted = this.#adopt(record)
     const known = this.#list.get(record.id)
     if (known === undefined || !supersedes(known, adopted)) this.#replace(adopted)
+    if (record.id === from && !this.#hasOwner) this.#connectedOnly.add(from)
   }
 
   /** An owner of version 0.5 sends no news, so each of its tables stands for a whole list. */
@@ -72,12 +75,12 @@ export class ClientList {
 
   /** An owner is lost. If it was the last one, the next owner says which clients are left. */
   onOwnerLost (): void {
-    if (!this.#hasOwner) this.#dropUnless(() => false)
+    if (!this.#hasOwner) this.#dropUnnamed([])
   }
 
-  /** Without an owner, only its connection shows that a client is there. */
   disconnected (id: string): void {
-    if (!this.#hasOwner) this.#dropUnless(other => other !== id)
+    const record = this.#list.get(id)
+    if (this.#connectedOnly.delete(id) && isPresent(record)) this.#drop(record)
   }
 
   /** Deletes the record of a member that has turned out to be an owner. */
@@ -92,6 +95,7 @@ export class ClientList {
   clear (): void {
     this.#reporter = undefined
     this.#list.clear()
+    this.#connectedOnly.clear()
   }
 
   get #hasOwner (): boolean {
@@ -122,6 +126,7 @@ export class ClientList {
   #replace (record: MemberRecord): void {
     const { clock, onChange } = this.#init
     const known = this.#list.get(record.id)
+    this.#connectedOnly.delete(record.id)
     if (isDeepStrictEqual(known, record)) return
     this.#list.delete(record.id)
     this.#list.merge(record, clock.now())
@@ -131,16 +136,16 @@ export class ClientList {
 
   #dropUnnamed (records: readonly MemberRecord[]): void {
     const named = new Set(records.map(({ id }) => id))
-    this.#dropUnless(id => named.has(id))
+    this.#reporter = undefined
+    for (const record of this.#list.present().filter(({ id }) => !named.has(id))) {
+      if (this.#init.transport.isConnected(record.id)) this.#connectedOnly.add(record.id)
+      else this.#drop(record)
+    }
   }
 
-  /** Drops the clients for which nobody vouches any more. They may be alive, so any later record brings them back. */
-  #dropUnless (isKept: (id: string) => boolean): void {
-    this.#reporter = undefined
-    for (const record of this.#list.present()) {
-      if (isKept(record.id)) continue
-      this.#list.delete(record.id)
-      this.#init.onChange({ kind: 'leave', member: { ...record, state: 'left' } })
-    }
+  /** The client may be alive, so any later record brings it back. */
+  #drop (record: MemberRecord): void {
+    this.#list.delete(record.id)
+    this.#init.onChange({ kind: 'leave', member: { ...record, state: 'left' } })
   }
 }

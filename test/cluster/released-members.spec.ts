@@ -139,7 +139,7 @@ describe('members of the last release and of today', function () {
   })
 
   for (const owners of [['released', 'released'], ['released', 'new'], ['new', 'new']] as const) {
-    it(`see each other as clients, and get each other's removals, with owners that are ${owners.join(' and ')}`, async () => {
+    it(`see each other as clients, and share removals, with ${owners.join(' and ')} owners`, async () => {
       for (const [i, version] of owners.entries()) await join(version, `owner ${i}`)
       const clients: Member[] = []
       for (const version of ['new', 'released', 'new'] as const) {

@@ -16,7 +16,7 @@ describe('a client-only member', () => {
   describe('that has the only loader', () => {
     it('does not run it for the has() of a member that has not heard of that loader yet', async () => {
       const cluster = await startCluster(['store', 'web', 'worker'], byName)
-      // two client-only members have no connection, so only the store's news tells the worker that web announces its groups
+      // two client-only members have no connection, so only the store tells the worker that web announces its groups
       const { ring } = GroupHandle.stateOf(cluster.member('worker').group('other') as GroupHandle<unknown>)
       await eventually(() => ring.mayLoad().length > 0)
       const loads: string[] = []
@@ -56,7 +56,7 @@ describe('a client-only member', () => {
       const cluster = await start()
       const events: string[] = []
       for (const kind of ['join', 'leave', 'fail'] as const) {
-        cluster.member('a').addEventListener(`member:${kind}`, ({ detail }) => { events.push(`${kind} ${detail.name}`) })
+        cluster.member('a').addEventListener(`member:${kind}`, event => { events.push(`${kind} ${event.detail.name}`) })
       }
       await Promise.all([cluster.member('a').ready({ members: 5 }), cluster.add('c', {}, ['store1'])])
       await sleep(40_000)
@@ -193,7 +193,7 @@ describe('a client-only member', () => {
       })
     }
 
-    it('keeps its values, and can write throughout, if the old store stops as soon as the new one is ready', async () => {
+    it('keeps its values, and can always write, if the old store stops as soon as the new one is ready', async () => {
       const cluster = await startCluster<'store' | 'store2' | 'web'>(['store', 'web'], byName)
       const { web } = await cluster.group(unlessStore({ hot: false as const }))
       const keys = cluster.keys(20)

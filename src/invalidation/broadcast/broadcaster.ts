@@ -173,7 +173,9 @@ export class Broadcaster {
     const failures: unknown[] = []
     let until: number | undefined
     const mayRetry = (): boolean => isClient && view.isOpen && awake.now() < (until ??= awake.now() + CLIENT_PATIENCE)
-    let outcome = await retry(this.#ports, RETRY, () => this.#askLeaders(submission, failures), mayRetry).catch(() => {})
+    const ask = (): Promise<BroadcastEnd | undefined> => this.#askLeaders(submission, failures)
+    // the errors are logged, and this member leads instead
+    let outcome = await retry(this.#ports, RETRY, ask, mayRetry).catch(() => undefined)
     if (outcome === undefined) {
       // all owners lose a leader at the same time. If each led in its place, there would be a broadcast for each
       const isLeaderLost = !isClient && !isRecovery && failures.some(err => !(err instanceof LeaderStalledError))

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { ClientList } from '../../../src/membership/client-list.js'
 import { MemberTable } from '../../../src/membership/member-table.js'
+import { contextOf } from '../../support/membership-context.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { alive } from '../../support/records.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'
@@ -16,7 +17,8 @@ describe("a client's list of the other clients", () => {
     const table = new MemberTable()
     for (const record of [client('me'), alive('s1'), alive('s2')]) table.merge(record, 0)
     const states = { delete () {}, offerSponsor () {} }
-    list = new ClientList({ self: 'me', table, states, clock: new FakeClock(), onChange () {} })
+    const context = contextOf(new FakeClock(), Math.random, { isConnected: id => id === 'connected' })
+    list = new ClientList({ ...context, self: 'me', table, states, onChange () {} })
   })
 
   it('takes changes only from the owner that has sent the whole list', () => {
@@ -36,6 +38,14 @@ describe("a client's list of the other clients", () => {
   it("ignores a table that arrives after its reporter's list", () => {
     list.hear('s1', { isWhole: true, records: [] })
     list.learn('s2', client('x'))
+    expect(listed()).to.deep.equal([])
+  })
+
+  it('keeps a client that its reporter does not know for as long as the two are connected', () => {
+    list.learn('s1', client('connected'))
+    list.hear('s1', { isWhole: true, records: [] })
+    expect(listed()).to.deep.equal(['connected'])
+    list.disconnected('connected')
     expect(listed()).to.deep.equal([])
   })
 
