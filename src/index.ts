@@ -108,11 +108,19 @@ export type { ClusterSecurity, ClusterSecurityInit }
 // These functions import libp2p lazily, so a process that starts no node does not load it.
 
 /**
- * Starts a member with a libp2p node of its own: TCP, Noise, Yamux, gossipsub. Each call starts another member, so
- * where a development server evaluates the module again, keep the promise on `globalThis`.
+ * Starts a member of a cluster, and resolves when it listens. The member has a libp2p node of its own, with TCP, Noise,
+ * Yamux and gossipsub. It looks for the others in the background; {@link Groupcache.ready} waits for them.
  *
- * @throws InvalidParametersError when an option is wrong
- * @throws ListenError when it cannot listen (a port in use, an address of another host)
+ * Each call starts another member, so where a development server evaluates the module again, keep the promise on
+ * `globalThis`.
+ *
+ * @throws InvalidParametersError when an option is wrong or unknown
+ * @throws ListenError when it cannot listen, because a port is in use or an address belongs to another host
+ * @example
+ * import { createGroupcache } from 'groupcache'
+ *
+ * const cache = await createGroupcache({ cluster: 'shop', secret })
+ * await cache.ready({ members: 2, allowAlone: true })
  */
 export async function createGroupcache (options?: GroupcacheOptions): Promise<StandaloneGroupcache> {
   const callers = callersOf(createGroupcache, CHECKED_CALLERS)
@@ -122,18 +130,17 @@ export async function createGroupcache (options?: GroupcacheOptions): Promise<St
 }
 
 /**
- * Gives an application's own libp2p node the options `secret` and `allow` of `createGroupcache`. Only members
- * can then connect to that node, for any of its protocols. Adding another encrypter next to these lets
- * everybody in again.
+ * Gives an application's own libp2p node the options `secret` and `allow` of `createGroupcache`. Only members can then
+ * connect to that node, for any of its protocols. Adding another encrypter next to these lets everybody in again.
  *
- * ```ts
+ * @throws InvalidParametersError when an option is wrong; it never shows a secret
+ * @example
+ * import { clusterSecurity, gossipsubSettings, groupcache } from 'groupcache'
+ *
  * const libp2p = await createLibp2p({
  *   ...await clusterSecurity({ cluster: 'shop', secret }),
  *   services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ cluster: 'shop' }) }
  * })
- * ```
- *
- * @throws InvalidParametersError when an option is wrong; it never shows a secret
  */
 export async function clusterSecurity (init?: ClusterSecurityInit): Promise<ClusterSecurity> {
   return (await import('./transport/cluster-security.js')).clusterSecurity(init)

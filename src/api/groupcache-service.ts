@@ -513,10 +513,19 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 }
 
 /**
- * Groupcache as a service of a libp2p node that the application already runs. The node needs the
- * identify service and, unless `membership` is 'manual', gossipsub as `pubsub`, with `gossipsubSettings`.
+ * Runs the cache as a service of a libp2p node that the application already has. That node needs the identify service
+ * and, unless `membership` is `'manual'`, gossipsub as `pubsub`, with {@link gossipsubSettings}.
  *
  * @throws InvalidParametersError when an option is wrong
+ * @see docs/security.md#your-own-libp2p-node
+ * @example
+ * import { gossipsubSettings, groupcache } from 'groupcache'
+ *
+ * const libp2p = await createLibp2p({
+ *   // and your transports, encrypters and stream muxers
+ *   services: { identify: identify(), pubsub: gossipsub(gossipsubSettings), cache: groupcache({ cluster: 'shop' }) }
+ * })
+ * const users = libp2p.services.cache.group('users', { load })
  */
 export function groupcache (init: GroupcacheInit = {}): (components: GroupcacheComponents) => Groupcache {
   // checked now, where the mistake was made, and not when the node is built

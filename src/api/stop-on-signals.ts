@@ -19,29 +19,31 @@ const IGNORED_AFTER = 100
  */
 const all = ofProcess('signals', () => ({ listeners: new WeakSet<object>(), stopping: 0 }))
 
+/** What {@link stopOnSignals} stops: a cache, or a libp2p node that runs one. */
 export interface Stoppable {
+  /** Leaves the cluster. */
   stop (): Promise<void>
   /** The part of stopping that can run while the web server still answers requests. */
   handOver? (): Promise<void>
 }
 
 /**
- * Stops a node when this process gets a signal: the node hands over its values, waits for the server's requests, for
- * `drain` and for its own writes, and leaves the cluster. Then the process ends by that signal, unless others listen
- * for it. Another Ctrl-C, a second or more after the first, ends it at once. If a step fails, the warning
+ * Stops a cache gracefully when this process gets a signal. The cache hands over its values, waits for the server's
+ * requests, for `drain` and for its own writes, and leaves the cluster. Then the process ends by that signal, unless
+ * others listen for it. Another Ctrl-C, a second or more after the first, ends it at once. If a step fails, the warning
  * `GROUPCACHE_STOP_FAILED` says why, and the other steps still run.
  *
- * ```ts
- * const cache = await createGroupcache()
- * stopOnSignals(cache, { server: app.listen(3000), drain: () => worker.close() })
- * ```
- *
- * Give the process 20 s with the default timeouts: Kubernetes waits for 30 s, PM2 for 1.6 s
+ * With the default timeouts, give the process 20 seconds. Kubernetes waits for 30 seconds, but PM2 for only 1.6
  * (`kill_timeout`).
  *
  * @param options - the options, or just the list of signals
- * @throws InvalidParametersError for a wrong option
  * @returns a function that removes the signal listeners
+ * @throws InvalidParametersError for a wrong option
+ * @see docs/deploying.md#graceful-shutdown
+ * @example
+ * import { stopOnSignals } from 'groupcache'
+ *
+ * stopOnSignals(cache, { server: server.listen(3000) })
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
   const { signals = SIGNALS, unlessHandled, ...steps } = stopOptions(options)

@@ -26,26 +26,51 @@ interface BunServer { readonly pendingRequests: number, stop (closeActiveConnect
 interface DenoServer { readonly finished: Promise<void>, shutdown (): Promise<void> }
 
 export interface StopOptions {
-  /** @default ['SIGTERM', 'SIGINT'] */
+  /**
+   * The signals that stop the cache.
+   * @default ['SIGTERM', 'SIGINT']
+   * @example
+   * stopOnSignals(cache, { signals: ['SIGTERM', 'SIGINT', 'SIGHUP'] })
+   */
   signals?: readonly NodeJS.Signals[] | undefined
   /**
-   * This process's web server: one of `node:http`, or that of Express (`app.listen()`), Fastify (`app.server`), Hono
-   * (`serve()`), `Bun.serve()` or `Deno.serve()`. It ends before the cache does: it takes no more connections, and
-   * answers the requests that it has, which may still need the cache.
+   * This process's web server, which ends before the cache does. It takes no more connections, and answers the requests
+   * that it has, which may still need the cache.
+   *
+   * Pass a server of `node:http`, or that of Express (`app.listen()`), Fastify (`app.server`), Hono (`serve()`),
+   * `Bun.serve()` or `Deno.serve()`.
+   *
+   * @default none
+   * @example
+   * stopOnSignals(cache, { server })
    */
   server?: NodeServer | BunServer | DenoServer | undefined
   /**
    * Ends other work that needs the cache, as `() => worker.close()` does for a queue. It is called at the signal, while
    * the server ends, and the cache stops when its promise has settled.
+   *
+   * @default none
+   * @example
+   * declare const worker: { close (): Promise<void> }
+   *
+   * stopOnSignals(cache, { drain: () => worker.close() })
    */
   drain?: (() => unknown) | undefined
   /**
    * How long the requests and `drain` may take. Then the server's connections are closed, and the cache stops.
    * WebSockets, sessions of HTTP/2 and the connections of `Deno.serve()` are waited for as long, and may stay open.
-   * @default 5_000
+   *
+   * @default '5s'
+   * @example
+   * stopOnSignals(cache, { server, timeout: '10s' })
    */
   timeout?: Duration | undefined
-  /** Do nothing if the application has a listener of its own for the signal, and so stops the cache. @default false */
+  /**
+   * Does nothing if the application has a listener of its own for the signal. That listener must then stop the cache.
+   * @default false
+   * @example
+   * stopOnSignals(cache, { unlessHandled: true })
+   */
   unlessHandled?: boolean | undefined
 }
 
@@ -93,7 +118,13 @@ export async function endsWithin (ms: number, work: unknown): Promise<boolean> {
  * Has a web server answer the requests that it has, and take no more. Unlike `server.close()`, it does not wait for
  * clients that keep using their connections.
  *
- * @param timeout - see {@link StopOptions.timeout}
+ * @param timeout - how long the requests may take, by default 5 seconds; see {@link StopOptions.timeout}
+ * @throws InvalidParametersError when `server` is not a web server, or `timeout` is not a duration
+ * @example
+ * import { endServer } from 'groupcache'
+ *
+ * await endServer(server, '10s')
+ * await cache.stop()
  */
 export async function endServer (server: NonNullable<StopOptions['server']>, timeout?: Duration): Promise<void> {
   const ms = stopOptions({ server, timeout }).timeout

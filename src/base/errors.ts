@@ -27,9 +27,11 @@ function causeOf ({ cause }: ErrorOptions): ErrorOptions | undefined {
 
 /** The fields of the errors that concern the value of one key. */
 abstract class KeyError extends Error {
+  /** The name of the group. */
   readonly group: string
+  /** The key. It is not enumerable if the group has private keys. */
   declare readonly key: string
-  /** The member at which it happened; undefined = this one. */
+  /** The member at which it happened, or `undefined` for this one. */
   readonly peerId: PeerId | undefined
 
   constructor (message: string, init: KeyErrorInit) {
@@ -129,13 +131,17 @@ export class LoadError extends KeyError {
   earlier: Error | undefined = undefined
   /** See {@link LoadCircleError}: it travels with the error. */
   readonly circle?: LoadCircleError['circle']
+  /** The HTTP status of `cause`. */
   declare readonly status?: number
+  /** The same as `status`, for frameworks that read this name. */
   declare readonly statusCode?: number
   /** Whether the client may see the message. */
   declare readonly expose?: boolean
+  /** The HTTP headers of `cause`. */
   declare readonly headers?: object
   /** Marks errors of `@hapi/boom`; hapi looks for it. */
   declare readonly isBoom?: boolean
+  /** The response of an error of `@hapi/boom`. */
   declare readonly output?: object
 
   constructor (init: KeyErrorInit & { reason?: string }) {
@@ -252,7 +258,9 @@ export function isAnswer (err: unknown): boolean {
 /** A member was asked for a group that it does not have (a rolling deploy, most often). */
 export class GroupNotFoundError extends Error {
   override name = 'GroupNotFoundError'
+  /** The name of the group. */
   readonly group: string
+  /** The member that lacks it, or `undefined` for this one. */
   readonly peerId: PeerId | undefined
 
   constructor (group: string, peerId?: PeerId) {
@@ -262,9 +270,10 @@ export class GroupNotFoundError extends Error {
   }
 }
 
-/** `group()` was called twice with one name on one node. */
+/** `cache.group` or `cache.memoize` has defined one name twice in one process. */
 export class DuplicateGroupError extends Error {
   override name = 'DuplicateGroupError'
+  /** The name of the group. */
   readonly group: string
 
   constructor (group: string) {
@@ -292,11 +301,12 @@ export class OwnerUnreachableError extends KeyError {
 }
 
 /**
- * A removal could not be completed: the members named may still answer with the removed values, which
- * are gone everywhere else. Remove again; `cause` is the failure of the first of these members.
+ * A write could not be completed: the members named may still answer with the outdated values, which are gone
+ * everywhere else. Repeat the call. `cause` is the failure of the first of these members.
  */
 export class InvalidationIncompleteError extends Error {
   override name = 'InvalidationIncompleteError'
+  /** The name of the group, or the empty string for all groups. */
   readonly group: string
   /** The members that were not reached. Empty if this process lacks its quorum, or knows no member with keys. */
   readonly members: readonly PeerId[]
@@ -314,6 +324,7 @@ export class InvalidationIncompleteError extends Error {
 /** A peer could not be connected to, or is not a member of this cluster. The ring is unchanged. */
 export class PeerUnreachableError extends Error {
   override name = 'PeerUnreachableError'
+  /** The peer that was dialled. */
   readonly peer: string
   /** Its host answered that nothing listens there, at every address: the process is gone. */
   readonly refused: boolean
@@ -326,11 +337,12 @@ export class PeerUnreachableError extends Error {
 }
 
 /**
- * A peer and this node refuse each other: their secrets or their clusters differ, or this node's
- * `allow` does not list it; `cause` is what libp2p said. The ring is unchanged.
+ * A peer and this member refuse each other: their secrets or their clusters differ, or this member's `allow` does not
+ * list it; `cause` is what libp2p said. The ring is unchanged.
  */
 export class HandshakeRefusedError extends Error {
   override name = 'HandshakeRefusedError'
+  /** The peer that was dialled. */
   readonly peer: string
 
   constructor (peer: string, reason: string, cause?: unknown) {
@@ -340,7 +352,7 @@ export class HandshakeRefusedError extends Error {
 }
 
 /**
- * This node cannot listen: a port is in use, or an address is another host's; `cause` is what libp2p said. It is not
+ * This member cannot listen: a port is in use, or an address is another host's; `cause` is what libp2p said. It is not
  * started.
  */
 export class ListenError extends Error {
@@ -365,12 +377,12 @@ export class ProtocolViolationError extends Error {
   override name = 'ProtocolViolationError'
 }
 
-/** The node was stopped, or a stream closed, with the request still open. */
+/** The member was stopped, or a stream closed, with the request still open. */
 export class ConnectionLostError extends Error {
   override name = 'ConnectionLostError'
 }
 
-/** An older live process has this node's name. That process stays on the ring, and this node is not on it. */
+/** An older live process has this member's name. That process stays on the ring, and this member is not on it. */
 export class NameTakenError extends Error {
   override name = 'NameTakenError'
   /** The name. */

@@ -38,16 +38,22 @@ const RETRY = { first: 250, max: 10_000, every: 1_000 }
 const TRY_OTHERS_AFTER = 1_000
 
 /**
- * Dials each address, and keeps it connected forever: a seed that is down is redialled with jittered
- * backoff of up to 10 s. Addresses need no peer id: `cache-0.internal:4001` is enough.
- * `cache-0.internal:4001-4016` stands for one address for each port.
- * This node's own address among them does nothing. A name may resolve to several members, this node
- * among them, and the system always returns the same one first, so all of them are dialled. Only the first 1,000
- * addresses count.
+ * Finds members at fixed addresses. It dials each address, and keeps it connected forever: one that is down is
+ * redialled with a back-off of up to 10 seconds.
  *
- * libp2p's own bootstrap module dials once and drops addresses without a peer id, hence this one.
+ * An address needs no peer id: `cache-0.internal:4001` is enough, and `cache-0.internal:4001-4016` stands for one
+ * address for each port. This member's own address among them does nothing. If a name resolves to several addresses,
+ * all of them are dialled. Only the first 1,000 addresses count.
  *
+ * @privateRemarks libp2p's own bootstrap module dials once and drops addresses without a peer id, hence this one.
  * @throws InvalidParametersError when an address is neither `host:port` nor a multiaddr, or an option is wrong
+ * @example
+ * import { bootstrap } from 'groupcache'
+ *
+ * await createGroupcache({
+ *   listen: ['0.0.0.0:4001'],
+ *   discovery: [bootstrap(['cache-0.internal:4001', 'cache-1.internal:4001'])]
+ * })
  */
 export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: BootstrapInit = {}): Discovery {
   if (!Array.isArray(addresses)) refuse('bootstrap', 'an array of multiaddrs or of host:port', addresses)

@@ -17,18 +17,43 @@ export interface DnsInit {
   /**
    * The name whose A and AAAA records list the members; or, in the form `_service._proto.name`, whose SRV records do.
    * The system's search domains apply, unless the name ends with a dot or a `resolver` is given.
+   *
+   * @example
+   * import { dns } from 'groupcache'
+   *
+   * dns({ hostname: '_groupcache._tcp.shop-cache.internal' })
    */
   hostname: string
   /**
    * The port on which the members listen. Required unless `hostname` is an SRV name; there it overrides the records'
    * ports. With a range such as `'4001-4016'`, each port is tried.
+   *
+   * @default the ports of the SRV records
+   * @example
+   * import { dns } from 'groupcache'
+   *
+   * dns({ hostname: 'shop-cache', port: '4001-4016' })
    */
   port?: number | string | undefined
-  /** Time between two look-ups, give or take a quarter. @default 10_000 */
+  /**
+   * The time between two look-ups, give or take a quarter.
+   * @default '10s'
+   * @example
+   * import { dns } from 'groupcache'
+   *
+   * dns({ hostname: 'shop-cache', port: 4001, interval: '5s' })
+   */
   interval?: Duration | undefined
   /**
    * Resolves the names.
    * @default the system's name servers, and for what they do not know, the system itself (/etc/hosts)
+   * @example
+   * import { dns } from 'groupcache'
+   * import { Resolver } from 'node:dns/promises'
+   *
+   * const resolver = new Resolver()
+   * resolver.setServers(['127.0.0.1:8600'])
+   * dns({ hostname: 'shop.service.consul', port: 4001, resolver })
    */
   resolver?: NameResolver | undefined
   /** For tests. @default the system clock */
@@ -43,12 +68,16 @@ const QUERY = { timeout: 2_000, tries: 2 }
 const EAGER = { jitter: 0.25, first: 500 }
 
 /**
- * Resolves a name at once and then every `interval`, and connects to all addresses that it has. No peer
- * ids are needed, and this node's own address among them does no harm. In manual mode the nodes that answer
- * at the addresses become the peers; otherwise the addresses that are not connected yet are dialled. If the resolver
- * fails, or returns no address, the known addresses stay.
+ * Finds members by the records of a DNS name, such as that of a headless Service in Kubernetes. It resolves the name at
+ * once and then every `interval`, and connects to all its addresses. No peer ids are needed, and this member's own
+ * address among them does no harm. With manual membership, the peers that answer at the addresses become the members.
+ * If the resolver fails, or returns no address, the known addresses stay.
  *
  * @throws InvalidParametersError when an option is wrong, or the port is missing
+ * @example
+ * import { dns } from 'groupcache'
+ *
+ * await createGroupcache({ listen: ['0.0.0.0:4001'], discovery: [dns({ hostname: 'shop-cache', port: 4001 })] })
  */
 export function dns (init: DnsInit): Discovery {
   const known = optionsObject<DnsInit>('dns options', objectOption('dns options', init), [

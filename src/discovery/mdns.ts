@@ -8,11 +8,27 @@ import type { Duration } from '../base/types/group.js'
 import type { Discovery } from '../base/types/groupcache.js'
 
 export interface MdnsInit {
-  /** Time between two queries. @default 10_000 */
+  /**
+   * The time between two queries.
+   * @default '10s'
+   * @example
+   * import { mdns } from 'groupcache'
+   *
+   * mdns({ interval: '30s' })
+   */
   interval?: Duration | undefined
 }
 
-/** Finds the nodes of the same cluster on the LAN. Clouds have no multicast: use dns, bootstrap or pull there. */
+/**
+ * Finds the members of the same cluster on the local network, by multicast DNS. It is the default. Clouds have no
+ * multicast: use `dns`, `bootstrap` or `pull` there.
+ *
+ * @throws InvalidParametersError when an option is wrong
+ * @example
+ * import { mdns } from 'groupcache'
+ *
+ * await createGroupcache({ discovery: [mdns()] })
+ */
 export function mdns (init: MdnsInit = {}): Discovery {
   const known = optionsObject('mdns options', init, ['interval'])
   const interval = durationOption('mdns interval', known.interval, 10_000)
@@ -20,15 +36,28 @@ export function mdns (init: MdnsInit = {}): Discovery {
 }
 
 export interface HostInit {
-  /** Time between two queries, after the first second. @default 5_000 */
+  /**
+   * The time between two queries, after the first second.
+   * @default '5s'
+   * @example
+   * import { host } from 'groupcache'
+   *
+   * host({ interval: '1s' })
+   */
   interval?: Duration | undefined
   /** For tests. @default the system clock */
   clock?: Clock | undefined
 }
 
 /**
- * Finds the nodes of the same cluster in other processes of this machine: PM2, node:cluster, tests, demos. Nothing
+ * Finds the members of the same cluster in other processes of this machine: PM2, `node:cluster`, tests, demos. Nothing
  * leaves the loopback interface, and only loopback addresses are announced.
+ *
+ * @throws InvalidParametersError when an option is wrong
+ * @example
+ * import { host } from 'groupcache'
+ *
+ * await createGroupcache({ listen: ['127.0.0.1:4001-4016'], discovery: [host()] })
  */
 export function host (init: HostInit = {}): Discovery {
   const known = optionsObject('host options', init, ['interval', 'clock'])

@@ -7,23 +7,42 @@ import type { Discovery } from '../base/types/groupcache.js'
 import type { Clock } from '../util/clock.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
+/** Returns the addresses of all members. It should throw if it cannot find them out. */
 export type PullFunction = (options: {
   signal: AbortSignal
 }) => Iterable<string | Multiaddr> | Promise<Iterable<string | Multiaddr>>
 
 export interface PullInit {
-  /** Time between two calls. @default 10_000 */
+  /**
+   * The time between two calls.
+   * @default '10s'
+   * @example
+   * import { pull } from 'groupcache'
+   *
+   * pull(() => ['10.0.0.7:4001'], { interval: '1m' })
+   */
   interval?: Duration | undefined
   /** For tests. @default the system clock */
   clock?: Clock | undefined
 }
 
 /**
- * Calls `fn` at once and then every `interval`; it returns the addresses of all nodes, its own
- * included if that is easier. In manual mode they become the peers; otherwise those not connected
- * yet are dialled. If `fn` throws, or returns no addresses, the known addresses stay. After
- * 30 s without an answer its signal aborts, and it is called again. Of more than 1,000 addresses the
- * first 1,000 count.
+ * Finds members by calling your function, which may ask a registry or a table. It calls `fn` at once and then every
+ * `interval`. `fn` returns the addresses of all members, and may include this one's. With manual membership they become
+ * the members; otherwise those that are not connected yet are dialled.
+ *
+ * If `fn` throws, or returns no addresses, the known addresses stay. After 30 seconds without an answer its signal
+ * aborts, and it is called again. Only the first 1,000 addresses count.
+ *
+ * @throws InvalidParametersError when `fn` is not a function, or an option is wrong
+ * @example
+ * import { pull } from 'groupcache'
+ *
+ * const registry = pull(async ({ signal }) => {
+ *   const response = await fetch('http://registry.internal/shop-cache', { signal })
+ *   return await response.json() as string[]
+ * })
+ * await createGroupcache({ discovery: [registry] })
  */
 export function pull (fn: PullFunction, init: PullInit = {}): Discovery {
   functionOption('pull', fn)

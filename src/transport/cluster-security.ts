@@ -14,12 +14,34 @@ import type {
   ComponentLogger, ConnectionEncrypter, ConnectionGater, Metrics, PeerId, PrivateKey, Upgrader
 } from '@libp2p/interface'
 
+/** The argument of `clusterSecurity`. */
 export interface ClusterSecurityInit {
-  /** As given to `groupcache`. @default 'default' */
+  /**
+   * The name of the cluster, as it is given to `groupcache`.
+   * @default 'default'
+   * @example
+   * import { clusterSecurity } from 'groupcache'
+   *
+   * await clusterSecurity({ cluster: 'shop', secret })
+   */
   cluster?: string | undefined
-  /** See GroupcacheOptions. */
+  /**
+   * As {@link GroupcacheOptions.secret} of `createGroupcache`.
+   * @default none
+   * @example
+   * import { clusterSecurity } from 'groupcache'
+   *
+   * await clusterSecurity({ secret })
+   */
   secret?: Secret | readonly Secret[] | undefined
-  /** See GroupcacheOptions. */
+  /**
+   * As {@link GroupcacheOptions.allow} of `createGroupcache`.
+   * @default all peers
+   * @example
+   * import { clusterSecurity } from 'groupcache'
+   *
+   * await clusterSecurity({ allow })
+   */
   allow?: ReadonlyArray<string | PeerId> | undefined
 }
 

@@ -1,8 +1,13 @@
 // The settings of gossipsub.
 
 /**
- * Gossipsub settings, also for a node that brings its own gossipsub. Members must not be penalised for sharing a host
- * (gossipsub drops all traffic from the 12th on), and the news of an idle cluster should cost nothing.
+ * The settings that gossipsub needs in your own libp2p node. They keep members from being penalised for sharing a host
+ * (gossipsub drops all traffic from the 12th on), and keep an idle cluster cheap.
+ *
+ * @example
+ * import { gossipsubSettings } from 'groupcache'
+ *
+ * const pubsub = gossipsub(gossipsubSettings)
  */
 export const gossipsubSettings = {
   allowPublishToZeroTopicPeers: true,

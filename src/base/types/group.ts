@@ -4,16 +4,27 @@ import './web-types.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
-/** Milliseconds, or a string with a unit of the `ms` package: `'30s'`, `'1.5 h'`, `'2 days'`. */
+/**
+ * A number of milliseconds, or a string with a unit of the `ms` package: `'30s'`, `'1.5h'`, `'2 days'`. A string
+ * without a unit is refused. The durations that the cache returns are always numbers of milliseconds.
+ */
 export type Duration = number | string
 
-/** Bytes, or a string with a unit: `'200MB'`, `'10 MiB'`, `'512Mi'`. */
+/**
+ * A number of bytes, or a string with a unit: `'200MB'`, `'10 MiB'`, `'512Mi'`. `kB`, `MB`, `GB` and `TB` are powers of
+ * 1,000; all other units are powers of 1,024. The sizes that the cache returns are always numbers of bytes.
+ */
 export type Size = number | string
 
+/**
+ * `'suspect'`: it has missed a probe, and still owns its keys. `'dead'`: it was declared dead. `'left'`: it has left
+ * the cluster gracefully.
+ */
 export type MemberState = 'alive' | 'suspect' | 'dead' | 'left'
 
-/** One node of the cluster, as this node sees it. */
+/** One process of the cluster, as this process sees it. */
 export interface Member {
+  /** Its cryptographic identity; see {@link GroupcacheOptions.privateKey}. */
   readonly peerId: PeerId
   /** Its `name` option, or else its peer id. */
   readonly name: string
@@ -22,12 +33,13 @@ export interface Member {
    * every member that the cache returns; optional only for objects that an application builds itself.
    */
   readonly displayName?: string
-  /** This node itself. */
+  /** Whether it is this process. */
   readonly self: boolean
+  /** Whether it is alive. */
   readonly state: MemberState
   /**
-   * Its share of the ring, relative to the others'. 0 = it owns no keys: it is client-only, waits for a ring position,
-   * or is handing over its values before it leaves.
+   * Its share of the keys, relative to the others'. With 0 it owns no keys: it is client-only, waits for a ring
+   * position, or is handing over its values before it leaves.
    */
   readonly weight: number
   /**
@@ -35,40 +47,81 @@ export interface Member {
    * number replaces one with a lower number.
    */
   readonly incarnation: number
+  /** The addresses at which it can be reached. */
   readonly multiaddrs: readonly Multiaddr[]
 }
 
-/** Like libp2p's AbortOptions, but `signal` may be undefined, so that callers can pass on an optional one. */
+/** The options of a call that can be aborted. Every removal takes them. */
 export interface SignalOptions {
-  /** When it aborts, the call rejects with its reason. */
+  /**
+   * When it aborts, the call rejects with its reason. For a read, that affects no other caller. An aborted write is no
+   * longer retried, so members that it has not reached may keep the outdated value.
+   *
+   * @default none
+   * @example
+   * await users.get('42', { signal: AbortSignal.timeout(200) })
+   */
   signal?: AbortSignal | undefined
 }
 
+/** The second argument of `load`, and the argument of the function of `getOrSet`. */
 export interface LoadContext<V = unknown> {
   /**
-   * Aborts when `loadTimeout` has passed, when the last caller on any node aborts, and when the node stops. A caller's
-   * timeout does not abort it. An aborted loader counts towards `maxConcurrentLoads` until it returns or times out. If
-   * a loader never reads `signal`, its result is cached even after its callers have aborted.
+   * Aborts when the load is no longer wanted. That is when `loadTimeout` has passed, when the last caller in the
+   * cluster aborts, and when this member stops. A caller's timeout does not abort it.
+   *
+   * An aborted loader counts towards `maxConcurrentLoads` until it returns or times out. If a loader never reads
+   * `signal`, its result is cached even after its callers have aborted.
+   *
+   * @example
+   * cache.group('users', { load: (id, { signal }) => db.findUser(id, { signal }) })
    */
   readonly signal: AbortSignal
   /**
-   * How long this value lives, instead of the group's `ttl`; 0 = it is returned, but not cached. Call this
-   * before the loader settles.
+   * Sets how long this value stays fresh, instead of the group's `ttl`. Call it before the loader settles. With 0, the
+   * value is returned but not cached, not even for `staleWhileRevalidate`. With `Infinity`, it never expires.
    *
-   * @throws InvalidParametersError unless it is a duration of 0 or more
+   * @throws InvalidParametersError unless `ttl` is a duration of 0 or more, so also for `null` and `undefined`
+   * @example
+   * cache.group('prices', {
+   *   ttl: '1h',
+   *   load: async (sku, { setTtl }) => {
+   *     const price = await db.findPrice(sku)
+   *     if (price === null) setTtl('5s') // the row may appear soon
+   *     return price
+   *   }
+   * })
    */
   setTtl (this: void, ttl: Duration): void
   /**
-   * Tags this value, for `removeByTag`. Replaces the tags of an earlier call.
-   * A value with more than 1,024 tags is removed with any tag. Call this before the loader settles.
+   * Tags this value, for `removeByTag`. Call it before the loader settles. It replaces the tags of an earlier call. A
+   * value with more than 1,024 tags is removed by the removal of any tag.
    *
-   * @throws InvalidParametersError
+   * @throws InvalidParametersError unless `tags` is an array of well-formed, non-empty strings
+   * @example
+   * cache.group('users', {
+   *   load: (id, { setTags }) => {
+   *     setTags([`user:${id}`])
+   *     return db.findUser(id)
+   *   }
+   * })
    */
   setTags (this: void, tags: readonly string[]): void
   /**
-   * The value that is being reloaded, and the milliseconds since it was loaded. A loader can send its ETag to the
-   * source, and return the value again if nothing has changed. Reading `value` passes its tags on. Absent if the key
-   * was removed, has had no value in this process, or has one that was built from a stale value.
+   * The value that is being reloaded, and the milliseconds since it was loaded. A loader can ask the database whether
+   * the value has changed, for example with an ETag, and return it again if it has not. Reading `value` passes its tags
+   * on.
+   *
+   * It is absent if the key was removed, has had no value in this process, or has one that was built from a stale
+   * value.
+   *
+   * @example
+   * cache.group<string>('pages', {
+   *   ttl: '1m',
+   *   load: async (path, { previous }) => previous !== undefined && path.startsWith('/archive/')
+   *     ? previous.value
+   *     : render(path)
+   * })
    */
   readonly previous?: { readonly value: V, readonly age: number } | undefined
 }
@@ -78,11 +131,35 @@ export type ManyKey = string | number | bigint
 
 /** The second argument of `loadMany`. */
 export interface ManyContext {
-  /** As {@link LoadContext.signal}. Callers abort it only if they have done so for all its keys. */
+  /**
+   * As {@link LoadContext.signal}. Callers abort it only if they have done so for all its keys.
+   * @example
+   * cache.group('users', { loadMany: (ids, { signal }) => Promise.all(ids.map(id => db.findUser(id, { signal }))) })
+   */
   readonly signal: AbortSignal
-  /** As {@link LoadContext.setTtl}, for one of the keys. A key that was not asked for is ignored. */
+  /**
+   * As {@link LoadContext.setTtl}, for one of the keys. A key that was not asked for is ignored.
+   * @throws as {@link LoadContext.setTtl}
+   * @example
+   * cache.group('users', {
+   *   loadMany: (ids, { setTtl }) => {
+   *     for (const id of ids) setTtl(id, id.startsWith('guest-') ? '1m' : '1h')
+   *     return Promise.all(ids.map(id => db.findUser(id)))
+   *   }
+   * })
+   */
   setTtl (this: void, key: ManyKey | number, ttl: Duration): void
-  /** As {@link LoadContext.setTags}, for one of the keys. A key that was not asked for is ignored. */
+  /**
+   * As {@link LoadContext.setTags}, for one of the keys. A key that was not asked for is ignored.
+   * @throws as {@link LoadContext.setTags}
+   * @example
+   * cache.group('users', {
+   *   loadMany: (ids, { setTags }) => {
+   *     for (const id of ids) setTags(id, [`user:${id}`])
+   *     return Promise.all(ids.map(id => db.findUser(id)))
+   *   }
+   * })
+   */
   setTags (this: void, key: ManyKey | number, tags: readonly string[]): void
 }
 
@@ -94,8 +171,9 @@ export type Many<V> = ReadonlyMap<ManyKey, V | Error> | ReadonlyArray<V | Error>
 
 /** How values become bytes. Both directions must be pure; what they throw becomes a CodecError. */
 export interface Codec<V> {
+  /** Returns the bytes of a value. */
   encode (value: V): Uint8Array
-  /** `bytes` may be a view of a larger buffer: copy what is kept beyond the call. */
+  /** Returns the value of some bytes. They may be a view of a larger buffer: copy what is kept beyond the call. */
   decode (bytes: Uint8Array): V
   /**
    * Names the encoding. The name travels with each value: if a deploy changes it, a member that receives a value in
@@ -104,16 +182,34 @@ export interface Codec<V> {
   readonly format?: string | undefined
 }
 
+/** Limits the local copies that a process keeps of the values that other members own. */
 export interface HotOptions {
-  /** @default as many as fit into `maxBytes` */
+  /**
+   * The most local copies that the group keeps in this process, from 1 to 16,777,216.
+   * @default as many as fit into `maxBytes`
+   * @example
+   * cache.group('pages', { load: render, hot: { maxItems: 100 } })
+   */
   maxItems?: number | undefined
-  /** No copy is served for longer, whatever its value's own ttl. @default 600_000 */
+  /**
+   * The longest time for which a local copy is served, whatever its value's own ttl. The next get then asks the owner
+   * again. It must be at least 1 ms, and cannot be `Infinity`.
+   *
+   * @default '10m'
+   * @example
+   * cache.group('users', { load, hot: { ttl: '1m' } })
+   */
   ttl?: Duration | undefined
   /**
-   * Which values are copied. 'always': every value that is asked for. 'popular': only values for which other members
-   * ask the owner again within about a minute, so that keys that are asked for once do not push out the others.
+   * Which values are copied.
+   *
+   * - `'always'`: every value that is asked for.
+   * - `'popular'`: only values for which other members ask the owner again within about a minute, so that keys that are
+   *   asked for once do not push out the others.
    *
    * @default 'always'
+   * @example
+   * cache.group('users', { load, hot: { promote: 'popular' } })
    */
   promote?: 'always' | 'popular' | undefined
 }
@@ -124,142 +220,267 @@ export interface HotOptions {
  */
 export type StaleFor<V, Time extends Duration = number> = (value: V) => Time
 
+/** The second argument of {@link Groupcache.group}. */
 export interface GroupOptions<V> {
   /**
-   * Produces the value of a key. Runs at the key's owner, once for the whole cluster, however many
-   * callers ask for it. null and undefined are values and are cached like any other.
+   * The loader, which produces the value of a key. It runs at the key's owner, once for the whole cluster, however many
+   * callers ask for the key. `null` and `undefined` are cached like any other value, but the codec `json()` accepts
+   * only `null`.
    *
    * A group with neither `load` nor `loadMany` holds only the values that were set; a get of any other key returns
-   * undefined.
+   * `undefined`.
+   *
+   * @default none
+   * @see docs/loaders.md
+   * @example
+   * const users = cache.group('users', { load: (id, { signal }) => db.findUser(id, { signal }) })
    */
   // any: with LoadContext<V>, TypeScript would not infer V from the function's return type
   // eslint-disable-next-line @typescript-eslint/no-explicit-any -- see above
   load? (key: string, context: LoadContext<any>): V | Promise<V>
   /**
-   * Alternative to `load`: one call loads all keys that any members want at about the same time. If it throws, the
-   * keys are tried again in smaller calls, so that a bad key fails alone.
+   * A loader for many keys, instead of `load`. One call loads all keys that any members want from this owner at about
+   * the same time. If it throws, the keys are tried again in smaller calls, so that a bad key fails alone.
+   *
+   * @default none
+   * @see docs/loaders.md#loadmany
+   * @example
+   * const products = cache.group('products', {
+   *   loadMany: async ids => {
+   *     const rows = await sql`select * from products where id = any(${ids})`
+   *     return new Map(rows.map(row => [row.id, row]))
+   *   }
+   * })
    */
   loadMany? (keys: readonly string[], context: ManyContext): Many<V> | Promise<Many<V>>
   /**
-   * Where `load` and `loadMany` run: at the key's owner, or in the first process that asks for it. Either way a key is
-   * loaded once for the cluster. With 'caller', a list takes one call of `loadMany` instead of one for each owner, and
-   * a miss takes a second round trip. @default 'owner'
+   * Where `load` and `loadMany` run: at the key's owner, or in the first process that asks for the key. Either way, a
+   * key is loaded once for the cluster. With `'caller'`, a list takes one call of `loadMany` instead of one for each
+   * owner, and a miss takes a second round trip.
+   *
+   * @default 'owner'
+   * @see docs/loaders.md#loadmany
+   * @example
+   * cache.group('users', { loadMany: ids => Promise.all(ids.map(load)), loadAt: 'caller' })
    */
   loadAt?: 'owner' | 'caller' | undefined
-  /** The most keys of one call of `loadMany`. @default 1_000 */
+  /**
+   * The most keys in one call of `loadMany`.
+   * @default 1_000
+   * @example
+   * cache.group('users', { loadMany: ids => Promise.all(ids.map(load)), maxBatch: 100 })
+   */
   maxBatch?: number | undefined
   /**
-   * Gives an existing group of this name this loader and these settings, for hot reload. Its values stay, and existing
-   * references to the group keep working. If these options have no loader and the group has one, that loader stays, and
-   * so do settings that are not given. If the codec has another format, values are loaded again.
+   * Redefines an existing group of this name, for hot reload. The group gets this loader and these settings. Its values
+   * stay, and existing references to it keep working. If these options have no loader and the group has one, that
+   * loader stays, and so do the settings that are not given. If the codec has another format, values are loaded again.
    *
-   * @default false: a second group of one name is refused, unless it is asked for by its name alone
+   * @default false: a second definition throws a DuplicateGroupError
+   * @see docs/loaders.md#hot-reload
+   * @example
+   * cache.group('users', { load, replace: process.env.NODE_ENV === 'development' })
    */
   replace?: boolean | undefined
   /**
-   * The limit of the main and the hot cache together, including keys, decoded values and bookkeeping.
+   * The memory limit of this group in each process, at least 1,024 bytes. It covers the process's own values, local
+   * copies and replicas, with their keys, decoded forms and bookkeeping. {@link GroupcacheOptions.maxBytes} limits all
+   * groups together.
+   *
    * @default 64 MiB
+   * @see docs/caching.md#memory
+   * @example
+   * cache.group('users', { load, maxBytes: '200MB' })
    */
   maxBytes?: Size | undefined
   /**
-   * A value whose encoded form is larger fails with a ValueTooLargeError at the member that loads it.
+   * The largest size of an encoded value. A larger one fails with a ValueTooLargeError. An object that occurs twice in
+   * a value counts twice. A value that only exceeds `maxBytes` is returned, but not cached.
+   *
    * @default 64 MiB, which is also the maximum
+   * @example
+   * cache.group('pages', { load: render, maxValueBytes: '1MB' })
    */
   maxValueBytes?: Size | undefined
   /**
-   * How long a value lives, unless its loader calls `setTtl`. Each value expires up to 10 % earlier, which spreads
-   * the reloads. Values of one `loadMany` call with the same ttl expire together.
+   * How long a value stays fresh. A loader can override it for one value with `setTtl`. Each value expires up to 10 %
+   * earlier, which spreads the reloads. Values of one `loadMany` call with the same ttl expire together.
+   *
+   * - `Infinity`, `undefined` or no option: values never expire. They stay until a write or an eviction.
+   * - `0`: values expire at once; it never means "no expiry". Each get loads again, but concurrent gets still share one
+   *   load. `staleWhileRevalidate` and `staleIfError` can still serve such values, except those of `getOrSet`, which
+   *   are not stored.
+   * - `null` or a negative number: `cache.group` throws an InvalidParametersError.
    *
    * @default Infinity
+   * @see docs/caching.md#freshness
+   * @example
+   * cache.group('users', { load, ttl: '5m' })
    */
   ttl?: Duration | undefined
   /**
-   * For this long after its ttl, gets return the stale value while it is reloaded, once for the whole cluster. A
-   * loader runs in the background. A closure or memoized function that may use its caller's request runs while one
-   * caller in each process waits, for up to `loadTimeout`; see {@link GetOrSetOptions.context}. A function returns the
-   * time for each value, and runs at the value's owner.
+   * For this long after its ttl, gets return the stale value while it is reloaded. The reload runs once for the whole
+   * cluster. Who waits for it depends on what makes the value:
+   *
+   * - A loader runs in the background, and nobody waits.
+   * - The function of `getOrSet`, and a memoized function that may use its caller's connection or async context, run
+   *   while one caller in each process waits, for up to `loadTimeout`. The other callers get the stale value. With
+   *   {@link GetOrSetOptions.context} set to `'none'`, these run in the background too.
+   *
+   * The option may be a function that returns the time for each value. It runs at the value's owner.
    *
    * @default 0
+   * @see docs/caching.md#freshness
+   * @example
+   * cache.group('users', { load, ttl: '1m', staleWhileRevalidate: '10m' })
    */
   staleWhileRevalidate?: Duration | StaleFor<V, Duration> | undefined
   /**
-   * For this long after its ttl, gets return the stale value if reloading it fails. A function returns the time for
-   * each value.
+   * For this long after its ttl, gets return the stale value if reloading it fails. The option may be a function that
+   * returns the time for each value.
+   *
    * @default 0
+   * @example
+   * cache.group('users', { load, ttl: '1m', staleIfError: '1h' })
    */
   staleIfError?: Duration | StaleFor<V, Duration> | undefined
   /**
-   * For this long the group remembers a failed load, also one of `getOrSet`: calls that would try again fail at once
-   * with the same error. Removing the key ends that, and so does removing any tag, unless the source seems to be down.
+   * How long the error of a failed load is cached. Calls that would load the key again fail at once with the same
+   * error, also those of `getOrSet`. Removing the key ends that, and so does removing any tag, unless the database
+   * seems to be down.
+   *
    * @default 0
+   * @example
+   * cache.group('users', { load, errorTtl: '1s' })
    */
   errorTtl?: Duration | undefined
-  /** Copies of values that other members own; false for none. */
+  /**
+   * Controls the local copies of values that other members own. `false` turns them off.
+   * @default `{ ttl: '10m', promote: 'always' }`
+   * @see docs/caching.md#local-copies
+   * @example
+   * cache.group('sessions', { hot: false })
+   */
   hot?: false | HotOptions | undefined
-  /** @default messagePack() */
+  /**
+   * How values are serialized: {@link messagePack}, {@link json}, {@link bytes}, or a codec of your own.
+   * @default messagePack()
+   * @example
+   * import { json } from 'groupcache'
+   *
+   * cache.group('users', { load, codec: json<User>() })
+   */
   codec?: Codec<V> | undefined
   /**
-   * Classes whose instances come back as instances, wherever they are in a value: `[User, Decimal, ObjectId]`. Those of
-   * other classes, subclasses included, become plain data. Each caller gets its own copy, unless `clone` is false.
+   * Classes whose instances come back as instances, wherever they are in a value. Instances of other classes,
+   * subclasses included, become plain data. Each caller gets its own copy, unless `clone` is `false`.
+   *
    * It needs the default codec. Members share values only if they list classes of the same names.
+   *
+   * @default none
+   * @see docs/caching.md#class-instances
+   * @example
+   * class Money { cents = 0 }
+   *
+   * cache.group('balances', { load: () => new Money(), classes: [Money] })
    */
   classes?: ReadonlyArray<abstract new (...args: never[]) => object> | undefined
   /**
-   * What a caller may change in a returned value. 'top': each caller gets its own copy of the outer object or array;
-   * nested values are shared within the process, and frozen. true: everything; each get decodes the value again, which
-   * takes as long as `JSON.parse`. false: nothing.
+   * What a caller may change in a returned value.
    *
-   * @default 'top' for lists of up to 10,000 values and objects of up to 100 properties, false for larger ones
+   * - `'top'`: the outer object or array, of which each caller gets its own copy. Nested values are shared within the
+   *   process, and frozen.
+   * - `true`: everything. Each get decodes the value again, which takes as long as `JSON.parse`.
+   * - `false`: nothing.
+   *
+   * @default `'top'` for lists of up to 10,000 values and objects of up to 100 properties, `false` for larger ones.
+   * With `classes`, `true`
+   * @see docs/caching.md#what-a-caller-may-change
+   * @example
+   * cache.group('users', { load, clone: true })
    */
   clone?: boolean | 'top' | undefined
   /**
-   * Loads of this group that run at a time on this node, counting a call of `loadMany` as one. Up to 16,384 more wait
-   * in a queue, for at most 30 s, or for half a second while loads arrive faster than they finish. Gets beyond that
-   * fail with an OverloadedError. A load also counts while it waits for another key. At the limit, the loads of this
-   * group that it waits for run in its slot, one at a time.
+   * The most loads of this group that run at a time in each process. A call of `loadMany` counts as one. Up to 16,384
+   * more wait in a queue, for at most 30 seconds, or for half a second while loads arrive faster than they finish. Gets
+   * beyond that fail with an OverloadedError.
+   *
+   * - A load also counts while it waits for another key. At the limit, the loads of this group that it waits for run in
+   *   its slot, one at a time.
+   * - In a group with `loadMany`, `getOrSet` may run as many functions again.
+   * - Calls that bypass the cache, such as those inside `cache.write`, are not limited.
    *
    * @default 1_000
+   * @see docs/operating.md#overload
+   * @example
+   * cache.group('users', { load, maxConcurrentLoads: 20 })
    */
   maxConcurrentLoads?: number | undefined
-  /** A load that takes longer fails with a LoadError whose cause is a TimeoutError. @default 30_000 */
+  /**
+   * The longest time that a load may take. It then fails with a LoadError whose cause is a TimeoutError. A caller may
+   * wait for more than one attempt; {@link GetOptions.timeout} limits that.
+   *
+   * @default '30s'
+   * @see docs/troubleshooting.md#a-request-takes-30-or-60-seconds
+   * @example
+   * cache.group('users', { load, loadTimeout: '5s' })
+   */
   loadTimeout?: Duration | undefined
   /**
-   * How long a get waits for an owner that shows no sign of life, before it also asks for the replica or has the value
-   * loaded elsewhere. The first value wins. An owner that is merely loading answers pings, so it is waited for. false:
-   * gets wait until the owner is declared dead. If no member has a loader, a get without a replica waits for the owner
-   * by default, and ends with a miss if you set this option.
+   * How long a get waits for an owner that shows no sign of life. It then also asks for the replica, or has the value
+   * loaded elsewhere, and the first value wins. An owner that is merely loading answers pings, so it is waited for.
+   * With `false`, gets wait until the owner is declared dead.
+   *
+   * If no member has a loader, a get without a replica waits for the owner by default, and ends with a miss if you set
+   * this option.
    *
    * @default 500 ms, or ten times the group's typical load time if that is more
+   * @see docs/how-it-works.md#one-slow-process
+   * @example
+   * cache.group('users', { load, hedge: '200ms' })
    */
   hedge?: Duration | false | undefined
   /**
-   * If the owner's load fails, the process that asked runs its own loader, as Go's groupcache does; not after a cycle
-   * of loaders, or a 4xx error other than 408, 425 and 429. false: the get fails with the owner's error.
+   * Whether the process that asked runs its own loader if the owner's load fails. It does not after a cycle of loaders,
+   * or after "not found": a 4xx error other than 408, 425 and 429, or such an error of an ORM. With `false`, the get
+   * fails with the owner's error. If no owner can be reached, the process runs its loader in either case.
    *
    * @default true
+   * @example
+   * cache.group('users', { load, loadLocallyOnLoadError: false })
    */
   loadLocallyOnLoadError?: boolean | undefined
   /**
-   * 2: the member that would take over a key from its owner keeps a replica of the value. When a process is killed,
-   * none of its values is loaded again, and nothing that was `set` is lost. Takes twice the memory; when `maxBytes` is
-   * reached, replicas are evicted first.
+   * How many members keep each value. With 2, the member that would take over a key from its owner keeps a replica.
+   * When one process is killed, its values are not loaded again, and what was `set` is not lost. That takes twice the
+   * memory; when `maxBytes` is reached, replicas are evicted first.
    *
    * @default 1
+   * @see docs/hand-over.md#two-copies
+   * @example
+   * cache.group('sessions', { copies: 2 })
    */
   copies?: 1 | 2 | undefined
   /**
-   * A value gets the tags of every cached value that its loader reads, so that their removal reaches it too. A value
-   * that is built from a stale one, or from a failed read, is cached for only a second. On Node.js 20 and 22, every
-   * await in the process is slower while such a loader runs.
+   * Gives a value the tags of every cached value that its loader reads. The removal of such a tag then reaches both. A
+   * value that is built from a stale one, or from a failed read, is cached for only a second. On Node.js 20 and 22,
+   * every `await` in the process is slower while such a loader runs.
    *
-   * @default true for a memoized function, false for other groups
+   * @default `true` for a memoized function, `false` for other groups
+   * @see docs/caching.md#inherited-tags
+   * @example
+   * cache.group('greetings', { load: async id => `Hello, ${(await users.get(id)).name}`, inheritTags: true })
    */
   inheritTags?: boolean | undefined
   /**
-   * The share of hits, from 0 to 1, for which the value is made again and compared. If it differs,
-   * and no removal reaches it within two seconds, the cache warns and emits `group:mismatch`. No answer changes.
+   * The share of hits, from 0 to 1, that are compared with the database, to find forgotten removals. For such a hit,
+   * the value is loaded again. If it differs, and no write reaches it within two seconds, the cache warns and emits
+   * `group:mismatch`. Callers still get the cached value.
    *
    * @default 0
+   * @see docs/with-your-database.md#finding-a-forgotten-removal
+   * @example
+   * cache.group('users', { load, verify: 0.01 })
    */
   verify?: number | undefined
   /**
@@ -267,47 +488,89 @@ export interface GroupOptions<V> {
    * line of every member then list them only with `showValues`. Tags are not private.
    *
    * @default false; the keys of a memoized function are always private
+   * @example
+   * cache.group('sessions', { privateKeys: true })
    */
   privateKeys?: boolean | undefined
 }
 
+/** The options of a read. */
 export interface GetOptions extends SignalOptions {
-  /** How long this caller waits. A load that has begun goes on, and its value is cached. */
+  /**
+   * How long this caller waits before it rejects with a TimeoutError. Other callers are not affected. A loader that has
+   * begun goes on, and its value is cached.
+   *
+   * @default no limit of its own
+   * @example
+   * await users.get('42', { timeout: 200 })
+   */
   timeout?: Duration | undefined
 }
 
+/** The options of {@link Group.set}, {@link Group.setMany} and {@link Claim.set}. */
 export interface SetOptions extends SignalOptions {
   /**
-   * How long the value lives; 0 = it is stale at once, and served only within `staleWhileRevalidate` and
-   * `staleIfError`.
+   * How long the value stays fresh. With 0 it replaces the old value and expires at once, so it is served only within
+   * `staleWhileRevalidate` and `staleIfError`. With `Infinity`, it never expires. `null` is refused with an
+   * InvalidParametersError.
+   *
    * @default the group's `ttl`
+   * @example
+   * await users.set('42', changed, { ttl: '1m' })
    */
   ttl?: Duration | undefined
-  /** For `removeByTag`. */
+  /**
+   * Up to 1,024 tags, for `removeByTag`. The tags of the old value are not kept.
+   * @default none
+   * @example
+   * await users.set('42', changed, { tags: ['team:7'] })
+   */
   tags?: readonly string[] | undefined
   /**
-   * How long `set` waits. 'all': until no member answers a later get with the old value. 'owner': until the owner has
-   * the new value; the broadcast follows in the background. Another process may then answer with its old copy for a
-   * moment, or for up to 5 s if it is cut off. This process never does. @default 'all'
+   * What `set` waits for.
+   *
+   * - `'all'`: until no member answers a later get with the old value.
+   * - `'owner'`: until the owner, and any replica, has the new value. The other members are notified in the background,
+   *   so one may answer with its old copy for a moment, or for up to 5 seconds if it is cut off. This process never
+   *   does.
+   *
+   * @default 'all'
+   * @example
+   * await users.set('42', changed, { wait: 'owner' })
    */
   wait?: 'all' | 'owner' | undefined
 }
 
+/** The options of {@link Group.getOrSet}. */
 export interface GetOrSetOptions extends GetOptions {
-  /** How long the new value lives, unless `load` calls `setTtl`. @default the group's `ttl` */
+  /**
+   * How long the new value stays fresh, unless `load` calls `setTtl`. With 0, it is returned but not cached. With
+   * `Infinity`, it never expires. `null` makes a miss reject with an InvalidParametersError.
+   *
+   * @default the group's `ttl`
+   * @example
+   * await users.getOrSet('42', () => db.findUser('42'), { ttl: '1m' })
+   */
   ttl?: Duration | undefined
-  /** Tags of the new value, unless `load` calls `setTags`. */
+  /**
+   * Tags of the new value, unless `load` calls `setTags`.
+   * @default none
+   * @example
+   * await users.getOrSet('42', () => db.findUser('42'), { tags: ['team:7'] })
+   */
   tags?: readonly string[] | undefined
   /**
-   * Whether `load` uses its caller's request: its async context, its connection or its signal.
+   * Whether `load` uses anything of its caller's request: its async context, its connection or its signal.
    *
-   * 'none': it does not, so it runs like a loader. It sees no async context, even in `cache.write`, renews a stale
-   * value in the background, and its result is cached after the caller has stopped waiting.
+   * - `'none'`: it does not, so it runs like a loader. It sees no async context, even in `cache.write`, reloads a stale
+   *   value in the background, and its result is cached after the caller has stopped waiting.
+   * - `'caller'`: it runs in the caller's context, and only while that caller waits. A later result is discarded.
    *
-   * 'caller': it runs in the caller's context, and only while that caller waits. A later result is discarded.
-   *
-   * @default as 'caller', with a warning when that discards a result or makes a caller wait. A late result is kept if
+   * @default as `'caller'`, with a warning when that discards a result or makes a caller wait. A late result is kept if
    * the caller has no async context
+   * @see docs/tenants-and-transactions.md
+   * @example
+   * await users.getOrSet('42', () => db.findUser('42'), { context: 'none' })
    */
   context?: 'caller' | 'none' | undefined
 }
@@ -319,13 +582,26 @@ export interface GetOrSetOptions extends GetOptions {
 export interface Claim<V> {
   /**
    * Stores the value, and gives it to all callers that wait for it.
-   *
-   * @returns false if the value is not kept: the key was removed meanwhile, the claim has ended, or it was made or
+   * @returns `false` if the value is not kept: the key was removed meanwhile, the claim has ended, or it was made or
    * used inside `cache.write`
-   * @throws CodecError | ValueTooLargeError
+   * @throws CodecError or ValueTooLargeError when the value cannot be stored
+   * @example
+   * const claim = await pages.claim(path)
+   * if (!('value' in claim)) await claim.set(await render(path), { ttl: '1m' })
    */
   set (value: V, options?: SetOptions): Promise<boolean>
-  /** Gives up the claim without a value. The next caller that waits gets the claim. */
+  /**
+   * Gives up the claim without a value. The next caller that waits gets the claim. After `set`, it does nothing.
+   * @example
+   * const claim = await pages.claim(path)
+   * if (!('value' in claim)) {
+   *   try {
+   *     await claim.set(await render(path))
+   *   } finally {
+   *     claim.release()
+   *   }
+   * }
+   */
   release (): void
 }
 
@@ -344,42 +620,45 @@ export type OptionsWithAbsent<V> = GroupOptions<V> & { load?: undefined } & (
   )
 
 /**
- * One cache of the cluster, with its own loader. `Absent` is the result for a key without a value: `undefined`, or
- * `never` if every key has one.
+ * A named set of cached values with its own loader, as {@link Groupcache.group} returns it. `V` is the type of its
+ * values. `Absent` is the result for a key without a value: `undefined`, or `never` if every key has one.
+ *
+ * A key is any well-formed string of up to 65,535 bytes of UTF-8. Every method refuses another key, or a wrong option,
+ * with an InvalidParametersError.
  */
 export interface Group<V, Absent = never> {
+  /** The name that was given to `cache.group`. */
   readonly name: string
   /**
-   * The value of a key: from this process's memory, else from its owner's, else loaded once for the
-   * whole cluster. A value's contents are frozen, because all callers share them; see `clone`.
+   * Returns the value of a key. It comes from this process's memory, or else from its owner's, or else is loaded once
+   * for the whole cluster. Its nested parts are frozen, because all callers share them; see {@link GroupOptions.clone}.
    *
-   * ```ts
-   * const users = cache.group('users', { load: async id => db.findUser(id), ttl: 60_000 })
-   * const user = await users.get('42', { timeout: 200 })
-   * ```
-   *
-   * @throws LoadError when the loader failed
-   * @throws CodecError | ValueTooLargeError when the value cannot be kept
-   * @throws TimeoutError | AbortError for this caller's own timeout or signal
+   * @throws LoadError when the loader has failed
+   * @throws CodecError or ValueTooLargeError when the value cannot be stored
+   * @throws TimeoutError or AbortError for this caller's own `timeout` or `signal`
    * @throws OverloadedError when too many calls are waiting already
-   * @throws NotStartedError before `start` and after `stop`
-   * @throws InvalidParametersError for a key that is not a well-formed string of up to 65,535 bytes
+   * @throws NotStartedError when the cache is not running, or the group is closed
+   * @example
+   * const user = await users.get('42', { timeout: 200 })
    */
   get (key: string, options?: GetOptions): Promise<V | Absent>
   /**
-   * The values of many keys, in their order: one request to each owner. Rejects as soon as one fails,
-   * as Promise.all does; the others go on. `timeout` and `signal` are for all together.
+   * Returns the values of many keys, in the order of the keys. It sends one request to each owner. It rejects as soon
+   * as one key fails, as `Promise.all` does; the other loads go on. `timeout` and `signal` apply to the whole call.
    *
-   * ```ts
+   * @throws as {@link get}
+   * @example
    * const [first, second] = await users.getMany(['1', '2'])
-   * ```
-   *
-   * @throws what `get` throws
    */
   getMany (keys: readonly string[], options?: GetOptions): Promise<Array<V | Absent>>
   /**
-   * As {@link getMany}, with an outcome for each key. A key that fails, even an invalid one, does not affect the
-   * others.
+   * Returns an outcome for each of many keys, like `Promise.allSettled`. It works as {@link getMany} does, but a key
+   * that fails, even an invalid one, does not affect the others.
+   *
+   * @throws InvalidParametersError when `keys` is not an array
+   * @example
+   * const outcomes = await users.getManySettled(['1', '2', '3'])
+   * const found = outcomes.flatMap(outcome => outcome.status === 'fulfilled' ? [outcome.value] : [])
    */
   getManySettled (keys: readonly string[], options?: GetOptions): Promise<Array<PromiseSettledResult<V | Absent>>>
   /** In a group without a value type, the result has the type that `load` returns. */
@@ -391,134 +670,215 @@ export interface Group<V, Absent = never> {
     options?: GetOrSetOptions
   ): Promise<T>
   /**
-   * Returns the value of a key. If there is none, one caller in the whole cluster runs its `load`, in its own process.
-   * The other callers wait for that value; if the load fails, the next caller's `load` runs. A hit costs what `get`
-   * costs. Meant for groups without a loader. `load` runs in its caller's async context, so wrap transactions in
-   * `cache.write`. To renew a stale value, it runs while its caller waits. `context: 'none'` changes both.
+   * Returns the value of a key, or makes it with the caller's own function. On a miss, one caller in the whole cluster
+   * runs its `load`, in its own process. The other callers wait for that value; if the load fails, the next caller's
+   * `load` runs. A hit costs what `get` costs. It is meant for groups without a loader.
    *
-   * ```ts
-   * const rates = cache.group('rates', { ttl: 60_000 })
+   * `load` runs in its caller's async context, so wrap transactions in `cache.write`. To reload a stale value, it runs
+   * while its caller waits. `context: 'none'` changes both.
+   *
+   * @throws LoadError when this caller's `load` has failed
+   * @throws otherwise as {@link get}
+   * @see docs/loaders.md#getorset
+   * @example
+   * const rates = cache.group('rates', { ttl: '1m' })
    * const rate = await rates.getOrSet('EUR', () => bank.rate('EUR'))
-   * ```
-   *
-   * @throws LoadError when this caller's `load` failed; else what `get` throws
    */
   getOrSet (key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions): Promise<V>
   /**
-   * As {@link getOrSet}, for a value that other code produces. If the key has no value, the first caller gets a
-   * {@link Claim}, and the others wait for the value that it sets.
+   * Returns the value of a key, or else the right to produce it. This is {@link getOrSet} in two steps, for a value
+   * that other code produces. If the key has no value, the first caller gets a {@link Claim}, and the others wait for
+   * the value that it sets.
+   *
+   * @throws as {@link get}
+   * @see docs/loaders.md#claim
+   * @example
+   * const found = await pages.claim(path)
+   * if ('value' in found) response.end(found.value)
+   * else {
+   *   const html = await render(path)
+   *   await found.set(html)
+   *   response.end(html)
+   * }
    */
   claim (key: string, options?: GetOptions): Promise<{ readonly value: V } | Claim<V>>
   /**
-   * As {@link get}, with the numbers for a `Cache-Control` header. `age`: milliseconds since the value was loaded.
-   * `ttl`: milliseconds for which it stays fresh; undefined = forever.
+   * Returns a value with its age and remaining ttl, as a `Cache-Control` header needs them. It loads as {@link get}
+   * does. `age` is the milliseconds since the value was loaded. `ttl` is the milliseconds for which it stays fresh:
+   * `undefined` if it never expires, and 0 if it is stale or its owner does not say in time.
+   *
+   * @throws as {@link get}
+   * @example
+   * const { value, age, ttl } = await users.getEntry('42')
    */
   getEntry(
     key: string,
     options?: GetOptions
   ): Promise<{ readonly value: V | Absent; readonly age: number; readonly ttl: number | undefined }>
   /**
-   * Whether the cluster has a fresh value for a key. Never runs a loader, and usually does not transfer the value.
-   * @throws what `get` throws
+   * Tells whether the cluster has a fresh value for a key. It never runs a loader, and usually does not transfer the
+   * value.
+   *
+   * @throws as {@link get}
+   * @example
+   * const isCached = await users.has('42')
    */
   has (key: string): Promise<boolean>
   /**
-   * The keys of all fresh values that their owners have in memory. A key that is stored, or gets another owner, during
-   * the iteration may be missing, or appear twice.
+   * Lists the keys of all fresh values that their owners have in memory. A key that is stored, or gets another owner,
+   * during the iteration may be missing, or appear twice.
+   *
+   * @param options - `prefix` selects the keys that begin with it. By default, all keys are listed
+   * @throws NotStartedError when the cache is not running, or the group is closed
+   * @example
+   * for await (const key of users.keys({ prefix: '4' })) console.log(key)
    */
   keys (options?: { prefix?: string | undefined }): AsyncIterable<string>
   /**
-   * The value if this process has it in memory, else undefined. Contacts no other member.
-   * @throws CodecError when it cannot be decoded
+   * Returns the value if this process has it in memory, or else `undefined`. It is synchronous, runs no loader, and
+   * contacts no other member. Within `staleWhileRevalidate`, the value may be stale.
+   *
+   * @throws CodecError when the value cannot be decoded
+   * @example
+   * const user = users.peek('42')
    */
   peek (key: string): V | undefined
   /**
-   * Replaces the value of a key: the owner stores the new value, and all other members drop their copies. When it
-   * resolves, no member answers with an older value.
+   * Replaces the value of a key in every process. The owner stores the new value, and all other members drop their
+   * copies. When the call resolves, no member answers with an older value.
    *
-   * ```ts
-   * await users.set('42', user, { ttl: 60_000, tags: ['team:7'] })
-   * ```
-   *
-   * @throws CodecError | ValueTooLargeError when the value cannot be kept
-   * @throws OwnerUnreachableError when neither the owner nor its replacement could be reached in 30 s
-   * @throws NotStartedError when the node stops meanwhile
+   * @throws CodecError or ValueTooLargeError when the value cannot be stored
+   * @throws OwnerUnreachableError when neither the owner nor its replacement could be reached in 30 seconds
+   * @throws InvalidationIncompleteError when this member lacks its `quorum`, or is client-only and reaches no member
+   * that owns keys
+   * @throws NotStartedError when the cache is not running, or stops meanwhile
+   * @see docs/coherence.md
+   * @example
+   * await users.set('42', changed, { ttl: '1m', tags: ['team:7'] })
    */
   set (key: string, value: V, options?: SetOptions): Promise<void>
-  /** As {@link set}, for many entries. If any fails, rejects with the first failure after all have ended. */
+  /**
+   * Replaces the values of many keys. Each works as {@link set} does. If a key occurs twice, its last value counts.
+   * @throws as {@link set}: the first failure, after all entries have ended
+   * @example
+   * await users.setMany([['42', changed]], { ttl: '1m' })
+   */
   setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void>
   /**
-   * Removes a key everywhere: when it resolves, no member answers a later get with a value whose load
-   * began before. If a member does not acknowledge, the call waits until that member's lease has ended, 5 s after its
-   * last contact. If the owner does not acknowledge, the call waits until it answers or the ring has another owner.
+   * Removes a key from every process. When the call resolves, no member answers a later get with a value whose load
+   * began before the call.
    *
-   * ```ts
-   * await db.updateUser('42', changes)   // the database first
+   * If a member does not acknowledge the removal, the call waits until that member's lease has ended, 5 seconds after
+   * its last contact. If the owner does not acknowledge it, the call waits until the owner answers or the key has
+   * another one.
+   *
+   * @throws InvalidationIncompleteError when neither the owner nor its replacement could be reached in 30 seconds, when
+   * this member lacks its `quorum`, or when it is client-only and reaches no member that owns keys. This process's own
+   * copy is gone in any case
+   * @throws NotStartedError when the cache is not running, or stops meanwhile
+   * @see docs/coherence.md
+   * @example
+   * await db.updateUser('42', changes) // the database first
    * await users.remove('42')
-   * ```
-   *
-   * @throws InvalidationIncompleteError when neither the owner nor its replacement could be reached in
-   * 30 s. The copy here is gone in any case.
-   * @throws NotStartedError when the node stops meanwhile
    */
   remove (key: string, options?: SignalOptions): Promise<void>
   /**
-   * Marks a value as stale: when it resolves, no member treats the value as fresh. Within `staleWhileRevalidate`, gets
-   * return it while it is reloaded, once for the whole cluster. Without that option, gets return it only if loading
-   * fails within `staleIfError`. The loader receives it as `previous`.
+   * Ends the ttl of a value in every process, instead of removing it. When the call resolves, no member treats the
+   * value as fresh. Within `staleWhileRevalidate`, gets return the stale value while it is reloaded, once for the whole
+   * cluster. Without that option, gets return it only if loading fails within `staleIfError`. The loader receives it as
+   * `previous`.
    *
    * @throws as {@link remove}
+   * @see docs/loaders.md#expire
+   * @example
+   * await pages.expire('/news')
    */
   expire (key: string, options?: SignalOptions): Promise<void>
-  /** As {@link expire}, for all values with a tag. */
+  /**
+   * Ends the ttl of all values with a tag. Otherwise it works as {@link expire} does.
+   * @throws as {@link remove}
+   * @example
+   * await pages.expireByTag('posts')
+   */
   expireByTag (tag: string, options?: SignalOptions): Promise<void>
   /**
-   * As {@link remove}, in one broadcast for all keys. A key that is not the arguments of this memoized function is
-   * refused after the other keys have been removed.
+   * Removes many keys from every process, in one broadcast. Otherwise it works as {@link remove} does.
+   * @throws InvalidParametersError in the group of a memoized function, for a key that is not a list of encoded
+   * arguments. The other keys are removed first
+   * @throws otherwise as {@link remove}
+   * @example
+   * await users.removeMany(['1', '2'])
    */
   removeMany (keys: readonly string[], options?: SignalOptions): Promise<void>
   /**
-   * As {@link remove}, for all values with a tag. Any member may own some, so all members take part.
-   *
-   * ```ts
-   * const users = cache.group('users', { load: (id, { setTags }) => { setTags(['team:7']); return db.findUser(id) } })
-   * await users.removeByTag('team:7')
-   * ```
+   * Removes all values of this group that have a tag. It works as {@link remove} does, but any member may own some of
+   * the values, so all members take part. {@link Groupcache.removeByTag} does the same in every group.
    *
    * @param tag - one tag or several, which are sent together. More than 100,000 clear the group instead
+   * @throws as {@link remove}
+   * @example
+   * await users.removeByTag('team:7')
+   * await users.removeByTag(['team:8', 'team:9'])
    */
   removeByTag (tag: string | readonly string[], options?: SignalOptions): Promise<void>
-  /** As {@link remove}, for the whole group. Any member may own some of its keys, so all members take part. */
+  /**
+   * Removes all values of this group from every process. It works as {@link remove} does, but any member may own some
+   * of the values, so all members take part.
+   *
+   * @throws as {@link remove}
+   * @example
+   * await users.clear()
+   */
   clear (options?: SignalOptions): Promise<void>
   /**
-   * Closes the group in this process, which then owns none of its keys. Pending calls, and later ones,
-   * reject with NotStartedError. Another group of this name may be created then.
+   * Closes the group in this process, which then owns none of its keys. Pending calls, and later ones, reject with
+   * NotStartedError. Another group of this name may be created then.
+   *
+   * @example
+   * await users.close()
    */
   close (): Promise<void>
-  /** The member that owns a key on this node's ring. */
+  /**
+   * Returns the member that owns a key, as this process sees the cluster.
+   * @example
+   * const isMine = users.owner('42').self
+   */
   owner (key: string): Member
   /**
-   * The member that would own a key if its owner left; a get asks it when the owner cannot be reached. undefined if
-   * there is no such member.
+   * Returns the member that would own a key if its owner left. A get asks it when the owner cannot be reached. The
+   * result is `undefined` if there is no such member.
+   *
+   * @example
+   * console.log(users.successor('42')?.displayName)
    */
   successor (key: string): Member | undefined
   /**
-   * Finds the owner of a key, and the members that have its value in memory. Asks all members, and runs no loader.
-   * `timeout` is how long each member may take.
-   *
-   * @default a timeout of 1_000
+   * Finds the owner of a key, and the members that have its value in memory. It asks all members, and runs no loader.
+   * @param options - here, `timeout` is how long each member may take, by default one second. A member that takes
+   * longer is listed as `unknown`
+   * @throws NotStartedError when the cache is not running, or the group is closed
+   * @example
+   * const { cachedAt } = await users.locate('42')
+   * for (const { member, where } of cachedAt) console.log(member.displayName, where)
    */
   locate (key: string, options?: GetOptions): Promise<Located>
+  /**
+   * Returns the counters of this group in this process.
+   * @example
+   * const { gets, loads, evictions, bytes } = users.stats()
+   */
   stats (): GroupStats
 }
 
+/** The result of {@link Group.locate}. */
 export interface Located {
+  /** The member that owns the key. */
   readonly owner: Member
   /** The member that a get asks when the owner cannot be reached. */
   readonly successor: Member | undefined
   /**
-   * Members that have the value. 'main': as its owner; 'stale': as its owner, but stale, and served while it is
-   * reloaded; 'hot': as a copy.
+   * Members that have the value. `'main'`: as its owner; `'stale'`: as its owner, but stale, and served while it is
+   * reloaded; `'hot'`: as a local copy.
    */
   readonly cachedAt: Array<{ readonly member: Member, readonly where: 'main' | 'stale' | 'hot' }>
   /** Members that have the replica, which outlives the owner: see `copies`. */
@@ -529,60 +889,68 @@ export interface Located {
   readonly unknown: Member[]
 }
 
+/**
+ * The counters of one group in one process. The *main cache* holds the values that the process owns, and the *hot
+ * cache* its local copies of other members' values.
+ */
 export interface GroupStats {
   /**
-   * Gets of valid keys on a started node, those of `getMany` included:
-   * mainHits + hotHits + joined + the gets that asked another member or loaded.
-   * A key that a batch repeats counts each time, but only once with `clone: false`.
+   * Gets of valid keys while the cache runs, those of `getMany` included: `mainHits + hotHits + joined`, plus the gets
+   * that asked another member or loaded. A key that a batch repeats counts each time, but only once with
+   * `clone: false`.
    */
   gets: number
-  /** gets answered by the main cache; stale values within `staleWhileRevalidate` included. */
+  /** Gets answered by the main cache, including stale values within `staleWhileRevalidate`. */
   mainHits: number
-  /** mainHits that were answered with a stale value within `staleWhileRevalidate`. */
+  /** Those of `mainHits` that were answered with a stale value. */
   staleHits: number
-  /** gets answered by the hot cache. */
+  /** Gets answered by the hot cache. */
   hotHits: number
-  /** gets that joined a get of the same key that was already in flight on this node. */
+  /** Gets that joined a get of the same key that was already in flight in this process. */
   joined: number
-  /** gets answered by another member. Gets that `joined` such a get are not counted again. */
+  /** Gets answered by another member. Excludes `joined` gets. */
   peerHits: number
   /**
-   * gets answered by a load on this node, or instead by a previous owner's value or a stale value within
+   * Gets answered by a load in this process, or instead by a previous owner's value or a stale value within
    * `staleIfError`. Excludes `joined` gets.
    */
   loaded: number
-  /** gets that found no value, in a group without a loader. Excludes `joined` gets. */
+  /** Gets that found no value, in a group without a loader. Excludes `joined` gets. */
   misses: number
   /** Values requested from other members, previous owners excluded. */
   peerGets: number
-  /** peerGets that returned no value. */
+  /** Those of `peerGets` that returned no value. */
   peerErrors: number
   /** Values that were also sought elsewhere, because a member had stalled; see {@link GroupOptions.hedge}. */
   hedgedGets: number
   /**
-   * Runs of the loader on this node, for any member's gets and to reload stale values. A call of `loadMany` counts as
-   * one.
+   * Runs of the loader in this process, for any member's gets and to reload stale values. A call of `loadMany` counts
+   * as one.
    */
   loads: number
-  /** loads that returned no value or, for `loadMany`, not all values. */
+  /** Those of `loads` that returned no value or, for `loadMany`, not all values. */
   loadErrors: number
-  /** Hits that were compared with their source; see {@link GroupOptions.verify}. They do not count as loads. */
+  /** Hits that were compared with the database; see {@link GroupOptions.verify}. They do not count as loads. */
   verified: number
-  /** Verified hits that differed from their source, and that no removal reached. */
+  /** Verified hits that differed from the database, and that no write reached. */
   mismatches: number
   /** Values that came from their key's previous owner after a change of the ring, instead of from a load. */
   takenOver: number
-  /** Values that other members requested from this node. */
+  /** Values that other members requested from this member. */
   serverGets: number
-  /** Entries evicted to stay within maxBytes or hot.maxItems. */
+  /** Entries evicted to stay within `maxBytes` or `hot.maxItems`. */
   evictions: number
-  /** Main cache. */
+  /** Values in the main cache. */
   items: number
+  /** The size of the main cache. */
   bytes: number
+  /** Values in the hot cache. */
   hotItems: number
+  /** The size of the hot cache. */
   hotBytes: number
   /** Replicas of values that other members own, in a group with `copies: 2`. */
   replicaItems: number
+  /** The size of the replicas. */
   replicaBytes: number
   /** @deprecated Use {@link replicaItems}. */
   secondItems: number

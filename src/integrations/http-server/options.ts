@@ -21,78 +21,164 @@ import type { Lifetimes } from './origin/freshness.js'
 import type { Duration, Group, Size } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
-/** One group that is served. Every member has to serve it with the same options. */
+/**
+ * The options of a group that the HTTP server creates, as a value of the option `groups`. Every member has to serve it
+ * with the same options.
+ */
 export interface HttpServerGroup {
   /**
    * The URL that values come from. It contains `{key}`, or `{+key}` to keep the key's slashes, and may contain
    * `{group}`.
+   *
    * @default none: the group has only what clients put
+   * @example
+   * await createHttpServer({ cache, groups: { pages: { origin: 'http://127.0.0.1:8000/{+key}' } } })
    */
   origin?: string | undefined
   /**
-   * Milliseconds to cache a response that states no lifetime, if its request had no cookie. 'heuristic' = a tenth of
-   * the time since its `Last-Modified`, or two seconds without that header. @default 60_000
+   * How long to cache a response that states no lifetime, if its request had no cookie. `'heuristic'` is a tenth of the
+   * time since its `Last-Modified`, up to a day, or two seconds without that header.
+   *
+   * @default '1m'
+   * @example
+   * await createHttpServer({ cache, groups: { pages: { origin: 'http://127.0.0.1:8000/{+key}', ttl: 'heuristic' } } })
    */
   ttl?: Duration | undefined
-  /** As `ttl`, for responses with status 404 or 410. @default 10_000 */
+  /**
+   * As `ttl`, for responses with status 404 or 410.
+   * @default '10s'
+   * @example
+   * await createHttpServer({ cache, groups: { pages: { origin: 'http://127.0.0.1:8000/{+key}', negativeTtl: '1s' } } })
+   */
   negativeTtl?: Duration | undefined
-  /** Milliseconds of `stale-while-revalidate` for responses without that directive. @default 0 */
+  /**
+   * The `stale-while-revalidate` of responses without that directive.
+   * @default 0
+   * @example
+   * const pages = { origin: 'http://127.0.0.1:8000/{+key}', staleWhileRevalidate: '10m' }
+   * await createHttpServer({ cache, groups: { pages } })
+   */
   staleWhileRevalidate?: Duration | undefined
-  /** Milliseconds of `stale-if-error` for responses without that directive. @default 0 */
+  /**
+   * The `stale-if-error` of responses without that directive.
+   * @default 0
+   * @example
+   * const pages = { origin: 'http://127.0.0.1:8000/{+key}', staleIfError: '1h' }
+   * await createHttpServer({ cache, groups: { pages } })
+   */
   staleIfError?: Duration | undefined
-  /** Milliseconds that the origin may be silent. @default 60_000 */
+  /**
+   * How long the origin may be silent.
+   * @default '1m'
+   * @example
+   * await createHttpServer({ cache, groups: { pages: { origin: 'http://127.0.0.1:8000/{+key}', timeout: '10s' } } })
+   */
   timeout?: Duration | undefined
-  /** See `GroupOptions`. @default 64 MiB */
+  /**
+   * The memory limit of this group in each process, as {@link GroupOptions.maxBytes} of other groups.
+   * @default 64 MiB
+   * @example
+   * await createHttpServer({ cache, groups: { notes: { maxBytes: '200MB' } } })
+   */
   maxBytes?: Size | undefined
 }
 
 export interface HttpServerOptions {
-  /** The member whose cache is served. */
+  /**
+   * The member whose cache is served.
+   * @example
+   * await createHttpServer({ cache })
+   */
   cache: Groupcache
   /**
-   * The groups to serve, by name. Pass a group that `cache.group` returned to let clients read and remove its values.
-   * 'all' does that for every group of the member, including those that it opens later.
-   * @default { default: {} }
+   * The groups to serve, by name. Pass the options of a new group, or a group that `cache.group` returned to let
+   * clients read and remove its values. `'all'` does the latter for every group of the member, including those that it
+   * opens later.
+   *
+   * @default `{ default: {} }`
+   * @example
+   * await createHttpServer({ cache, groups: { users, notes: {} } })
    */
   groups?: Record<string, HttpServerGroup | Group<unknown, unknown>> | 'all' | undefined
-  /** Address or name to listen on. Any host but loopback needs a token. @default '127.0.0.1' */
+  /**
+   * The address or name to listen on. Any host but loopback needs a `token`.
+   * @default '127.0.0.1'
+   * @example
+   * await createHttpServer({ cache, host: '0.0.0.0', token: secret })
+   */
   host?: string | undefined
-  /** 0 = any free port. @default 4580 */
+  /**
+   * The port to listen on. With 0, it takes any free port.
+   * @default 4580
+   * @example
+   * const { url } = await createHttpServer({ cache, port: 0 })
+   */
   port?: number | undefined
   /**
-   * Clients must send this token (`Authorization: Bearer …`) to change anything, and also to read unless `host` is
-   * loopback. At least 16 characters.
+   * A token of at least 16 characters for clients. They must send it as `Authorization: Bearer …` to change anything,
+   * and also to read unless `host` is loopback.
+   *
    * @default none
+   * @example
+   * await createHttpServer({ cache, token: secret })
    */
   token?: string
   /**
    * The names that a request's `Host` may have, besides those of loopback. If `host` is not loopback, IP addresses are
    * allowed too, and an empty list allows any name.
+   *
    * @default []
+   * @example
+   * await createHttpServer({ cache, allowedHosts: ['cache.internal'] })
    */
   allowedHosts?: readonly string[] | undefined
   /**
    * The largest body that is cached, in bytes. A larger PUT is refused; a larger response of an origin is only passed
    * on.
+   *
    * @default 16 MiB
+   * @example
+   * await createHttpServer({ cache, maxBodyBytes: '1MB' })
    */
   maxBodyBytes?: Size | undefined
-  /** Requests per second from one client address; further requests get 429. @default 10_000 */
+  /**
+   * Requests per second from one client address; further requests get 429.
+   * @default 10_000
+   * @example
+   * await createHttpServer({ cache, rateLimit: 1_000 })
+   */
   rateLimit?: number | undefined
   /**
-   * Milliseconds that a get or a batch of them may take; changes take as long as members need to acknowledge them.
-   * @default 60_000
+   * How long a get, or a batch of gets, may take. Writes take as long as the members need to acknowledge them.
+   * @default '1m'
+   * @example
+   * await createHttpServer({ cache, timeout: '10s' })
    */
   timeout?: Duration | undefined
   /**
-   * Milliseconds that an idle connection stays open. Keep it above the idle timeout of a load balancer in front
-   * (usually 60 s), which responds with 502 if this server closes a connection just as a request arrives. @default
-   * 75_000
+   * How long an idle connection stays open. Keep it above the idle timeout of a load balancer in front (usually 60
+   * seconds), which responds with 502 if this server closes a connection just as a request arrives.
+   *
+   * @default '75s'
+   * @example
+   * await createHttpServer({ cache, keepAliveTimeout: '620s' })
    */
   keepAliveTimeout?: Duration | undefined
-  /** Whether the page shows the beginning of values, and private keys, as of memoized functions. @default false */
+  /**
+   * Whether the live page shows the beginning of values, and private keys such as those of memoized functions.
+   * @default false
+   * @example
+   * await createHttpServer({ cache, groups: 'all', showValues: true })
+   */
   showValues?: boolean | undefined
-  /** Returns the response to `/metrics`, in Prometheus' text format. @default none: 404 */
+  /**
+   * Returns the response to `/metrics`, in Prometheus' text format.
+   * @default none: 404
+   * @example
+   * import { register } from 'prom-client'
+   *
+   * await createHttpServer({ cache, metrics: () => register.metrics() })
+   */
   metrics?: (() => Promise<string>) | undefined
 }
 

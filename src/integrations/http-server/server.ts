@@ -9,13 +9,21 @@ import { serverSettings, type HttpServerOptions } from './options.js'
 import type { Server, ServerResponse } from 'node:http'
 import type { Group } from '../../base/types/group.js'
 
+/** What {@link createHttpServer} returns. */
 export interface HttpServer {
-  /** For example `http://127.0.0.1:4580`. */
+  /** The URL at which it listens, such as `http://127.0.0.1:4580`. */
   readonly url: string
+  /** The port on which it listens, also if the option `port` was 0. */
   readonly port: number
   /** The groups that this server created. Their values are encoded responses: read them over HTTP. */
   readonly groups: ReadonlyMap<string, Group<Uint8Array>>
-  /** Stops listening, and waits up to five seconds for the requests in progress. The member keeps running. */
+  /**
+   * Stops listening, and waits up to five seconds for the requests in progress. The member keeps running.
+   * @example
+   * const http = await createHttpServer({ cache })
+   * await http.close()
+   * await cache.stop()
+   */
   close (): Promise<void>
 }
 
@@ -34,6 +42,11 @@ const MAX_HEADER_BYTES = 256 * 1024
  * @throws InvalidParametersError when an option is wrong, or `host` is not loopback and there is no token
  * @throws DuplicateGroupError when the member has a group of one of the names
  * @throws Node's error when it cannot listen
+ * @see docs/http-server.md
+ * @example
+ * import { createHttpServer } from 'groupcache/http'
+ *
+ * const http = await createHttpServer({ cache, groups: { users, pages: { origin: 'http://127.0.0.1:8000/{+key}' } } })
  */
 export async function createHttpServer (options: HttpServerOptions): Promise<HttpServer> {
   const settings = serverSettings(options)

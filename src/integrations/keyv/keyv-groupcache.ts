@@ -40,7 +40,12 @@ export interface KeyvGroupcacheOptions extends Pick<
   /**
    * Name of the group. Stores with the same name share their values, and the options of the first of them. A later one
    * can add `privateKeys`, and warns of other options that differ.
+   *
    * @default 'keyv'
+   * @example
+   * import { KeyvGroupcache } from 'groupcache/keyv'
+   *
+   * const store = new KeyvGroupcache(cache, { group: 'sessions', copies: 2, privateKeys: true })
    */
   group?: string | undefined
 }
@@ -74,7 +79,8 @@ export interface WrapClaim {
 }
 
 /**
- * `new Keyv({ store: new KeyvGroupcache(cache) })`: a store for each Keyv. Errors reach `keyv.on('error')`.
+ * A store for Keyv 5 and 6, and through Keyv for cache-manager. Create one for each Keyv, and call the methods of the
+ * Keyv, not those of the store. Errors reach `keyv.on('error')`.
  *
  * The function of cache-manager's `wrap()` runs in one process, and the others wait for its value.
  */
@@ -100,6 +106,12 @@ export class KeyvGroupcache extends EventEmitter {
   /**
    * @throws InvalidParametersError for a wrong option
    * @throws DuplicateGroupError when the application has a group of this name
+   * @see docs/with-your-framework.md#keyv-and-cache-manager
+   * @example
+   * import { KeyvGroupcache } from 'groupcache/keyv'
+   * import { Keyv } from 'keyv'
+   *
+   * const keyv = new Keyv({ store: new KeyvGroupcache(cache) })
    */
   constructor (cache: Pick<Groupcache, 'group'>, { group: name = 'keyv', ...options }: KeyvGroupcacheOptions = {}) {
     super()

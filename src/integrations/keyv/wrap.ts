@@ -24,17 +24,37 @@ export interface Wrapped {
 }
 
 export interface WrapOptions {
-  /** @default the `ttl` of the Keyv */
+  /**
+   * How long the new value stays fresh. It is passed to the Keyv's `set`, so Keyv's rules apply: with 0, the value
+   * never expires.
+   *
+   * @default the `ttl` of the Keyv
+   * @example
+   * import { wrap } from 'groupcache/keyv'
+   *
+   * await wrap(keyv, 'user:42', () => db.findUser('42'), { ttl: '5m' })
+   */
   ttl?: Duration | undefined
   /**
-   * When less time is left, the value is renewed. One caller in each process waits for that, for up to 30 s, unless
-   * `context` is 'none'. @default 0
+   * When less of the ttl than this is left, the value is made again. One caller in each process waits for that, for up
+   * to 30 seconds, unless `context` is `'none'`.
+   *
+   * @default 0
+   * @example
+   * import { wrap } from 'groupcache/keyv'
+   *
+   * await wrap(keyv, 'user:42', () => db.findUser('42'), { ttl: '5m', refreshThreshold: '1m' })
    */
   refreshThreshold?: Duration | undefined
   /**
-   * Whether `make` uses its caller's request, as for `getOrSet`. 'none': it sees no async context, even in
-   * `cache.write`, and renews the value in the background.
-   * @default as 'caller', with a warning when that discards a result or makes a caller wait
+   * Whether `make` uses anything of its caller's request, as {@link GetOrSetOptions.context} of `getOrSet`. With
+   * `'none'`, it sees no async context, even in `cache.write`, and makes the value again in the background.
+   *
+   * @default as `'caller'`, with a warning when that discards a result or makes a caller wait
+   * @example
+   * import { wrap } from 'groupcache/keyv'
+   *
+   * await wrap(keyv, 'rate:EUR', () => bank.rate('EUR'), { ttl: '5m', refreshThreshold: '1m', context: 'none' })
    */
   context?: 'caller' | 'none' | undefined
 }
@@ -63,6 +83,10 @@ const inProgress = new WeakMap<object, Map<string, SharedCall>>()
  *
  * @param keyv - a Keyv whose store is a KeyvGroupcache
  * @throws what `make` throws
+ * @example
+ * import { wrap } from 'groupcache/keyv'
+ *
+ * const user = await wrap(keyv, 'user:42', () => db.findUser('42'))
  */
 export async function wrap<T> (
   keyv: Wrapped,

@@ -14,7 +14,19 @@ type AsyncMethod = (...args: any[]) => PromiseLike<any>
 
 export interface CachedOptions<M extends AsyncMethod = AsyncMethod>
   extends MemoizeOptions<Parameters<M>, Awaited<ReturnType<M>>> {
-  /** The name of the group. @default the names of the provider and the method, such as `ProductsService.findOne` */
+  /**
+   * The name of the group. Set a new one when the shape of the result changes.
+   * @default the names of the provider and the method, such as `ProductsService.findOne`
+   * @example
+   * ```ts
+   * import { Cached } from 'groupcache/nestjs'
+   *
+   * class UsersService {
+   *   @Cached({ name: 'users-v2' })
+   *   findOne (id: string) { return db.findUser(id) }
+   * }
+   * ```
+   */
   name?: string | undefined
 }
 
@@ -22,9 +34,32 @@ export interface RemovesTagsOptions<M extends AsyncMethod = AsyncMethod> {
   /**
    * Tags that are removed even if the method throws. A function gets the arguments before the method can change them:
    * TypeORM's `remove` clears the id.
+   *
+   * @default none
+   * @example
+   * ```ts
+   * import { RemovesTags } from 'groupcache/nestjs'
+   *
+   * class UsersService {
+   *   @RemovesTags({ tags: id => ['users', `user:${id}`] })
+   *   update (id: string, changes: Partial<User>) { return db.updateUser(id, changes) }
+   * }
+   * ```
    */
   tags?: readonly string[] | ((...args: Parameters<M>) => readonly string[]) | undefined
-  /** Returns further tags, if the method succeeds. */
+  /**
+   * Returns further tags, if the method succeeds.
+   * @default none
+   * @example
+   * ```ts
+   * import { RemovesTags } from 'groupcache/nestjs'
+   *
+   * class UsersService {
+   *   @RemovesTags({ fromResult: ([row]) => [`user:${row.id}`] })
+   *   create (name: string) { return sql`insert into users (name) values (${name}) returning id` }
+   * }
+   * ```
+   */
   fromResult?: ((result: Awaited<ReturnType<M>>, ...args: Parameters<M>) => readonly string[]) | undefined
 }
 
@@ -33,7 +68,18 @@ export type AsyncMethodDecorator<M extends AsyncMethod = AsyncMethod> = <Decorat
   prototype: object, property: string | symbol, descriptor: TypedPropertyDescriptor<Decorated>
 ) => void
 
-/** Injects the application's `StandaloneGroupcache`. */
+/**
+ * Injects the application's `StandaloneGroupcache`.
+ * @example
+ * ```ts
+ * import type { StandaloneGroupcache } from 'groupcache'
+ * import { InjectGroupcache } from 'groupcache/nestjs'
+ *
+ * class AdminService {
+ *   constructor (@InjectGroupcache() private readonly cache: StandaloneGroupcache) {}
+ * }
+ * ```
+ */
 export function InjectGroupcache (): PropertyDecorator & ParameterDecorator {
   return Inject(GROUPCACHE)
 }
@@ -41,6 +87,15 @@ export function InjectGroupcache (): PropertyDecorator & ParameterDecorator {
 /**
  * Caches the results of a method for the whole cluster, as `memoize` does, with `errors: 'original'` by default.
  * @typeParam M - the method, as in `@Cached<UsersService['findOne']>(…)`. Without it, the callbacks take `any`
+ * @example
+ * ```ts
+ * import { Cached } from 'groupcache/nestjs'
+ *
+ * class UsersService {
+ *   @Cached({ ttl: '5m', tags: (user, id) => [`user:${id}`] })
+ *   findOne (id: string) { return db.findUser(id) }
+ * }
+ * ```
  */
 export function Cached<M extends AsyncMethod = AsyncMethod> (options: CachedOptions<M> = {}): AsyncMethodDecorator<M> {
   return (prototype, property, descriptor) => {
@@ -56,9 +111,19 @@ export function Cached<M extends AsyncMethod = AsyncMethod> (options: CachedOpti
 }
 
 /**
- * Runs a method in a write scope, as `cache.write` does. Its promise settles when the tags are removed from all groups.
- * @param options - the options, or just their `tags`
+ * Runs a method inside `cache.write`. Its promise settles when the tags are removed from all groups.
  * @typeParam M - as for {@link Cached}
+ * @param options - the options, or just their `tags`
+ * @throws as {@link Groupcache.write}, from the decorated method
+ * @example
+ * ```ts
+ * import { RemovesTags } from 'groupcache/nestjs'
+ *
+ * class UsersService {
+ *   @RemovesTags(id => [`user:${id}`])
+ *   update (id: string, changes: Partial<User>) { return db.updateUser(id, changes) }
+ * }
+ * ```
  */
 export function RemovesTags<M extends AsyncMethod = AsyncMethod> (
   options: NonNullable<RemovesTagsOptions<M>['tags']> | RemovesTagsOptions<M>

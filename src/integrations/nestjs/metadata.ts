@@ -2,7 +2,18 @@
 
 import type { MemoizeOptions } from '../../index.js'
 
-/** The injection token of the cache, for `app.get()`, factories and mocks. */
+/**
+ * The injection token of the cache, for `app.get()`, factories and mocks.
+ * @example
+ * ```ts
+ * import type { INestApplication } from '@nestjs/common'
+ * import type { Groupcache } from 'groupcache'
+ * import { GROUPCACHE } from 'groupcache/nestjs'
+ *
+ * declare const app: INestApplication
+ * await app.get<Groupcache>(GROUPCACHE).clear()
+ * ```
+ */
 export const GROUPCACHE = 'GROUPCACHE'
 /** The injection token of the MethodCache, and the property under which providers have it. */
 export const METHOD_CACHE = Symbol('groupcache')

@@ -16,12 +16,31 @@ const { ConfigurableModuleClass: OptionsModule, MODULE_OPTIONS_TOKEN: OPTIONS } 
 /** The injection token of the options, once they are checked and adapted to tests. */
 const SETTINGS = Symbol('groupcache settings')
 
-/** Import it once, in the root module. */
+/**
+ * The NestJS module, which runs a member for the application. Import it once, in the root module.
+ * @see docs/with-your-framework.md#nestjs
+ */
 export class GroupcacheModule {
+  /**
+   * Returns the module, with fixed options. A wrong option makes the application fail to start.
+   * @example
+   * ```ts
+   * import { Module } from '@nestjs/common'
+   * import { GroupcacheModule } from 'groupcache/nestjs'
+   *
+   * @Module({ imports: [GroupcacheModule.forRoot({ cluster: 'shop', secret })] })
+   * class AppModule {}
+   * ```
+   */
   static forRoot (options: GroupcacheModuleOptions = {}): DynamicModule {
     return this.forRootAsync({ useFactory: () => options })
   }
 
+  /**
+   * Returns the module, with options that come from a factory or a provider.
+   * @example
+   * GroupcacheModule.forRootAsync({ useFactory: async () => ({ cluster: 'shop', secret }) })
+   */
   static forRootAsync (options: GroupcacheModuleAsyncOptions): DynamicModule {
     const { imports = [], providers = [] } = OptionsModule.registerAsync(options)
     return {

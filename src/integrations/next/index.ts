@@ -13,8 +13,18 @@ import { useCacheHandlerOf } from './use-cache-handler.js'
 export { startMember } from './member.js'
 export type { UseCacheHandler } from './types.js'
 
-/** For `cacheHandler` in `next.config`. */
+/**
+ * Caches pages, route handlers and `fetch`. Export it from the file that `cacheHandler` in `next.config` names.
+ * @example
+ * // cache-handler.mjs
+ * export { CacheHandler as default } from 'groupcache/next'
+ */
 export const CacheHandler = cacheHandlerOf(currentSite)
 
-/** For `cacheHandlers` in `next.config`. */
+/**
+ * Caches the functions with `"use cache"`. Export it from the file that `cacheHandlers` in `next.config` names.
+ * @example
+ * // use-cache-handler.mjs
+ * export { useCacheHandler as default } from 'groupcache/next'
+ */
 export const useCacheHandler = useCacheHandlerOf(currentSite)

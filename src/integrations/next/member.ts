@@ -33,14 +33,20 @@ export function currentSite (): Site | BuildSite | undefined {
 }
 
 /**
- * Makes this process a member. To be called in `register()` of `instrumentation.js`; later calls return the same
+ * Makes this Next.js process a member. Call it in `register()` of `instrumentation.js`; later calls return the same
  * member. On SIGTERM or SIGINT, it hands over its values, and stops when Next.js has finished its requests.
  *
  * @param options - as for `createGroupcache`; `maxBytes` limits the pages and all other entries of Next.js, by default
  * to 64 MiB. Absent options come from the environment, as for `groupcache serve`: `GROUPCACHE_CLUSTER`,
  * `GROUPCACHE_DISCOVERY`, `GROUPCACHE_MAX_BYTES` and so on
- * @returns undefined while `next build` runs
- * @throws what `createGroupcache` throws
+ * @returns `undefined` while `next build` runs
+ * @throws as {@link createGroupcache}
+ * @see docs/with-your-framework.md#nextjs
+ * @example
+ * // instrumentation.js
+ * export async function register () {
+ *   if (process.env.NEXT_RUNTIME === 'nodejs') await (await import('groupcache/next')).startMember()
+ * }
  */
 export async function startMember (options: GroupcacheOptions = {}): Promise<StandaloneGroupcache | undefined> {
   if (isBuild()) return undefined

@@ -22,21 +22,41 @@ import {
 } from '../../base/tracing.js'
 
 export interface TraceInit {
-  /** @default the global tracer provider */
+  /**
+   * The provider of the tracer that records the spans.
+   * @default the global tracer provider
+   * @example
+   * ```ts
+   * import { BasicTracerProvider } from '@opentelemetry/sdk-trace-base'
+   * import { traceGroupcache } from 'groupcache/opentelemetry'
+   *
+   * traceGroupcache({ tracerProvider: new BasicTracerProvider() })
+   * ```
+   */
   tracerProvider?: TracerProvider | undefined
   /**
    * Whether spans show keys, as `groupcache.key` and in the messages of errors. Keys may hold data that must not be in
    * traces.
+   *
    * @default false
+   * @example
+   * import { traceGroupcache } from 'groupcache/opentelemetry'
+   *
+   * traceGroupcache({ keys: true })
    */
   keys?: boolean | undefined
 }
 
 /**
- * Traces all nodes of this process from now on. Needs a registered OpenTelemetry SDK with a propagator of the W3C trace
- * context, which is the default one.
+ * Traces the gets, loads, requests and writes of all members of this process from now on. It needs a registered
+ * OpenTelemetry SDK with a propagator of the W3C trace context, which is the default one.
  *
  * @returns a function that stops the tracing
+ * @see docs/operating.md#traces
+ * @example
+ * import { traceGroupcache } from 'groupcache/opentelemetry'
+ *
+ * const stopTracing = traceGroupcache()
  */
 export function traceGroupcache ({ tracerProvider, keys = false }: TraceInit = {}): () => void {
   const tracer = (tracerProvider ?? trace.getTracerProvider()).getTracer('groupcache')

@@ -10,10 +10,21 @@ import type { LoadContext, ManyContext } from '../../base/types/group.js'
 export interface FakeOriginOptions<V> {
   /**
    * Makes the value of a key that has none from `set` or `values`. Throw in it for keys that do not exist.
-   * @default `value of ${key}`
+   * @default a function that returns `'value of '` and the key
+   * @example
+   * import { createFakeOrigin } from 'groupcache/testing'
+   *
+   * const origin = createFakeOrigin({ value: id => ({ id, name: 'Ada' }) })
    */
   value?: ((key: string) => V) | undefined
-  /** Initial values, by key. */
+  /**
+   * Initial values, by key.
+   * @default none
+   * @example
+   * import { createFakeOrigin } from 'groupcache/testing'
+   *
+   * const origin = createFakeOrigin({ values: { tea: '3 EUR', coffee: '4 EUR' } })
+   */
   values?: Readonly<Record<string, V>> | undefined
 }
 
@@ -47,13 +58,21 @@ export class FakeOrigin<V> {
     this.#values = new Map(Object.entries(values))
   }
 
-  /** The `load` for a group. It is bound, so it can be passed as it is. */
+  /**
+   * The `load` for a group. It is bound, so it can be passed as it is.
+   * @example
+   * cluster.group('users', { load: origin.load })
+   */
   readonly load = (key: string, context?: Pick<LoadContext, 'signal'>): Promise<V> => {
     this.#queries++
     return this.#load(key, context?.signal)
   }
 
-  /** The `loadMany` for a group, also bound. A key that is told to fail does not affect the others. */
+  /**
+   * The `loadMany` for a group, also bound. A key that is told to fail does not affect the others.
+   * @example
+   * cluster.group('users', { loadMany: origin.loadMany })
+   */
   readonly loadMany = async (
     keys: readonly string[],
     context?: Pick<ManyContext, 'signal'>
@@ -85,7 +104,11 @@ export class FakeOrigin<V> {
     }
   }
 
-  /** How many loads of a key have begun, at any member. */
+  /**
+   * How many loads of a key have begun, at any member.
+   * @example
+   * const isLoadedOnce = origin.calls('42') === 1
+   */
   calls (key: string): number {
     return this.#calls.get(key) ?? 0
   }
@@ -105,7 +128,11 @@ export class FakeOrigin<V> {
     return this.#loading
   }
 
-  /** Resets the counts of calls and queries. */
+  /**
+   * Resets the counts of calls and queries.
+   * @example
+   * beforeEach(() => origin.resetCalls())
+   */
   resetCalls (): void {
     this.#calls.clear()
     this.#queries = 0
@@ -113,12 +140,21 @@ export class FakeOrigin<V> {
 
   /**
    * Changes the value of a key, like a write to a row. Caches do not notice until the key is removed.
+   * @example
+   * origin.set('42', 'Grace')
+   * await users.remove('42')
    */
   set (key: string, value: V): void {
     this.#values.set(checkKey(key), value)
   }
 
-  /** Loads of a key that begin from now on fail with `error`, at most `times` of them. */
+  /**
+   * Makes the loads of a key fail that begin from now on.
+   * @param error - what they throw; by default, an Error that names the key
+   * @param options - `times` is how many loads fail; by default, all until {@link recover}
+   * @example
+   * origin.fail('42', new Error('connection refused'), { times: 2 })
+   */
   fail (
     key: string,
     error: unknown = new Error(`the fake origin was told to fail ${key}`),
@@ -131,12 +167,26 @@ export class FakeOrigin<V> {
     })
   }
 
-  /** Loads of a key do not fail any more. */
+  /**
+   * Lets the loads of a key succeed again.
+   * @example
+   * origin.recover('42')
+   */
   recover (key: string): void {
     this.#failures.delete(key)
   }
 
-  /** Loads of a key that begin from now on wait until they are released, or their signal aborts. */
+  /**
+   * Makes the loads of a key wait that begin from now on. They wait until they are released, or their signal aborts.
+   * @throws InvalidParametersError when the key is held already
+   * @example
+   * const held = origin.hold('42')
+   * const getting = users.get('42')
+   * await held.reached
+   * origin.set('42', 'Grace') // the load that waits still returns the old value
+   * held.release()
+   * await getting
+   */
   hold (key: string): HeldLoads {
     if (this.#gates.has(checkKey(key))) {
       throw new InvalidParametersError(`key: expected one that is not held, got ${show(key)}: release it first`)
@@ -152,13 +202,13 @@ export class FakeOrigin<V> {
 }
 
 /**
+ * Creates a fake database that counts its loads, and can be told to fail or to wait.
+ * @throws InvalidParametersError when an option is wrong
  * @example
- * ```ts
+ * import { createFakeOrigin } from 'groupcache/testing'
+ *
  * const origin = createFakeOrigin()
  * const groups = cluster.group('users', { load: origin.load })
- * ```
- *
- * @throws InvalidParametersError when an option is wrong
  */
 export function createFakeOrigin (): FakeOrigin<string>
 export function createFakeOrigin<V> (options: FakeOriginOptions<V>): FakeOrigin<V>

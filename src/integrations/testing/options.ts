@@ -21,7 +21,12 @@ export interface TestMemberOptions extends Pick<
   'maxWriteWait'
 > {
   /**
-   * Overrides the short times that members have in tests; with a `preset`, overrides that preset instead. Not 'manual'.
+   * Overrides the short timings that members have in tests. With a `preset`, it overrides that preset instead. It
+   * cannot be `'manual'`.
+   *
+   * @default timings with which a silent member is declared dead after about three seconds
+   * @example
+   * await createTestCluster(3, { membership: { preset: 'lan' } })
    */
   membership?: MembershipInit | undefined
 }
@@ -30,26 +35,47 @@ export interface TestClusterOptions extends Omit<
   TestMemberOptions,
   'name' | 'weight' | 'store' | 'metrics' | 'privateKey'
 > {
-  /** @default 'test' */
+  /**
+   * The name of the cluster.
+   * @default 'test'
+   * @example
+   * await createTestCluster(3, { cluster: 'shop' })
+   */
   cluster?: string | undefined
-  /** Options of a single member, by its index. Names are n0, n1, … unless this says otherwise. */
+  /**
+   * Returns the options of a single member, by its index.
+   * @default the same options for all, and the names `n0`, `n1`, …
+   * @example
+   * await createTestCluster(3, { member: index => ({ weight: index === 0 ? 0 : 1 }) })
+   */
   member?: ((index: number) => TestMemberOptions) | undefined
   /**
    * Runs for each member before it joins, later ones included: create here what your service has in each process.
+   * @default none
+   * @example
+   * await createTestCluster(3, { setup: cache => { cache.group('users', { load }) } })
    */
   setup?: ((node: StandaloneGroupcache, index: number) => void) | undefined
 }
 
 export interface AddOptions extends TestMemberOptions {
   /**
-   * During a partition: the side that the new node joins, as an index into the sides given to `partition`.
+   * During a partition: the side that the new member joins, as an index into the sides given to `partition`.
    * @default 0
+   * @example
+   * cluster.partition([[0], [1, 2]])
+   * await cluster.add({ side: 1 })
    */
   side?: number | undefined
 }
 
 export interface SettledOptions extends SignalOptions {
-  /** @default 10_000 */
+  /**
+   * How long to wait for the cluster to settle.
+   * @default '10s'
+   * @example
+   * await cluster.settled({ timeout: '30s' })
+   */
   timeout?: Duration | undefined
 }
 

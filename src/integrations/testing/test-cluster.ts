@@ -32,7 +32,7 @@ interface ClusterGroup {
   handles: Array<Group<unknown>>
 }
 
-/** See {@link createTestCluster}. */
+/** What {@link createTestCluster} returns. Its methods name a member by its index. */
 export class TestCluster implements AsyncDisposable {
   readonly #options: TestClusterOptions
   readonly #network = new MemoryNetwork()
@@ -48,22 +48,23 @@ export class TestCluster implements AsyncDisposable {
     this.#options = options
   }
 
-  /** All nodes, by index; a node that was stopped or killed keeps its index. */
+  /** All members, by index. One that was stopped or killed keeps its index. */
   get nodes (): readonly StandaloneGroupcache[] {
     return this.#nodes.map(({ cache }) => cache)
   }
 
-  /** The indexes of the nodes that run. */
+  /** The indexes of the running members. */
   get live (): number[] {
     return this.#nodes.flatMap(({ isLive }, index) => isLive ? [index] : [])
   }
 
   /**
-   * Creates a group at each node, and at those that are added later.
-   *
-   * @param options - as for `group` of a node; a function when they are to differ between nodes
-   * @returns the group at each node, by index; `add` appends to it
-   * @throws what `group` of a node throws
+   * Creates a group at each member, and at those that are added later.
+   * @param options - as for {@link Groupcache.group}; a function of the index if they are to differ between members
+   * @returns the group at each member, by index; `add` appends to it
+   * @throws as {@link Groupcache.group}
+   * @example
+   * const [first, second] = cluster.group('users', { load })
    */
   group<V> (name: string, options: GroupOptions<V> | ((index: number) => GroupOptions<V>) = {}): Array<Group<V>> {
     this.#checkRunning()
@@ -73,7 +74,13 @@ export class TestCluster implements AsyncDisposable {
     return handles
   }
 
-  /** The clock by which values age. Timers and the membership use real time. */
+  /**
+   * The clock by which values age. `advance(time)` makes all values in the members' memory older, so that a `ttl` of an
+   * hour can be tested at once. Timers and the membership use real time.
+   *
+   * @example
+   * cluster.clock.advance('1h')
+   */
   readonly clock = {
     /** Ages all values in the members' memory by `time`, so that a `ttl` of an hour can be tested at once. */
     advance: (time: Duration): void => {
@@ -83,9 +90,11 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * The nth key, of key-0, key-1, …, that a node owns, as it sees the ring.
-   *
-   * @throws InvalidParametersError when the node owns too few keys: its weight is 0, or another member has its name
+   * Returns a key that a member owns. The keys are taken from `key-0`, `key-1`, and so on.
+   * @param nth - which of the member's keys, counted from 0
+   * @throws InvalidParametersError when the member owns too few keys: its weight is 0, or another member has its name
+   * @example
+   * const key = cluster.keyOwnedBy(2)
    */
   keyOwnedBy (index: number, nth = 0): string {
     const node = this.#live('index', index)
@@ -99,10 +108,12 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Adds a node, which keeps its index even if it ends. Resolves when it is connected to the nodes that it can reach;
-   * {@link settled} waits until they all know of it.
+   * Adds a member, and resolves with it. By then it is connected to the members that it can reach; {@link settled}
+   * waits until they all know of it.
    *
-   * @throws InvalidParametersError when an option is wrong, and for a name that a live node has
+   * @throws InvalidParametersError when an option is wrong, and for a name that a live member has
+   * @example
+   * const added = await cluster.add({ weight: 2 })
    */
   async add (options?: AddOptions): Promise<StandaloneGroupcache> {
     this.#checkRunning()
@@ -122,32 +133,48 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Ends a node as SIGKILL ends a process: it announces nothing and hands nothing over, and its connections close. Its
-   * pending calls reject.
+   * Ends a member as SIGKILL ends a process: it announces nothing and hands nothing over, and its connections close.
+   * Its pending calls reject.
+   *
+   * @example
+   * await cluster.kill(2)
    */
   async kill (index: number): Promise<void> {
     await this.#live('index', index).kill(this.#network)
   }
 
-  /** Stops a node gracefully: it hands over its values, and announces that it leaves. */
+  /**
+   * With an index, stops that member gracefully. It hands over its values, and announces that it leaves.
+   * @example
+   * await cluster.stop(2)
+   */
   async stop (index: number): Promise<void>
-  /** Ends all nodes at once, and leaves nothing behind. */
+  /** Without an index, ends all members at once, and leaves nothing behind. */
   async stop (): Promise<void>
   async stop (index?: number): Promise<void> {
     if (index !== undefined) return this.#live('index', index).stop()
     await (this.#stopping ??= this.#end())
   }
 
+  /**
+   * Ends all members at the end of a block with `await using`.
+   * @example
+   * await using cluster = await createTestCluster(3)
+   */
   async [Symbol.asyncDispose] (): Promise<void> {
     await this.stop()
   }
 
   /**
-   * Splits the network into sides; a later call replaces the partition. Members declare those on another side dead at
-   * once when `kind` is 'refused', and after about three seconds when it is 'silent'.
+   * Splits the network into sides. A later call replaces the partition. Members declare those on another side dead at
+   * once when `kind` is `'refused'`, and after about three seconds when it is `'silent'`.
    *
-   * @param sides - the indexes of the nodes on each side; each live node must be on one: [[0, 1], [2, 3, 4]]
-   * @throws InvalidParametersError @throws NotStartedError for a node that has ended
+   * @param sides - the indexes of the members on each side. Each live member must be on one
+   * @param options - `kind` is `'refused'` by default
+   * @throws InvalidParametersError when the sides or an option are wrong
+   * @throws NotStartedError for a member that has ended
+   * @example
+   * cluster.partition([[0, 1], [2]], { kind: 'silent' })
    */
   partition (sides: ReadonlyArray<readonly number[]>, options?: { kind?: PartitionKind }): void {
     this.#checkRunning()
@@ -159,7 +186,12 @@ export class TestCluster implements AsyncDisposable {
     this.#network.partition(how)
   }
 
-  /** Ends a partition. */
+  /**
+   * Ends a partition.
+   * @example
+   * cluster.heal()
+   * await cluster.settled()
+   */
   heal (): void {
     this.#checkRunning()
     this.#sides = 1
@@ -168,13 +200,16 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Resolves when the live nodes of each side see exactly one another, are connected, and have nothing to hand over.
+   * Resolves when the live members of each side see exactly one another, are connected, and have nothing to hand over.
    * It does not wait for a value that its new owner has failed to take in three tries: that value may have been removed
    * meanwhile.
    *
    * @throws TimeoutError that says what it was waiting for
    * @throws the signal's reason when it aborts
-   * @throws NameTakenError when two nodes have the same name
+   * @throws NameTakenError when two members have the same name
+   * @example
+   * await cluster.kill(2)
+   * await cluster.settled()
    */
   async settled (options?: SettledOptions): Promise<void> {
     const known = optionsObject('options', options, ['timeout', 'signal'])
@@ -281,9 +316,15 @@ export class TestCluster implements AsyncDisposable {
 
 /**
  * Starts a cluster of `n` members in this process, and resolves when they have all seen each other. They are real
- * members on the real stack; only the network is in memory: no ports, no multicast.
+ * members on the real stack; only the network is in memory: no ports, no multicast. A cluster can have up to 32
+ * members, including those that are added later or have ended.
  *
  * @throws InvalidParametersError when an option is wrong
+ * @see docs/testing.md
+ * @example
+ * import { createTestCluster } from 'groupcache/testing'
+ *
+ * await using cluster = await createTestCluster(3)
  */
 export async function createTestCluster (n: number, options?: TestClusterOptions): Promise<TestCluster> {
   return outside(() => {

@@ -79,7 +79,16 @@ const MAX_POOLED_BYTES = POOL_BYTES / 8
 /** A long value that fills at least this fraction of its buffer is not copied out of it. */
 const WHOLE_FROM = 0.9
 
-/** Bytes as they are. The value is copied in and shared out: readers must not write to it. */
+/**
+ * A codec for values that are bytes already. A value is copied when it is stored, and shared when it is read, so
+ * readers must not write to it. Anything but a Uint8Array fails with a CodecError.
+ *
+ * @example
+ * import { bytes } from 'groupcache'
+ * import { readFile } from 'node:fs/promises'
+ *
+ * cache.group('logos', { load: name => readFile(`logos/${encodeURIComponent(name)}.png`), codec: bytes() })
+ */
 export function bytes (): Codec<Uint8Array> {
   let pool = new ArrayBuffer(0)
   let used = POOL_BYTES
@@ -113,7 +122,15 @@ export function bytes (): Codec<Uint8Array> {
   })
 }
 
-/** JSON as UTF-8. Values that JSON cannot express at all (undefined, functions, BigInt, cycles) are refused. */
+/**
+ * A codec that stores values as JSON in UTF-8. A value that JSON cannot express at all (`undefined`, a function, a
+ * BigInt, a cycle) fails with a CodecError.
+ *
+ * @example
+ * import { json } from 'groupcache'
+ *
+ * cache.group('users', { load, codec: json<User>() })
+ */
 export function json<V> (): Codec<V> {
   return builtIn('json', {
     encode (value, _report, budget) {

@@ -14,13 +14,18 @@ const FIRST_BUFFER = 8 * 1024
 const MAX_KEPT_BUFFER = 64 * 1024
 
 /**
- * MessagePack. What `structuredClone` keeps comes back as it went in: plain data, BigInts, Dates, Maps, Sets, Errors,
- * regular expressions, typed arrays, circular references; Buffers and URLs as well. An instance of a class comes back
- * as the result of its `toJSON`, or else as a plain object with its data. Anything that holds no data, like a function
- * or a socket, is refused with a TypeError that says where it is.
+ * The default codec, which stores values as MessagePack. What `structuredClone` keeps comes back as it went in: plain
+ * data, BigInts, Dates, Maps, Sets, Errors, regular expressions, typed arrays, circular references; Buffers and URLs as
+ * well. An instance of a class comes back as the result of its `toJSON`, or else as a plain object with its data.
+ * Anything that holds no data, like a function or a socket, fails with a CodecError that says where it is.
  *
- * Records are off: they would make a value depend on the ones before it. So are msgpackr's references: a few hostile
- * bytes could make a value that takes ages to walk.
+ * @privateRemarks Records are off: they would make a value depend on the ones before it. So are msgpackr's references:
+ * a few hostile bytes could make a value that takes ages to walk.
+ * @see docs/caching.md#values
+ * @example
+ * import { messagePack } from 'groupcache'
+ *
+ * cache.group('users', { load, codec: messagePack<User>() })
  */
 export function messagePack<V> (): Codec<V> {
   return messagePackWith(new Map())
