@@ -45,6 +45,15 @@ declare global {
   const gossipsub: typeof Gossipsub
   const identify: typeof Identify
 
+  // shown at the top of a page of the reference, whose other examples are a line or two
+  const quote: all.Memoized<[id: number, count: number, currency: string], { total: number }>
+  const stopOnSignals: typeof all.stopOnSignals
+  const createHttpServer: typeof import('groupcache/http').createHttpServer
+  const GroupcacheModule: typeof import('groupcache/nestjs').GroupcacheModule
+  const createTestCluster: typeof import('groupcache/testing').createTestCluster
+  const cluster: import('groupcache/testing').TestCluster
+  const origin: import('groupcache/testing').FakeOrigin<string>
+
   // of the test runner
   function describe (title: string, body: () => void): void
   function it (title: string, body: () => unknown): void

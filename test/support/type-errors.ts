@@ -19,6 +19,8 @@ export function typeErrors (sources: ReadonlyMap<string, string>, beside: readon
     strict: true,
     exactOptionalPropertyTypes: true,
     noUncheckedIndexedAccess: true,
+    // as in a NestJS project
+    experimentalDecorators: true,
     noEmit: true,
     skipLibCheck: true,
     types: ['node'],

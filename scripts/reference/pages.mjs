@@ -1,0 +1,203 @@
+// Which export is on which page of the reference, and in which form. All text comes from the doc comments.
+
+/** A function, a constant, or the constructor of a class. It needs an example. */
+const call = name => ({ kind: 'call', name })
+/**
+ * An interface of options. Each gets a heading, and needs a default and an example.
+ * @param more - `prefix` precedes the names; `commentsOf` is the interface that documents mapped members
+ */
+const options = (name, title, more) => ({ kind: 'options', name, title, ...more })
+/** An object that the application calls. Each member gets a heading, and each method needs an example. */
+const object = (name, title, prefix) => ({ kind: 'object', name, title, prefix })
+/** Data, or an interface that only the cache calls. Its members are the rows of a table. */
+const type = (name, title) => ({ kind: 'type', name, title })
+const types = (...names) => names.map(name => type(name))
+
+export const PAGES = [
+  {
+    file: 'cache-options.md',
+    title: 'Creating a cache',
+    sections: [
+      call('createGroupcache'),
+      options('GroupcacheOptions', 'Options'),
+      options('HandOverInit', 'Hand-over limits', { prefix: 'handOver.' }),
+      options('RpcInit', 'Request limits', { prefix: 'rpc.' }),
+      options('MembershipInit', 'Membership timing', { prefix: 'membership.', commentsOf: 'Timing' }),
+      type('Secret', 'The type `Secret`'),
+      ...types('TimingPreset', 'GroupcacheLog', 'Duration', 'Size')
+    ]
+  },
+  {
+    file: 'cache.md',
+    title: 'Methods of a cache',
+    sections: [
+      object('StandaloneGroupcache', 'The cache', 'cache.'),
+      options('WriteOptions', 'Options of `write`', { prefix: 'write: ' }),
+      type('GroupcacheEvents', 'Events'),
+      ...types('Member', 'MemberState', 'GroupcacheStats', 'HandOverProgress', 'OldValues', 'Mismatch')
+    ]
+  },
+  {
+    file: 'group-options.md',
+    title: 'Options of a group',
+    sections: [
+      options('GroupOptions', 'Options'),
+      options('HotOptions', 'Local copies', { prefix: 'hot.' }),
+      object('LoadContext', 'The context of `load`', 'load: '),
+      object('ManyContext', 'The context of `loadMany`', 'loadMany: '),
+      ...types('Many', 'ManyKey', 'StaleFor')
+    ]
+  },
+  {
+    file: 'group.md',
+    title: 'Methods of a group',
+    sections: [
+      object('Group', 'The group', 'group.'),
+      options('SignalOptions', 'Aborting a call'),
+      options('GetOptions', 'Options of reads'),
+      options('SetOptions', 'Options of `set`', { prefix: 'set: ' }),
+      options('GetOrSetOptions', 'Options of `getOrSet`', { prefix: 'getOrSet: ' }),
+      object('Claim', 'A claim', 'claim.'),
+      type('Located', 'The result of `locate`'),
+      type('GroupStats', 'The result of `stats`')
+    ]
+  },
+  {
+    file: 'memoize.md',
+    title: 'Memoized functions',
+    sections: [options('MemoizeOptions', 'Options'), object('Memoized', 'The function', 'memoized.')]
+  },
+  { file: 'codecs.md', title: 'Codecs', sections: [call('messagePack'), call('json'), call('bytes'), type('Codec')] },
+  {
+    file: 'discovery.md',
+    title: 'Discovery methods',
+    sections: [
+      call('mdns'),
+      options('MdnsInit', 'Options of `mdns`', { prefix: 'mdns: ' }),
+      call('host'),
+      options('HostInit', 'Options of `host`', { prefix: 'host: ' }),
+      call('dns'),
+      options('DnsInit', 'Options of `dns`', { prefix: 'dns: ' }),
+      call('bootstrap'),
+      call('pull'),
+      options('PullInit', 'Options of `pull`', { prefix: 'pull: ' }),
+      ...types('PullFunction', 'NameResolver', 'Discovery', 'DiscoverySource', 'DiscoveryContext')
+    ]
+  },
+  {
+    file: 'shutdown.md',
+    title: 'Shutdown',
+    sections: [
+      call('stopOnSignals'), options('StopOptions', 'Options of `stopOnSignals`'), call('endServer'), type('Stoppable')
+    ]
+  },
+  {
+    file: 'errors.md',
+    title: 'Errors',
+    sections: types(
+      'LoadError', 'LoadCircleError', 'CodecError', 'ValueTooLargeError', 'OverloadedError',
+      'InvalidationIncompleteError', 'OwnerUnreachableError', 'DuplicateGroupError', 'GroupNotFoundError',
+      'ListenError', 'NameTakenError', 'PeerUnreachableError', 'HandshakeRefusedError', 'ConnectionLostError',
+      'ProtocolViolationError'
+    )
+  },
+  {
+    file: 'libp2p.md',
+    title: 'Your own libp2p node',
+    sections: [
+      call('groupcache'),
+      call('gossipsubSettings'),
+      call('clusterSecurity'),
+      options('ClusterSecurityInit', 'Options of `clusterSecurity`'),
+      type('ClusterSecurity', 'The result of `clusterSecurity`'),
+      type('GroupcacheComponents')
+    ]
+  },
+  {
+    file: 'http.md',
+    title: '`groupcache/http`',
+    sections: [
+      call('createHttpServer'),
+      options('HttpServerOptions', 'Options of the server'),
+      options('HttpServerGroup', 'Options of an HTTP group', { prefix: 'group: ' }),
+      object('HttpServer', 'The server', 'server.')
+    ]
+  },
+  {
+    file: 'keyv.md',
+    title: '`groupcache/keyv`',
+    sections: [
+      call('KeyvGroupcache'),
+      options('KeyvGroupcacheOptions', 'Options of the store'),
+      call('wrap'),
+      options('WrapOptions', 'Options of `wrap`')
+    ]
+  },
+  {
+    file: 'nestjs.md',
+    title: '`groupcache/nestjs`',
+    sections: [
+      object('GroupcacheModule', 'The module', 'GroupcacheModule.'),
+      options('GroupcacheModuleOptions', 'Options of `forRoot`'),
+      options('GroupcacheModuleAsyncOptions', 'Options of `forRootAsync`'),
+      call('Cached'),
+      options('CachedOptions', 'Options of `@Cached`'),
+      call('RemovesTags'),
+      options('RemovesTagsOptions', 'Options of `@RemovesTags`'),
+      call('InjectGroupcache'),
+      call('GROUPCACHE'),
+      type('GroupcacheOptionsFactory')
+    ]
+  },
+  {
+    file: 'next.md',
+    title: '`groupcache/next`',
+    sections: [call('startMember'), call('CacheHandler'), call('useCacheHandler')]
+  },
+  {
+    file: 'opentelemetry.md',
+    title: '`groupcache/opentelemetry`',
+    sections: [call('traceGroupcache'), options('TraceInit', 'Options')]
+  },
+  {
+    file: 'testing.md',
+    title: '`groupcache/testing`',
+    sections: [
+      call('createTestCluster'),
+      options('TestClusterOptions', 'Options of the cluster'),
+      options('TestMemberOptions', 'Options of one member'),
+      object('TestCluster', 'The cluster', 'cluster.'),
+      options('AddOptions', 'Options of `add`'),
+      options('SettledOptions', 'Options of `settled`'),
+      call('createFakeOrigin'),
+      options('FakeOriginOptions', 'Options of the fake origin'),
+      object('FakeOrigin', 'The fake origin', 'origin.'),
+      ...types('HeldLoads', 'PartitionKind')
+    ]
+  }
+]
+
+/** Exports and members without a place of their own. A link to one leads to the export that is named with it. */
+export const LEFT_OUT = {
+  // their members are shown with those of another type
+  Groupcache: 'StandaloneGroupcache',
+  GroupcacheInit: 'GroupcacheOptions',
+  OptionsWithAbsent: 'GroupOptions',
+  Timing: 'MembershipInit',
+  // only this project's tests pass these
+  BootstrapInit: undefined,
+  Clock: undefined,
+  Timer: undefined,
+  'DnsInit.clock': undefined,
+  'DnsInit.random': undefined,
+  'HostInit.clock': undefined,
+  'PullInit.clock': undefined,
+  // only the cache constructs errors
+  KeyErrorInit: undefined,
+  // the shapes of other libraries' objects
+  AsyncMethodDecorator: undefined,
+  DynamicModule: undefined,
+  KeyvEntry: undefined,
+  UseCacheHandler: undefined,
+  Wrapped: undefined
+}
