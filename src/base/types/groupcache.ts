@@ -730,7 +730,7 @@ export interface StandaloneGroupcache extends Groupcache {
   handOver (): Promise<void>
   /**
    * Lets the process exit without `stop()`, like `unref()` of Node's servers and timers. Pending calls still keep the
-   * process running.
+   * process running. When it then ends by itself, the member says goodbye to the others, but hands no values over.
    *
    * @example
    * const cache = (await createGroupcache({ weight: 0 })).unref()
