@@ -79,6 +79,26 @@ describe('a write that nobody awaits', () => {
     }
   })
 
+  it("is seen by the key's owner, if an aborted set arrives while another member has yet to lead it", async () => {
+    const cluster = await startCluster(['owner', 'setter', 'leader'])
+    const { owner, setter, leader } = await cluster.group({ load: undefined })
+    const key = cluster.key('owner')
+    // an owner whose log is younger than a minute asks about every such set
+    await sleep(61_000)
+    const releases = [cluster.hold('owner', 'leader'), cluster.hold('setter', 'leader')]
+    // its bar makes the others submit their removals to it
+    const writes = [leader.remove('other')]
+    await sleep(1)
+    const releaseSet = cluster.hold('setter', 'owner')
+    expect((await rejection(setter.set(key, 'aborted', abortedAfter(10)))).name).to.equal('AbortError')
+    writes.push(owner.remove(key))
+    releaseSet()
+    await sleep(10)
+    expect(await owner.get(key)).to.equal(undefined)
+    for (const release of releases) release()
+    await Promise.all(writes)
+  })
+
   it('is seen through Keyv', async () => {
     const cluster = await startCluster(['a', 'b'])
     const open = (name: 'a' | 'b'): Keyv => new Keyv({ store: new KeyvGroupcache(cluster.member(name)) })

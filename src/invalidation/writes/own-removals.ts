@@ -8,7 +8,7 @@
 // outdated.
 
 import { HEARD } from '../../rpc/messages/invalidation.js'
-import { EVERY_GROUP, type Removal, type Ticket } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, type NewValue, type Removal, type Ticket } from '../../rpc/wire/removal.js'
 import { within } from '../../util/clock.js'
 import { getOrInsert } from '../../util/limits.js'
 import { RETRY } from '../../util/patience.js'
@@ -16,6 +16,7 @@ import { retry } from '../../util/retry.js'
 import { ANY_TAG } from '../../util/reserved-tags.js'
 import { subjectsOf, subjectsOfValue } from './subjects.js'
 import type { Ports } from '../ports.js'
+import type { RemovalLog } from '../removal-log.js'
 
 /** The removals that were in progress when a get began. */
 export interface EarlierRemovals {
@@ -37,7 +38,8 @@ interface OwnRemoval {
   readonly tickets: readonly Ticket[]
   readonly appliedBy: string | undefined
   readonly ended: Promise<void>
-  /** The value of the serial counter when the removal ended. */
+  /** The values of the serial counter when the removal began, and when it ended. */
+  readonly beganAt: number
   endedAt: number
   /** Built when a get first needs them. */
   subjects?: ReadonlySet<string>
@@ -64,7 +66,8 @@ export class OwnRemovals {
       this.#open.delete(own)
       this.#list = undefined
     }
-    const own: OwnRemoval = { removals, tickets, appliedBy, ended: done.then(end, end), endedAt: Infinity }
+    const beganAt = ++this.#serial
+    const own: OwnRemoval = { removals, tickets, appliedBy, ended: done.then(end, end), beganAt, endedAt: Infinity }
     this.#open.add(own)
     this.#list = undefined
   }
@@ -73,6 +76,22 @@ export class OwnRemovals {
     for (const own of this.#open) own.endedAt = ++this.#serial
     this.#open.clear()
     this.#list = undefined
+  }
+
+  /** Marks the present moment for {@link isUnlogged}. */
+  get position (): number {
+    return this.#serial
+  }
+
+  /**
+   * Whether this process has called a removal of a value, and still waits for its leader's BAR. Its log shows that
+   * removal only afterwards.
+   *
+   * @param after - a {@link position}; earlier removals do not count
+   */
+  isUnlogged ({ group, key, tags }: NewValue, log: Pick<RemovalLog, 'has'>, after = 0): boolean {
+    const unlogged = [...this.#open].filter(own => own.beganAt > after && !own.tickets.every(ticket => log.has(ticket)))
+    return unlogged.length > 0 && unlogged.some(concerning(group, key, tags))
   }
 
   /** Returns the removals in progress, if there are any. */

@@ -14,11 +14,13 @@ import type { CatchUp } from '../catch-up/catch-up.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
+import type { OwnRemovals } from './own-removals.js'
 import type { SetOwner } from './set-owner.js'
 
 /** The parts of the removal protocol that a set passes through. */
 interface SetParts {
   readonly log: RemovalLog
+  readonly own: OwnRemovals
   readonly owner: SetOwner
   readonly catchUp: CatchUp
   readonly fence: ReadFence
@@ -67,7 +69,7 @@ export class SetGate {
    */
   readonly store = async (sender: RequestOrigin, setting: Setting, waitsSince?: number): Promise<void> => {
     const { view, network, clock, groups } = this.#ports
-    const { log, owner, catchUp, fence } = this.#parts
+    const { log, own, owner, catchUp, fence } = this.#parts
     const { ticket, hop, newValue: { group, key, tags } } = setting
     const from = sender.peer
     const now = clock.now()
@@ -82,12 +84,14 @@ export class SetGate {
     const isPrompt = !mayLeave && catchingUp === undefined && waitsSince === undefined && !log.has(ticket) &&
       (from === view.self || arrivedAt < (network.peer(from).lease?.knownUntil ?? -Infinity) + MAX_STANDSTILL)
     const since = arrivedAt - 2 * INVALIDATION_TIMEOUT
-    const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since || !log.isCurrent(group, key, tags, since, () => false))
+    const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since || !log.isCurrent(group, key, tags, since, () => false) ||
+      own.isUnlogged(setting.newValue, log))
     if (mayBeOld && from !== view.self) {
-      const [askedAt, position] = [clock.now(), log.position]
+      const [askedAt, position, ownPosition] = [clock.now(), log.position, own.position]
       if (!await this.#ask(from, ticket)) throw notAwaited()
       // the caller may have left since it answered, so a write that has arrived meanwhile may be later than the set
-      const isOvertaken = mayLeave && !log.isCurrent(group, key, tags, askedAt, (_ticket, at) => at <= position)
+      const isOvertaken = mayLeave && (own.isUnlogged(setting.newValue, log, ownPosition) ||
+        !log.isCurrent(group, key, tags, askedAt, (_ticket, at) => at <= position))
       if (isOvertaken) return this.store(sender, setting, arrivedAt)
     }
     const isDiscarded = log.has(repetitionOf({ ticket, removal: removalOf(setting.newValue) }).ticket)
