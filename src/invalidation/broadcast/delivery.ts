@@ -7,13 +7,19 @@
 // runs.
 
 import { ConnectionLostError } from '../../base/errors.js'
-import { RETRY, STALL_TIME } from '../../util/patience.js'
+import { ANSWER_TIME, RETRY, STALL_TIME } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
 import type { BarRequest } from '../../rpc/messages/invalidation.js'
 import type { Timer } from '../../util/clock.js'
 import type { Ports } from '../ports.js'
 import type { Answer, BarRound } from './machine.js'
+
+/**
+ * The least patience with peers that are asked again, to pass BAR on to a silent member. They wait STALL_TIME for it,
+ * and in a large cluster only a ping shows meanwhile that they are in contact. Otherwise they would all be cut off too.
+ */
+const PASS_ON_TIME = STALL_TIME + ANSWER_TIME
 
 export interface Courier {
   /** Resolves with the peer's acknowledgement. */
@@ -55,7 +61,8 @@ export class Delivery {
     for (const peer of asked) if (awaited.has(peer) || network.peer(peer).isAsked) this.#send(peer)
     if (awaited.size === 0) return
     // a later round gets only the time that the first one has not used
-    const patience = Math.max(broadcast.openedAt + MAX_STANDSTILL - clock.now(), STALL_TIME)
+    const least = asked.some(peer => broadcast.acknowledged.has(peer)) ? PASS_ON_TIME : STALL_TIME
+    const patience = Math.max(broadcast.openedAt + MAX_STANDSTILL - clock.now(), least)
     this.#patientUntil = awake.now() + patience
     this.#deadline = awake.now() + INVALIDATION_TIMEOUT
     this.#checkAfter(patience)

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { hash32 } from '../../../src/ring/hash-ring.js'
 import { Lease } from '../../../src/store/lease.js'
+import { STALL_TIME } from '../../../src/util/patience.js'
 import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import { settled } from '../../support/fake-clock.js'
 import { keys, watch } from './fake-network.js'
@@ -73,6 +74,17 @@ describe('notifying members of a removal', () => {
     expect([network.done.includes('cut b'), network.cutSince], 'contact from before it was notified')
       .to.deep.equal([true, 10_000])
     expect(network.done.filter(done => done === 'notify b 7')).to.have.length.within(5, 12)
+  })
+
+  it('does not cut off a member that needs its own half second to pass a removal on to a silent one', async () => {
+    const { clock, network, notify } = start('me', 'b', 'c')
+    let asked = 0
+    const passOn = (): Promise<void> => new Promise(resolve => { clock.setTimeout(resolve, STALL_TIME + 10) })
+    network.onNotify = id => id === 'b' ? never() : asked++ === 0 ? Promise.resolve() : passOn()
+    clock.jump(10_000)
+    const notified = notify()
+    await clock.advance(2 * LEASE)
+    expect([await notified, asked, network.done.includes('cut c')]).to.deep.equal([['c'], 2, false])
   })
 
   it('does not wait for a member that is certainly dead, even if it holds a lease', async () => {
