@@ -58,6 +58,8 @@ export class WriteRules {
       this.#unchecked.delete(change)
       const healthy = processes.filter(({ isUp, isFrozen, wokenAt }) => isUp && !isFrozen && wokenAt < calledAt - LEASE)
       if (!healthy.includes(node) || healthy.length < processes.length - 1 || network.weather.spikes > 0) continue
+      // clients hear of each other's removals only through an owner
+      if (healthy.every(({ isClient }) => isClient)) continue
       const wasCut = processes.some(a => processes.some(b => a !== b && network.wasCut(a, b, calledAt - calmAfter)))
       if (wasCut || network.upsetAt > calledAt - LEASE) continue
       const late = healthy.find(process => keys.some(key => process.invalidatedAt(key) < calledAt))
