@@ -1,6 +1,6 @@
 // Tells client-only members of the changes in this owner's member table. Clients take no part in gossip, whose cost for
 // each of them would grow with their number. Instead each client has one owner as its reporter, which sends it at most
-// one batch in each NEWS_INTERVAL, and nothing while nothing changes.
+// one batch in each NEWS_INTERVAL.
 
 import { hash32 } from '../ring/hash-ring.js'
 import { getOrInsert } from '../util/limits.js'
@@ -27,7 +27,9 @@ export class ClientNews {
 
   constructor (init: ClientNewsInit) {
     this.#init = init
-    this.#sendThrottled = init.timers.throttled(NEWS_INTERVAL, () => { this.#send(id => !this.#sending.has(id)) })
+    this.#sendThrottled = init.timers.throttled(NEWS_INTERVAL, () => {
+      this.#send(id => this.#isBehind(id) && !this.#sending.has(id))
+    })
   }
 
   /** Call this when the table has changed, or a client has connected. */
@@ -44,7 +46,20 @@ export class ClientNews {
    * 3. Its clients know no owner, and reject their writes.
    */
   sendNow (): void {
-    this.#send(() => true)
+    this.#send(id => this.#isBehind(id))
+  }
+
+  /**
+   * Sends a batch even if it is empty. Call this now and then. Otherwise:
+   * 1. After a partition, another owner takes itself for a client's reporter for a moment, and sends its own list.
+   * 2. Nothing changes in this owner's table any more, so the client keeps that list forever.
+   */
+  checkLists (): void {
+    this.#send(id => !this.#sending.has(id))
+  }
+
+  #isBehind (id: string): boolean {
+    return this.#versions.get(id) !== this.#init.table.version
   }
 
   /** A client has left or died. It may miss any change until it is back. */
@@ -70,7 +85,7 @@ export class ClientNews {
       if (role !== 'client' || !isDue(id)) continue
       const isReporter = (reporterOf(id, reporters) ?? self) === self
       const since = this.#versions.get(id)
-      if (since === version || (since === undefined && !isReporter)) continue
+      if (since === undefined && !isReporter) continue
       const news = getOrInsert(batches, since, () =>
         ({ isWhole: since === undefined, records: since === undefined ? whole() : table.changedSince(since) }))
       this.#sending.add(id)

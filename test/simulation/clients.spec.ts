@@ -135,6 +135,16 @@ describe('a client', () => {
     expect(fleet.clients.map(({ core }) => core.view.ownerCount)).to.deep.equal([1, 1, 1])
   })
 
+  it('gets its list back if another owner has replaced it, although nothing changes any more', async () => {
+    // one of the two is not its reporter
+    for (const { id } of fleet.stores) {
+      client.membership.hearNews(id, { isWhole: true, records: [] })
+      await fleet.run(IDLE * 1.2)
+      if (client.core.view.size === 5) return
+    }
+    expect.fail(`it sees ${client.core.view.size} of 5 members`)
+  })
+
   for (const index of [0, 1]) {
     it(`has the other store lead its removal while store ${index + 1} is frozen`, async () => {
       fleet.stores[index]?.freeze()
