@@ -106,12 +106,18 @@ export class Coverage {
 export function reachesAll (remover: SimNode, network: SimNetwork): () => boolean {
   const calledAt = network.scheduler.now
   const others = [...network.processes.values()].filter(process => process !== remover)
+  const owners = others.filter(({ isClient }) => !isClient)
   const { view } = remover.core
   const knowsAll = others.every(({ id }) => view.has(id))
-  const isTakenForDead = (id: string): boolean =>
-    (remover.lostAt.get(id) ?? -Infinity) >= calledAt || remover.core.network.peer(id).isGone
-  return () => knowsAll && others.every(({ id, isUp, isClient, core }) =>
-    !isUp || (!isTakenForDead(id) && !(isClient && core.view.ownerCount === 0)))
+  const knownToOwners = others.filter(({ id }) => owners.every(owner => owner.core.view.has(id)))
+  const isLostAt = (viewer: SimNode, id: string): boolean =>
+    (viewer.lostAt.get(id) ?? -Infinity) >= calledAt || viewer.core.network.peer(id).isGone
+  // a client hears of the verdict on another client only later
+  const isTakenForDead = (other: SimNode): boolean => remover.isClient && other.isClient
+    ? !knownToOwners.includes(other) || owners.some(owner => isLostAt(owner, other.id))
+    : isLostAt(remover, other.id)
+  return () => knowsAll && others.every(other =>
+    !other.isUp || (!isTakenForDead(other) && !(other.isClient && other.core.view.ownerCount === 0)))
 }
 
 function know (a: SimNode, b: SimNode): boolean {

@@ -37,6 +37,8 @@ function breachAt (
   const since = process.network.scheduler.now - LEASE
   const isApart = process.network.wasCut(leader, process, since) || !process.core.view.has(leader.id)
   if (isMistaken && isApart) return undefined
+  // a client that knows only newcomers rejects its write, and those do not wait for it to confirm their leases
+  if (leader.isClient && leader.core.view.ownerCount === 0) return undefined
   if (acknowledged.includes(hash32(process.id))) return 'has acknowledged a removal that it has not applied'
   // a lease may be that of an earlier process with the same id, or have been given after the broadcast began
   if (Math.max(leader.startedAt, process.startedAt) > since) return undefined
