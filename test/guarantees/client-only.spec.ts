@@ -39,8 +39,7 @@ describe('a client-only member', () => {
   })
 
   describe('among other clients', () => {
-    const NAMES = ['store1', 'store2', 'a', 'b'] as const
-    type Name = typeof NAMES[number] | 'c'
+    type Name = 'store1' | 'store2' | 'a' | 'b' | 'c'
     const namesAt = (cluster: VirtualCluster<Name>, name: Name): string[] =>
       cluster.member(name).members.map(member => member.name).sort()
 

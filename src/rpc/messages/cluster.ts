@@ -100,7 +100,7 @@ const listedRecord: Layout<MemberRecord> = {
 export const NEWS: Message<News, boolean> = {
   name: 'news',
   type: 69,
-  ...struct<News>({ isWhole: flag, records: list(u16, listedRecord) as Layout<News['records']> }),
+  ...struct<News>({ isWhole: flag, records: list(u16, listedRecord) }),
   answer: WHETHER,
   isUrgent: true
 }

@@ -22,7 +22,7 @@ export class ClientFleet {
     new SimNetwork(this.#scheduler, this.#random, { latency: 0.5, jitter: 0.5, spikes: 0, spike: 0, loss: 0 })
 
   async start (clients: number): Promise<void> {
-    for (const _id of STORE_IDS) this.stores.push(this.#launch(false))
+    while (this.stores.length < STORE_IDS.length) this.stores.push(this.#launch(false))
     while (this.clients.length < clients) this.addClient()
     await this.run(SETTLED)
   }

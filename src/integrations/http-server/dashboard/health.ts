@@ -89,7 +89,7 @@ export const HELP = {
   loads: help('a-loader-fails', "Check this member's configuration, its network and its database connections."),
   outage: help(
     'a-loader-fails',
-    "Fix the database, or whatever else the loader reads. Until then, only cached values are served."
+    'Fix the database, or whatever else the loader reads. Until then, only cached values are served.'
   ),
   failing: help(
     'a-loader-fails',
@@ -97,7 +97,7 @@ export const HELP = {
   ),
   hanging: help(
     'a-loader-fails',
-    "Check the database, or whatever else the loader reads: it accepts queries but does not answer."
+    'Check the database, or whatever else the loader reads: it accepts queries but does not answer.'
   ),
   stale: help(
     'an-outdated-value-comes-back',
