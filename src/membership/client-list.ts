@@ -4,7 +4,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { asRelayed, isClient, isDescribed, isPresent, supersedes, type MemberRecord } from './member-record.js'
 import { MemberTable } from './member-table.js'
-import type { MembershipContext, News } from './context.js'
+import type { MembershipContext, NewsBatch } from './context.js'
 import type { MemberChange, MemberStates } from './member-states.js'
 
 interface ClientListInit extends Pick<MembershipContext, 'clock' | 'transport'> {
@@ -40,7 +40,7 @@ export class ClientList {
     record.id !== this.#init.self && isClient(asRelayed(record, this.#known(record.id)))
 
   /** Applies the clients in an owner's news. @returns false = this node needs the whole list from that owner */
-  hear (from: string, { isWhole, records }: News): boolean {
+  hear (from: string, { isWhole, records }: NewsBatch): boolean {
     if (isWhole) {
       this.#dropUnnamed(records)
       this.#reporter = from

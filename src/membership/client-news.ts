@@ -6,7 +6,7 @@ import { hash32 } from '../ring/hash-ring.js'
 import { getOrInsert } from '../util/limits.js'
 import { STALL_TIME } from '../util/patience.js'
 import { isClient, isPresent, type MemberRecord } from './member-record.js'
-import type { MembershipContext, News } from './context.js'
+import type { MembershipContext, NewsBatch } from './context.js'
 import type { MemberTable } from './member-table.js'
 
 /** The least milliseconds between two batches. */
@@ -80,7 +80,7 @@ export class ClientNews {
     // a list of clients shows who has gone, but a client needs the word on each owner
     const whole = (): MemberRecord[] => table.all().filter(record => isPresent(record) || !isClient(record))
     // most clients have the same version
-    const batches = new Map<number | undefined, News>()
+    const batches = new Map<number | undefined, NewsBatch>()
     for (const { id, role } of present) {
       if (role !== 'client' || !isDue(id)) continue
       const isReporter = (reporterOf(id, reporters) ?? self) === self

@@ -31,7 +31,7 @@ export type IndirectReport = 'heard' | 'ended' | 'unknown'
 export type ProbeResult = 'answers' | 'silent' | 'gone' | 'unheard'
 
 /** What an owner tells a client-only member of the others; see client-news.ts. */
-export interface News {
+export interface NewsBatch {
   /** The records name all present members. Otherwise they are those that have changed since the last batch. */
   readonly isWhole: boolean
   readonly records: readonly MemberRecord[]
@@ -52,7 +52,7 @@ export interface MembershipTransport {
    * Sends news to {@link Membership.hearNews} at a client, without dialling. Never rejects.
    * @returns whether the client has taken it
    */
-  report (id: string, news: News): Promise<boolean>
+  report (id: string, news: NewsBatch): Promise<boolean>
   /** Connects, unless connected. 'refused' = its host answers that nothing listens there, or another peer does. */
   connect (id: string): Promise<'connected' | 'refused' | 'failed'>
   isConnected (id: string): boolean

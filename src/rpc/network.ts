@@ -13,7 +13,7 @@ import { StreamOpener } from './stream-opener.js'
 import { Reachability, type ReachabilityInit } from '../membership/reachability.js'
 import { ByteBudget } from './wire/byte-budget.js'
 import { Peer, type PeerSettings } from './peer.js'
-import type { News } from '../membership/context.js'
+import type { NewsBatch } from '../membership/context.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { PeerId, Stream, StreamHandler } from '@libp2p/interface'
 import type { Registrar } from '@libp2p/interface-internal'
@@ -148,7 +148,7 @@ export class Network {
   }
 
   /** See {@link MembershipTransport.report}. */
-  async report (id: string, news: News): Promise<boolean> {
+  async report (id: string, news: NewsBatch): Promise<boolean> {
     return this.isInReach(id) && this.peer(id).call(NEWS, news).catch(() => false)
   }
 

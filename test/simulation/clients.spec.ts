@@ -1,53 +1,14 @@
 // What client-only members cost, counted in messages, and whom they wait for.
 
 import { expect } from 'chai'
-import { Membership } from '../../src/membership/membership.js'
-import { BAR, FIRST_BAR, type BarRequest } from '../../src/rpc/messages/invalidation.js'
-import { Peer } from '../../src/rpc/peer.js'
-import { all, patch } from '../support/patch.js'
 import { ClientFleet } from '../support/sim/client-fleet.js'
-import { ConnectionEnd } from '../support/sim/sim-connection.js'
+import { trafficOf, type Traffic } from '../support/sim/client-traffic.js'
 import type { SimNode } from '../support/sim/sim-node.js'
 
 /** Milliseconds. The idle time has one periodic exchange of tables. */
 const [IDLE, ACTION] = [30_000, 1_500]
 
-/** `items` are the member records, and the names of members, that clients have received. */
-interface Traffic { packets: number, items: number, betweenClients: number, ledByClients: number }
 type Costs = Record<'start' | 'idle' | 'write' | 'join', Traffic>
-
-/** Counts what clients send and receive while `work` runs. */
-async function trafficOf ({ stores }: ClientFleet, work: () => Promise<unknown>): Promise<Traffic> {
-  const traffic = { packets: 0, items: 0, betweenClients: 0, ledByClients: 0 }
-  const undo = all(
-    patch(ConnectionEnd, 'transmit', original => function (this: ConnectionEnd, ...args) {
-      if (this.process.isClient || this.peer.isClient) traffic.packets++
-      if (this.process.isClient && this.peer.isClient) traffic.betweenClients++
-      original.apply(this, args)
-    }),
-    // this also sees the requests that would go through a relay
-    patch(Peer, 'call', original => function (this: Peer, message, question, options) {
-      const isToClient = stores.every(({ id }) => id !== this.id)
-      const isFromClient = stores.every(({ core }) => core.network.known(this.id) !== this)
-      if (isToClient && isFromClient) traffic.betweenClients++
-      if (isFromClient && message === FIRST_BAR as never) traffic.ledByClients++
-      if (isToClient && [BAR, FIRST_BAR].includes(message as never)) {
-        traffic.items += (question as BarRequest).covered.length
-      }
-      return original.call(this, message, question, options) as never
-    }),
-    patch(Membership, 'learn', original => function (this: Membership, from, records) {
-      if (this.self.weight === 0) traffic.items += records.length
-      original.call(this, from, records)
-    }),
-    patch(Membership, 'hearNews', original => function (this: Membership, from, news) {
-      traffic.items += news.records.length
-      return original.call(this, from, news)
-    })
-  )
-  await work().finally(undo)
-  return traffic
-}
 
 /** Returns the traffic for each client. That of a write and of a join is what they add to the idle traffic. */
 async function costsOf (clients: number): Promise<Costs> {

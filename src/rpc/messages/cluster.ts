@@ -8,7 +8,7 @@ import {
 import { decodeRecord, encodeRecord } from '../wire/record-codec.js'
 import { flag, list, oneOf, shortText, struct, text, u16, u32, type Layout } from './layout.js'
 import { DONE, WHETHER, answer, done, type FrameBody, type Message } from './message.js'
-import type { News } from '../../membership/context.js'
+import type { NewsBatch } from '../../membership/context.js'
 import type { MemberRecord } from '../../membership/member-record.js'
 import type { PollAnswer } from '../../membership/reachability.js'
 
@@ -97,10 +97,10 @@ const listedRecord: Layout<MemberRecord> = {
  * Brings a client-only member the records of other members; see membership/client-news.ts. The answer says whether it
  * has taken them. Only a member whose record has the role 'client' knows this request.
  */
-export const NEWS: Message<News, boolean> = {
+export const NEWS: Message<NewsBatch, boolean> = {
   name: 'news',
   type: 69,
-  ...struct<News>({ isWhole: flag, records: list(u16, listedRecord) }),
+  ...struct<NewsBatch>({ isWhole: flag, records: list(u16, listedRecord) }),
   answer: WHETHER,
   isUrgent: true
 }
