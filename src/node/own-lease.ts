@@ -120,7 +120,10 @@ export class OwnLease {
     if (membership.self.lease === lease) return
     fence.leasedFrom = Infinity
     if (lease === 'none') this.#dropValues()
+    // a client whose last owner is leaving keeps its own values, but that owner's removals do not wait for it yet
+    const lift = lease === 'held' ? this.#coherence.bars.raiseOverAll() : undefined
     await membership.takeLease(lease)
+    lift?.()
     if (membership.self.lease === 'held') fence.leasedFrom = clock.now() + LEASE
   }
 

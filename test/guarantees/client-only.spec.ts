@@ -252,6 +252,22 @@ describe('a client-only member', () => {
       })
     }
 
+    it('keeps no value of its own until its last owner, which is leaving, knows that it takes a lease', async () => {
+      const cluster = await startCluster(['owner', 'fn'], name => name === 'fn' ? byName(name) : {})
+      let version = 1
+      const { owner, fn } = await cluster.group({ hot: false as const, load: () => version })
+      const releases = [cluster.hold('fn', 'owner')]
+      const handingOver = cluster.member('owner').handOver()
+      await eventually(() => cluster.member('fn').members.every(({ weight }) => weight === 0))
+      releases.push(cluster.hold('owner', 'fn'))
+      await fn.get('k')
+      version++
+      await owner.remove('k')
+      expect(await fn.get('k')).to.equal(2)
+      for (const release of releases) release()
+      await handingOver
+    })
+
     it('sends one request for the gets of one tick', async () => {
       const { fn } = await (await start()).group(unlessStore({ hot: false as const }))
       await Promise.all([fn.get('k'), fn.get('k')])

@@ -34,7 +34,7 @@ export class Bars {
   readonly #wide = new Map<readonly Announced[], Map<string, GroupBar> | undefined>()
   /** The barred removals of keys, by key. There may be thousands of bars, since each set has its own at the owner. */
   readonly #byKey = new Map<string, Set<Announced>>()
-  #isOverAll = false
+  readonly #overAll = new Set<() => void>()
 
   /**
    * The removals whose bars are raised.
@@ -72,8 +72,9 @@ export class Bars {
 
   /** Bars all values. A member that no removal waits for must keep none. @returns a function that lifts the bar */
   raiseOverAll (): () => void {
-    this.#isOverAll = true
-    return () => { this.#isOverAll = false }
+    const lift = (): void => { this.#overAll.delete(lift) }
+    this.#overAll.add(lift)
+    return lift
   }
 
   /**
@@ -82,7 +83,7 @@ export class Bars {
    * or checks a value that it takes over against the log
    */
   over (group: string, key?: string): readonly Bar[] {
-    if (this.#isOverAll) return [OVER_ANY_TAGS]
+    if (this.#overAll.size > 0) return [OVER_ANY_TAGS]
     const ofKey = key === undefined ? undefined : this.#byKey.get(key)
     if (ofKey !== undefined && [...ofKey].some(({ removal }) => removal.group === group)) return [OVER_ANY_TAGS]
     if (this.#wide.size === 0) return NO_BARS

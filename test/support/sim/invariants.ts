@@ -29,8 +29,10 @@ function breachAt (
   process: SimNode, at: number, leader: SimNode, { removals }: Submission, { acknowledged }: BroadcastEnd
 ): string | undefined {
   const { coherence: { log, fence }, network, lease: own } = process.core
+  // such a client keeps no values until the owners have confirmed its lease
+  const isTakingLease = process.isClient && fence.leasedFrom === Infinity
   const mayServe = process.isUp && fence.mayServe(process.clock.now()) && own.joining === undefined &&
-    process.membership.self.lease !== 'none'
+    process.membership.self.lease !== 'none' && !isTakingLease
   if (!mayServe || removals.every(({ ticket }) => log.has(ticket))) return undefined
   // in a partition, the leader may take a process for dead, or for a newcomer. That is an exception to the guarantee
   const isMistaken = leader.core.network.peer(process.id).isGone || leader.membership.get(process.id)?.lease === 'none'
