@@ -8,14 +8,14 @@
 
 import { AbortError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
-import { Batch, type GetReport, type WaitOptions } from '../group/batch.js'
+import { Batch, type GetReport, type WaitOptions } from '../group/gets/batch.js'
 import { MISS } from '../store/group-store.js'
 import { hasRequestContext, outsideButTraced } from '../util/outside.js'
 import { warnOfInference } from '../base/context-option.js'
 import { patiently } from './uncached.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { CacheGroup } from '../group/cache-group.js'
-import type { Maker, Taker } from '../group/offer.js'
+import type { Maker, Taker } from '../group/turns/offer.js'
 import type { Verifier } from './verifier.js'
 
 export interface PendingCall<V> {

@@ -4,14 +4,14 @@
 import { TimeoutError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { lifetime, tagsOption } from '../base/validation.js'
-import { currentDependencies, noteRead } from '../group/dependencies.js'
+import { currentDependencies, noteRead } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
 import { warnOfInference } from '../base/context-option.js'
 import type { LoadContext } from '../base/types/group.js'
-import type { WaitOptions } from '../group/batch.js'
+import type { WaitOptions } from '../group/gets/batch.js'
 import type { GroupState } from '../group/group-state.js'
-import type { Maker } from '../group/offer.js'
+import type { Maker } from '../group/turns/offer.js'
 import type { Content } from '../store/types.js'
 
 /** Milliseconds that the owner has to answer. */

@@ -1,6 +1,6 @@
 // Connects to the peers that multicast DNS has found.
 
-import { DialOrder } from '../rpc/dial-order.js'
+import { DialOrder } from '../rpc/connections/dial-order.js'
 import { MAX_ADDRESSES, MAX_LISTED_ADDRESSES } from '../util/constants.js'
 import { Concurrency } from '../util/concurrency.js'
 import { Timers } from '../util/timers.js'

@@ -8,7 +8,7 @@ import { AbortError } from '@libp2p/interface'
 import { isExpiry, type Removal } from '../rpc/wire/removal.js'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
 import { ANY_TAG } from '../util/reserved-tags.js'
-import { TagLog } from './tag-log.js'
+import { TagLog } from './tags/tag-log.js'
 import type { Bar } from '../invalidation/broadcast/bars.js'
 import type { Content } from '../store/types.js'
 

@@ -2,9 +2,9 @@
 
 import { BLOCKERS, HOW_OLD, KEYS, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
 import { toError } from '../rpc/wire/remote-failure.js'
-import { findAge } from './locate.js'
+import { findAge } from './gets/locate.js'
 import type { Ports } from '../invalidation/ports.js'
-import type { Answerers } from '../rpc/answerers.js'
+import type { Answerers } from '../rpc/answering/answerers.js'
 import type { CacheGroup } from './cache-group.js'
 
 /** @param groupOf - throws GroupNotFoundError */

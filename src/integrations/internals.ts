@@ -10,7 +10,7 @@ import type { Groupcache } from '../base/types/groupcache.js'
 export { deleteSavedValues } from '../transfer/folder/forget.js'
 export { checkCallKey, spellingsOf } from '../api/memoize-key.js'
 export { groupSettings } from '../group/settings.js'
-export type { Counted } from '../group/batch.js'
+export type { Counted } from '../group/gets/batch.js'
 export type { Channel } from '../rpc/channel.js'
 
 /**

@@ -1,4 +1,5 @@
-// Keeps this node connected to all members, and decides what a failed dial means. rpc/dial-queue.ts paces the dials.
+// Keeps this node connected to all members, and decides what a failed dial means. rpc/connections/dial-queue.ts paces
+// the dials.
 
 import { CONNECT_TIMEOUT, STALL_TIME } from '../util/patience.js'
 import type { MembershipContext } from './context.js'

@@ -1,6 +1,6 @@
 // The figures that the live page shows of one group.
 
-import { ageOfOwned, tierOf } from '../group/locate.js'
+import { ageOfOwned, tierOf } from '../group/gets/locate.js'
 import { prefixesOf } from '../usage/key-prefixes.js'
 import { shownKey } from '../usage/hot-keys.js'
 import type { GroupStats } from '../base/types/group.js'

@@ -1,5 +1,5 @@
 // A turn is the right to make the value of a key for the member that runs the key's load. This file carries turns
-// across a stream; group/loads.ts decides who gets one.
+// across a stream; group/loads/loads.ts decides who gets one.
 //
 //   asker ── GET, "I can make it" ──► owner
 //   asker ◄── TURN ────────────────── owner      later gets of the key wait at the owner

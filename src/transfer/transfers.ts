@@ -20,7 +20,7 @@ import { Sender } from './sender.js'
 import { TransferGroup } from './transfer-group.js'
 import { Timers } from '../util/timers.js'
 import type { GroupParts, TransferHooks } from '../group/peers.js'
-import type { Answerers } from '../rpc/answerers.js'
+import type { Answerers } from '../rpc/answering/answerers.js'
 import type { TransferContext } from './context.js'
 
 /** After a change of the ring, a previous owner keeps handed-over values this long, for members that still ask it. */

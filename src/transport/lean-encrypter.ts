@@ -20,7 +20,7 @@ const MAX_JOINED_BYTES = 2 + 65_535
 
 /**
  * Short messages share a write up to this length, which fits into a packet of any network. On one that loses large
- * packets, a new connection must still get through; see rpc/path-probe.ts.
+ * packets, a new connection must still get through; see rpc/connections/path-probe.ts.
  */
 const MAX_CORKED_BYTES = 1_200
 

@@ -1,5 +1,5 @@
 // Measures the flow of values from the database that a loader reads: its rate, and the loads that the database has not
-// answered. The circuit breakers in group/back-off.ts decide whether the database is down.
+// answered. The circuit breakers in group/loads/back-off.ts decide whether the database is down.
 
 /** Milliseconds over which the rate is averaged, and the longest gap in a steady flow of new keys. */
 const SPAN = 10_000

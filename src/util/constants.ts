@@ -71,7 +71,10 @@ export const MAX_TAGS = 1_024
 /** A tag travels with an 8-bit length. */
 export const MAX_TAG_BYTES = 255
 
-/** How long two members avoid large messages after they have replaced a silent connection; see rpc/path-probe.ts. */
+/**
+ * How long two members avoid large messages after they have replaced a silent connection; see
+ * rpc/connections/path-probe.ts.
+ */
 export const BRIEF_FALLBACK = 2_250
 /** The largest value that is still sent when large packets are lost. Every IPv6 network carries 1,280 bytes. */
 export const MAX_SMALL_BYTES = 1_000

@@ -1,9 +1,9 @@
 // A requester on a stream and a clock of the test's own.
 
-import { Silence } from '../../src/rpc/silence.js'
+import { Silence } from '../../src/rpc/liveness/silence.js'
 import { AwakeClock } from '../../src/util/awake-clock.js'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { Requester } from '../../src/rpc/requester.js'
+import { Requester } from '../../src/rpc/asking/requester.js'
 import { FakeClock } from './fake-clock.js'
 import { FakeStream } from './fake-stream.js'
 import type { Value } from '../../src/rpc/wire/ask.js'

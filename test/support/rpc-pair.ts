@@ -7,7 +7,7 @@ import { answersOf } from './answering-end.js'
 import { FakeClock } from './fake-clock.js'
 import { fakeLog } from './fake-log.js'
 import { FakeStream } from './fake-stream.js'
-import type { Answerers } from '../../src/rpc/answerers.js'
+import type { Answerers } from '../../src/rpc/answering/answerers.js'
 import type { Handlers } from './answering-end.js'
 import type { Connection, PeerId, Stream, StreamHandler } from '@libp2p/interface'
 

@@ -3,7 +3,7 @@
 import { bootstrap, createGroupcache, host, mdns, stopOnSignals } from '../../src/index.js'
 import { steadyTime } from '../../src/integrations/testing/steady-clock.js'
 import { PING } from '../../src/rpc/messages/cluster.js'
-import { Call } from '../../src/rpc/call.js'
+import { Call } from '../../src/rpc/asking/call.js'
 import { answerCalls } from './ipc-calls.js'
 import { OriginClient, tagOf } from './origin.js'
 import { patch } from './patch.js'

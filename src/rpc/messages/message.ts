@@ -47,7 +47,8 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   readonly isUrgent?: true
   /**
    * The answer describes the peer's state, which may have changed unnoticed if the lease lapses before it arrives. The
-   * request is then repeated; see rpc/contact.ts. @default the answer reports what the peer has done, and stays true
+   * request is then repeated; see rpc/liveness/contact.ts. @default the answer reports what the peer has done, and
+   * stays true
    */
   readonly needsLease?: true
   /** Sent also to a peer that is marked unreachable, because it may be back. */
@@ -55,8 +56,8 @@ export interface Message<Question, Answer> extends FrameBody<Question> {
   /** Waits, as a GET does, until this node has asked the peer for missed removals: the answer has values. */
   readonly awaitsCatchUp?: true
   /**
-   * Whether the request or its answer may need large packets; see rpc/path-probe.ts. A removal has to arrive in any
-   * case.
+   * Whether the request or its answer may need large packets; see rpc/connections/path-probe.ts. A removal has to
+   * arrive in any case.
    * @default no
    */
   mayBeLarge? (question: Question): boolean

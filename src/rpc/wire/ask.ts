@@ -10,10 +10,11 @@ import type { Lease } from '../../store/lease.js'
  * - a {@link Purpose} before one of the three: the asker can make the value, so it may be answered with a turn. A miss
  *   means "ask again".
  * - 'moved': the value if it is in memory because the member owned the key before. Never loads.
- * - 'look': where the value is in memory; see group/locate.ts. Never loads, and is counted nowhere.
+ * - 'look': where the value is in memory; see group/gets/locate.ts. Never loads, and is counted nowhere.
  * - 'outdated': despite the name, the stale value, however old, for the member that renews it; its `ttl` is its age,
  *   and `mayKeep` says that it may be served in place of an error.
- * - 'load': the result of that member's loader, usually for an owner that has no loader; see group/remote-loaders.ts.
+ * - 'load': the result of that member's loader, usually for an owner that has no loader; see
+ *   group/turns/remote-loaders.ts.
  *   'reload': the same, if the owner has a stale value.
  * - 'second': the value if it is in memory and may be served, even from a replica. Never loads.
  */
@@ -24,7 +25,7 @@ export type GetRoute = typeof ROUTES[number]
 
 /**
  * - 'make': any value that may be served, the result of the load in progress, or else the turn.
- * - 'try': as 'make', but a miss instead of waiting for a load; see group/gathering.ts.
+ * - 'try': as 'make', but a miss instead of waiting for a load; see group/turns/gathering.ts.
  * - 'retry': as 'make', but a turn instead of waiting for a load, because the asker has waited for one that failed.
  * - 'renew': as 'make', but no stale value from memory.
  * - 'lock': as 'renew', for `group.claim()`. The turn stays exclusive even if its holder stalls.

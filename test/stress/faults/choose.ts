@@ -4,7 +4,7 @@ import type { Place } from './places.js'
 
 export interface Source { file: string, content: string, places: readonly Place[] }
 
-/** `group/batch.ts` is in `group`, and `index.ts` in `.`. The subfolders of `integrations/` count separately. */
+/** `group/gets/batch.ts` is in `group`, and `index.ts` in `.`. The subfolders of `integrations/` count separately. */
 export const folderOf = (file: string): string => /^(?:integrations\/[^/]+|[^/]+)(?=\/)/.exec(file)?.[0] ?? '.'
 
 /** How many of `count` each folder gets: its part of the lines, and the largest remainders get what is left. */

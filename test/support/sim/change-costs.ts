@@ -3,7 +3,7 @@
 import { Membership } from '../../../src/membership/membership.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
-import { Requester } from '../../../src/rpc/requester.js'
+import { Requester } from '../../../src/rpc/asking/requester.js'
 import { all, patch } from '../patch.js'
 import { seeded } from '../seeds.js'
 import { idOf } from './ids.js'

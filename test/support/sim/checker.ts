@@ -17,7 +17,7 @@
 // With a quorum, a removal covers every get of every process, later ones included. An expiry is checked like a removal,
 // except that the value may still be served as a stale one.
 
-import { ageOfOwned } from '../../../src/group/locate.js'
+import { ageOfOwned } from '../../../src/group/gets/locate.js'
 import { AllBars } from './bars.js'
 import { hasOnlyFrozen, longestBesideFrozen } from './coverage.js'
 import { Coverage } from './coverage.js'

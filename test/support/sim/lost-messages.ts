@@ -4,7 +4,7 @@ import { ConnectionLostError } from '../../../src/base/errors.js'
 import { MemberStates } from '../../../src/membership/member-states.js'
 import { RELEASE, SETTLE } from '../../../src/rpc/messages/read.js'
 import { patch } from '../patch.js'
-import type { Handler } from '../../../src/rpc/answerers.js'
+import type { Handler } from '../../../src/rpc/answering/answerers.js'
 import type { SimNode } from './sim-node.js'
 
 /** How many messages of each kind are still to be lost. */

@@ -1,7 +1,7 @@
 // Counts the requests that all simulated members put on their streams.
 
 import * as messages from '../../../src/rpc/messages/invalidation.js'
-import { Requester } from '../../../src/rpc/requester.js'
+import { Requester } from '../../../src/rpc/asking/requester.js'
 import { patch } from '../patch.js'
 
 /** A member catches up once after a freeze, however many writes it has missed. */

@@ -2,7 +2,7 @@
 // A script is ordinary async code. Virtual time passes whenever it awaits something.
 
 import { TIMINGS } from '../../../src/membership/timings.js'
-import { PendingGet } from '../../../src/rpc/pending-get.js'
+import { PendingGet } from '../../../src/rpc/asking/pending-get.js'
 import { seeded } from '../seeds.js'
 import { rejection } from '../thrown.js'
 import { Database, TAG } from './database.js'

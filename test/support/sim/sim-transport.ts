@@ -1,7 +1,7 @@
 // The network as one process has it: connections and streams for requests, and the transport of the membership.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import { DialQueue } from '../../../src/rpc/dial-queue.js'
+import { DialQueue } from '../../../src/rpc/connections/dial-queue.js'
 import { COSTS } from './sim-cpu.js'
 import { SimStream } from './sim-stream.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'

@@ -1,6 +1,6 @@
 // One run from its seed: the same seed, the same run, to the last microtask.
 
-import { ageOfOwned } from '../../../src/group/locate.js'
+import { ageOfOwned } from '../../../src/group/gets/locate.js'
 import { Checker } from './checker.js'
 import { assertInvariants } from './invariants.js'
 import { reachesAll } from './coverage.js'

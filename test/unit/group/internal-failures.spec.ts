@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import { GroupStore } from '../../../src/store/group-store.js'
 import { OverloadedError } from '../../../src/base/errors.js'
-import { GroupReader } from '../../../src/group/group-reader.js'
+import { GroupReader } from '../../../src/group/gets/group-reader.js'
 import { patch } from '../../support/patch.js'
 import { rejection } from '../../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../../support/virtual-cluster.js'

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { MAX_LOAD_WAIT, OVERLOADED_WAIT } from '../../../src/util/constants.js'
-import { LoadQueue } from '../../../src/group/load-queue.js'
+import { LoadQueue } from '../../../src/group/loads/load-queue.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 
 /** A queue of loads that take their time, and what came of each. */

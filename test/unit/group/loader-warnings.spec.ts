@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { lacksReturn } from '../../../src/group/loader-warnings.js'
+import { lacksReturn } from '../../../src/group/loads/loader-warnings.js'
 
 const db = { find: async (id: string) => ({ id }) }
 

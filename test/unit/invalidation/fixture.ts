@@ -2,7 +2,7 @@
 
 import { AwakeClock } from '../../../src/util/awake-clock.js'
 import { Coherence } from '../../../src/invalidation/coherence.js'
-import { Answerers } from '../../../src/rpc/answerers.js'
+import { Answerers } from '../../../src/rpc/answering/answerers.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { seeded } from '../../support/seeds.js'

@@ -1,4 +1,4 @@
-// The rules of contact, numbered as in src/rpc/contact.ts.
+// The rules of contact, numbered as in src/rpc/liveness/contact.ts.
 
 import { expect } from 'chai'
 import { MAX_PENDING_REQUESTS } from '../../../src/util/constants.js'
@@ -12,7 +12,7 @@ import { settled } from '../../support/fake-clock.js'
 import { written } from '../../support/fake-stream.js'
 import { getOn } from '../../support/get-on.js'
 import { rejection } from '../../support/thrown.js'
-import { LeaseLapsedError } from '../../../src/rpc/pending-request.js'
+import { LeaseLapsedError } from '../../../src/rpc/asking/pending-request.js'
 import { writeFrame } from '../../../src/rpc/messages/message.js'
 import { RELEASE, TURN } from '../../../src/rpc/messages/read.js'
 import { BAR } from '../../../src/rpc/messages/invalidation.js'

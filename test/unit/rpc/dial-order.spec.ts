@@ -1,6 +1,6 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
-import { DialOrder } from '../../../src/rpc/dial-order.js'
+import { DialOrder } from '../../../src/rpc/connections/dial-order.js'
 import { FAR } from '../../support/rpc-pair.js'
 import type { NetworkInterfaceInfo } from 'node:os'
 

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { MAX_OUTBOX_BYTES } from '../../../src/util/constants.js'
-import { FRAMES_PER_TURN, FairTurns, framesForHits } from '../../../src/rpc/fair-turns.js'
+import { FRAMES_PER_TURN, FairTurns, framesForHits } from '../../../src/rpc/answering/fair-turns.js'
 import { startAnsweringEnd } from '../../support/answering-end.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { FakeStream, written } from '../../support/fake-stream.js'

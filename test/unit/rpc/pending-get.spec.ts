@@ -6,7 +6,7 @@ import { FrameType } from '../../../src/rpc/wire/frames.js'
 import { plain } from '../../support/asking-end.js'
 import { flushed, settled } from '../../support/fake-clock.js'
 import { FAR, startRpcPair } from '../../support/rpc-pair.js'
-import type { GetReceiver } from '../../../src/rpc/pending-get.js'
+import type { GetReceiver } from '../../../src/rpc/asking/pending-get.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
 
 function listening (heard: string[]): GetReceiver {

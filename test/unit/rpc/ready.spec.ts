@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { MAX_SERVED_REQUESTS } from '../../../src/util/constants.js'
-import { FRAMES_PER_TURN } from '../../../src/rpc/fair-turns.js'
+import { FRAMES_PER_TURN } from '../../../src/rpc/answering/fair-turns.js'
 import { FrameType, Status } from '../../../src/rpc/wire/frames.js'
 import { answersOf, startAnsweringEnd } from '../../support/answering-end.js'
 import { plain } from '../../support/asking-end.js'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { Relay } from '../../../src/rpc/relay.js'
+import { Relay } from '../../../src/rpc/connections/relay.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'

@@ -4,7 +4,7 @@ import {
 } from '../../../src/util/constants.js'
 import { ConnectionLostError, OverloadedError, ProtocolViolationError } from '../../../src/base/errors.js'
 import { FrameType } from '../../../src/rpc/wire/frames.js'
-import { PendingGet } from '../../../src/rpc/pending-get.js'
+import { PendingGet } from '../../../src/rpc/asking/pending-get.js'
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { plain, startAskingEnd as start } from '../../support/asking-end.js'
 import { settled } from '../../support/fake-clock.js'
@@ -19,7 +19,7 @@ import { PING, PROBE } from '../../../src/rpc/messages/cluster.js'
 import type { AskingEnd } from '../../support/asking-end.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
 import type { Removal } from '../../../src/rpc/wire/removal.js'
-import type { Requester } from '../../../src/rpc/requester.js'
+import type { Requester } from '../../../src/rpc/asking/requester.js'
 
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
 const SETTING: Setting = { ticket: 1, newValue: { group: 'g', key: 'k', ...plain(Uint8Array.of(1)) }, hop: 'owner' }

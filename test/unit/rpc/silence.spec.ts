@@ -7,7 +7,7 @@ import { plain, startAskingEnd } from '../../support/asking-end.js'
 import { advanceAnswering, pings, standStill } from '../../support/contact.js'
 import { getOn } from '../../support/get-on.js'
 import { written } from '../../support/fake-stream.js'
-import type { GetReceiver } from '../../../src/rpc/pending-get.js'
+import type { GetReceiver } from '../../../src/rpc/asking/pending-get.js'
 import type { AskingEnd } from '../../support/asking-end.js'
 
 const start = (): AskingEnd => startAskingEnd(10_000)

@@ -1,14 +1,14 @@
 import { expect } from 'chai'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { isRefusal } from '../../../src/transport/error-texts.js'
-import { StreamOpener } from '../../../src/rpc/stream-opener.js'
+import { StreamOpener } from '../../../src/rpc/connections/stream-opener.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { rejection } from '../../support/thrown.js'
 import type { IndirectReport } from '../../../src/membership/context.js'
-import type { Dialler } from '../../../src/rpc/dialler.js'
-import type { Route } from '../../../src/rpc/stream-opener.js'
+import type { Dialler } from '../../../src/rpc/connections/dialler.js'
+import type { Route } from '../../../src/rpc/connections/stream-opener.js'
 import type { Stream } from '@libp2p/interface'
 
 const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTfQSjRXs9Hi')

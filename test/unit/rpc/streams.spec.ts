@@ -2,8 +2,8 @@
 
 import * as lp from 'it-length-prefixed'
 import { expect } from 'chai'
-import { BackPressure } from '../../../src/rpc/back-pressure.js'
-import { messagesOf, sendMessages } from '../../../src/rpc/streams.js'
+import { BackPressure } from '../../../src/rpc/streams/back-pressure.js'
+import { messagesOf, sendMessages } from '../../../src/rpc/streams/streams.js'
 import { FakeStream } from '../../support/fake-stream.js'
 import { settled } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'

@@ -1,15 +1,15 @@
 // A whole requester with all kinds of requests open, answered by somebody who means harm.
 
 import { Cancellation } from '../../../../src/util/cancellation.js'
-import { PendingGet } from '../../../../src/rpc/pending-get.js'
-import { INDEX_BITS } from '../../../../src/rpc/pending-request.js'
+import { PendingGet } from '../../../../src/rpc/asking/pending-get.js'
+import { INDEX_BITS } from '../../../../src/rpc/asking/pending-request.js'
 import { startAskingEnd } from '../../../support/asking-end.js'
 import { cut, mutated, shuffled } from '../mutate.js'
 import { InvariantError, checkRefusal, must } from '../target.js'
 import { KINDS, bytesOf, sent, writeAnswer } from './valid-frames.js'
 import { writeFrame } from '../../../../src/rpc/messages/message.js'
 import type { Value } from '../../../../src/rpc/wire/ask.js'
-import type { Requester } from '../../../../src/rpc/requester.js'
+import type { Requester } from '../../../../src/rpc/asking/requester.js'
 import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import type { Random } from '../random.js'
 import type { Target, Verdict } from '../target.js'

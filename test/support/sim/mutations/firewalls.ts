@@ -1,7 +1,7 @@
 // Mutations of the safeguards for members that cannot reach each other.
 
 import { Reachability } from '../../../../src/membership/reachability.js'
-import { Relay } from '../../../../src/rpc/relay.js'
+import { Relay } from '../../../../src/rpc/connections/relay.js'
 import { patch } from '../../patch.js'
 import * as firewalls from '../scenarios/firewalls.js'
 import type { Mutation } from '../scenario.js'

@@ -1,0 +1,358 @@
+// One call that reads values: looks its keys up in memory, and waits for the flights of the others, with one promise,
+// one timer and one abort listener. A batch has no more keys in progress than a member accepts at a time, so a long
+// batch is slow instead of being refused.
+
+import { TimeoutError } from '@libp2p/interface'
+import { OverloadedError, OwnerUnreachableError, isAnswer, isLoadFailure } from '../../base/errors.js'
+import { checkKey } from '../../base/validation.js'
+import { MISS } from '../../store/group-store.js'
+import { abortReason, onAbortOf } from '../../util/abort-signal.js'
+import { inNextRound, rightAfter, type Timer } from '../../util/clock.js'
+import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../../util/constants.js'
+import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
+import { currentLoad } from '../loads/cycle-detector.js'
+import { currentDependencies, noteRead } from '../tags/dependencies.js'
+import { NOTHING, type FlightResult, type Waiter } from '../flights.js'
+import { GetFlight } from './get-flight.js'
+import { Unshared } from '../turns/makers.js'
+import { MakeOffer, contextOf, type Candidate, type Taker } from '../turns/offer.js'
+import type { SignalOptions } from '../../base/types/group.js'
+import type { GetTrace } from '../../base/tracing.js'
+import type { Enter } from '../../util/outside.js'
+import type { GroupState } from '../group-state.js'
+import type { GroupReader } from './group-reader.js'
+
+/** A caller that has waited less than this many milliseconds runs its closure, however many others have failed. */
+const SHORT_WAIT = 50
+
+export interface WaitOptions extends SignalOptions {
+  /** Milliseconds. */
+  timeout?: number | undefined
+}
+
+/**
+ * How the statistics count a read that is only one step of a call. 'get': as a get, but the caller reports whether it
+ * has asked the database. 'nothing': an earlier step has counted the call.
+ */
+export type Counted = 'get' | 'nothing'
+
+/** Receives the details of a get of one key. */
+export interface GetReport {
+  counted?: Counted
+  trace?: GetTrace
+  found?: 'fresh' | 'stale' | 'nothing'
+  /** The value is stale, and was served although nobody has tried to renew it. */
+  isRenewable?: boolean | undefined
+}
+
+/** Gets one valid key. Only a miss needs a batch, which would add half the cost of a hit. @throws CodecError */
+export function getOne<V> (reader: GroupReader<V>, key: string, options?: WaitOptions, report?: GetReport): Promise<V> {
+  const { group } = reader
+  const now = group.clock.now()
+  const value = reader.lookUp(key, now, currentDependencies())
+  if (value === MISS) return new Batch(reader, [key], 'value', report).run(options, now) as Promise<V>
+  if (report !== undefined) reportHit(report, group)
+  return Promise.resolve(value)
+}
+
+/** Describes the value that was just found in memory. */
+export function reportHit<V> (report: GetReport, { memory: { hit } }: GroupState<V>): void {
+  if (report.trace !== undefined) report.trace.from = hit === 'copy' ? 'hot' : 'main'
+  report.isRenewable = hit === 'stale'
+  report.found = hit === 'stale' ? 'stale' : 'fresh'
+}
+
+export class Batch<V> {
+  private readonly reader: GroupReader<V>
+  private readonly group: GroupState<V>
+  private readonly keys: readonly unknown[]
+  private readonly yields: 'value' | 'values' | 'outcomes'
+  private readonly report: GetReport | undefined
+  /**
+   * The dependencies of the load that makes this call. They are kept here, because results arrive in other async
+   * contexts.
+   */
+  private readonly dependencies = currentDependencies()
+  private readonly load = currentLoad()
+  /** How the caller makes the value of its only key, if it can. */
+  private readonly maker: Taker<V> | undefined
+  private readonly enter: Enter | undefined
+  /** The purpose of the next flight; undefined = a plain get. */
+  private purpose: 'make' | 'retry' | 'renew' | 'lock' | undefined = undefined
+  /** Whether the statistics count the get. False for a renewal, and when the batch's only key is retried. */
+  private isCounted: boolean
+  private readonly values: V[]
+  private failures: Map<number, unknown> | undefined = undefined
+  /** Holds, at a key's index, the flight that the batch is waiting for. */
+  private readonly flights: Array<GetFlight | undefined>
+  /** The index of the first key that has not begun, and those of keys that have to begin again. */
+  private next = 0
+  private readonly refused: number[] = []
+  private underWay = 0
+  /** Limits the keys under way at a time. It shrinks when a key is refused for overload. */
+  private window = MAX_BATCH_KEYS
+  /** Keys are beginning, or will in the next round of the event loop. */
+  private isBeginning = false
+  private isOver = false
+  /** When the batch began, and for how many keys it has started a flight. */
+  private begunAt = 0
+  private started = 0
+  /** See {@link Candidate.deadline}. */
+  private deadline = Infinity
+  private timer: Timer | undefined = undefined
+  private stopListening: (() => void) | undefined = undefined
+  private resolve!: (result: unknown) => void
+  private reject!: (err: unknown) => void
+
+  /**
+   * @param keys - an invalid key fails like any other key
+   * @param yields - 'value': of the only key, which the caller has not found in memory; 'values': all of them, or else
+   * the first failure; 'outcomes': as Promise.allSettled()
+   */
+  constructor (
+    reader: GroupReader<V>,
+    keys: readonly unknown[],
+    yields: 'value' | 'values' | 'outcomes',
+    report?: GetReport,
+    maker?: Taker<V>
+  ) {
+    this.reader = reader
+    this.group = reader.group
+    this.keys = keys
+    this.yields = yields
+    this.report = report
+    this.maker = maker
+    this.enter = maker && contextOf(maker)
+    const isRenewal = maker?.purpose === 'renew'
+    this.isCounted = !isRenewal && report?.counted !== 'nothing'
+    // if only other members have a loader, that comes before the caller's function
+    if (maker !== undefined && (isRenewal || this.group.hasLoader || this.group.ring.mayLoad().length === 0)) {
+      this.purpose = maker.purpose ?? 'make'
+    }
+    this.values = new Array<V>(keys.length)
+    this.flights = new Array<undefined>(keys.length)
+  }
+
+  /**
+   * Call this once.
+   * @param now - when the call began
+   * @param asked - how many keys the caller has passed, repeated ones included
+   */
+  run (options: WaitOptions | undefined, now: number, asked = 1): Promise<unknown> {
+    const promise = new Promise((resolve, reject) => {
+      this.resolve = resolve
+      this.reject = reject
+    })
+    this.begunAt = now
+    if (options?.timeout !== undefined) this.deadline = now + options.timeout
+    else if (options?.signal !== undefined) this.deadline = now
+    this.begin(this.maker === undefined ? now : this.group.clock.now())
+    if (this.isOver) return promise
+    if (options !== undefined) this.limitWait(options, asked)
+    return promise
+  }
+
+  private limitWait ({ signal, timeout }: WaitOptions, asked: number): void {
+    const { clock } = this.group
+    this.stopListening = onAbortOf(signal, () => { this.abort(abortReason(signal)) })
+    if (signal?.aborted === true) this.abort(abortReason(signal))
+    if (timeout === undefined || this.isOver) return
+    this.timer = clock.setTimeout(() => {
+      const what = this.yields === 'value' ? 'no value' : `not all of ${asked} values`
+      this.abort(new TimeoutError(`${what} within ${timeout} ms`))
+    }, this.begunAt + timeout - clock.now())
+  }
+
+  /** Begins as many keys as the window allows, and at most MAX_BATCH_KEYS in one round of the event loop. */
+  private begin (now: number): void {
+    const missing: number[] = []
+    this.isBeginning = true
+    for (let left = MAX_BATCH_KEYS; left > 0 && this.underWay < this.window && !this.isOver; left--) {
+      const index = this.refused.pop() ?? (this.next < this.keys.length ? this.next++ : undefined)
+      if (index === undefined) break
+      try {
+        const key = this.keys[index]
+        checkKey(key, this.group)
+        const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, this.dependencies)
+        if (value === MISS) {
+          missing.push(index)
+          this.underWay++
+        } else this.values[index] = value
+      } catch (err) {
+        this.fail(index, err)
+      }
+    }
+    if (missing.length > 0) this.fetch(missing, now)
+    this.isBeginning = false
+    this.goOn()
+  }
+
+  /** Joins the flight of each missing key, or starts one. The new flights leave together. */
+  private fetch (missing: readonly number[], now: number): void {
+    const group = this.group
+    const { gets, cycles } = group
+    const resyncing = group.resync(now)
+    const { load, maker, purpose } = this
+    const kind = purpose === 'retry' ? 'make' : purpose ?? 'plain'
+    const started: GetFlight[] = []
+    const waiter: Waiter = (result, err, index) => { this.settle(index, result, err) }
+    for (const index of missing) {
+      const key = this.keys[index] as string
+      // if no member loads the group, a get waits for no load and cannot close a cycle
+      const isNested = load !== undefined &&
+        (purpose !== undefined || group.isReadThrough || group.ring.loadedUnder(key) !== undefined)
+      try {
+        if (gets.waiting >= MAX_WAITING_GETS) {
+          throw new OverloadedError(`group ${group.name}: ${gets.waiting} gets wait`)
+        }
+        if (isNested) cycles.check(load, key)
+      } catch (err) {
+        this.settle(index, undefined, err)
+        continue
+      }
+      const running = kind === 'lock' ? undefined : gets.joinable(key, kind)
+      if (running?.isHeldBack === true) running.restart()
+      // after the removal of a tag, only the owner knows whether its load is new enough
+      const mayJoin = running !== undefined && (running.isHeldBack || running.isUntouched)
+      const flight = mayJoin ? running : new GetFlight(gets, key, kind)
+      if (!mayJoin) {
+        started.push(flight)
+        flight.isCounted = this.isCounted
+        flight.offer = maker && purpose && new MakeOffer(maker, purpose, this.candidate(maker))
+        if (running !== undefined) this.reader.fetchAfter(running, flight)
+      } else {
+        if (this.isCounted) group.counts.joined++
+        if (maker !== undefined) flight.offer?.propose(this.candidate(maker))
+      }
+      this.flights[index] = flight
+      flight.join(waiter, undefined, index)
+      if (isNested) cycles.follow(load, flight)
+    }
+    if (this.report?.trace !== undefined) this.report.trace.from ??= started.length === 0 ? 'joined' : 'begun'
+    if (this.isCounted) this.started += started.length
+    // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
+    if (now < group.peers.fence.leasedFrom) rightAfter(() => { for (const flight of started) flight.isDetached = true })
+    const due = started.filter(flight => !flight.isHeldBack)
+    if (resyncing === undefined) this.reader.fetch(due)
+    else void resyncing.then(() => { this.reader.fetchMissing(due) })
+  }
+
+  private candidate (maker: Taker<V>): Candidate {
+    return { maker, enter: this.enter as Enter, since: this.begunAt, deadline: this.deadline }
+  }
+
+  private settle (index: number, result: FlightResult | undefined, err?: unknown): void {
+    this.flights[index] = undefined
+    this.underWay--
+    if (this.isOver) return
+    const { maker, purpose } = this
+    if (maker !== undefined && this.triesAgain(maker, result, err)) {
+      this.isCounted = false
+      this.refused.push(index)
+      const again = (): void => { this.begin(this.group.clock.now()) }
+      if (purpose === undefined) rightAfter(again)
+      else (err as Unshared).retry(this.group.clock, again)
+      return
+    }
+    if (result === undefined && err instanceof Unshared) ({ result, err } = err)
+    if (result !== undefined) {
+      if (this.window < MAX_BATCH_KEYS) this.window++
+      noteRead(this.group.reads, this.dependencies, result)
+      if (result === NOTHING && this.report?.counted === undefined) this.group.times.emptyGets++
+      if (this.report !== undefined) {
+        this.report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
+        this.report.isRenewable = result.isRenewable
+      }
+      try {
+        this.values[index] = this.group.decode(this.keys[index] as string, result)
+      } catch (err) {
+        this.fail(index, err)
+      }
+    } else if (err instanceof OverloadedError && this.underWay > 0) {
+      // the batch has too many keys in progress: retry this key when some of the others have ended
+      this.window = Math.min(this.window, this.underWay)
+      this.refused.push(index)
+    } else {
+      if (maker?.purpose !== 'renew') this.group.times.failedGets++
+      this.fail(index, err)
+    }
+    // keys that begin a few at a time would each cost a request
+    if (this.underWay <= (this.next < this.keys.length || this.refused.length > 0 ? this.window / 2 : 0)) {
+      this.goOn()
+    }
+  }
+
+  /** Decides whether a caller with a maker needs another flight, and sets its purpose. */
+  private triesAgain (maker: Taker<V>, result: FlightResult | undefined, err: unknown): boolean {
+    if (this.purpose === undefined) {
+      this.purpose = maker.purpose ?? 'make'
+      if (result === undefined) return isLoadFailure(err) || err instanceof OwnerUnreachableError
+      return result.ttl > 0 ? result === NOTHING : this.purpose === 'lock'
+    }
+    if (result !== undefined || !(err instanceof Unshared) || err.candidate.maker === maker) return false
+    // this caller still waits although a later one has left. So its deadline, which a signal does not show, counts as
+    // far away
+    if (this.deadline === this.begunAt && this.begunAt < err.candidate.since) this.deadline = Infinity
+    if (err.failures > 0) this.purpose = 'retry'
+    return err.failures < 2 || this.group.clock.now() - this.begunAt < SHORT_WAIT
+  }
+
+  /** When the first failure rejects the batch, the flights of the other keys go on, and their values are kept. */
+  private fail (index: number, err: unknown): void {
+    // A load may catch the error and cache a result, but an error has no tags to inherit. After an answer such as a
+    // 404, the result gets every tag, since any write may insert the row. Other failures are temporary, so the result
+    // is cached only briefly.
+    this.dependencies?.read(this.group.reads, [isAnswer(err) ? ANY_TAG : BRIEF_TAG])
+    if (this.yields === 'outcomes') (this.failures ??= new Map()).set(index, err)
+    else {
+      this.end()
+      this.reject(err)
+    }
+  }
+
+  /** Begins more keys in the next round of the event loop, or ends the batch if all keys have an outcome. */
+  private goOn (): void {
+    if (this.isBeginning || this.isOver) return
+    const { clock } = this.group
+    if (this.next < this.keys.length || this.refused.length > 0) {
+      this.isBeginning = this.underWay <= this.window / 2
+      if (this.isBeginning) inNextRound(clock, () => { this.begin(clock.now()) })
+    } else if (this.underWay === 0) this.finish()
+  }
+
+  private finish (): void {
+    const now = this.end()
+    const values = this.values
+    if (this.yields === 'value') {
+      this.resolve(values[0])
+      return
+    }
+    const failures = this.failures
+    const result = this.yields === 'values'
+      ? values
+      : Array.from(values, (value, i) =>
+        failures?.has(i) === true ? { status: 'rejected', reason: failures.get(i) } : { status: 'fulfilled', value })
+    this.resolve(this.group.round.giveWay(now)?.then(() => result) ?? result)
+  }
+
+  /** Fails all keys that have no outcome yet, and leaves their flights. */
+  private abort (reason: Error): void {
+    const flights = this.flights
+    const open = [...flights.keys()].filter(i => i >= this.next || flights[i] !== undefined).concat(this.refused)
+    this.group.times.givenUp(reason, open.length, this.group.clock.now())
+    for (const index of open) if (!this.isOver) this.fail(index, reason)
+    if (!this.isOver) this.finish()
+    for (const flight of flights) flight?.leave(reason)
+  }
+
+  /** @returns {@link Clock.now} */
+  private end (): number {
+    const { clock, host } = this.group
+    const now = clock.now()
+    this.isOver = true
+    this.stopListening?.()
+    if (this.timer !== undefined) clock.clearTimeout(this.timer)
+    if (this.started > 0) host.usage.waits.add(now - this.begunAt, this.started)
+    return now
+  }
+}

@@ -1,0 +1,43 @@
+// The flight of a get: what the callers of this node share while they wait for the value of a key.
+
+import { isTimeout } from '../../util/cancellation.js'
+import { Flight } from '../flights.js'
+import type { EarlierRemovals } from '../../invalidation/writes/own-removals.js'
+import type { MakeOffer } from '../turns/offer.js'
+
+/**
+ * A caller joins only flights of its own kind. A 'plain' flight only asks for a value. The callers of the other kinds
+ * can make the value, and each kind is named after its purpose.
+ */
+export type GetKind = 'plain' | 'make' | 'renew' | 'lock'
+
+export class GetFlight extends Flight<GetKind> {
+  /** Its outcome counts in the group's statistics. */
+  isCounted = true
+  /** Its request has not left yet; see {@link GroupReader.fetchAfter}. */
+  isHeldBack = false
+  /** Present if its callers can make the value. */
+  offer: MakeOffer | undefined = undefined
+  /** The latest request to another member that has its key. */
+  request: { cancel (flight: GetFlight, reason: Error): void } | undefined = undefined
+  /** If that member has stalled: the flight that seeks the value elsewhere meanwhile. */
+  hedge: GetFlight | undefined = undefined
+  /** The removals of this process that were in progress when the get was sent. */
+  earlierRemovals: EarlierRemovals | undefined = undefined
+
+  override abort (reason: Error): void {
+    this.request?.cancel(this, reason)
+    super.abort(reason)
+  }
+
+  /** A timeout is passed on to the load, which may then go on. */
+  protected override abandon (reason?: Error): void {
+    if (isTimeout(reason)) this.abort(reason)
+    else super.abandon()
+  }
+
+  protected override onOver (): void {
+    this.offer?.answered()
+    this.hedge?.leave(this.reason)
+  }
+}

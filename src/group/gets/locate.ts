@@ -1,0 +1,120 @@
+// Finds out what members hold, without loading anything: where a key is, how old its value is, and which keys exist.
+
+import { GroupNotFoundError } from '../../base/errors.js'
+import { HOW_OLD, KEYS, type Age, type KeysPage } from '../../rpc/messages/read.js'
+import { nextRound } from '../../util/clock.js'
+import { UNSET_TTL } from '../../util/constants.js'
+import { unstoredValue } from './own-writes.js'
+import type { Located, Member } from '../../base/types/group.js'
+import type { Value } from '../../rpc/wire/ask.js'
+import type { Content, Entry } from '../../store/types.js'
+import type { GroupState } from '../group-state.js'
+
+/** A member answers the mode 'look' with an index into this list, in one byte. */
+const TIERS = ['main', 'stale', 'hot', 'replica'] as const
+
+/** The public name for the role of a servable entry. */
+export function tierOf ({ role, ttl }: Pick<Entry, 'role' | 'ttl'>): 'main' | 'stale' | 'hot' {
+  return role !== 'owned' ? 'hot' : ttl > 0 ? 'main' : 'stale'
+}
+
+/** Answers the mode 'look': in which tier this member has a key. */
+export function locationOf<V> ({ memory, peers }: GroupState<V>, key: string, now: number): Value | undefined {
+  const entry = memory.describe(key, now, 'servable')
+  if (entry === undefined && !(memory.hasReplica(key) && peers.fence.mayServe(now))) return undefined
+  const bytes = Uint8Array.of(TIERS.indexOf(entry === undefined ? 'replica' : tierOf(entry)))
+  return { bytes, ttl: 0, tags: [], format: '', mayKeep: false, isPopular: false }
+}
+
+/** See {@link Group.locate}. @param timeout - milliseconds that a member has to answer */
+export async function locate<V> (group: GroupState<V>, key: string, timeout = 1_000): Promise<Located> {
+  const { name, peers, ring, clock } = group
+  const [owner = peers.self, successor] = ring.owners(key, 2)
+  const replicaAt: Member[] = []
+  const located: Located = {
+    owner: group.member(owner),
+    successor: successor === undefined ? undefined : group.member(successor),
+    cachedAt: [],
+    replicaAt,
+    secondAt: replicaAt,
+    unknown: []
+  }
+  await Promise.all(peers.members.ids.map(async id => {
+    const member = group.member(id)
+    try {
+      const answer = id === peers.self
+        ? locationOf(group, key, clock.now())
+        : await peers.network.peer(id).fetch(name, key, 'look', { timeout })
+      const where = answer && TIERS[answer.bytes[0] as number]
+      if (where === 'replica') replicaAt.push(member)
+      else if (where !== undefined) located.cachedAt.push({ member, where })
+    } catch {
+      // the result lists the members that did not answer
+      located.unknown.push(member)
+    }
+  }))
+  return located
+}
+
+/** How old the value of a key is, and how long it stays fresh, if this member owns it. */
+export function ageOfOwned<V> ({ memory, clock }: GroupState<V>, key: string): Age | undefined {
+  const now = clock.now()
+  return toAge(memory.describe(key, now, 'owned') ?? memory.describe(key, now, 'expired'))
+}
+
+/** As {@link ageOfOwned}, but also finds a value that is moving to or from this member. */
+export async function findAge<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
+  const { memory, clock, transfer } = group
+  const resyncing = group.resync(clock.now())
+  if (resyncing !== undefined) await resyncing
+  const moving = memory.roleOf(key) === 'moving' ? memory.describe(key, clock.now(), 'fresh') : undefined
+  return ageOfOwned(group, key) ?? toAge(moving ?? (await transfer.fetch([key], clock.now(), new Set()))?.[0])
+}
+
+function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefined {
+  return value && { age: value.age ?? 0, ttl: value.ttl === UNSET_TTL ? Infinity : value.ttl }
+}
+
+/** Asks for {@link findAge}, which a copy does not tell: the owner, or else the member that finds the replica. */
+export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
+  const { name, ring, peers: { self, network } } = group
+  const unstored = unstoredValue(group, key)
+  if (unstored !== undefined) return toAge(unstored)
+  const ask = (member = self): Promise<Age | undefined> =>
+    member === self ? findAge(group, key) : network.peer(member).call(HOW_OLD, { group: name, key })
+  const owner = ring.owner(key) ?? self
+  const asking = ask(owner).catch(() => ask(group.inPlaceOf(key, owner))).catch(() => undefined)
+  const age = await (owner !== self && group.missesIfStalled(key) ? group.unlessStalled(owner, asking) : asking)
+  return age === 'stalled' ? undefined : age
+}
+
+/** See {@link Group.keys}. */
+export async function * keysOf<V> (
+  { name, peers, ring, memory }: GroupState<V>,
+  prefix: string
+): AsyncGenerator<string> {
+  /** Keys listed by a member that is not their owner on this node's ring. The owner may list them as well. */
+  const strays = new Set<string>()
+  const members = peers.members.ids
+  for (const id of members) {
+    const orNone = (err: unknown): KeysPage => {
+      if (err instanceof GroupNotFoundError || !peers.members.has(id)) return { keys: [], next: 0 }
+      throw err
+    }
+    let from = 0
+    do {
+      // the caller's loop may never wait for anything either, so yield to the event loop between pages
+      if (from > 0) await new Promise<void>(nextRound)
+      const page: KeysPage = id === peers.self
+        ? memory.keysFrom(from, prefix)
+        : await peers.network.peer(id).call(KEYS, { group: name, prefix, from }).catch(orNone)
+      for (const key of page.keys) {
+        if (ring.owner(key) === id) yield key
+        else strays.add(key)
+      }
+      from = page.next
+    } while (from !== 0)
+  }
+  // an owner that has joined meanwhile was not asked
+  for (const key of strays) if (!members.includes(ring.owner(key) ?? '')) yield key
+}

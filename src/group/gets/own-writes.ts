@@ -1,0 +1,37 @@
+// Lets the reads of this process see its own writes while those are in progress. The value of a set comes from the
+// call itself until the owner has it. For removals, see invalidation/writes/own-removals.ts.
+
+import type { Content } from '../../store/types.js'
+import type { GetFlight } from './get-flight.js'
+import type { GroupState } from '../group-state.js'
+
+/** The value that this process has last set for a key, if the owner may not have it yet. */
+export function unstoredValue<V> (group: GroupState<V>, key: string): Content | undefined {
+  const newValue = group.peers.removals.unstoredValue(group.name, key)
+  if (newValue === undefined || group.lacksQuorum) return undefined
+  // a copy, because a reader of raw bytes could otherwise change what is about to be sent
+  return { bytes: new Uint8Array(newValue.bytes), ttl: newValue.ttl, tags: newValue.tags }
+}
+
+/**
+ * Checks whether a member's answer may be older than a removal that this process had called before the get.
+ * @returns undefined if not; else a promise that resolves when the member should be asked again
+ */
+export function untilCurrent<V> (
+  group: GroupState<V>, flight: GetFlight, member: string, tags: readonly string[]
+): Promise<unknown> | undefined {
+  const applied = flight.earlierRemovals?.untilApplied(member, group.name, flight.key, tags)
+  // if the member stalls, ask it again at once: that request will be hedged
+  return applied && group.unlessStalled(member, applied).then(earlier => {
+    if (earlier !== 'stalled') flight.earlierRemovals = earlier
+  })
+}
+
+/** Resolves with whether the owner of a key has applied the removals of this process, or with false if it stalls. */
+export function untilOwnerIsCurrent<V> (group: GroupState<V>, key: string): Promise<boolean> | undefined {
+  const earlier = group.peers.removals.earlierRemovals()
+  const owner = earlier && group.remoteOwner(key)
+  if (owner === undefined) return undefined
+  const applied = earlier?.untilApplied(owner, group.name, key, undefined)
+  return applied && group.unlessStalled(owner, applied).then(outcome => outcome !== 'stalled')
+}

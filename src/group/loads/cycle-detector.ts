@@ -1,0 +1,256 @@
+// Finds loaders that wait for each other in a cycle: A gets B, B gets A. None of them would ever end, so the get that
+// closes the cycle fails with an error that lists the cycle.
+//
+// An async context tells a get which load it comes from. On Node 20 and 22 such a context makes each await in the
+// process take three times as long. So the context exists only while loads run in groups whose loaders may wait for
+// other keys.
+
+import { LoadCircleError, LoadError } from '../../base/errors.js'
+import { BLOCKERS, WAITS, type KeyOfGroup } from '../../rpc/messages/read.js'
+import { Concurrency } from '../../util/concurrency.js'
+import { addTo, deleteFrom } from '../../util/limits.js'
+import { OnDemandContext } from '../../util/on-demand-context.js'
+import type { Logger } from '@libp2p/interface'
+import type { Clock } from '../../util/clock.js'
+import type { Flight, Flights } from '../flights.js'
+import type { GetFlight } from '../gets/get-flight.js'
+import type { LoadFlight, RunFlight } from './load-flight.js'
+import type { QueuedLoad } from './load-queue.js'
+import type { Peers } from '../peers.js'
+
+interface DetectorHost {
+  readonly cluster: string
+  readonly clock: Clock
+  readonly log: Logger
+  readonly hasPrivateKeys?: (group: string) => boolean
+}
+
+interface DetectedGroup {
+  readonly name: string
+  readonly peers: Peers
+  readonly host: DetectorHost
+  readonly gets: Flights<GetFlight | RunFlight>
+  readonly loads: Flights<LoadFlight | RunFlight>
+}
+
+/** Says whether a search has found what it looks for. */
+type Goal = (key: ClusterKey) => boolean
+
+/** A key of a group of a cluster. There may be several clusters in a process. */
+interface ClusterKey extends KeyOfGroup { readonly cluster: string }
+
+/** A load in this process whose gets are watched. */
+export interface WatchedLoad {
+  readonly keys: readonly ClusterKey[]
+  /** What the loader waits for, or has waited for, by {@link nameOf}. */
+  readonly waits: Map<string, { readonly target: ClusterKey, readonly flight: Flight }>
+  /** The loader has asked for a key that was not in memory. */
+  hasAsked: boolean
+  /** Another load runs under its slot; see nested-loads.ts. */
+  isLending: boolean
+}
+
+/** Cycle detection is disabled for a loader after this many loads in a row without a nested get. */
+const QUIET_LOADS = 20
+/**
+ * Milliseconds that a loader waits for a flight before this member looks for a cycle through other processes. Each
+ * search that finds none doubles that: a slow database, or a slow cluster, would otherwise cause more searches than
+ * gets.
+ */
+const FOLLOW_AFTER = { first: 100, max: 5_000 }
+/** Limits the keys in one answer, and the keys that one search visits. */
+const MAX_WAITS = 256
+
+const context = new OnDemandContext<WatchedLoad>()
+/** The watched loads in this process, by the {@link nameOf} each of their keys. */
+const running = new Map<string, Set<WatchedLoad>>()
+
+/** The watched load whose loader makes the current call, if any. */
+export function currentLoad (): WatchedLoad | undefined {
+  return context.current
+}
+
+export function isWaiting (load: WatchedLoad): boolean {
+  // check only the oldest waits: to go through all of them for each key of a long list would block the process
+  for (const [name, { flight }] of load.waits) {
+    if (!flight.isOver) return true
+    load.waits.delete(name)
+  }
+  return false
+}
+
+export class CycleDetector {
+  private readonly group: DetectedGroup
+  private loadsToWatch = QUIET_LOADS
+  private followAfter = FOLLOW_AFTER.first
+  /** Searches run one at a time, so that they become rarer when members answer slowly. */
+  private readonly searches = new Concurrency(1)
+
+  constructor (group: DetectedGroup) {
+    this.group = group
+  }
+
+  /** Registers a load, unless detection is off and not `isNeeded`. The caller must call {@link end} afterwards. */
+  begin (keys: readonly string[], isNeeded: boolean): WatchedLoad | undefined {
+    if (this.loadsToWatch === 0 && !isNeeded) return undefined
+    const load = { keys: keys.map(key => this.keyOf(key)), waits: new Map(), hasAsked: false, isLending: false }
+    for (const key of load.keys) addTo(running, nameOf(key), load)
+    context.retain()
+    return load
+  }
+
+  /** Runs a loader in the context of its load, so that its gets count as waits of that load, and of no other. */
+  runIn<R> (load: WatchedLoad | undefined, loader: () => R): R {
+    return context.run(load, loader)
+  }
+
+  /** @param isLate - the load timed out, as loads in an undetected cycle do */
+  end (load: WatchedLoad | undefined, isLate: boolean): void {
+    this.loadsToWatch = isLate || load?.hasAsked === true ? QUIET_LOADS : Math.max(0, this.loadsToWatch - 1)
+    if (load === undefined) return
+    for (const name of load.keys.map(nameOf)) deleteFrom(running, name, load)
+    context.release()
+  }
+
+  /** Call this before a loader waits for a key. @throws LoadError when that closes a cycle within this process */
+  check (load: WatchedLoad, key: string): void {
+    load.hasAsked = true
+    const cycle = this.searchHere(load, isKeyOf(load), [this.keyOf(key)])
+    if (cycle !== undefined) throw this.error(key, cycle)
+  }
+
+  /**
+   * Records a loader's wait, and looks for a cycle through other processes at doubling intervals. If two searches in a
+   * row find a cycle, the flight fails.
+   */
+  follow (load: WatchedLoad, flight: Flight, ms = this.followAfter): void {
+    const { clock, log } = this.group.host
+    const target = this.keyOf(flight.key)
+    // this drops the waits that are over
+    isWaiting(load)
+    load.waits.set(nameOf(target), { target, flight })
+    const search = async (): Promise<ClusterKey[] | undefined> =>
+      flight.isOver ? undefined : this.search(load, isKeyOf(load), WAITS, [target])
+    const look = async (): Promise<void> => {
+      if (flight.isOver) return
+      const cycle = await this.searches.run(async () => await search() && await search())
+      if (cycle !== undefined) {
+        flight.settle(undefined, this.error(flight.key, cycle))
+        return
+      }
+      this.followAfter = Math.min(FOLLOW_AFTER.max, Math.max(this.followAfter, 2 * ms))
+      if (!flight.isOver) this.follow(load, flight, 2 * ms)
+    }
+    const timer = clock.setTimeout(() => {
+      look().catch((err: unknown) => { log('what a load waits for could not be followed - %e', err) })
+    }, ms)
+    flight.whenAborted(() => { clock.clearTimeout(timer) })
+  }
+
+  /** Lists the keys that this member's loads of `key` wait for, wherever they run. */
+  async waitsOf (key: string, question: typeof WAITS, asker?: string): Promise<KeyOfGroup[]> {
+    const { name: group, loads } = this.group
+    const holders = new Set(loads.all([key]).map(flight => flight.kind === 'load' ? flight.holder : undefined))
+    holders.delete(asker)
+    const elsewhere = await Promise.all(Array.from(holders, holder => this.ask(holder, question, { group, key })))
+    const blockers = question === BLOCKERS ? this.queuedOf(key)[0]?.blockers?.() ?? [] : []
+    return [...waitsOf(this.keyOf(key)), ...elsewhere.flat(), ...blockers.map(key => ({ group, key }))]
+      .slice(0, MAX_WAITS)
+  }
+
+  /** The calls of a key's loader that wait for a slot in this process. */
+  queuedOf (key: string): QueuedLoad[] {
+    return this.flightsOf(key).flatMap(({ queued }) => queued ?? [])
+  }
+
+  runsUnwatched (key: string): boolean {
+    return !running.has(nameOf(this.keyOf(key))) && this.flightsOf(key).some(({ hasBegun }) => hasBegun)
+  }
+
+  /** Follows the waits of a load within this process. @returns the chain that leads to the goal, if there is one */
+  searchHere (load: WatchedLoad, isGoal: Goal, from: Iterable<ClusterKey> = targetsOf(load)): ClusterKey[] | undefined {
+    const search = searchFrom(load, isGoal, from)
+    let step = search.next()
+    while (step.done !== true) step = search.next([])
+    return step.value
+  }
+
+  /** As {@link searchHere}, and through other processes. Never rejects. */
+  async search (
+    load: WatchedLoad, isGoal: Goal, question: typeof WAITS, from: Iterable<ClusterKey> = targetsOf(load)
+  ): Promise<ClusterKey[] | undefined> {
+    const { peers, host: { cluster } } = this.group
+    const search = searchFrom(load, isGoal, from)
+    let step = search.next()
+    for (let visited = 0; step.done !== true; visited++) {
+      if (visited === MAX_WAITS) return undefined
+      const { group, key } = step.value
+      const keys = await Promise.all([
+        peers.cyclesOf(group)?.waitsOf(key, question) ?? [],
+        this.ask(peers.ring.owner(key), question, step.value)
+      ])
+      step = search.next(keys.flat().map(next => ({ cluster, ...next })))
+    }
+    return step.value
+  }
+
+  private async ask (member: string | undefined, question: typeof WAITS, key: KeyOfGroup): Promise<KeyOfGroup[]> {
+    const { self, network } = this.group.peers
+    // a member that has left names no keys
+    return member === undefined || member === self ? [] : network.peer(member).call(question, key).catch(() => [])
+  }
+
+  private flightsOf (key: string): Array<RunFlight<string>> {
+    return [...this.group.gets.all([key]).filter(flight => flight.kind === 'run'), ...this.group.loads.all([key])]
+  }
+
+  private keyOf (key: string): ClusterKey {
+    return { cluster: this.group.host.cluster, group: this.group.name, key }
+  }
+
+  private error (key: string, cycle: ClusterKey[]): LoadError {
+    const { hasPrivateKeys } = this.group.host
+    const shown = cycle.map(step => hasPrivateKeys?.(step.group) === true ? { ...step, key: '…' } : step)
+    const cause = new LoadCircleError(shown)
+    return new LoadError({ group: this.group.name, key, isPrivate: hasPrivateKeys?.(this.group.name), cause })
+  }
+}
+
+function nameOf ({ cluster, group, key }: ClusterKey): string {
+  return JSON.stringify([cluster, group, key])
+}
+
+/** Lists the keys that this process's loads of a key wait for. */
+function waitsOf (key: ClusterKey): ClusterKey[] {
+  return [...running.get(nameOf(key)) ?? []].flatMap(load => [...targetsOf(load)])
+}
+
+function * targetsOf ({ waits }: WatchedLoad): Generator<ClusterKey> {
+  for (const { target, flight } of waits.values()) if (!flight.isOver) yield target
+}
+
+function isKeyOf ({ keys }: WatchedLoad): Goal {
+  return ({ cluster, group, key }) =>
+    keys.some(own => own.key === key && own.group === group && own.cluster === cluster)
+}
+
+/**
+ * Searches breadth first for a chain of waits that leads from `load`, through one of the keys `from`, to the goal.
+ * Yields each key that it visits, and takes the keys that loads of it in other processes wait for.
+ */
+function * searchFrom (
+  load: WatchedLoad, isGoal: Goal, from: Iterable<ClusterKey>
+): Generator<ClusterKey, ClusterKey[] | undefined, ClusterKey[]> {
+  const paths = [load.keys.slice(0, 1)]
+  const seen = new Set<string>()
+  for (const path of paths) {
+    const last = path.at(-1) as ClusterKey
+    for (const next of path.length === 1 ? from : [...waitsOf(last), ...yield last]) {
+      if (isGoal(next)) return [...path, next]
+      const name = nameOf(next)
+      if (!seen.has(name)) paths.push([...path, next])
+      seen.add(name)
+    }
+  }
+  return undefined
+}

@@ -1,0 +1,61 @@
+// The flights that produce a value. A load is the work on a key that this member stores; see loads.ts. A run calls a
+// loader or a maker in a turn, for a load that may be in another process.
+
+import { isTimeout } from '../../util/cancellation.js'
+import { MAX_WAITING_GETS } from '../../util/constants.js'
+import { Flight } from '../flights.js'
+import type { QueuedLoad } from './load-queue.js'
+import type { TurnOrder } from '../turns/turn-order.js'
+
+export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
+  /** Set while it waits for a slot, so that the loader has read nothing yet. */
+  queued: QueuedLoad | undefined = undefined
+  /** Its loader has been called in this process. */
+  hasBegun = false
+  /** {@link Clock.now} when it got its slot, or else when it started. */
+  since = 0
+  /** The outcome is for the caller of its maker alone, and says nothing about the database. */
+  isUnshared = false
+  /** Its loader has read `signal`, and so may react to an abort. */
+  private hasSignal = false
+  /** The last caller has aborted, but the loader could not be told. */
+  private isAbandoned = false
+
+  /** Call this when the loader first reads its signal. */
+  onSignal (): void {
+    this.hasSignal = true
+    if (this.isAbandoned && this.waiters === 0 && !this.isOver) super.abandon()
+  }
+
+  /**
+   * The work goes on after its last caller has timed out, or a database that is slower than its callers would never
+   * fill the cache. A loader that has not read its signal goes on even after an abort, because its query runs anyway.
+   * Work that still waits for a slot is dropped, so that a slow database gets no backlog.
+   */
+  protected override abandon (reason?: Error): void {
+    this.isAbandoned = !isTimeout(reason)
+    const mayGoOn = this.isAbandoned ? this.hasBegun && !this.hasSignal : this.queued === undefined
+    if (!mayGoOn || this.table.size > MAX_WAITING_GETS) super.abandon()
+  }
+}
+
+export class LoadFlight extends RunFlight<'load'> {
+  /** The owner that could not be asked, if this member loads the value in its place. */
+  inPlaceOf: string | undefined = undefined
+  /** What makes the value. While this is undefined, the load only asks previous owners and replicas. */
+  source: 'loader' | 'turn' | 'lock' | undefined = undefined
+  /** The other member that makes the value, if any. */
+  holder: string | undefined = undefined
+  /** {@link Clock.now} at the arrival of the request that has the turn. */
+  holderSince = 0
+  /** Orders the waiting requests, once the turn has been released. */
+  nextTurn: TurnOrder | undefined = undefined
+  /** Ends the watch for a stall of that member. */
+  stopWatching: (() => void) | undefined = undefined
+  /** For each request that has joined the load, a function that moves it to another one; see overdue-loads.ts. */
+  joiners: Array<() => void> | undefined = undefined
+
+  protected override onOver (): void {
+    this.stopWatching?.()
+  }
+}

@@ -1,0 +1,222 @@
+// One run of a loader: its timeout, its signal, its values, and what is measured of it.
+
+import { TimeoutError } from '@libp2p/interface'
+import { LoadError, rootCauseOf, show } from '../../base/errors.js'
+import { MAX_TAGS, UNSET_TTL } from '../../util/constants.js'
+import { outside } from '../../util/outside.js'
+import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
+import { Dependencies, recording } from '../tags/dependencies.js'
+import { warnOfLoader } from './loader-warnings.js'
+import type { Abortable } from '../../util/cancellation.js'
+import type { WatchedLoad } from './cycle-detector.js'
+import type { FlightResult } from '../flights.js'
+import type { GroupState } from '../group-state.js'
+
+/** A value lives up to this fraction shorter than its ttl. */
+const TTL_JITTER = 0.1
+/** Milliseconds for which a value is cached if it was built from a stale one. */
+const BRIEF_TTL = 1_000
+/**
+ * Each key of a run inherits all tags that the run has read. So that its memory does not grow with the square of its
+ * keys, each inherits at most max(MIN_INHERITED, INHERITED_PER_RUN / keys).
+ */
+const MIN_INHERITED = 16
+const INHERITED_PER_RUN = 8_192
+
+/** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
+export interface ValueOptions { ttl?: number | undefined, tags?: readonly string[] | undefined }
+
+/** What the loader has said about one key. */
+interface LoadedRow extends ValueOptions { value?: unknown, isError?: boolean }
+
+const NO_TAGS: readonly string[] = []
+
+/** Shortens a ttl, so that simultaneous loads do not recur together forever. @param random - from 0 to 1 */
+export function jittered (ttl: number, random: number): number {
+  return ttl >= UNSET_TTL ? ttl : ttl * (1 - TTL_JITTER * random)
+}
+
+export class LoadRun<V> {
+  abortedWith: Error | undefined = undefined
+  readonly group: GroupState<V>
+  readonly keys: readonly string[]
+  private readonly rows = new Map<string, LoadedRow>()
+  private readonly callers: Abortable
+  private readonly onSignal: () => void
+  private readonly begunAt: number
+  /** The keys of a run share their jitter. Otherwise a list that took one query would be reloaded key by key. */
+  private readonly jitter: number
+  /** Milliseconds that the loader took for each of its keys. */
+  private took = 0
+  /** This member has no earlier value of the first key, which stands for all keys. */
+  readonly isNew: boolean
+  /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
+  private controller: AbortController | undefined = undefined
+  /** What the loader has read from the cache, if the group inherits tags. All keys of the run inherit all of it. */
+  private dependencies: Dependencies | undefined = undefined
+
+  /**
+   * The caller must {@link call} the loader, and then {@link end} the run.
+   * @param onSignal - called when the loader first reads its signal
+   */
+  constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable, onSignal: () => void) {
+    this.group = group
+    this.keys = keys
+    this.callers = callers
+    this.onSignal = onSignal
+    for (const key of keys) this.rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
+    this.begunAt = group.clock.now()
+    this.jitter = group.host.random()
+    this.isNew = group.memory.roleOf(keys[0] as string) === undefined
+    group.counts.loads++
+    group.times.begun(keys, this.begunAt)
+  }
+
+  get signal (): AbortSignal {
+    if (this.controller === undefined) {
+      this.controller = new AbortController()
+      if (this.abortedWith !== undefined) this.controller.abort(this.abortedWith)
+      else this.onSignal()
+    }
+    return this.controller.signal
+  }
+
+  /** Adds the signal to the loader's context. A loader may destructure that, so no function in it may need `this`. */
+  context<T extends object> (functions: T): T & { readonly signal: AbortSignal } {
+    return Object.assign(new WithSignal(this), functions)
+  }
+
+  /** @param key - as the loader names it: numeric ids stand for their decimal form */
+  rowOf (key: unknown): LoadedRow {
+    if (typeof key !== 'string' && typeof key !== 'number' && typeof key !== 'bigint') {
+      throw new TypeError(`loadMany: expected keys that are strings or numbers, got ${show(key)}`)
+    }
+    const row = this.rows.get(String(key))
+    if (row !== undefined) return row
+    const shown = this.group.hasPrivateKeys ? '(private)' : show(key)
+    warnOfLoader('GROUPCACHE_UNASKED_KEY', this.group.name, `returned the key ${shown}, which was not asked for`)
+    return {}
+  }
+
+  /**
+   * Runs the loader until it settles or times out. If all callers leave, its signal aborts and its result is ignored,
+   * but it keeps its slot until then: few databases can cancel a query.
+   * @throws what the loader throws, which may be anything
+   */
+  call<T> (watched: WatchedLoad | undefined, loader: () => T | Promise<T>): Promise<T> {
+    const { abortedRuns, clock, cycles, reads, settings: { loadTimeout, inheritTags } } = this.group
+    const dependencies = this.dependencies = inheritTags ? new Dependencies(reads) : undefined
+    let isOver = false
+    let hasBegun = false
+    return new Promise<T>((resolve, reject) => {
+      const ending = <A>(settle: (outcome: A) => void) => (outcome: A): void => {
+        if (isOver) return
+        isOver = true
+        clock.clearTimeout(timer)
+        if (this.abortedWith !== undefined) abortedRuns.delete(fail)
+        dependencies?.end(settle === reject)
+        cycles.end(watched, this.abortedWith instanceof TimeoutError)
+        const ms = clock.now() - this.begunAt
+        this.took = ms / this.keys.length
+        if (settle !== reject) this.group.times.took(ms)
+        settle(outcome)
+      }
+      const fail = ending(reject)
+      const abort = (reason: Error): Error => {
+        // the signal's listeners are the loader's code, so they run outside any caller's async context
+        if (this.controller !== undefined) outside(() => this.controller?.abort(reason))
+        return reason
+      }
+      const timer = clock.setTimeout(() => {
+        fail(abort(this.abortedWith ??= new TimeoutError(`the loader did not settle within ${loadTimeout} ms`)))
+      }, loadTimeout)
+      this.callers.whenAborted(reason => {
+        abort(this.abortedWith = reason)
+        if (!hasBegun) fail(reason)
+        else if (!isOver) abortedRuns.add(fail)
+      })
+      const succeed = (result: T): void => {
+        if (this.abortedWith === undefined) ending(resolve)(result)
+        else fail(this.abortedWith)
+      }
+      try {
+        if (isOver) return
+        hasBegun = true
+        // Promise.resolve() guards against a foreign thenable, which may call back more than once
+        recording(dependencies, () => Promise.resolve(cycles.runIn(watched, loader))).then(succeed, fail)
+      } catch (err) {
+        fail(err)
+      }
+    })
+  }
+
+  /** @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key */
+  encode (key: string): FlightResult {
+    const { encoder, settings } = this.group
+    const row = this.rows.get(key) as LoadedRow
+    if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
+    const bytes = encoder.encode(key, row.value as V)
+    const tags = this.withInherited(row.tags ?? NO_TAGS)
+    const isBrief = tags[0] === BRIEF_TAG
+    const isUncacheable = row.ttl === 0
+    const ttl = isUncacheable ? 0 : Math.min(row.ttl ?? settings.ttl, isBrief ? BRIEF_TTL : Infinity)
+    return { bytes, ttl: jittered(ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0 }
+  }
+
+  /** Call this when the loader reads the value that it renews, which it may return again. */
+  reuse (row: LoadedRow, tags: readonly string[]): void {
+    row.tags ??= tags
+    this.dependencies?.inherit(tags)
+  }
+
+  /** Adds the inherited tags to a value's own. If there are too many, one reserved tag stands for them. */
+  private withInherited (own: readonly string[]): readonly string[] {
+    const { tags: inherited = [], isBrief = false } = this.dependencies ?? {}
+    const first = isBrief ? [BRIEF_TAG] : []
+    const count = this.dependencies?.tags.size ?? 0
+    if (count <= Math.max(MIN_INHERITED, INHERITED_PER_RUN / this.keys.length)) {
+      const all = count === 0 ? own : [...new Set([...first, ...own, ...inherited])]
+      if (all.length <= MAX_TAGS) return all
+    }
+    const problem = 'made a value with too many tags, its own or inherited, so the removal of any tag removes it'
+    warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', this.group.name, problem)
+    return [...new Set([...first, ANY_TAG, ...own.length < MAX_TAGS - 1 ? own : []])]
+  }
+
+  /** @param hasValues - the run has brought some values in spite of its failure */
+  end (failure: { cause: unknown } | undefined, hasValues = false): void {
+    const group = this.group
+    const { times } = group
+    const key = this.keys[0] as string
+    const now = group.clock.now()
+    const { abortedWith } = this
+    const failed = abortedWith === undefined ? 'error' : abortedWith instanceof TimeoutError ? 'timeout' : 'left'
+    const outcome = failure === undefined ? 'ok' : failed
+    if (failure !== undefined) {
+      group.counts.loadErrors++
+      if (outcome !== 'left') times.failed(rootCauseOf(failure.cause), now)
+    }
+    times.add(key, now - this.begunAt, now, hasValues ? 'ok' : outcome, this.isNew)
+    group.host.observer?.loadEnded(group.isOwner(key), outcome, now - this.begunAt)
+  }
+}
+
+/**
+ * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one
+ * getter: with a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each load.
+ */
+class WithSignal {
+  declare readonly signal: AbortSignal
+  readonly #run: Pick<LoadRun<unknown>, 'signal'>
+
+  constructor (run: Pick<LoadRun<unknown>, 'signal'>) {
+    this.#run = run
+    Object.defineProperty(this, 'signal', WithSignal.#SIGNAL)
+  }
+
+  static readonly #SIGNAL: PropertyDescriptor = {
+    enumerable: true,
+    configurable: true,
+    get (this: WithSignal) { return this.#run.signal }
+  }
+}

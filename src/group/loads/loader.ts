@@ -1,0 +1,159 @@
+// Runs the application's loader, which may do anything: throw, throw a non-Error, hang, resolve after abort. Whatever
+// it does, the outcome for each key is an encoded value or one typed error. `load` and the closures of `getOrSet` are
+// called for one key, `loadMany` for the keys of one round of the event loop.
+
+import { isMap, isNativeError } from 'node:util/types'
+import { LoadError, show } from '../../base/errors.js'
+import { lifetime, tagsOption } from '../../base/validation.js'
+import { inNextRound } from '../../util/clock.js'
+import { BRIEF_TAG } from '../../util/reserved-tags.js'
+import { BackOff } from './back-off.js'
+import { NOTHING } from '../flights.js'
+import { LoadCalls, type LoadCall, type LoadTask } from './load-calls.js'
+import { warnOfMissingReturn } from './loader-warnings.js'
+import type { LoadContext, ManyContext } from '../../base/types/group.js'
+import type { GroupState } from '../group-state.js'
+import type { LoadRun, ValueOptions } from './load-run.js'
+import type { GroupSettings } from '../settings.js'
+
+/** The application's function for the value of one key. */
+type Make<V> = (context: LoadContext<V>) => V | Promise<V>
+
+/**
+ * Only some requests of other members are read in each round of the event loop. While more are waiting and each round
+ * brings new keys, a call of `loadMany` is put off, for at most this many rounds.
+ */
+const MAX_ROUNDS = 16
+
+export class Loader<V> {
+  readonly backOff: BackOff<V>
+  private readonly group: GroupState<V>
+  private readonly singles: LoadCalls<V>
+  /** Calls of `loadMany` have a queue of their own, because a closure of `getOrSet` may wait for one. */
+  private readonly batches: LoadCalls<V>
+  /** The latest call of `loadMany`, until it begins. */
+  private gathering: LoadCall<V> | undefined = undefined
+
+  /** @param renew - loads a key for which nobody waits, and says whether a load has begun */
+  constructor (group: GroupState<V>, renew: (key: string) => boolean) {
+    this.group = group
+    this.backOff = new BackOff(group, renew)
+    this.singles = new LoadCalls(group, this.backOff)
+    this.batches = new LoadCalls(group, this.backOff)
+  }
+
+  /** Call this after the loader was replaced: the failures and the queued loads of the previous one no longer count. */
+  reconfigure (): void {
+    for (const flight of this.group.loads.all()) flight.queued = undefined
+    this.backOff.stop()
+    this.singles.queue.runWaiting()
+    this.batches.queue.runWaiting()
+  }
+
+  /** Runs the group's loader for a task. It fails with LoadError, CodecError, ValueTooLargeError or OverloadedError. */
+  load (task: LoadTask): void {
+    const { load, loadMany, source, maxBatch } = this.group.settings
+    const { key } = task.flight
+    if (load !== undefined) this.make(task, context => load(key, context), {}, source)
+    else if (loadMany === undefined) task.done(NOTHING)
+    else if (this.admit(task)) {
+      const call = this.gathering
+      const hasRoom = call?.isOpen === true && call.tasks.size < maxBatch && !call.tasks.has(key)
+      this.batches.add(hasRoom ? call : this.gather(task, loadMany), task)
+    }
+  }
+
+  /**
+   * As {@link load}, with a function for this one key.
+   * @param options - the ttl and tags that apply unless `make` sets others
+   * @param source - the function as the application wrote it, if `make` wraps it
+   */
+  make (task: LoadTask, make: Make<V>, options: ValueOptions, source?: GroupSettings<V>['source']): void {
+    if (!this.admit(task)) return
+    const group = this.group
+    const { key } = task.flight
+    const call = this.singles.create(task, false, {
+      invoke: run => {
+        const row = run.rowOf(key)
+        row.ttl = options.ttl
+        row.tags = options.tags
+        const context: LoadContext<V> = run.context({
+          setTtl: ms => { row.ttl = lifetime('setTtl', ms) },
+          setTags: tags => { row.tags = tagsOption('setTags', tags, Infinity) }
+        } satisfies Omit<LoadContext<V>, 'signal'>)
+        const entry = task.previous?.() ??
+          (run.isNew ? undefined : group.memory.peek(key, group.clock.now(), 'expired'))
+        // a value that was built from a stale one has to be built again, even if its own data in the database is
+        // unchanged
+        if (entry === undefined || entry.tags[0] === BRIEF_TAG) return make(context)
+        const previous = {
+          age: entry.age,
+          get value () {
+            run.reuse(row, entry.tags)
+            return group.decode(key, entry)
+          }
+        }
+        return make(Object.assign(context, { previous }))
+      },
+      collect: (run, value) => {
+        if (value === undefined && source !== undefined) warnOfMissingReturn(group.name, source)
+        run.rowOf(key).value = value
+      }
+    })
+    this.singles.add(call, task)
+    this.singles.enqueue(call)
+  }
+
+  /** Opens a call of `loadMany`. It accepts keys until it begins, in a later round of the event loop, with a slot. */
+  private gather (first: LoadTask, loadMany: NonNullable<GroupSettings<V>['loadMany']>): LoadCall<V> {
+    const { clock, peers, settings } = this.group
+    const call = this.gathering = this.batches.create(first, true, {
+      invoke: run => {
+        // a call that has begun holds its values
+        if (this.gathering === call) this.gathering = undefined
+        // the loader may have been replaced meanwhile
+        return (settings.loadMany ?? loadMany)([...run.keys], run.context({
+          setTtl: (key, ms) => { run.rowOf(key).ttl = lifetime('setTtl', ms) },
+          setTags: (key, tags) => { run.rowOf(key).tags = tagsOption('setTags', tags, Infinity) }
+        } satisfies Omit<ManyContext, 'signal'>))
+      },
+      collect: collectMany
+    })
+    let [rounds, size] = [0, 0]
+    const enqueue = (): void => {
+      if (peers.network.waiting > 0 && call.tasks.size > size && ++rounds < MAX_ROUNDS) {
+        size = call.tasks.size
+        inNextRound(clock, enqueue)
+      } else if (call.isOpen) this.batches.enqueue(call)
+    }
+    inNextRound(clock, enqueue)
+    return call
+  }
+
+  /** Fails a task whose key failed a moment ago, or whose database has failed so often that it must wait. */
+  private admit ({ flight: { key }, reason, done }: LoadTask): boolean {
+    const failure = reason.isAdmitted === true ? undefined : this.backOff.refusal(key, reason)
+    if (failure === undefined) return true
+    const isOfOtherKey = failure instanceof LoadError && failure.key !== key
+    done(undefined, isOfOtherKey ? new LoadError({ ...this.group.subject(key), cause: failure.cause }) : failure)
+    return false
+  }
+}
+
+/** Puts what `loadMany` has returned into the rows of its keys. @throws TypeError when the result has another form */
+function collectMany<V> (run: LoadRun<V>, many: unknown): void {
+  const { keys } = run
+  const isList = Array.isArray(many)
+  if (isList && many.length !== keys.length) {
+    throw new TypeError(`loadMany: expected ${keys.length} values in the order of the keys, got ${many.length}`)
+  }
+  if (!isList && !isMap(many)) {
+    throw new TypeError(`loadMany: expected a Map by key, or an array in the order of the keys, got ${show(many)}`)
+  }
+  for (const [key, value] of many.entries()) {
+    const row = run.rowOf(isList ? keys[key as number] : key)
+    row.value = value
+    // isNativeError() also recognises an Error from another realm, as test runners have them
+    row.isError = value instanceof Error || isNativeError(value)
+  }
+}

@@ -1,0 +1,112 @@
+// A load keeps its slot while it waits for other keys, because it may hold a connection meanwhile. Left at that:
+// 1. Loads take all slots.
+// 2. Each of them gets another key of the group, directly or through other groups and processes.
+// 3. The loads of those keys wait for a slot, and all time out.
+// So a queued load that a running one waits for runs under the slot of that one, which lends it to one load at a time.
+
+import { BLOCKERS, type KeyOfGroup } from '../../rpc/messages/read.js'
+import { DEFAULT_MAX_CONCURRENT_LOADS } from '../../util/constants.js'
+import { isWaiting, type WatchedLoad } from './cycle-detector.js'
+import type { Timer } from '../../util/clock.js'
+import type { GroupState } from '../group-state.js'
+import type { LoadQueue, QueuedLoad } from './load-queue.js'
+
+/** While loads are queued, searches follow each other after 1, 2, 4 … milliseconds, up to this. */
+const MAX_INTERVAL = 256
+const MAX_BLOCKERS = 32
+
+export class NestedLoads<V> {
+  private readonly group: GroupState<V>
+  private readonly queue: LoadQueue
+  /** The running calls whose gets are watched. */
+  private readonly running = new Map<QueuedLoad, WatchedLoad>()
+  /** The load whose slot each borrower has. */
+  private readonly lenders = new Map<QueuedLoad, WatchedLoad>()
+  private interval = 1
+  private timer: Timer | undefined = undefined
+  /** The loads for which other processes are being asked. */
+  private readonly asking = new Set<WatchedLoad>()
+  /** A call has ended since the last search. */
+  private hasProgressed = false
+
+  constructor (group: GroupState<V>, queue: LoadQueue) {
+    this.group = group
+    this.queue = queue
+  }
+
+  /**
+   * Only a watched load can lend its slot, so the others get at most half of the slots. They get none of a lowered
+   * limit if the group pays for an async context anyway.
+   */
+  begin (call: QueuedLoad, keys: readonly string[]): WatchedLoad | undefined {
+    const { cycles, settings: { inheritTags, maxConcurrentLoads } } = this.group
+    const watchesAll = inheritTags && maxConcurrentLoads < DEFAULT_MAX_CONCURRENT_LOADS
+    const load = cycles.begin(keys, watchesAll || this.queue.isBusy)
+    if (load !== undefined) this.running.set(call, load)
+    return load
+  }
+
+  /** Returns the slot of a call that ran for `ms`. */
+  end (call: QueuedLoad, ms: number): void {
+    const lender = this.lenders.get(call)
+    this.running.delete(call)
+    this.hasProgressed = true
+    if (lender === undefined) {
+      this.queue.done(ms)
+      return
+    }
+    this.lenders.delete(call)
+    lender.isLending = false
+    this.watch(true)
+  }
+
+  /** Call this when a load may have been queued. @param isSoon - a slot was lent or returned, so more may follow */
+  watch (isSoon = false): void {
+    const { clock } = this.group
+    if (isSoon && this.interval > 1) {
+      clock.clearTimeout(this.timer)
+      this.timer = undefined
+    }
+    if (isSoon || this.queue.size === 0) this.interval = 1
+    if (this.queue.size > 0) this.timer ??= clock.setTimeout(this.search, this.interval)
+  }
+
+  /** If no load can go on by itself, the keys of some of them: a queued load then waits for what they wait for. */
+  readonly blockers = (): string[] => {
+    const loads = [...this.running.values()]
+    if (!loads.every(isWaiting)) return []
+    return loads.filter(load => !load.isLending).slice(0, MAX_BLOCKERS).flatMap(({ keys }) => keys[0]?.key ?? [])
+  }
+
+  private readonly search = (): void => {
+    const { cycles } = this.group
+    const isStuck = !this.hasProgressed && this.blockers().length > 0
+    this.timer = undefined
+    this.hasProgressed = false
+    this.interval = Math.min(MAX_INTERVAL, 2 * this.interval)
+    for (const load of this.running.values()) {
+      if (load.isLending || !isWaiting(load)) continue
+      const lend = (wanted: KeyOfGroup): boolean => load.isLending || this.lend(load, wanted)
+      if (cycles.searchHere(load, lend) !== undefined || !isStuck || this.asking.has(load)) continue
+      this.asking.add(load)
+      void cycles.search(load, lend, BLOCKERS).then(() => this.asking.delete(load))
+    }
+    this.watch()
+  }
+
+  /** Runs the queued load of a key under the slot of `lender`. @returns whether there was one */
+  private lend (lender: WatchedLoad, { group, key }: KeyOfGroup): boolean {
+    const { name, cycles } = this.group
+    if (group !== name) return false
+    // nobody knows what an unwatched load waits for, and the latest arrival is the likeliest
+    const call = cycles.queuedOf(key).find(queued => this.queue.has(queued)) ??
+      (cycles.runsUnwatched(key) && this.blockers().length > 0 ? this.queue.newest : undefined)
+    if (call === undefined) return false
+    lender.isLending = true
+    this.lenders.set(call, lender)
+    this.queue.delete(call)
+    call.run()
+    this.watch(true)
+    return true
+  }
+}

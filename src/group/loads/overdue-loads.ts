@@ -1,0 +1,78 @@
+// Frees the callers that wait for a stuck load after a write. A load's tags are known only when it ends, so later gets
+// join it even after the removal of a tag, and would wait for a query on a dead connection until `loadTimeout`.
+//
+// A stuck load cannot be told from a slow one. So second loads run one at a time, and not while the database fails: a
+// slow database gets at most one more query than it would otherwise. Until a typical time is known, nothing shows that
+// a load is slower than usual, so it is repeated only if its result is known to be removed already.
+
+import { AbortError } from '@libp2p/interface'
+import { outside } from '../../util/outside.js'
+import type { Timer } from '../../util/clock.js'
+import type { BackOff } from './back-off.js'
+import type { GroupState } from '../group-state.js'
+import type { LoadFlight } from './load-flight.js'
+
+/** A load is overdue after max(MIN_PATIENCE, PATIENCE · the typical load time) milliseconds. */
+const MIN_PATIENCE = 1_500
+const PATIENCE = 10
+/** Milliseconds between two checks, while the group has loads. */
+const CHECK_INTERVAL = 200
+
+export class OverdueLoads<V> {
+  private readonly group: GroupState<V>
+  private readonly backOff: BackOff<V>
+  /** The timer of the next check. It stays set until that check has ended. */
+  private timer: Timer | undefined = undefined
+
+  constructor (group: GroupState<V>, backOff: BackOff<V>) {
+    this.group = group
+    this.backOff = backOff
+  }
+
+  /** Call this when a load starts. */
+  watch (): void {
+    this.timer ??= outside(() => this.group.clock.setTimeout(() => { void this.check() }, CHECK_INTERVAL))
+  }
+
+  private async check (): Promise<void> {
+    const { loads, settings } = this.group
+    for (const load of loads.all()) {
+      if (load.kind !== 'load' || !this.isOverdue(load)) continue
+      this.endIfCached(load)
+      const mayRepeat = !load.isOver && !load.isHedge && settings.hedge !== false && !this.backOff.isFailing
+      if (mayRepeat && load.joiners !== undefined) await this.repeat(load)
+    }
+    this.timer = undefined
+    if (loads.size > 0) this.watch()
+  }
+
+  private isOverdue (load: LoadFlight): boolean {
+    const { clock, times: { typical }, settings } = this.group
+    const { isOver, isUntouched, source, queued, since, key } = load
+    const isRunning = !isOver && (source === 'loader' || source === 'turn') && queued === undefined
+    if (!isRunning || isUntouched || clock.now() - since < Math.max(MIN_PATIENCE, PATIENCE * typical)) return false
+    return typical > 0 || !load.mayKeep(settings.memoized?.knownTags(key) ?? [])
+  }
+
+  /**
+   * Moves those who have joined a load to a second one, and resolves when that ends. Whichever load brings a value
+   * first answers the waiters of both.
+   */
+  private async repeat (first: LoadFlight): Promise<void> {
+    const { group } = this
+    const { joiners = [] } = first
+    first.joiners = undefined
+    for (const move of joiners) move()
+    const second = group.loads.newest(first.key, 'load')
+    if (second === undefined || second === first || second.source === 'lock') return
+    first.whenOver(() => { this.endIfCached(second) })
+    await new Promise<void>(resolve => { second.whenOver(resolve) })
+    this.endIfCached(first)
+  }
+
+  /** If another load or a set has brought the value, gives it to a load's waiters, and aborts its query. */
+  private endIfCached (load: LoadFlight): void {
+    if (load.isOver || this.group.isMissing(load, this.group.clock.now())) return
+    load.abort(new AbortError('another load or a set has brought the value'))
+  }
+}

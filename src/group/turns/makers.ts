@@ -1,0 +1,173 @@
+// Makes a value in this process when one of its gets has the turn; see rpc/turns.ts. The maker is a memoized function,
+// a closure of `getOrSet`, the holder of a claim, or the group's loader with `loadAt: 'caller'`.
+
+import { LoadError, isAnswer } from '../../base/errors.js'
+import { inNextRound, type Clock } from '../../util/clock.js'
+import { NOTHING, resultOf, type FlightResult } from '../flights.js'
+import { RunFlight } from '../loads/load-flight.js'
+import { fetchPrevious, fetchStale } from './stale-values.js'
+import type { Turn } from '../../rpc/turns.js'
+import type { GetFlight } from '../gets/get-flight.js'
+import type { GroupState } from '../group-state.js'
+import type { Loader } from '../loads/loader.js'
+import type { Candidate, MakeOffer, Taker } from './offer.js'
+
+/** A flight fails with this if its outcome is only for the caller of one maker. */
+export class Unshared {
+  readonly candidate: Candidate
+  readonly result: FlightResult | undefined
+  readonly err: unknown
+  /** How many loads the flight has seen fail, if the reason is that another caller's closure may succeed. */
+  readonly failures: number
+  private readonly retries: Array<() => void> = []
+
+  constructor (candidate: Candidate, result: FlightResult | undefined, err?: unknown, failures = 0) {
+    this.candidate = candidate
+    this.result = result
+    this.err = err
+    this.failures = failures
+  }
+
+  /**
+   * Lets another caller of the flight try again. That yields to the event loop, because a function may have failed at
+   * once, and so may the next. All callers try in one tick, so that each is a candidate for the next turn.
+   */
+  retry (clock: Clock, begin: () => void): void {
+    if (this.retries.push(begin) === 1) inNextRound(clock, () => { for (const each of this.retries.splice(0)) each() })
+  }
+}
+
+/** For a value that no member would keep. */
+export const NO_TURN: Turn = { hasStale: false, isRetry: false, settle: () => 'no', release: () => {} }
+
+export class Makers<V> {
+  private readonly group: GroupState<V>
+  private readonly loader: Loader<V>
+
+  constructor (group: GroupState<V>, loader: Loader<V>) {
+    this.group = group
+    this.loader = loader
+  }
+
+  /** Ends a get that has a maker with the outcome of its turn. */
+  take (get: GetFlight, turn: Turn): void {
+    const { gets, counts, clock, hasLoader } = this.group
+    const offer = get.offer as MakeOffer
+    const { maker } = offer.candidate
+    if (get.isOver) {
+      turn.release()
+      return
+    }
+    if (maker.hold !== undefined) {
+      if (get.isCounted && !hasLoader) counts.misses++
+      maker.hold(turn)
+      get.settle(NOTHING)
+      return
+    }
+    // no request is open while the value is made, so this member may lose contact with the owner unnoticed
+    get.divertedAt ??= clock.now()
+    // A run that has begun after this get is new enough for it. After a failure, all gets of a key have a turn at once
+    const newest = gets.newest(get.key, 'run')
+    const running = newest !== undefined && newest.serial > get.serial ? newest : undefined
+    const run = running ?? new RunFlight(gets, get.key, 'run')
+    run.join((result, err) => {
+      if (result !== undefined && get.isCounted && !get.isOver) counts[hasLoader ? 'loaded' : 'misses']++
+      // a get that is aborted leaves its run, which then fails only because nobody waits
+      get.settle(result, get.reason ?? err)
+    }, get)
+    if (running === undefined) {
+      this.run(run, offer, turn).catch((err: unknown) => {
+        turn.release()
+        run.settle(undefined, err)
+      })
+    } else turn.release()
+    offer.answered()
+  }
+
+  private async run (run: RunFlight, offer: MakeOffer, turn: Turn): Promise<void> {
+    const { group, loader } = this
+    const { settings } = group
+    // the maker must not run on the stack of its caller, or of the code that reads the stream
+    await offer.gathering?.complete
+    const { candidate } = offer
+    const { maker, enter } = candidate
+    const { make, ttl, tags, source = settings.memoized?.source } = maker as Taker<V>
+    const { grantor, hasStale } = turn
+    const isClosure = make !== undefined && maker.isCall !== true
+    const state = { isTried: false }
+    const begin = (): void => {
+      state.isTried = true
+      // callers at any member may wait for the value, so the run goes on when those of this process have left
+      run.join(() => {})
+    }
+    const takesPrevious = !group.isMemoized && (isClosure || settings.load !== undefined)
+    const previous = takesPrevious && hasStale && grantor !== undefined
+      ? await fetchPrevious(group, grantor, run)
+      : undefined
+    let made
+    try {
+      made = await resultOf(done => {
+        run.whenAborted(reason => { done(undefined, reason) })
+        if (run.isOver) return
+        const task = { flight: run, reason: { isKnown: hasStale }, enter, previous, done }
+        if (make === undefined) {
+          begin()
+          loader.load(task)
+          return
+        }
+        loader.make(task, context => {
+          begin()
+          return make(context, () => { run.isUnshared = run.isDetached = true })
+        }, { ttl, tags }, source)
+      })
+    } catch (err) {
+      if (run.isOver || run.isUnshared) {
+        turn.release()
+        run.settle(undefined, new Unshared(candidate, undefined, err))
+        return
+      }
+      // An error loses its class on the way to another process. So the callers there usually run their own function,
+      // and get its error, even for a 404.
+      const mayShare = make === undefined || (!isClosure && !settings.loadLocallyOnLoadError && !isAnswer(err))
+      turn.release(mayShare && group.isFinal(err) ? err : 'private')
+      // Another caller's closure may succeed. But a refusal is shared, or each of many waiting callers would be refused
+      // separately, and wake all the others
+      const isOwn = isClosure && state.isTried
+      // a closure that was aborted has probably used the signal of its own request
+      const failures = turn.isRetry && !isAborted(err) ? 2 : 1
+      const stale = hasStale ? await fetchStale(group, grantor, run) : undefined
+      run.settle(stale, isOwn ? new Unshared(candidate, undefined, err, failures) : err)
+      return
+    }
+    if (run.isUnshared || made === NOTHING) turn.release()
+    else if (grantor === undefined) void this.settle(turn, made)
+    else await this.deliver(run, turn, grantor, made)
+    if (run.isUnshared) run.settle(undefined, new Unshared(candidate, made))
+    else run.settle(made)
+  }
+
+  private settle (turn: Turn, made: FlightResult): ReturnType<Turn['settle']> {
+    return turn.settle(Object.assign(made, { format: this.group.encoder.format }))
+  }
+
+  /**
+   * Settles another member's turn, and keeps a local copy. By the time that the caller has the value, all other members
+   * can find it.
+   */
+  private async deliver (run: RunFlight, turn: Turn, grantor: string, made: FlightResult): Promise<void> {
+    const { group } = this
+    const { memory, clock, settings: { hot } } = group
+    const { lease } = turn
+    const madeAt = clock.now()
+    if (await group.unlessStalled(grantor, Promise.resolve(this.settle(turn, made))) !== 'here') return
+    // the lease is as old as the turn, so while it runs, every removal since then has reached the flight
+    const mayCopy = run.mayKeep(made.tags) && group.ring.owner(run.key) === grantor
+    if (mayCopy && group.hasLoader && hot !== false && hot.promote === 'always') {
+      made.id = memory.put(run.key, made, madeAt, 'copy', lease)
+    }
+  }
+}
+
+function isAborted (err: unknown): boolean {
+  return err instanceof LoadError && err.cause instanceof Error && err.cause.name === 'AbortError'
+}
