@@ -26,7 +26,7 @@ import type { Maker } from '../group/turns/offer.js'
 import type { MemoizedFunction } from '../group/settings.js'
 import type { Bulk } from '../invalidation/writes/bulk-sets.js'
 import type { Turn } from '../rpc/turns.js'
-import type { Removal } from '../rpc/wire/removal.js'
+import type { Removal } from '../base/removal.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
 } from '../base/types/group.js'

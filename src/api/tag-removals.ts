@@ -2,7 +2,7 @@
 
 import { refuse, tagOption } from '../base/validation.js'
 import { MAX_REMOVED_TAGS } from '../util/constants.js'
-import type { Removal } from '../rpc/wire/removal.js'
+import type { Removal } from '../base/removal.js'
 import type { Warn } from '../util/warnings.js'
 
 /**

@@ -10,7 +10,7 @@
 
 import { messageOf, notStarted } from '../base/errors.js'
 import { functionOption, optionsObject, tagOption } from '../base/validation.js'
-import { EVERY_GROUP, idOf, isExpiry, type Removal } from '../rpc/wire/removal.js'
+import { EVERY_GROUP, idOf, isExpiry, type Removal } from '../base/removal.js'
 import { getOrInsert } from '../util/limits.js'
 import { OnDemandContext } from '../util/on-demand-context.js'
 import { deduplicated, warn, type Warn } from '../util/warnings.js'

@@ -5,7 +5,7 @@
 // not kept. For the removal of a tag, see tag-log.ts.
 
 import { AbortError } from '@libp2p/interface'
-import { isExpiry, type Removal } from '../rpc/wire/removal.js'
+import { isExpiry, type Removal } from '../base/removal.js'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
 import { ANY_TAG } from '../util/reserved-tags.js'
 import { TagLog } from './tags/tag-log.js'

@@ -2,7 +2,7 @@
 // hears its ticket. What it stores afterwards is newer, and stays however often the removal comes again.
 
 import { ConnectionLostError } from '../base/errors.js'
-import { EVERY_GROUP, type Announced, type Removal } from '../rpc/wire/removal.js'
+import { EVERY_GROUP, type Announced, type Removal } from '../base/removal.js'
 import type { InvalidatedGroup, Ports } from './ports.js'
 import type { Part, RemovalLog } from './removal-log.js'
 

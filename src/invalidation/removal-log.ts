@@ -9,7 +9,7 @@
 import { hash32 } from '../ring/hash-ring.js'
 import {
   EVERY_GROUP, bytesOf, namesOf, type Announced, type NewValue, type Removal, type Ticket
-} from '../rpc/wire/removal.js'
+} from '../base/removal.js'
 import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS } from '../util/constants.js'
 import { ANY_TAG } from '../util/reserved-tags.js'
 import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../util/time-windows.js'

@@ -71,9 +71,3 @@ export interface AnswerSink {
 }
 
 interface ServedValue extends Content { format: string, mayKeep: boolean, isPopular: boolean, loadTime: undefined }
-
-/** With `isExpiry`, an owned value stays as a stale one. */
-export type Invalidation =
-  | { readonly kind: 'keys', readonly keys: readonly string[], readonly isExpiry?: true }
-  | { readonly kind: 'tag', readonly tag: string, readonly isExpiry?: true }
-  | { readonly kind: 'all' }

@@ -19,7 +19,7 @@
 import { getOrInsert } from '../util/limits.js'
 import { MISSED_MARGIN, TAKE_OVER_WINDOW } from '../util/time-windows.js'
 import type { IsOlder, RemovalLog } from '../invalidation/removal-log.js'
-import type { Ticket } from '../rpc/wire/removal.js'
+import type { Ticket } from '../base/removal.js'
 import type { Clock } from '../util/clock.js'
 
 /** @param movedAt - when the sender stopped owning the value, at the earliest */

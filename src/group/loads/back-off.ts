@@ -13,7 +13,7 @@
 
 import { LoadError, isAnswer } from '../../base/errors.js'
 import { putLast } from '../../util/limits.js'
-import type { Removal } from '../../rpc/wire/removal.js'
+import type { Removal } from '../../base/removal.js'
 import type { Timer } from '../../util/clock.js'
 import type { Flight } from '../flights.js'
 import type { GroupState } from '../group-state.js'

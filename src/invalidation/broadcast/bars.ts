@@ -2,7 +2,7 @@
 // gets from them meanwhile may be outdated, and so may a value that it builds from one. So a flight that begins under a
 // bar treats the removal as if it had arrived right after the flight began. machine.ts raises and lifts the bars.
 
-import { EVERY_GROUP, type Announced } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, type Announced } from '../../base/removal.js'
 import { addTo, deleteFrom, getOrInsert } from '../../util/limits.js'
 import { ANY_TAG } from '../../util/reserved-tags.js'
 

@@ -4,7 +4,8 @@ import { hash32 } from '../../ring/hash-ring.js'
 import {
   BAR, FIRST_BAR, LIFT, SUBMIT, type BarRequest, type BroadcastEnd, type Submission
 } from '../../rpc/messages/invalidation.js'
-import { inFrames, newTicket, weightOf, type Announced } from '../../rpc/wire/removal.js'
+import { inFrames, weightOf } from '../../rpc/wire/removal-frames.js'
+import { newTicket, type Announced } from '../../base/removal.js'
 import { untilNextRound } from '../../util/clock.js'
 import { RETRY, STALL_TIME } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'

@@ -1,7 +1,8 @@
 // Gathers submissions, so that many of them cost one request: the writes that have waited for a resync, and the
 // removals that are repeated, taken over or passed on after a fault.
 
-import { inFrames, weightOfAll, type Announced } from '../../rpc/wire/removal.js'
+import { inFrames, weightOfAll } from '../../rpc/wire/removal-frames.js'
+import type { Announced } from '../../base/removal.js'
 import { rightAfter } from '../../util/clock.js'
 import { isOfKeys } from './machine.js'
 import type { BroadcastEnd } from '../../rpc/messages/invalidation.js'

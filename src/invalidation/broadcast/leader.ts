@@ -2,7 +2,8 @@
 // removals gather for the next one. So the slower the cluster is, the fewer messages it sends.
 
 import { hash32 } from '../../ring/hash-ring.js'
-import { newTicket, weightOfAll } from '../../rpc/wire/removal.js'
+import { newTicket } from '../../base/removal.js'
+import { weightOfAll } from '../../rpc/wire/removal-frames.js'
 import { inNextRound, rightAfter } from '../../util/clock.js'
 import { MAX_BATCH_UNITS } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'

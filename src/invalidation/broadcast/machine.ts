@@ -12,7 +12,7 @@
 
 import { hash32 } from '../../ring/hash-ring.js'
 import type { BarRequest, LiftRequest } from '../../rpc/messages/invalidation.js'
-import type { Announced } from '../../rpc/wire/removal.js'
+import type { Announced } from '../../base/removal.js'
 
 /** Where a request has come from. */
 export interface RequestOrigin {

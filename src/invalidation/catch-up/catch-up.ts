@@ -13,7 +13,7 @@ import {
 } from '../../util/time-windows.js'
 import { singleFlight } from '../../util/single-flight.js'
 import { waitUntil } from '../../util/wait.js'
-import type { Ticket } from '../../rpc/wire/removal.js'
+import type { Ticket } from '../../base/removal.js'
 import type { MissedRemovals } from './missed-removals.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'

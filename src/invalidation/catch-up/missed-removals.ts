@@ -2,7 +2,7 @@
 
 import { within } from '../../util/clock.js'
 import { BROADCAST_PATIENCE } from '../../util/time-windows.js'
-import type { Announced } from '../../rpc/wire/removal.js'
+import type { Announced } from '../../base/removal.js'
 import type { Applier } from '../applier.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { Ports } from '../ports.js'

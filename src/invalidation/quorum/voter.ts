@@ -5,7 +5,7 @@
 
 import { hash32 } from '../../ring/hash-ring.js'
 import type { Confirmation } from '../../rpc/messages/invalidation.js'
-import { newTicket } from '../../rpc/wire/removal.js'
+import { newTicket } from '../../base/removal.js'
 import { within } from '../../util/clock.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
 import { putLast } from '../../util/limits.js'

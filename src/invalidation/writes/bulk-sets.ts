@@ -2,7 +2,7 @@
 // calls, all its sets still seem to have begun at once: a waiting set begins as soon as a later call concerns its key.
 
 import { subjectsOf, wideSubjectsOf } from './subjects.js'
-import type { KeyRemoval, Removal } from '../../rpc/wire/removal.js'
+import type { KeyRemoval, Removal } from '../../base/removal.js'
 
 /** One `setMany` runs this many sets at a time. */
 export const MAX_SETS = 1_000

@@ -8,7 +8,7 @@
 // outdated.
 
 import { HEARD } from '../../rpc/messages/invalidation.js'
-import { EVERY_GROUP, type NewValue, type Removal, type Ticket } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, type NewValue, type Removal, type Ticket } from '../../base/removal.js'
 import { within } from '../../util/clock.js'
 import { getOrInsert } from '../../util/limits.js'
 import { RETRY } from '../../util/patience.js'

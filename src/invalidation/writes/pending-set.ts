@@ -7,7 +7,7 @@
 // write-order.ts decides when it starts, and whether it is discarded.
 
 import { InvalidationIncompleteError } from '../../base/errors.js'
-import { removalOf, type Announced, type KeyRemoval, type NewValue } from '../../rpc/wire/removal.js'
+import { removalOf, type Announced, type KeyRemoval, type NewValue } from '../../base/removal.js'
 import { repetitionOf } from '../broadcast/machine.js'
 import type { Applier } from '../applier.js'
 import type { Completer } from './completer.js'

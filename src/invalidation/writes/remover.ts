@@ -1,7 +1,7 @@
 // Takes the removals and sets of this node's callers, merges the removals of one tick, and tells gets of the writes
 // that are in progress. write-order.ts carries the writes out.
 
-import { idOf, namesOf, removalOf, type KeyRemoval, type NewValue, type Removal } from '../../rpc/wire/removal.js'
+import { idOf, namesOf, removalOf, type KeyRemoval, type NewValue, type Removal } from '../../base/removal.js'
 import { rightAfter } from '../../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_REMOVED_TAGS } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'

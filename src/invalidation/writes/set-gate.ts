@@ -6,7 +6,7 @@
 // - It stores the value only if it has heard of no write that may have been called after the set's call was over.
 
 import { IS_AWAITED, type Setting } from '../../rpc/messages/invalidation.js'
-import { newTicket, removalOf, type Ticket } from '../../rpc/wire/removal.js'
+import { newTicket, removalOf, type Ticket } from '../../base/removal.js'
 import { whenSettled } from '../../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
 import { repetitionOf, type RequestOrigin } from '../broadcast/machine.js'

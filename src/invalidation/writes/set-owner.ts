@@ -2,7 +2,7 @@
 
 import { GroupNotFoundError } from '../../base/errors.js'
 import { REPLACE, STORE, type Setting } from '../../rpc/messages/invalidation.js'
-import { EVERY_GROUP, concerns, removalOf, type Announced } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, concerns, removalOf, type Announced } from '../../base/removal.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import type { Applier } from '../applier.js'
 import type { Bars } from '../broadcast/bars.js'

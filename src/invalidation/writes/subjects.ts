@@ -1,6 +1,6 @@
 // A subject is a string that names a key, a tag or a whole group. Two writes conflict if they have one in common.
 
-import { EVERY_GROUP, namesOf, type Removal } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, namesOf, type Removal } from '../../base/removal.js'
 
 export function subjectOf (kind: Removal['kind'], group: string, name: string): string {
   return `${kind} ${group.length} ${group}${name}`

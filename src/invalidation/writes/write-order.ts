@@ -7,7 +7,7 @@
 //
 // docs/internals/removals.md has the argument.
 
-import { isExpiry, type Announced, type NewValue, type Removal } from '../../rpc/wire/removal.js'
+import { isExpiry, type Announced, type NewValue, type Removal } from '../../base/removal.js'
 import { whenSettled } from '../../util/clock.js'
 import { addTo, deleteFrom } from '../../util/limits.js'
 import { PendingSet, type WriteParts } from './pending-set.js'

@@ -12,7 +12,7 @@ import { FieldWriter } from '../wire/field-writer.js'
 import { HEAD_BYTES } from '../wire/frames.js'
 import type { Lease } from '../../store/lease.js'
 import type { FrameWriter } from '../wire/frame-writer.js'
-import type { Ticket } from '../wire/removal.js'
+import type { Ticket } from '../../base/removal.js'
 
 /** What travels in a frame behind its type and id. */
 export interface FrameBody<T> {

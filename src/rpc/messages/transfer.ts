@@ -4,7 +4,7 @@ import { MAX_NAME_BYTES } from '../../util/constants.js'
 import { f64, numbers, oneOf, shortText, struct, whole } from './layout.js'
 import { WHETHER, answer, done, type Message } from './message.js'
 import type { Lease } from '../../store/lease.js'
-import type { Ticket } from '../wire/removal.js'
+import type { Ticket } from '../../base/removal.js'
 
 // A batch of values moves in two nested requests; transfer/receiver.ts says why:
 //

@@ -4,7 +4,7 @@ import { messageOf } from '../../base/errors.js'
 import type { PeersSeenInit } from './peers-seen.js'
 import type { Moment, ShutdownRecord } from './runs.js'
 import type { FolderKey, Storage } from './sealed-file.js'
-import type { Ticket } from '../../rpc/wire/removal.js'
+import type { Ticket } from '../../base/removal.js'
 import type { Content } from '../../store/types.js'
 import type { Clock } from '../../util/clock.js'
 

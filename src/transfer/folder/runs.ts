@@ -15,7 +15,7 @@
 import { getOrInsert } from '../../util/limits.js'
 import { ANY_TAG } from '../../util/reserved-tags.js'
 import { MISSED_MARGIN } from '../../util/time-windows.js'
-import { EVERY_GROUP, concerns, namesOf, type Announced, type Ticket } from '../../rpc/wire/removal.js'
+import { EVERY_GROUP, concerns, namesOf, type Announced, type Ticket } from '../../base/removal.js'
 
 /** One run of a process. Starts and ends are numbered in their order, because clocks may be set. */
 export interface Run {

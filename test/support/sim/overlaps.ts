@@ -3,7 +3,7 @@
 // checked for staleness.
 
 import { TIMINGS } from '../../../src/membership/timings.js'
-import { EVERY_GROUP, concerns } from '../../../src/rpc/wire/removal.js'
+import { EVERY_GROUP, concerns } from '../../../src/base/removal.js'
 import { pause } from '../../../src/util/clock.js'
 import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.js'
 import { seeded } from '../seeds.js'

@@ -1,7 +1,7 @@
 // Memoized values three levels deep: a page is built from a list, and the list from a row. All have one tag, which is
 // removed while they are being built. A value is the version of the row that it was built from.
 
-import { EVERY_GROUP } from '../../../src/rpc/wire/removal.js'
+import { EVERY_GROUP } from '../../../src/base/removal.js'
 import { pause } from '../../../src/util/clock.js'
 import type { GroupOptions } from '../../../src/base/types/group.js'
 import type { Versioned } from './origin.js'

@@ -1,6 +1,6 @@
 // What callers do: they read few keys at all nodes, and update the origin and say so.
 
-import { EVERY_GROUP } from '../../../src/rpc/wire/removal.js'
+import { EVERY_GROUP } from '../../../src/base/removal.js'
 import { tagOf } from './origin.js'
 import { abortReason } from '../../../src/util/abort-signal.js'
 import type { Checker } from './checker.js'

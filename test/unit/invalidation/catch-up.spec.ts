@@ -6,7 +6,7 @@ import { rejection } from '../../support/thrown.js'
 import { announced, FakeGroup, keys, textOf } from './fake-network.js'
 import { fixture } from './fixture.js'
 import type { Fixture } from './fixture.js'
-import type { Announced } from '../../../src/rpc/wire/removal.js'
+import type { Announced } from '../../../src/base/removal.js'
 
 function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & {
   groups: { g: FakeGroup, other: FakeGroup }

@@ -7,7 +7,7 @@ import type { Network } from '../../../src/rpc/network.js'
 import type { Peer } from '../../../src/rpc/peer.js'
 import type { BarRequest, Setting } from '../../../src/rpc/messages/invalidation.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
-import type { Announced, Removal, NewValue } from '../../../src/rpc/wire/removal.js'
+import type { Announced, Removal, NewValue } from '../../../src/base/removal.js'
 
 export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 

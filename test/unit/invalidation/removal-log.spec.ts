@@ -4,7 +4,7 @@ import { MAX_LOGGED_BYTES, MAX_LOGGED_REMOVALS, MAX_RECENT_REMOVALS, MAX_TICKETS
 import { MISSED_MARGIN, REMOVALS_KEPT_FOR } from '../../../src/util/time-windows.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { announced, keys, textOf } from './fake-network.js'
-import type { Removal } from '../../../src/rpc/wire/removal.js'
+import type { Removal } from '../../../src/base/removal.js'
 
 function start (): { clock: FakeClock, log: RemovalLog, missed: (elapsed: number) => string[] | 'all' } {
   const clock = new FakeClock()

@@ -7,7 +7,7 @@ import { INVALIDATION_TIMEOUT, LEASE } from '../../../src/util/time-windows.js'
 import { rejection } from '../../support/thrown.js'
 import { PEER_ID, keys, watch } from './fake-network.js'
 import { fixture } from './fixture.js'
-import type { NewValue, Removal } from '../../../src/rpc/wire/removal.js'
+import type { NewValue, Removal } from '../../../src/base/removal.js'
 
 const newValue: NewValue = { group: 'g', key: 'k', bytes: Uint8Array.of(1), ttl: Infinity, tags: ['t'], format: '' }
 const fail = async (): Promise<never> => { throw new Error('no stream') }

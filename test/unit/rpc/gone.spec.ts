@@ -12,7 +12,7 @@ import { BAR } from '../../../src/rpc/messages/invalidation.js'
 import { barOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import type { Network } from '../../../src/rpc/network.js'
-import type { Ticket } from '../../../src/rpc/wire/removal.js'
+import type { Ticket } from '../../../src/base/removal.js'
 import type { PeerId } from '@libp2p/interface'
 
 const far = FAR.toString()

@@ -16,7 +16,7 @@ import { barOf, submissionOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
 import { answer } from '../../../src/rpc/messages/message.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
-import type { Removal } from '../../../src/rpc/wire/removal.js'
+import type { Removal } from '../../../src/base/removal.js'
 
 const [near, far] = [NEAR.toString(), FAR.toString()]
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }

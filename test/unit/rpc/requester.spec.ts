@@ -18,7 +18,7 @@ import { DONE, writeFrame } from '../../../src/rpc/messages/message.js'
 import { PING, PROBE } from '../../../src/rpc/messages/cluster.js'
 import type { AskingEnd } from '../../support/asking-end.js'
 import type { FrameWriter } from '../../../src/rpc/wire/frame-writer.js'
-import type { Removal } from '../../../src/rpc/wire/removal.js'
+import type { Removal } from '../../../src/base/removal.js'
 import type { Requester } from '../../../src/rpc/asking/requester.js'
 
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }

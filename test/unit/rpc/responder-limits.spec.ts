@@ -9,7 +9,7 @@ import { DONE, writeFrame } from '../../../src/rpc/messages/message.js'
 import { BAR } from '../../../src/rpc/messages/invalidation.js'
 import { barOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
-import type { Removal } from '../../../src/rpc/wire/removal.js'
+import type { Removal } from '../../../src/base/removal.js'
 
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }
 const get = (id: number, key = 'k'): Uint8Array => written(frames => { frames.get(id, 'get', 'g', [key]) })

@@ -20,7 +20,7 @@ import { SERVE } from '../../../src/base/tracing.js'
 import type { RpcTrace } from '../../../src/base/tracing.js'
 import type { FakeStream } from '../../support/fake-stream.js'
 import type { Value } from '../../../src/rpc/wire/ask.js'
-import type { Removal } from '../../../src/rpc/wire/removal.js'
+import type { Removal } from '../../../src/base/removal.js'
 
 const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 const REMOVAL: Removal = { kind: 'keys', group: 'g', keys: ['k'] }

@@ -7,7 +7,7 @@ import { GROUP } from '../values.js'
 import { BAR, SUBMIT } from '../../../../src/rpc/messages/invalidation.js'
 import { writeFrame } from '../../../../src/rpc/messages/message.js'
 import type { Attack } from '../attack.js'
-import type { Announced, Removal } from '../../../../src/rpc/wire/removal.js'
+import type { Announced, Removal } from '../../../../src/base/removal.js'
 import type { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 
 const LONGEST = Array.from({ length: 1_000 }, (_, i) => `${i}-`.padEnd(MAX_KEY_BYTES, 'x'))

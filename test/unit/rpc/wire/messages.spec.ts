@@ -9,13 +9,15 @@ import { FrameWriter } from '../../../../src/rpc/wire/frame-writer.js'
 import { HEAD_BYTES, MAX_FRAME_BYTES } from '../../../../src/rpc/wire/frames.js'
 import { written } from '../../../support/fake-stream.js'
 import { thrownBy } from '../../../support/thrown.js'
-import { BAR, CATCH_UP, MISSED, STORE, SUBMIT, type BarRequest } from '../../../../src/rpc/messages/invalidation.js'
+import {
+  BAR, CATCH_UP, MISSED, STORE, SUBMIT, type BarRequest, type Hop
+} from '../../../../src/rpc/messages/invalidation.js'
 import { barOf, submissionOf } from '../../../support/removal-requests.js'
 import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
 import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
 import type { Figures, GroupFigures } from '../../../../src/rpc/wire/figures.js'
-import type { Announced, Hop, Removal, NewValue } from '../../../../src/rpc/wire/removal.js'
+import type { Announced, Removal, NewValue } from '../../../../src/base/removal.js'
 import * as fc from 'fast-check'
 
 const name = fc.string({ unit: 'binary', maxLength: 40 })

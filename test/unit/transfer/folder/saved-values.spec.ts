@@ -5,7 +5,7 @@ import { SavedValues } from '../../../../src/transfer/folder/saved-values.js'
 import { FakeClock } from '../../../support/fake-clock.js'
 import { MemoryStorage } from '../../../support/memory-storage.js'
 import { patch } from '../../../support/patch.js'
-import type { Announced } from '../../../../src/rpc/wire/removal.js'
+import type { Announced } from '../../../../src/base/removal.js'
 
 const HOUR = 3_600_000
 

@@ -2,8 +2,11 @@
 // previous values in all members, and the protocol calls that part a removal. So a `Removal` also carries the
 // invalidation of a set.
 
-import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../../util/constants.js'
-import type { Invalidation } from '../../store/types.js'
+/** Names values of one group. With `isExpiry`, an owned value stays as a stale one. */
+export type Invalidation =
+  | { readonly kind: 'keys', readonly keys: readonly string[], readonly isExpiry?: true }
+  | { readonly kind: 'tag', readonly tag: string, readonly isExpiry?: true }
+  | { readonly kind: 'all' }
 
 /** With `isExpiry` the owner keeps the value as a stale one. All other members treat it as a normal removal. */
 export type Removal = Invalidation & { readonly group: string }
@@ -40,31 +43,6 @@ export function idOf (removal: Removal): string {
   return `${removal.kind} ${isExpiry(removal)} ${removal.group.length} ${removal.group}${namesOf(removal)[0]}`
 }
 
-/** Counts the UTF-16 code units of a removal's names. A short one counts for more, which limits their number. */
-export function weightOf (removal: Removal): number {
-  const least = MAX_BATCH_UNITS / MAX_BATCH_KEYS
-  return namesOf(removal).reduce((sum, name) => sum + Math.max(least, removal.group.length + name.length), 0)
-}
-
-export function weightOfAll (removals: readonly Announced[]): number {
-  return removals.reduce((sum, { removal }) => sum + weightOf(removal), 0)
-}
-
-/** Splits a list into parts that each fit into a frame. */
-export function inFrames<T> (items: readonly T[], weigh: (item: T) => number): T[][] {
-  const parts: T[][] = []
-  let weight = Infinity
-  for (const item of items) {
-    const more = weigh(item)
-    if ((weight += more) > MAX_BATCH_UNITS) {
-      parts.push([])
-      weight = more
-    }
-    parts.at(-1)?.push(item)
-  }
-  return parts
-}
-
 /** The most memory that a name takes: two bytes for each code unit. */
 export function bytesOf (name: string): number {
   return 2 * name.length
@@ -79,12 +57,6 @@ export type Ticket = number
 export function newTicket (random: () => number): Ticket {
   return Math.floor(random() * 2 ** 53)
 }
-
-/**
- * Which member stores the value of a set: 'owner' = the owner in the receiver's view, so the receiver may forward it
- * once; 'forwarded' = the receiver itself.
- */
-export type Hop = 'owner' | 'forwarded'
 
 /** A removal as members announce it. */
 export interface Announced {

@@ -1,0 +1,29 @@
+// How many removals fit into one frame.
+
+import { namesOf, type Announced, type Removal } from '../../base/removal.js'
+import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../../util/constants.js'
+
+/** Counts the UTF-16 code units of a removal's names. A short one counts for more, which limits their number. */
+export function weightOf (removal: Removal): number {
+  const least = MAX_BATCH_UNITS / MAX_BATCH_KEYS
+  return namesOf(removal).reduce((sum, name) => sum + Math.max(least, removal.group.length + name.length), 0)
+}
+
+export function weightOfAll (removals: readonly Announced[]): number {
+  return removals.reduce((sum, { removal }) => sum + weightOf(removal), 0)
+}
+
+/** Splits a list into parts that each fit into a frame. */
+export function inFrames<T> (items: readonly T[], weigh: (item: T) => number): T[][] {
+  const parts: T[][] = []
+  let weight = Infinity
+  for (const item of items) {
+    const more = weigh(item)
+    if ((weight += more) > MAX_BATCH_UNITS) {
+      parts.push([])
+      weight = more
+    }
+    parts.at(-1)?.push(item)
+  }
+  return parts
+}
