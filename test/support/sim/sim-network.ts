@@ -193,7 +193,7 @@ export class SimNetwork {
       this.upsetAt >= since ||
       all.some(({ isFrozen, wokenAt }) => isFrozen || wokenAt >= since)
     ) { return false }
-    return all.every(a => all.every(b => a === b || !this.#wasApart(a, b, since) || this.#wasBridged(a, b, since)))
+    return all.every(a => all.every(b => a === b || !this.wasCut(a, b, since)))
   }
 
   /** The ends at which a process that is there holds a connection for open. */
