@@ -20,6 +20,13 @@ export class ClientList {
   readonly #list = new MemberTable()
   /** The owner that has last sent a whole list. Only its changes fit that list. */
   #reporter: string | undefined
+  /**
+   * The version of the reporter's table in the last batch that has arrived. It reveals this race:
+   * 1. A batch says that a client is dead. Its stream is lost while it is under way.
+   * 2. A later batch, on a new stream, says that the client is back.
+   * 3. The first batch arrives after all. The reporter's next one builds on a later version, and is refused.
+   */
+  #version = 0
   /** The clients that no owner has named, and that are listed as long as their connections last. */
   readonly #connectedOnly = new Set<string>()
 
@@ -40,12 +47,13 @@ export class ClientList {
     record.id !== this.#init.self && isClient(asRelayed(record, this.#known(record.id)))
 
   /** Applies the clients in an owner's news. @returns false = this node needs the whole list from that owner */
-  hear (from: string, { isWhole, records }: NewsBatch): boolean {
-    if (isWhole) {
+  hear (from: string, { since, version, records }: NewsBatch): boolean {
+    if (since === 0) {
       this.#dropUnnamed(records)
       this.#reporter = from
     }
-    if (this.#reporter !== from) return false
+    if (this.#reporter !== from || since > this.#version) return false
+    this.#version = version
     // whatever their incarnations: an earlier reporter may have declared a live client dead
     for (const record of records.filter(this.takes)) this.#replace(this.#adopt(record))
     return true

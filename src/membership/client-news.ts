@@ -87,7 +87,7 @@ export class ClientNews {
       const since = this.#versions.get(id)
       if (since === undefined && !isReporter) continue
       const news = getOrInsert(batches, since, () =>
-        ({ isWhole: since === undefined, records: since === undefined ? whole() : table.changedSince(since) }))
+        ({ since: since ?? 0, version, records: since === undefined ? whole() : table.changedSince(since) }))
       this.#sending.add(id)
       void transport.report(id, news).then(isTaken => {
         this.#sending.delete(id)

@@ -32,8 +32,10 @@ export type ProbeResult = 'answers' | 'silent' | 'gone' | 'unheard'
 
 /** What an owner tells a client-only member of the others; see client-news.ts. */
 export interface NewsBatch {
-  /** The records name all present members. Otherwise they are those that have changed since the last batch. */
-  readonly isWhole: boolean
+  /** The records are those that have changed since this version of the owner's table. 0 = all present members. */
+  readonly since: number
+  /** The version of the owner's table that the batch brings. */
+  readonly version: number
   readonly records: readonly MemberRecord[]
 }
 

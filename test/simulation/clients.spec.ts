@@ -99,11 +99,22 @@ describe('a client', () => {
   it('gets its list back if another owner has replaced it, although nothing changes any more', async () => {
     // one of the two is not its reporter
     for (const { id } of fleet.stores) {
-      client.membership.hearNews(id, { isWhole: true, records: [] })
+      client.membership.hearNews(id, { since: 0, version: 1, records: [] })
       await fleet.run(IDLE * 1.2)
       if (client.core.view.size === 5) return
     }
     expect.fail(`it sees ${client.core.view.size} of 5 members`)
+  })
+
+  it('gets its list back if an old batch of news arrives after a newer one', async () => {
+    const other = client.membership.get((fleet.clients.find(each => each !== client) as SimNode).id)!
+    const late = { since: 1, version: 2, records: [{ ...other, state: 'dead' as const }] }
+    // only its reporter's batch is taken
+    for (const { id } of fleet.stores) client.membership.hearNews(id, late)
+    await fleet.run(1)
+    expect(client.core.view.size).to.equal(4)
+    await fleet.run(IDLE * 1.2)
+    expect(client.core.view.size).to.equal(5)
   })
 
   for (const index of [0, 1]) {

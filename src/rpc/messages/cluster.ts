@@ -6,7 +6,7 @@ import {
   readFigures, readQuestion, writeFigures, writeQuestion, type Figures, type FiguresQuestion
 } from '../wire/figures.js'
 import { decodeRecord, encodeRecord } from '../wire/record-codec.js'
-import { flag, list, oneOf, shortText, struct, text, u16, u32, type Layout } from './layout.js'
+import { list, oneOf, shortText, struct, text, u16, u32, whole, type Layout } from './layout.js'
 import { DONE, WHETHER, answer, done, type FrameBody, type Message } from './message.js'
 import type { NewsBatch } from '../../membership/context.js'
 import type { MemberRecord } from '../../membership/member-record.js'
@@ -100,7 +100,7 @@ const listedRecord: Layout<MemberRecord> = {
 export const NEWS: Message<NewsBatch, boolean> = {
   name: 'news',
   type: 69,
-  ...struct<NewsBatch>({ isWhole: flag, records: list(u16, listedRecord) }),
+  ...struct<NewsBatch>({ since: whole, version: whole, records: list(u16, listedRecord) }),
   answer: WHETHER,
   isUrgent: true
 }

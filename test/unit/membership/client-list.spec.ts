@@ -22,28 +22,28 @@ describe("a client's list of the other clients", () => {
   })
 
   it('takes changes only from the owner that has sent the whole list', () => {
-    const changes = { isWhole: false, records: [client('y')] }
-    expect([list.hear('s1', { isWhole: true, records: [client('x')] }), list.hear('s2', changes), listed()])
+    const changes = { since: 1, version: 2, records: [client('y')] }
+    expect([list.hear('s1', { since: 0, version: 1, records: [client('x')] }), list.hear('s2', changes), listed()])
       .to.deep.equal([true, false, ['x']])
     expect([list.hear('s1', changes), listed()]).to.deep.equal([true, ['x', 'y']])
   })
 
   it('brings back a client that an earlier reporter had declared dead', () => {
-    list.hear('s1', { isWhole: true, records: [client('x')] })
-    list.hear('s1', { isWhole: false, records: [client('x', 'dead')] })
-    list.hear('s2', { isWhole: true, records: [client('x')] })
+    list.hear('s1', { since: 0, version: 1, records: [client('x')] })
+    list.hear('s1', { since: 1, version: 2, records: [client('x', 'dead')] })
+    list.hear('s2', { since: 0, version: 1, records: [client('x')] })
     expect(listed()).to.deep.equal(['x'])
   })
 
   it("ignores a table that arrives after its reporter's list", () => {
-    list.hear('s1', { isWhole: true, records: [] })
+    list.hear('s1', { since: 0, version: 1, records: [] })
     list.learn('s2', client('x'))
     expect(listed()).to.deep.equal([])
   })
 
   it('keeps a client that its reporter does not know for as long as the two are connected', () => {
     list.learn('s1', client('connected'))
-    list.hear('s1', { isWhole: true, records: [] })
+    list.hear('s1', { since: 0, version: 1, records: [] })
     expect(listed()).to.deep.equal(['connected'])
     list.disconnected('connected')
     expect(listed()).to.deep.equal([])

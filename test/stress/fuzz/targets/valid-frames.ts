@@ -141,7 +141,8 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   },
   NEWS: {
     question: random => ({
-      isWhole: random.chance(0.5),
+      since: random.u32(),
+      version: random.u32(),
       records: random.list(4, () => ({ ...alive(idOf(random.int(8)), random.u32()), addresses: [] }))
     }),
     answer: random => random.chance(0.5),
