@@ -2,7 +2,7 @@
 
 import { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isNativeError, isRegExp, isSet } from 'node:util/types'
 import { isSignal } from '../base/validation.js'
-import { isPlainList } from '../store/codec/plain.js'
+import { isPlainList } from '../store/codec/index.js'
 
 /**
  * Finds private data in the source text of a class: a field, also after TypeScript, Babel, SWC or esbuild; or a

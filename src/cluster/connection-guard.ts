@@ -3,9 +3,7 @@
 
 import { MAX_PEER_CONNECTIONS } from '../util/constants.js'
 import { ConnectionLostError, ProtocolViolationError } from '../base/errors.js'
-import { hangUp, limitConnection } from '../transport/yamux.js'
-import { consumeAtOnce } from '../transport/lists.js'
-import { limitUpgrades } from '../transport/early-limits.js'
+import { hangUp, limitConnection, consumeAtOnce, limitUpgrades } from '../transport/patches/index.js'
 import type { Connection } from '@libp2p/interface'
 import type { ClusterContext } from './context.js'
 

@@ -5,12 +5,11 @@
 import { hash } from 'node:crypto'
 import { networkInterfaces } from 'node:os'
 import { isLoopback } from '../transport/ip-ranges.js'
-import { startOnLink, type MdnsModule, type MulticastLink } from '../transport/multicast-socket.js'
+import { startOnLink, type MdnsModule, type MulticastLink, type Packet } from '../transport/patches/index.js'
 import { MAX_ADDRESSES } from '../util/constants.js'
 import { Timers } from '../util/timers.js'
 import { FoundPeers } from './found-peers.js'
 import type { DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
-import type { Packet } from '../transport/multicast-packets.js'
 import type { Clock } from '../util/clock.js'
 import type { PeerInfo } from '@libp2p/interface'
 

@@ -1,9 +1,6 @@
 // Encodes values, with errors that name the key, and decides whether this member can read the bytes of other members.
 
-import { AnyCodec } from '../store/codec/any-codec.js'
-import { encodeWith, formatOf, isFresh } from '../store/codec/built-in.js'
-import { adviceFor } from '../store/codec/classes.js'
-import { SizeBudget } from '../store/codec/size-budget.js'
+import { AnyCodec, encodeWith, formatOf, isFresh, adviceFor, SizeBudget } from '../store/codec/index.js'
 import { CodecError, ValueTooLargeError, show, type KeyErrorInit } from '../base/errors.js'
 import { warnOnce } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'

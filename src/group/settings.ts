@@ -1,9 +1,7 @@
 // Checks the options of a group, and fills in their defaults.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { formatOf, markAs } from '../store/codec/built-in.js'
-import { classesOption, type Classes } from '../store/codec/classes.js'
-import { messagePackWith } from '../store/codec/message-pack.js'
+import { formatOf, markAs, classesOption, messagePackWith, type Classes } from '../store/codec/index.js'
 import {
   DEFAULT_FORMAT,
   DEFAULT_HOT_MAX_ITEMS,

@@ -1,13 +1,13 @@
 // The one interface through which integrations reach below the public API of a member. Besides this file they import
-// only the public API, base/ and util/. The dashboard also uses the pure rules by which members compute their figures.
+// only the public API, base/, util/ and the pure rules in usage/. The test kit alone builds its nodes from api/.
 
 import type { GroupcacheService } from '../api/groupcache-service.js'
 import type { GroupHandle } from '../api/group-handle.js'
-import type { Monitor } from '../observability/monitor.js'
+import type { Monitor } from '../observability/index.js'
 import type { Group } from '../base/types/group.js'
 import type { Groupcache } from '../base/types/groupcache.js'
 
-export { deleteSavedValues } from '../transfer/folder/forget.js'
+export { deleteSavedValues } from '../transfer/folder/index.js'
 export { checkCallKey, spellingsOf } from '../api/memoize-key.js'
 export { groupSettings } from '../group/settings.js'
 export type { Counted } from '../group/gets/batch.js'

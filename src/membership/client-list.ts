@@ -2,7 +2,8 @@
 // owner, its reporter: see client-news.ts.
 
 import { isDeepStrictEqual } from 'node:util'
-import { asRelayed, isClient, isDescribed, isPresent, supersedes, type MemberRecord } from './member-record.js'
+import { asRelayed, isClient, isDescribed, supersedes, type MemberRecord } from './member-record.js'
+import { isPresent } from '../base/presence.js'
 import { MemberTable } from './member-table.js'
 import type { MembershipContext, NewsBatch } from './context.js'
 import type { MemberChange, MemberStates } from './member-states.js'

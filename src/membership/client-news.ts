@@ -5,7 +5,8 @@
 import { hash32 } from '../ring/hash-ring.js'
 import { getOrInsert } from '../util/limits.js'
 import { STALL_TIME } from '../util/patience.js'
-import { isClient, isPresent, type MemberRecord } from './member-record.js'
+import { isClient, type MemberRecord } from './member-record.js'
+import { isPresent } from '../base/presence.js'
 import type { MembershipContext, NewsBatch } from './context.js'
 import type { MemberTable } from './member-table.js'
 

@@ -87,13 +87,6 @@ export function supersedes (received: MemberRecord, known: MemberRecord): boolea
   return SEVERITY[received.state] > SEVERITY[known.state]
 }
 
-/** Whether a member takes part: gets are routed to it. */
-export function isPresent<T extends { state: MemberState }> (
-  record: T | undefined
-): record is T & { state: 'alive' | 'suspect' } {
-  return record?.state === 'alive' || record?.state === 'suspect'
-}
-
 /**
  * Whether a member is client-only. Weight 0 alone does not say so: an owner has it while it joins and while it leaves.
  * A client of version 0.5 is recognised only if it has no open port.

@@ -1,7 +1,8 @@
 // The state machine of each other member: alive, suspect, dead or left. What changes it is the member's own record,
 // reports of others, any of which may be mistaken, and this node's probes.
 
-import { asRelayed, describedBy, isDescribed, isPresent, supersedes, type MemberRecord } from './member-record.js'
+import { asRelayed, describedBy, isDescribed, supersedes, type MemberRecord } from './member-record.js'
+import { isPresent } from '../base/presence.js'
 import { Suspicions } from './suspicions.js'
 import type { Candidates } from './candidates.js'
 import type { MembershipContext } from './context.js'

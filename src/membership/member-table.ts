@@ -1,7 +1,8 @@
 // Holds the newest record of each member that this node knows of. Merging is idempotent, and its order does not matter.
 
 import { MAX_MEMBERS } from '../util/constants.js'
-import { isPresent, supersedes, type MemberRecord } from './member-record.js'
+import { isPresent } from '../base/presence.js'
+import { supersedes, type MemberRecord } from './member-record.js'
 
 /** Milliseconds for which a member that died or left is remembered, so that late gossip does not bring it back. */
 export const TOMBSTONE_TTL = 10 * 60_000

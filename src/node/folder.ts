@@ -2,8 +2,7 @@
 // heard of, and the keys that it owns.
 
 import { RecordReader } from '../store/records.js'
-import { SavedValues } from '../transfer/folder/saved-values.js'
-import type { SavedValuesInit } from '../transfer/folder/context.js'
+import { SavedValues, type SavedValuesInit } from '../transfer/folder/index.js'
 import type { RingCore } from './ring-core.js'
 
 /** Bytes of the values that are copied out of a group's memory at a time. */

@@ -3,7 +3,7 @@
 import { PeerUnreachableError } from '../base/errors.js'
 import { Membership } from '../membership/membership.js'
 import { newsTopic, newsTopicOf, type NewsTopic } from '../rpc/news-topic.js'
-import { gossipLinks, type GossipLinks } from '../transport/gossip-links.js'
+import { gossipLinks, type GossipLinks } from '../transport/patches/index.js'
 import { warnOfThread } from './network-warnings.js'
 import type { Timing } from '../base/types/groupcache.js'
 import type { ClusterContext } from '../cluster/context.js'

@@ -1,11 +1,11 @@
 // The figures that the live page shows of one group.
 
 import { ageOfOwned, tierOf } from '../group/gets/locate.js'
-import { prefixesOf } from '../usage/key-prefixes.js'
-import { shownKey } from '../usage/hot-keys.js'
+import {
+  prefixesOf, shownKey, type GroupFigures, type GroupHoldings, type HeldKey, type RecentCounts
+} from '../usage/index.js'
 import type { GroupStats } from '../base/types/group.js'
 import type { CacheGroup } from '../group/cache-group.js'
-import type { GroupFigures, GroupHoldings, HeldKey, RecentCounts } from '../rpc/wire/figures.js'
 
 /**
  * How many of the largest values and of the key prefixes are listed, and how many values are sampled for the latter.

@@ -6,7 +6,7 @@
 // after a death counts as the dead member's replacement for a while.
 
 import type { Clock } from '../util/clock.js'
-import type { MemberEvent, News } from '../rpc/wire/figures.js'
+import type { MemberEvent, News } from '../usage/index.js'
 import { dropOldest } from '../util/limits.js'
 
 const MAX_EVENTS = 60

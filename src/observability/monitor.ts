@@ -11,7 +11,8 @@ import type { Mismatch } from '../base/types/groupcache.js'
 import type { WideRemoval } from '../invalidation/removal-log.js'
 import type { RingCore } from '../node/ring-core.js'
 import type { StaleAnswers } from '../group/group-state.js'
-import type { Figures, FiguresQuestion } from '../rpc/wire/figures.js'
+import type { Figures } from '../usage/index.js'
+import type { FiguresQuestion } from '../rpc/wire/figures.js'
 
 /** Least milliseconds between two warnings that a group serves stale values: a database may fail on and off. */
 const STALE_WARNING_INTERVAL = 60_000

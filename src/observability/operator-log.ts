@@ -4,7 +4,7 @@
 
 import { isLoopback } from '../transport/ip-ranges.js'
 import { hostAndPort } from '../transport/addresses.js'
-import { isTooSmall, loaderTrouble } from './troubles.js'
+import { isTooSmall, loaderTrouble, type GroupFigures, type MemberEvent } from '../usage/index.js'
 import { show } from '../base/errors.js'
 import { escaped } from '../util/text.js'
 import { warningOf } from '../util/warnings.js'
@@ -13,7 +13,6 @@ import type { RecentlyServed } from './recent.js'
 import type { Clock } from '../util/clock.js'
 import type { Member } from '../base/types/group.js'
 import type { GroupcacheLog } from '../base/types/groupcache.js'
-import type { GroupFigures, MemberEvent } from '../rpc/wire/figures.js'
 
 /** Milliseconds for which a group must be healthy before a trouble counts as over, and may be logged again. */
 const LOADER_RECOVERY = 30_000

@@ -4,7 +4,7 @@
 // that level takes a fraction of a microsecond. Everything below it is frozen and shared.
 
 import { MAX_PACKED_BYTES } from '../util/constants.js'
-import { isPlainList } from './codec/plain.js'
+import { isPlainList } from './codec/index.js'
 import { DATE_BYTES, HEAP_FACTOR, OBJECT_BYTES, SLOT_BYTES, freeze, shareDates } from './freeze.js'
 
 /**

@@ -1,7 +1,7 @@
 // Decodes the values of one group, and decides which decoded values are kept with their entries.
 
 import { MAX_PACKED_BYTES } from '../util/constants.js'
-import { onlyReads } from './codec/built-in.js'
+import { onlyReads } from './codec/index.js'
 import { DecodedValue, type Clone } from './decoded-value.js'
 import type { Codec } from '../base/types/group.js'
 import type { EntryTable } from './entry-table.js'

@@ -3,11 +3,10 @@
 import { noise, type NoiseComponents } from '@libp2p/noise'
 import { systemClock } from '../util/clock.js'
 import { DEFAULT_CLUSTER } from '../util/constants.js'
-import { LeanEncrypter } from './lean-encrypter.js'
+import { LeanEncrypter, Gate } from './patches/index.js'
 import { noiseCrypto } from './noise-crypto.js'
 import { isPeerId, parsePeerId } from './addresses.js'
 import { nameOption, optionsObject, refuse } from '../base/validation.js'
-import { Gate } from './gate.js'
 import { folderKeys, secretsOption, stretch, type SecretKey } from './secret.js'
 import type { Secret } from '../base/types/groupcache.js'
 import type {

@@ -3,7 +3,7 @@
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
 import { MAX_MEMBERS } from '../../src/util/constants.js'
-import { GonePeers } from '../../src/transport/gone-peers.js'
+import { GonePeers } from '../../src/transport/patches/gone-peers.js'
 import { bootstrap, createGroupcache } from '../../src/index.js'
 import { stopClusters, testNodes } from '../support/clusters.js'
 import { addressOf, keyOwnedBy, startManual, startNode, stopNodes } from '../support/nodes.js'

@@ -2,7 +2,7 @@
 
 import { expect } from 'chai'
 import { MAX_CONNECTION_BYTES, MAX_NEGOTIATION_BYTES, STREAM_BYTES } from '../../src/util/constants.js'
-import { limitConnection } from '../../src/transport/yamux.js'
+import { limitConnection } from '../../src/transport/patches/yamux.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 import { until } from '../support/until.js'
 import type { Connection, Stream } from '@libp2p/interface'

@@ -17,6 +17,14 @@ const LAYERS = [
 const PURE = ['invalidation/', 'membership/', 'ring/', 'store/', 'group/flights.ts']
 const PURE_IMPORTS = ['@libp2p/interface', 'msgpackr/pack', 'node:events', 'node:util', 'node:worker_threads']
 
+/**
+ * The parts that a reader of the core can skip. Code outside a part imports only its `index.ts`. Each folder in
+ * integrations/ is such a part, too.
+ */
+const PARTS = ['observability/', 'transfer/folder/', 'transport/patches/', 'store/codec/', 'usage/']
+/** What every integration may import of the core. */
+const FOR_INTEGRATIONS = /^(index\.ts|base\/|util\/|usage\/index\.ts)/
+
 interface Import { from: string, to: string, isType: boolean }
 
 function sourceFiles (): string[] {
@@ -29,6 +37,11 @@ function importsOf (file: string): Import[] {
   const text = readFileSync(join(SRC, file), 'utf8')
   const found = text.matchAll(/^(?:import|export)\s(type\s)?(?:[^'"]*?\sfrom\s)?['"]([^'"]+)['"]/gm)
   return [...found].map(([, type, to]) => ({ from: file, to: to as string, isType: type !== undefined }))
+}
+
+function dynamicImportsOf (file: string): Import[] {
+  const found = readFileSync(join(SRC, file), 'utf8').matchAll(/\bimport\('(\.[^']+)'\)/g)
+  return [...found].map(([, to]) => ({ from: file, to: to as string, isType: false }))
 }
 
 function target ({ from, to }: Import): string | undefined {
@@ -49,6 +62,26 @@ function fault (link: Import): string | undefined {
     return isPure && !PURE_IMPORTS.includes(link.to) ? `${link.from} is pure and imports ${link.to}` : undefined
   }
   return layerOf(to) < layerOf(link.from) ? `${link.from} imports ${to}, which is above it` : undefined
+}
+
+function partOf (file: string): string | undefined {
+  return /^integrations\/[^/]+\//.exec(file)?.[0] ?? PARTS.find(part => file.startsWith(part))
+}
+
+/** Whether an import reaches into a part past its entry. */
+function bypassesEntry (from: string, to: string): boolean {
+  const part = partOf(to)
+  if (part === undefined || part === partOf(from) || to === `${part}index.ts`) return false
+  // the command line shows the live page in a terminal, so the two are one part
+  return !(partOf(from) === 'integrations/cli/' && part === 'integrations/http-server/')
+}
+
+/** Whether an integration reaches into the core past integrations/internals.ts. */
+function bypassesInternals (from: string, to: string): boolean {
+  if (partOf(from)?.startsWith('integrations/') !== true || to.startsWith('integrations/')) return false
+  // the test kit builds whole nodes, on a transport of its own
+  if (partOf(from) === 'integrations/testing/' && to.startsWith('api/standalone-')) return false
+  return !FOR_INTEGRATIONS.test(to)
 }
 
 function findCycle (edges: ReadonlyMap<string, string[]>): string[] | undefined {
@@ -82,6 +115,25 @@ describe('the layers', () => {
     const edges = new Map(sourceFiles().map(file => [file, importsOf(file).flatMap(link => target(link) ?? [])]))
     expect(findCycle(edges)).to.equal(undefined)
     expect(findCycle(new Map([['a', ['b']], ['b', ['c']], ['c', ['a']]]))).to.deep.equal(['a', 'b', 'c', 'a'])
+  })
+})
+
+describe('the parts', () => {
+  const imports = sourceFiles().flatMap(file => [...importsOf(file), ...dynamicImportsOf(file)])
+  const those = (isWrong: (from: string, to: string) => boolean): string[] => imports.flatMap(link => {
+    const to = target(link)
+    return to !== undefined && isWrong(link.from, to) ? `${link.from} imports ${to}` : []
+  })
+
+  it('are imported only through their entries', () => {
+    expect(those(bypassesEntry)).to.deep.equal([])
+    expect(bypassesEntry('group/encoder.ts', 'store/codec/kinds.ts')).to.equal(true)
+    expect(bypassesEntry('integrations/next/member.ts', 'integrations/cli/config.ts')).to.equal(true)
+  })
+
+  it('reach the inside of a member through one interface, if they are integrations', () => {
+    expect(those(bypassesInternals)).to.deep.equal([])
+    expect(bypassesInternals('integrations/keyv/wrap.ts', 'group/settings.ts')).to.equal(true)
   })
 })
 

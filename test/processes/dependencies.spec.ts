@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { argumentsOf } from '../support/program.js'
-import { warnUnpatched } from '../../src/transport/internals.js'
+import { warnUnpatched } from '../../src/transport/patches/internals.js'
 import { until } from '../support/until.js'
 
 describe('the dependencies', () => {

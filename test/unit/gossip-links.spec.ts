@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
-import { gossipLinks } from '../../src/transport/gossip-links.js'
+import { gossipLinks } from '../../src/transport/patches/gossip-links.js'
 import { FakeClock } from '../support/fake-clock.js'
 import { fakeLog } from '../support/fake-log.js'
 import { FAR, NEAR } from '../support/rpc-pair.js'

@@ -2,7 +2,6 @@
 
 import { escaped } from '../../util/text.js'
 import { plural } from '../http-server/page/format.js'
-import { deleteSavedValues } from '../internals.js'
 import { CliError } from './cli-error.js'
 import { jsonOf } from './terminal.js'
 import type { Command } from './command.js'
@@ -14,6 +13,8 @@ export const forget: Command = {
   details: 'Run it before they start again. Running members keep what they have in memory: remove it there.',
   flags: { json: { help: 'print JSON' } },
   async run ({ args: [folder = ''], flags }, shell) {
+    // imported here, so that the other commands start fast
+    const { deleteSavedValues } = await import('../internals.js')
     const processes = await deleteSavedValues(folder).catch(({ code, message }: NodeJS.ErrnoException) => {
       throw new CliError(`forget: ${message}`, code === 'ENOENT' || code === 'ENOTDIR' ? 2 : 1)
     })

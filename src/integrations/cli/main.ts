@@ -2,7 +2,7 @@
 // The program `groupcache`: connects the command line to this process's signals, keyboard and output.
 
 import { constants } from 'node:os'
-import { stopListener } from '../../api/stop-on-signals.js'
+import { stopListener } from '../../util/signals.js'
 import { run } from './run.js'
 
 const interrupt = new AbortController()

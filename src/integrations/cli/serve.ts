@@ -32,7 +32,7 @@ async function runMember ({ flags }: Parsed, { env, print, signal }: Shell, isSt
   const { node, http } = await serveOptions(flags, env, isStore)
   checkToken(http.token)
   const [{ createGroupcache }, { createHttpServer }, { prometheusMetrics }, { register }] = await Promise.all([
-    import('../../api/standalone-node.js'),
+    import('../../index.js'),
     import('../http-server/index.js'),
     import('@libp2p/prometheus-metrics'),
     import('prom-client')

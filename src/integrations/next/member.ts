@@ -1,6 +1,6 @@
 // The member of a Next.js server: started once for each process.
 
-import { serveOptions } from '../cli/serve-options.js'
+import { serveOptions } from '../cli/index.js'
 import { createGroupcache } from '../../index.js'
 import { warnOnce } from '../../util/warnings.js'
 import { BuildSite } from './build-site.js'

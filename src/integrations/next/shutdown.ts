@@ -6,7 +6,8 @@
 
 import { constants } from 'node:os'
 import { messageOf } from '../../base/errors.js'
-import { SIGNALS, hasHandler, stopListener, stopOnSignals, warningsPrinted } from '../../api/stop-on-signals.js'
+import { SIGNALS, hasHandler, stopListener, warningsPrinted } from '../../util/signals.js'
+import { stopOnSignals } from '../../index.js'
 import { warn } from '../../util/warnings.js'
 import type { StandaloneGroupcache } from '../../base/types/groupcache.js'
 

@@ -20,7 +20,7 @@ import { onEnd } from '../streams/streams.js'
 import type { Answerers } from './answerers.js'
 import type { ByteBudget } from '../wire/byte-budget.js'
 import type { RequestQuota, RequestQuotas } from './request-quota.js'
-import type { BytesOrList } from '../../transport/fast-path.js'
+import type { BytesOrList } from '../../transport/patches/index.js'
 
 /** What the answering ends of all streams of a node have in common. */
 export interface ResponderSettings {

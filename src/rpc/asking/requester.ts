@@ -20,7 +20,7 @@ import type { Silence } from '../liveness/silence.js'
 import type { Observer } from '../../base/tracing.js'
 import type { Stream, PeerId } from '@libp2p/interface'
 import type { ByteBudget } from '../wire/byte-budget.js'
-import type { BytesOrList } from '../../transport/fast-path.js'
+import type { BytesOrList } from '../../transport/patches/index.js'
 
 /** What the asking ends of all streams of a node have in common. */
 export interface RequesterSettings extends WatchdogSettings {

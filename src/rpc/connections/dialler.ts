@@ -10,7 +10,7 @@ import { ConnectionLostError, HandshakeRefusedError } from '../../base/errors.js
 import { dialQueue, type DialQueue } from './dial-queue.js'
 import { firstOf, onAbortOf, untilAborted, withDeadline } from '../../util/abort-signal.js'
 import { hostAndPort, hostIn, isPeerId } from '../../transport/addresses.js'
-import { hangUp } from '../../transport/yamux.js'
+import { hangUp } from '../../transport/patches/index.js'
 import { isRefusal, refusalReason, withoutOwnAnswers } from '../../transport/error-texts.js'
 import { getOrInsert, putLast } from '../../util/limits.js'
 import { DialOrder } from './dial-order.js'

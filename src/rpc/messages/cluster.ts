@@ -2,9 +2,8 @@
 
 import { ProtocolViolationError } from '../../base/errors.js'
 import { MAX_RECORD_BYTES } from '../../util/constants.js'
-import {
-  readFigures, readQuestion, writeFigures, writeQuestion, type Figures, type FiguresQuestion
-} from '../wire/figures.js'
+import { readFigures, readQuestion, writeFigures, writeQuestion, type FiguresQuestion } from '../wire/figures.js'
+import type { Figures } from '../../usage/index.js'
 import { decodeRecord, encodeRecord } from '../wire/record-codec.js'
 import { list, oneOf, shortText, struct, text, u16, u32, whole, type Layout } from './layout.js'
 import { DONE, WHETHER, answer, done, type FrameBody, type Message } from './message.js'
@@ -121,7 +120,7 @@ export const FIGURES: Message<FiguresQuestion, Figures> = {
 }
 
 /**
- * A leaving member asks another to keep its figures of the last day, for the cluster's page; see observability/day.ts.
+ * A leaving member asks another to keep its figures of the last day, for the cluster's page; see usage/day.ts.
  */
 export const DAY: Message<Uint8Array, void> = {
   name: 'day',

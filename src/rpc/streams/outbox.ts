@@ -2,10 +2,9 @@
 
 import { afterPromises, inNextRound, rightAfter, systemClock, type Clock } from '../../util/clock.js'
 import { FrameWriter } from '../wire/frame-writer.js'
-import { FastStream } from '../../transport/fast-stream.js'
+import { FastStream, type BytesOrList } from '../../transport/patches/index.js'
 import type { Stream } from '@libp2p/interface'
 import type { ByteBudget } from '../wire/byte-budget.js'
-import type { BytesOrList } from '../../transport/fast-path.js'
 
 /** What an outbox reports to the end of the stream that it belongs to. */
 export interface OutboxOwner {

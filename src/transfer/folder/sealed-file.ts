@@ -11,7 +11,7 @@
 import { Packr } from 'msgpackr/pack'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { bufferOf, uint32Bytes } from '../../util/bytes.js'
-import { unpackExactly } from '../../store/codec/byte-order-mark.js'
+import { unpackExactly } from '../../store/codec/index.js'
 import { MAX_VALUE_BYTES } from '../../util/constants.js'
 import { release } from '../../store/release.js'
 

@@ -1,6 +1,6 @@
 // Looks at what the members say, and at what they have found when all is over.
 
-import { isPresent } from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.js'
 import { HashRing, hash32 } from '../../../src/ring/hash-ring.js'
 import { lineOf } from './sim-process.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'

@@ -1,6 +1,6 @@
 // The transport of one process: what its membership rules see of the network.
 
-import { isPresent } from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.js'
 import { Reachability, type PollAnswer } from '../../../src/membership/reachability.js'
 import { hostOf } from './sim-process.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'

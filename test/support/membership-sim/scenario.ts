@@ -1,6 +1,6 @@
 // A small cluster that a test does something to, and that tells what its members see.
 
-import { isPresent } from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.js'
 import { Network } from './network.js'
 import { addressOf, lineOf } from './sim-process.js'
 import { CALM } from './weather.js'

@@ -1,7 +1,7 @@
 // One process: a real membership, with a simulated network around it.
 
 import { AwakeClock } from '../../../src/util/awake-clock.js'
-import { isPresent } from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.js'
 import { Membership } from '../../../src/membership/membership.js'
 import { ProcessClock } from './process-clock.js'
 import { ProcessTransport } from './process-transport.js'

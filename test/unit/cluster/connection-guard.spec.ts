@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { TypedEventEmitter } from 'main-event'
 import { Uint8ArrayList } from 'uint8arraylist'
 import { connectionGuard, type ConnectionGuard } from '../../../src/cluster/connection-guard.js'
-import { hangUp } from '../../../src/transport/yamux.js'
+import { hangUp } from '../../../src/transport/patches/yamux.js'
 import { TimerWatch } from '../../support/timers.js'
 import type { Connection, Libp2pEvents } from '@libp2p/interface'
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { encode } from 'dns-packet'
 import { MAX_PACKET_PARTS } from '../../../src/util/constants.js'
-import { readPacket } from '../../../src/transport/multicast-packets.js'
+import { readPacket } from '../../../src/transport/patches/multicast-packets.js'
 import { endlessRecord, packetOf } from '../../support/multicast-packets.js'
 import type { Answer } from 'dns-packet'
 

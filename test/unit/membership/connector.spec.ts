@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { Connector } from '../../../src/membership/connector.js'
 import { contextOf } from '../../support/membership-context.js'
-import { isPresent } from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { alive, dead } from '../../support/records.js'
 import { seeded } from '../../support/seeds.js'

@@ -1,7 +1,7 @@
 // One member spreads false reports. The others verify what they hear.
 
 import { expect } from 'chai'
-import { isPresent } from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.js'
 import { SPONSORED_FOR } from '../../../src/membership/member-states.js'
 import { Scenario } from '../../support/membership-sim/scenario.js'
 import { addressOf } from '../../support/membership-sim/sim-process.js'

@@ -1,9 +1,11 @@
 import { expect } from 'chai'
 import { MAX_ADDRESSES, MAX_MEMBERS, MAX_RECORD_BYTES } from '../../../src/util/constants.js'
 import { MemberTable, TOMBSTONE_TTL } from '../../../src/membership/member-table.js'
-import { MAX_WEIGHT, MIN_WEIGHT, isPresent, parseRecord, supersedes } from '../../../src/membership/member-record.js'
+import {
+  MAX_WEIGHT, MIN_WEIGHT, parseRecord, supersedes, type MemberRecord
+} from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.js'
 import { decodeRecord, encodeRecord } from '../../../src/rpc/wire/record-codec.js'
-import type { MemberRecord } from '../../../src/membership/member-record.js'
 import * as fc from 'fast-check'
 
 const state = fc.constantFrom('alive', 'suspect', 'dead', 'left')

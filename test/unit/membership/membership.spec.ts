@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { isPresent } from '../../../src/membership/member-record.js'
+import { isPresent } from '../../../src/base/presence.js'
 import { settled } from '../../support/fake-clock.js'
 import { startMembership as start, startWith, type OneMembership } from '../../support/one-membership.js'
 import { alive, dead, left, suspect } from '../../support/records.js'

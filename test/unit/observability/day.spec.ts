@@ -1,8 +1,8 @@
 // The last day of a cluster, as its page shows it.
 
 import { expect } from 'chai'
-import { Day, sumOf } from '../../../src/observability/day.js'
-import { NOTHING } from '../../../src/observability/rates.js'
+import { Day, sumOf } from '../../../src/usage/day.js'
+import { NOTHING } from '../../../src/usage/rates.js'
 
 const busy = {
   gets: 1_234,

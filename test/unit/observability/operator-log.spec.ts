@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { OperatorLog } from '../../../src/observability/operator-log.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { NO_FIGURES } from '../../support/group-figures.js'
-import type { GroupFigures } from '../../../src/rpc/wire/figures.js'
+import type { GroupFigures } from '../../../src/usage/figures.js'
 
 describe('the operator\'s log', () => {
   const emitWarning = Reflect.get(process, 'emitWarning')

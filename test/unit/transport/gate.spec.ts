@@ -5,8 +5,8 @@ import {
   FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_HANDSHAKE_BYTES, MAX_LOGGED_REFUSALS,
   MAX_PENDING_PER_HOST, REFUSAL_LOG_INTERVAL
 } from '../../../src/util/constants.js'
-import { Gate } from '../../../src/transport/gate.js'
-import { RefusalLog } from '../../../src/transport/refusal-log.js'
+import { Gate } from '../../../src/transport/patches/gate.js'
+import { RefusalLog } from '../../../src/transport/patches/refusal-log.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { fakeLog } from '../../support/fake-log.js'
 import type { FakeLog } from '../../support/fake-log.js'

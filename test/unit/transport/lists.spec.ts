@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { Uint8ArrayList } from 'uint8arraylist'
-import { consumeAtOnce } from '../../../src/transport/lists.js'
+import { consumeAtOnce } from '../../../src/transport/patches/lists.js'
 
 interface Parts { bufs: Uint8Array[] }
 

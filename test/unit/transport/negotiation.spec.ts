@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../../../src/util/constants.js'
-import { Negotiation } from '../../../src/transport/negotiation.js'
+import { Negotiation } from '../../../src/transport/patches/negotiation.js'
 import * as fc from 'fast-check'
 
 const HEADER = '/multistream/1.0.0'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/util/clock.js'
-import { withOwnMeters } from '../../../src/transport/traffic-meters.js'
+import { withOwnMeters } from '../../../src/transport/patches/traffic-meters.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import type { Metrics, Stream } from '@libp2p/interface'
 

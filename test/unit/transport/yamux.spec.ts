@@ -4,7 +4,7 @@ import '../../../src/util/polyfills.js'
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { expect } from 'chai'
-import { saveWindowUpdates } from '../../../src/transport/yamux.js'
+import { saveWindowUpdates } from '../../../src/transport/patches/yamux.js'
 import { until } from '../../support/until.js'
 import type { Stream } from '@libp2p/interface'
 

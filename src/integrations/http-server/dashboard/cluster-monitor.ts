@@ -7,9 +7,8 @@
 //   failed    the monitor has stopped, with this error message
 
 import { messageOf } from '../../../base/errors.js'
-import { MAX_SHOWN } from '../../../usage/hot-keys.js'
-import { isPresent } from '../../../membership/member-record.js'
-import type { Figures } from '../../../rpc/wire/figures.js'
+import { MAX_SHOWN, type Figures } from '../../../usage/index.js'
+import { isPresent } from '../../../base/presence.js'
 import { pause, systemClock, within } from '../../../util/clock.js'
 import { isReady, type ServerState } from '../context.js'
 import { sumBy, topKeys } from './aggregate.js'

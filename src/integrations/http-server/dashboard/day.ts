@@ -1,6 +1,6 @@
 // Answers `GET /v1/day`: asks all members for their last 24 hours, and adds them up.
 
-import { sumOf } from '../../../observability/day.js'
+import { sumOf } from '../../../usage/index.js'
 import { systemClock, within } from '../../../util/clock.js'
 import { columnsOf } from './history.js'
 import { timelineOf, withRemovals } from './timeline.js'

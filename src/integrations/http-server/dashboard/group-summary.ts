@@ -1,10 +1,9 @@
 // Adds up the figures of each group over all members.
 
-import { MAX_GROUPS, missesOf } from '../../../observability/rates.js'
+import { MAX_GROUPS, missesOf, type Figures, type GroupFigures } from '../../../usage/index.js'
 import { groupBy, sumBy, topKeys } from './aggregate.js'
 import { RANKS, groupFindings, type Finding, type GroupTotal } from './health.js'
 import type { FiguresPair } from './history.js'
-import type { Figures, GroupFigures } from '../../../rpc/wire/figures.js'
 
 /** A group's figures, summed over all members. Rates are per second. */
 export interface GroupSummary extends GroupTotal {

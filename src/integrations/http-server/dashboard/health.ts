@@ -1,8 +1,8 @@
 // Finds the members and groups that stand out, and says what to do about them. Pure rules: the live page and the
 // command line show their results.
 
-import { isPresent } from '../../../membership/member-record.js'
-import { isTooSmall, loaderTrouble, type GroupFacts } from '../../../observability/troubles.js'
+import { isPresent } from '../../../base/presence.js'
+import { isTooSmall, loaderTrouble, type GroupFacts } from '../../../usage/index.js'
 import { count, duration, hitRate, percent, plural } from '../page/format.js'
 import { groupBy, median } from './aggregate.js'
 import type { Member } from '../../../base/types/group.js'

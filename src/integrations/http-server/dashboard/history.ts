@@ -1,8 +1,7 @@
 // Keeps ten minutes of a cluster's rates: one sample per second since monitoring began, and before that one per ten
 // seconds, from the totals that the members have recorded themselves.
 
-import { NOTHING, RateSum, totalOf, type Rates } from '../../../observability/rates.js'
-import type { Figures } from '../../../rpc/wire/figures.js'
+import { NOTHING, RateSum, totalOf, type Rates, type Figures } from '../../../usage/index.js'
 import { sourceLoad } from '../page/format.js'
 import { sumBy } from './aggregate.js'
 

@@ -1,7 +1,7 @@
 // What one member knows without asking the others: its view of the cluster, its counts, its hottest keys and its recent
 // rates. This answers `/v1/status`, `/v1/members` and `/v1/events`.
 
-import { HotKeys } from '../../../usage/hot-keys.js'
+import { HotKeys } from '../../../usage/index.js'
 import { systemClock } from '../../../util/clock.js'
 import { HTTP_SERVER_GROUPS } from '../../../util/constants.js'
 import { putLast } from '../../../util/limits.js'

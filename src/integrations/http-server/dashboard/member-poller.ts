@@ -1,12 +1,11 @@
 // Asks one member for its figures, and keeps what is needed of its last answers.
 
-import { totalOf } from '../../../observability/rates.js'
+import { totalOf, type Figures } from '../../../usage/index.js'
 import { systemClock } from '../../../util/clock.js'
 import { median, sumBy } from './aggregate.js'
 import { HIGH_DELAY, type MemberMeasurements } from './health.js'
 import { STEP, STEPS, ratesOf, rounded, type Curve, type History } from './history.js'
 import { withoutPrivateKeys } from './private-keys.js'
-import type { Figures } from '../../../rpc/wire/figures.js'
 import type { ServerState } from '../context.js'
 import type { MemberSummary } from './snapshot.js'
 import type { ReceivedNews } from './timeline.js'

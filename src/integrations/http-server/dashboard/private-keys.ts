@@ -1,6 +1,6 @@
 // The server shows private keys, such as the arguments of a memoized function, only if it may show values.
 
-import type { Figures } from '../../../rpc/wire/figures.js'
+import type { Figures } from '../../../usage/index.js'
 import type { ServerSettings } from '../options.js'
 
 type Rules = Pick<ServerSettings, 'cache' | 'showValues'>

@@ -2,8 +2,7 @@
 
 import type { Member } from '../../../base/types/group.js'
 import type { GroupcacheStats } from '../../../base/types/groupcache.js'
-import type { HotKeys } from '../../../usage/hot-keys.js'
-import type { Rates } from '../../../observability/rates.js'
+import type { HotKeys, Rates } from '../../../usage/index.js'
 import type { GroupSummary } from './group-summary.js'
 import type { Finding } from './health.js'
 import type { HistoryColumns } from './history.js'

@@ -5,7 +5,7 @@ import { VARIANTS_TAG } from '../origin/origin-group.js'
 import { mainMarks } from '../page/events.js'
 import type { Member } from '../../../base/types/group.js'
 import type { InternalCache } from '../../internals.js'
-import type { News } from '../../../rpc/wire/figures.js'
+import type { News } from '../../../usage/index.js'
 
 /** An event in the cluster, as the charts mark it. */
 export interface Mark {

@@ -1,6 +1,6 @@
 // Sums up the findings of all members and groups: whether the cluster is healthy, and if not, why.
 
-import { isPresent } from '../../../membership/member-record.js'
+import { isPresent } from '../../../base/presence.js'
 import { count, percent, plural } from '../page/format.js'
 import { groupBy } from './aggregate.js'
 import { HELP, warning, worstFirst, type Finding, type Help } from './health.js'

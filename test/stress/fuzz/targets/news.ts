@@ -1,14 +1,14 @@
 // News and tables of members that lie, into the membership of one node, in virtual time. Whatever is said, the node
 // itself stays present, and what it keeps stays within its bounds.
 
-import { MAX_INCARNATION, isPresent, parseRecord } from '../../../../src/membership/member-record.js'
+import { MAX_INCARNATION, parseRecord, type MemberRecord } from '../../../../src/membership/member-record.js'
+import { isPresent } from '../../../../src/base/presence.js'
 import { newsTopic } from '../../../../src/rpc/news-topic.js'
 import { fakeLog } from '../../../support/fake-log.js'
 import { startMembership } from '../../../support/one-membership.js'
 import { mutated } from '../mutate.js'
 import { must } from '../target.js'
 import { IDS, aRecord, recordText } from './valid-records.js'
-import type { MemberRecord } from '../../../../src/membership/member-record.js'
 import type { OneMembership } from '../../../support/one-membership.js'
 import type { GossipSub, GossipsubMessage } from '@libp2p/gossipsub'
 import type { Random } from '../random.js'

@@ -2,7 +2,8 @@
 // then.
 
 import { MAX_ADDRESSES, MAX_NAME_BYTES, MAX_RECORD_BYTES } from '../../../../src/util/constants.js'
-import { MAX_INCARNATION, isPresent, isSameState, supersedes } from '../../../../src/membership/member-record.js'
+import { MAX_INCARNATION, isSameState, supersedes } from '../../../../src/membership/member-record.js'
+import { isPresent } from '../../../../src/base/presence.js'
 import { memberAddresses, parsePeerId } from '../../../../src/transport/addresses.js'
 import { decodeRecord, encodeRecord } from '../../../../src/rpc/wire/record-codec.js'
 import { mutated } from '../mutate.js'

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { History, rounded } from '../../../../src/integrations/http-server/dashboard/history.js'
 import { Waits } from '../../../../src/usage/waits.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
-import type { Figures } from '../../../../src/rpc/wire/figures.js'
+import type { Figures } from '../../../../src/usage/figures.js'
 
 /** Half of the gets were hits. */
 const figuresOf = (gets: number, more: object): Figures =>

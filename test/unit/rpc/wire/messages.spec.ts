@@ -16,7 +16,7 @@ import { barOf, submissionOf } from '../../../support/removal-requests.js'
 import { FIGURES, PROBE } from '../../../../src/rpc/messages/cluster.js'
 import { readFrame, writeFrame } from '../../../../src/rpc/messages/message.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
-import type { Figures, GroupFigures } from '../../../../src/rpc/wire/figures.js'
+import type { Figures, GroupFigures } from '../../../../src/usage/figures.js'
 import type { Announced, Removal, NewValue } from '../../../../src/base/removal.js'
 import * as fc from 'fast-check'
 

@@ -6,8 +6,8 @@
 // connection, a stream, and a node's upgrader. It leaves alone any object whose internals are not as expected.
 
 import { isUint8ArrayList, type Uint8ArrayList } from 'uint8arraylist'
-import { MAX_NEGOTIATION_BYTES } from '../util/constants.js'
-import { ProtocolViolationError } from '../base/errors.js'
+import { MAX_NEGOTIATION_BYTES } from '../../util/constants.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import { hasMembers, warnUnpatched } from './internals.js'
 import { consumeAtOnce } from './lists.js'
 import { IDENTIFY, Negotiation } from './negotiation.js'

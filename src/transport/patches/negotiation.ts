@@ -2,8 +2,8 @@
 // end that speaks first proposes protocols until the other end repeats the last proposal. All later bytes belong to the
 // chosen protocol.
 
-import { MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../util/constants.js'
-import { ProtocolViolationError } from '../base/errors.js'
+import { MAX_NEGOTIATION_LENGTH, MAX_NEGOTIATION_MESSAGES } from '../../util/constants.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import type { BytesOrList } from './fast-path.js'
 
 /**

@@ -9,7 +9,7 @@ import {
   serviceCapabilities, StreamStateError, type ConnectionEncrypter, type MessageStream, type SecureConnectionOptions,
   type SecuredConnection
 } from '@libp2p/interface'
-import { afterPromises } from '../util/clock.js'
+import { afterPromises } from '../../util/clock.js'
 import { hasMembers, warnUnpatched } from './internals.js'
 import { NoiseMessages } from './noise-messages.js'
 import type { Socket } from 'node:net'

@@ -6,8 +6,8 @@
 // libp2p has no options for that. So this file sets and replaces properties of each connection's objects, if their
 // internals are as expected. Otherwise, with another muxer for example, it touches nothing.
 
-import { MAX_CONNECTION_BYTES } from '../util/constants.js'
-import { ProtocolViolationError } from '../base/errors.js'
+import { MAX_CONNECTION_BYTES } from '../../util/constants.js'
+import { ProtocolViolationError } from '../../base/errors.js'
 import { limitNegotiation, type NegotiationLimits } from './early-limits.js'
 import { hasMembers, warnUnpatched, type Members } from './internals.js'
 import { FastPath, type StreamLayer } from './fast-path.js'

@@ -3,15 +3,15 @@
 
 import {
   FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_HANDSHAKE_BYTES, MAX_PENDING_PER_HOST
-} from '../util/constants.js'
-import { ProtocolViolationError } from '../base/errors.js'
-import { LeakyCount } from '../util/leaky-count.js'
-import { putLast } from '../util/limits.js'
+} from '../../util/constants.js'
+import { ProtocolViolationError } from '../../base/errors.js'
+import { LeakyCount } from '../../util/leaky-count.js'
+import { putLast } from '../../util/limits.js'
 import { RefusalLog } from './refusal-log.js'
 import { hasMembers, warnUnpatched } from './internals.js'
-import { hostIn } from './addresses.js'
+import { hostIn } from '../addresses.js'
 import type { ConnectionGater, Logger, MultiaddrConnection, PeerId } from '@libp2p/interface'
-import type { Clock } from '../util/clock.js'
+import type { Clock } from '../../util/clock.js'
 
 export class Gate {
   /** libp2p hands out loggers only when it is being built. */
