@@ -24,11 +24,13 @@ class Growing {
 const TAKEN = new NameTakenError({ name: 'n', peerId: peerIdFromString(A) })
 
 describe('waiting until a node is ready', () => {
-  it('ends when there are enough members', async () => {
+  it('ends when there are enough members, and not before', async () => {
     const cluster = new Growing()
-    const ready = cluster.readiness.wait(3, undefined)
+    let isReady = false
+    const ready = cluster.readiness.wait(3, undefined).then(() => { isReady = true })
     cluster.join()
     await settled()
+    expect(isReady).to.equal(false)
     cluster.join()
     await ready
   })
