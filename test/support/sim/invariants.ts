@@ -6,27 +6,46 @@ import { LEASE } from '../../../src/util/time-windows.js'
 import type { BroadcastEnd, Submission } from '../../../src/rpc/messages/invalidation.js'
 import type { SimNode } from './sim-node.js'
 
-export function assertInvariants (node: SimNode, fail: (what: string) => void): void {
+/** A process at the time when removals were submitted. */
+interface Snapshot {
+  readonly process: SimNode
+  /** That time, by the clock of the process. */
+  readonly at: number
+  /** The processes that knew it as a member with a lease. Empty if it had not joined yet. */
+  readonly knownTo: readonly SimNode[]
+}
+
+/** @param all - the processes of the run, including those that have ended */
+export function assertInvariants (node: SimNode, all: readonly SimNode[], fail: (what: string) => void): void {
   const { broadcaster } = node.core.coherence
   const submit = broadcaster.submit.bind(broadcaster)
   broadcaster.submit = (submission, mayDelegate) => {
-    const before = [...node.network.processes.values()].map(process => ({ process, at: process.clock.now() }))
+    const before = [...node.network.processes.values()].map(snapshotOf)
     const outcome = submit(submission, mayDelegate)
     void outcome.then(outcome => {
       if (!node.isUp || outcome.isCancelled) return
       const leader = before.find(({ process }) => hash32(process.id) === outcome.acknowledged[0])?.process
-      for (const { process, at } of before) {
-        const breach = leader === undefined ? undefined : breachAt(process, at, leader, submission, outcome)
-        if (breach !== undefined) fail(`${process.name} ${breach}, in a broadcast of ${leader?.name} for ${node.name}`)
+      if (leader === undefined) return
+      for (const snapshot of before) {
+        const breach = breachAt(snapshot, leader, all, submission, outcome)
+        if (breach === undefined) continue
+        fail(`${snapshot.process.name} ${breach}, in a broadcast of ${leader.name} for ${node.name}`)
       }
     })
     return outcome
   }
 }
 
-/** @param at - when the removals were submitted, by the clock of `process` */
+function snapshotOf (process: SimNode): Snapshot {
+  const { id, core: { view, lease }, membership, network, clock } = process
+  const hasJoined = view.size > 1 && lease.joining === undefined && membership.self.lease !== 'none'
+  const knows = (other: SimNode): boolean => other.core.view.has(id) && other.membership.get(id)?.lease !== 'none'
+  return { process, at: clock.now(), knownTo: hasJoined ? [...network.processes.values()].filter(knows) : [] }
+}
+
 function breachAt (
-  process: SimNode, at: number, leader: SimNode, { removals }: Submission, { acknowledged }: BroadcastEnd
+  { process, at, knownTo }: Snapshot, leader: SimNode, all: readonly SimNode[], { removals }: Submission,
+  { acknowledged }: BroadcastEnd
 ): string | undefined {
   const { coherence: { log, fence }, network, lease: own } = process.core
   // such a client keeps no values until the owners have confirmed its lease
@@ -42,8 +61,11 @@ function breachAt (
   // a client that knows only newcomers rejects its write, and those do not wait for it to confirm their leases
   if (leader.isClient && leader.core.view.ownerCount === 0) return undefined
   if (acknowledged.includes(hash32(process.id))) return 'has acknowledged a removal that it has not applied'
-  // a lease may be that of an earlier process with the same id, or have been given after the broadcast began
-  if (Math.max(leader.startedAt, process.startedAt) > since) return undefined
+  const recent = [leader, process].filter(({ startedAt }) => startedAt > since)
+  // after a restart, a lease may be that of the earlier process with the same id
+  if (recent.some(node => all.some(other => other !== node && other.id === node.id))) return undefined
+  // The two were still meeting. A lease counts from its request, so it may have been granted after the broadcast began
+  if (recent.length > 0 && !knownTo.includes(leader)) return undefined
   const { lease } = network.peer(leader.id)
   const isLeased = lease !== undefined && lease.since < at && lease.isRunning(process.clock.now())
   return isLeased ? 'was left out while its lease was running' : undefined

@@ -311,7 +311,7 @@ class Run {
     this.#pages?.add(node)
     this.#nodes.push(node)
     this.#checker.starts(node)
-    assertInvariants(node, what => { this.#checker.fail(what) })
+    assertInvariants(node, this.#nodes, what => { this.#checker.fail(what) })
     // as DNS would, a client's seeds name the owners that start later
     node.start(this.#isClient(index) ? IDS.filter((_, i) => !this.#isClient(i)) : IDS.slice(0, this.#started))
     return node
