@@ -41,6 +41,8 @@ export class History {
   /** A value's `source` is its index here. */
   readonly writes: Write[] = []
   readonly faults: Fault[] = []
+  /** Whether a caller has removed more keys than a member's log of removals holds. */
+  haveLogsOverflowed = false
 
   /** @returns what is wrong with the value of a get, if anything */
   checkValue (group: string, key: string, read: Period, value: Versioned): string | undefined {
@@ -72,21 +74,39 @@ export class History {
   }
 
   /**
-   * A process may drop everything if it was frozen while another one was frozen too, or ended. It then cannot say what
-   * was removed, so a process that has started meanwhile may do the same when they meet. So may a new process
-   * whose join overlaps two other faults: it may take over values before it meets a member whose log is too short.
+   * Checks a process that drops all its values. It has to if nobody can say which removals it has missed, because any
+   * value may then be stale. Values survive any one fault, so this is permitted only if faults overlap.
    */
   checkDropAll (node: SimNode, now: number): Loss {
-    const join = this.faults.findLast(({ kind, begin, node: who }) =>
-      kind === 'join' && who === node && now < begin + 1_000)
-    const beside = this.faults.filter(other => join !== undefined && other !== join && overlap(join, other, AFTERMATH))
-    const isPermitted = beside.length > 1 || this.faults.some(freeze => {
+    const isPermitted = this.#mayLackWitness(node, now) || this.#mayMeetShortLog(node, now)
+    return { what: 'everything is dropped without a reason', isPermitted }
+  }
+
+  /**
+   * Whether a process was frozen while another one was frozen too, or ended. Nobody may then be left who knows what was
+   * removed meanwhile. The same holds for a process that has started during that freeze, when the two meet.
+   */
+  #mayLackWitness (node: SimNode, now: number): boolean {
+    return this.faults.some(freeze => {
       if (freeze.kind !== 'freeze' || now >= freeze.end + 10_000) return false
       const others = this.faults.filter(other => other.node !== freeze.node && overlap(freeze, other, REPAIRED_AFTER))
       return others.some(({ kind }) => kind !== 'join') &&
         (freeze.node === node || others.some(other => other.kind === 'join' && other.node === node))
     })
-    return { what: 'everything is dropped without a reason', isPermitted }
+  }
+
+  /**
+   * Whether a new process may have taken over values that it cannot check:
+   * 1. The logs overflow, so the members no longer know the keys of their older removals.
+   * 2. The process joins during two other faults, of which one is a freeze or a crash. So it takes over values before
+   *    it has caught up with every member.
+   * 3. It meets another member, whose log has removals without keys. They may concern any of those values.
+   */
+  #mayMeetShortLog (node: SimNode, now: number): boolean {
+    const join = this.faults.findLast(fault => fault.kind === 'join' && fault.node === node)
+    if (join === undefined || now >= join.begin + 1_000 || !this.haveLogsOverflowed) return false
+    const others = this.faults.filter(other => other !== join && overlap(join, other, AFTERMATH))
+    return others.length > 1 && others.some(({ kind }) => kind === 'freeze' || kind === 'crash')
   }
 
   /** Whether faults have overlapped, or the key was written while its owner was frozen and declared dead. */

@@ -166,6 +166,7 @@ export class OverlapsRun {
     const { node, groups } = this.#create(true, undefined, 1)
     const length = this.#random() < 0.2 ? MAX_LOGGED_REMOVALS + 1 : 10
     while (!this.#awake().some(other => !other.isClient && node.core.view.has(other.node.id))) await this.#wait(1)
+    this.#history.haveLogsOverflowed ||= length > MAX_LOGGED_REMOVALS
     await groups.sessions.removeMany(Array.from({ length }, (_, i) => String(i)))
     await this.#wait(1_000)
     await node.leave()
