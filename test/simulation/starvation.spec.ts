@@ -1,4 +1,5 @@
-// A fleet has too little CPU time for a while. It must send no more because of that, and recover at once.
+// A fleet has too little CPU time for a while. Meanwhile it must send no more requests for removals than it does when
+// healthy. Afterwards it must recover at once, and its backlog may add only a part to the usual requests.
 
 import { expect } from 'chai'
 import { Fleet } from '../support/sim/fleet.js'
@@ -15,6 +16,8 @@ const CORES = { normal: 1 / 4, short: 1 / 80 }
 const REPLACED = 4
 /** Milliseconds within which a write resolves in a healthy fleet. */
 const NORMAL_WRITE = 250
+/** The limit on the requests per write during the recovery, as a multiple of those in a healthy fleet. */
+const BACKLOG_FACTOR = 1.5
 
 /** Returns the requests of removals in each window of a period. */
 async function traffic (fleet: Fleet, ms: number): Promise<number[]> {
@@ -27,7 +30,7 @@ describe('a fleet that has too little CPU time for 20 s', () => {
   for (const size of SIZES) {
     for (const hasRollout of [false, true]) {
       const title = `of ${size} members${hasRollout ? ', in a rollout,' : ''}`
-      it(`${title} sends at most twice as much, and recovers in 5 s`, async function () {
+      it(`${title} sends no more meanwhile, and recovers in 5 s`, async function () {
         this.timeout(300_000)
         await Fleet.run(size, SEED, async fleet => {
           fleet.cores.count = CORES.normal * size
@@ -38,16 +41,20 @@ describe('a fleet that has too little CPU time for 20 s', () => {
           const rollout = Promise.all(old.flatMap(node => [fleet.start(), fleet.stop(node)]))
           const counts = await traffic(fleet, SHORTAGE)
           fleet.cores.count = CORES.normal * size
-          counts.push(...await traffic(fleet, RECOVERY))
+          const [recovering = 0] = await traffic(fleet, RECOVERY)
           const recoveredAt = fleet.now
           await fleet.wait(1_000)
           const writes = fleet.callsIn('write', shortFrom, fleet.now)
           await Promise.all([fleet.wait(NORMAL_WRITE), rollout])
 
-          const details = `seed ${SEED}: ${healthy}, and then ${counts.join(', ')} requests`
+          const details = `seed ${SEED}: ${healthy}, and then ${counts.join(', ')}, and ${recovering} requests`
           expect(Math.max(...writes.map(({ took }) => took)), 'the shortage').to.be.above(1_000)
           expect(fleet.faults, details).to.deep.equal([])
-          expect(Math.max(...counts), details).to.be.at.most(2 * healthy)
+          expect(Math.max(...counts), details).to.be.at.most(healthy)
+          // writes come at random times, so their number differs between the windows
+          const writesBefore = (end: number): number => fleet.callsIn('write', end - RECOVERY, end).length
+          const factor = Math.min(2, BACKLOG_FACTOR * writesBefore(recoveredAt) / writesBefore(shortFrom))
+          expect(recovering, details).to.be.at.most(factor * healthy)
           const late = writes.filter(({ dueAt, took }) => dueAt + took > Math.max(dueAt, recoveredAt) + NORMAL_WRITE)
           expect(late, details).to.deep.equal([])
         })
