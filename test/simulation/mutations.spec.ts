@@ -11,6 +11,8 @@ describe('a scripted scenario passes, but ends in', () => {
     it(`a ${scenario.guardsAgainst} if ${name}`, async () => {
       for (let seed = 1; seed <= SEEDS; seed++) {
         await expectOutcome(scenario, seed, 'no violation')
+        // the default join hides the lack of some of these safeguards, so this run is not repeated with the mutation
+        if (scenario.skipsJoin === true) await expectOutcome({ ...scenario, skipsJoin: false }, seed, 'no violation')
         const undo = apply()
         await expectOutcome(scenario, seed, scenario.guardsAgainst).finally(undo)
       }

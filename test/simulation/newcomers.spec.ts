@@ -44,30 +44,34 @@ describe('a set at a member that has just joined', () => {
   })
 })
 
-describe('a holder that has just joined, and waits for a frozen member', () => {
-  it('has the replica of a set whose owner crashes', async () => {
-    const cluster = new CalmCluster(1, { copies: 2 })
-    const [a, owner, frozen, holder] = cluster.nodes
-    cluster.start(a, owner, frozen)
-    await cluster.run(SETTLED)
-    const values = await cluster.done(a.group.getMany(KEYS))
-    holder.skipJoining()
-    cluster.start(holder)
-    await cluster.run(SETTLED, () => holder.core.view.has(frozen.id))
-    frozen.freeze()
-    await cluster.run(100)
-    const key = KEYS.find(
-      key => owner.group.owner(key).self && owner.core.view.ringOf('g').successor(key) === holder.id
-    ) as string
-    void owner.group.set(key, values[KEYS.indexOf(key)] as Versioned)
-    await cluster.run(100)
-    owner.crash()
-    await cluster.run(600)
-    frozen.thaw('as it came')
-    await cluster.run(SETTLED)
-    await cluster.done(a.group.get(key))
-    expect(cluster.origin.loads).to.have.length(KEYS.length)
-  })
+describe('a holder that has just joined, while another member is frozen', () => {
+  for (const skipsJoin of [false, true]) {
+    it(`has the replica of a set whose owner crashes${skipsJoin ? ', if it skips the join' : ''}`, async () => {
+      const cluster = new CalmCluster(1, { copies: 2 })
+      const [a, owner, frozen, holder] = cluster.nodes
+      cluster.start(a, owner, frozen)
+      await cluster.run(SETTLED)
+      const values = await cluster.done(a.group.getMany(KEYS))
+      if (skipsJoin) holder.skipJoining()
+      cluster.start(holder)
+      await cluster.run(SETTLED, () => holder.core.view.has(frozen.id))
+      // with the default join, it holds no replicas until it has its position
+      if (!skipsJoin) await cluster.run(SETTLED, () => holder.core.view.ownerCount === 4)
+      frozen.freeze()
+      await cluster.run(100)
+      const key = KEYS.find(
+        key => owner.group.owner(key).self && owner.core.view.ringOf('g').successor(key) === holder.id
+      ) as string
+      void owner.group.set(key, values[KEYS.indexOf(key)] as Versioned)
+      await cluster.run(100)
+      owner.crash()
+      await cluster.run(600)
+      frozen.thaw('as it came')
+      await cluster.run(SETTLED)
+      await cluster.done(a.group.get(key))
+      expect(cluster.origin.loads).to.have.length(KEYS.length)
+    })
+  }
 })
 
 describe('where logs of removals are full', () => {

@@ -4,12 +4,21 @@ import { expect } from 'chai'
 import { BAR, CATCH_UP, STORE } from '../../src/rpc/messages/invalidation.js'
 import { OFFER } from '../../src/rpc/messages/transfer.js'
 import { MAX_LOGGED_REMOVALS } from '../../src/util/constants.js'
-import { MAX_STANDSTILL } from '../../src/util/time-windows.js'
-import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
+import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../src/util/time-windows.js'
+import { MOMENT, SETTLED, expectOutcome, type Process, type Scenario, type World } from '../support/sim/scenario.js'
+
+/** Milliseconds for five round trips on the network of a scenario. */
+const FEW_ROUND_TRIPS = 20
 
 function guarantee (title: string, script: Scenario['script'], settings?: Partial<Scenario>): void {
   const scenario: Scenario = { guardsAgainst: 'stale read', options: { copies: 2 }, script, ...settings }
   it(title, () => expectOutcome(scenario, 1, 'no violation'))
+}
+
+/** Runs the script with the default join of `world.newcomer()`, and again without it. */
+function guaranteeForBothJoins (title: string, script: Scenario['script'], settings?: Partial<Scenario>): void {
+  guarantee(title, script, settings)
+  guarantee(`${title}, if the newcomer skips the join`, script, { ...settings, skipsJoin: true })
 }
 
 describe('when faults overlap', () => {
@@ -73,9 +82,9 @@ describe('when faults overlap', () => {
 
   for (const known of ['nobody', 'the caller by gossip', 'another newcomer']) {
     for (const call of ['get', 'has'] as const) {
-      guarantee(`${call}() misses no value at a newcomer that so far knows ${known}`, async world => {
+      guaranteeForBothJoins(`${call}() misses no value at a newcomer that at first knows ${known}`, async world => {
         const [caller, other] = await world.cluster(2)
-        const [newcomer, second] = [world.process().skipJoining(), world.process()]
+        const [newcomer, second] = [world.newcomer(), world.process()]
         await caller.set(world.keys)
         if (known === 'another newcomer') {
           newcomer.start(second)
@@ -89,6 +98,7 @@ describe('when faults overlap', () => {
         void world.wait(MOMENT).then(other.freeze())
         await world.until(() => caller.sees(newcomer))
         if (known === 'the caller by gossip') newcomer.hearOf(caller)
+        await world.until(() => caller.seesPositionOf(newcomer))
         const keys = caller.keysOf(newcomer).filter(key => newcomer.ownKeys.includes(key))
         if (call === 'has') expect(await Promise.all(keys.map(key => caller.has(key)))).not.to.include(false)
         await caller.expectCached(keys)
@@ -96,14 +106,14 @@ describe('when faults overlap', () => {
     }
   }
 
-  guarantee('a set at a newcomer that so far knows nobody is kept', async world => {
+  guaranteeForBothJoins('a set at a newcomer that at first knows nobody is kept', async world => {
     const [caller, other] = await world.cluster(2)
     await caller.set(world.keys)
     await other.get(world.keys)
-    const newcomer = world.process().skipJoining()
+    const newcomer = world.newcomer()
     newcomer.loseNextTable()
     newcomer.start(caller)
-    await world.until(() => caller.sees(newcomer))
+    await world.until(() => caller.seesPositionOf(newcomer))
     await caller.set(caller.keysOf(newcomer))
     await world.wait(SETTLED)
     await other.expectCached(world.keys)
@@ -247,9 +257,9 @@ describe('when faults overlap', () => {
     }))
   })
 
-  guarantee('a set waits for the hand-over of its value to a newcomer that is still catching up', async world => {
+  guaranteeForBothJoins('a set is kept if its key moves to a newcomer that is still catching up', async world => {
     const [woken, owner, third] = [world.process(), world.process(), world.process()]
-    const [client, newcomer] = [world.process(undefined, { isClient: true }), world.process().skipJoining()]
+    const [client, newcomer] = [world.process(undefined, { isClient: true }), world.newcomer()]
     await world.start(woken, owner, third, client)
     await owner.set(world.keys)
     const wake = woken.freeze()
@@ -262,6 +272,7 @@ describe('when faults overlap', () => {
     await world.wait(4)
     const sets = new Map(owner.ownKeys.map(key => [key, owner.set([key])]))
     await world.wait(MOMENT)
+    await world.until(() => newcomer.seesPositionOf(newcomer))
     const moved = newcomer.ownKeys.filter(key => sets.has(key))
     expect(moved).not.to.have.length(0)
     for (const [key, setting] of sets) {
@@ -454,16 +465,31 @@ describe('when faults overlap', () => {
     await successor.expectCurrent(keys)
   })
 
-  guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {
-    const [woken, remover, frozen] = await world.cluster(3)
+  /** Removes keys as soon as the woken member is back. @returns the milliseconds that the removal takes */
+  async function removeDuringResync (world: World, woken: Process, remover: Process): Promise<number> {
     const { scheduler } = world.network
-    frozen.freeze()
+    const keys = woken.ownKeys
+    woken.delay(CATCH_UP, remover, CATCH_UP_TIMEOUT - MOMENT)
     await world.wait(2 * SETTLED).then(woken.freeze())
+    let hasResynced = false
+    void woken.get(keys).then(() => { hasResynced = true })
     await world.until(() => remover.sees(woken))
     const begin = scheduler.now
     await remover.remove(remover.ownKeys)
-    // the woken member has to find out that the frozen one is silent, but its resync takes longer still
-    expect(scheduler.now - begin).to.be.below(MAX_STANDSTILL + MOMENT)
+    expect(hasResynced, 'the resync has ended').to.equal(false)
+    return scheduler.now - begin
+  }
+
+  guarantee('a removal does not wait for a member that is resyncing after a long freeze', async world => {
+    const [woken, remover] = await world.cluster(2)
+    expect(await removeDuringResync(world, woken, remover)).to.be.below(FEW_ROUND_TRIPS)
+  })
+
+  guarantee('a removal waits two seconds for a frozen member that only a resyncing one still knows', async world => {
+    const [woken, remover, frozen] = await world.cluster(3)
+    frozen.freeze()
+    // the woken member passes the removal on, and waits MAX_STANDSTILL for any peer that does not acknowledge it
+    expect(await removeDuringResync(world, woken, remover)).to.be.closeTo(MAX_STANDSTILL, FEW_ROUND_TRIPS)
   })
 
   guarantee('a process that restarts under its identity is on all rings within a few round trips', async world => {

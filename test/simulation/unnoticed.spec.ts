@@ -155,19 +155,28 @@ describe('a member that is joined by another', () => {
     expect(await loadedAgain()).to.equal(0)
   })
 
-  it('loses nothing if contact with the new owner begins late', async () => {
-    const { cluster, loadedAgain } = await filled()
-    const [first, newcomer] = cluster.nodes
-    newcomer.skipJoining()
-    newcomer.start([])
-    newcomer.freeze()
-    first.membership.hear(newcomer.id, newcomer.membership.self)
-    // too late for the contact to count, and too soon for the newcomer to be declared dead
-    await cluster.run(2_700)
-    newcomer.thaw('as it came')
-    await cluster.run(3_000)
-    expect(await loadedAgain()).to.equal(0)
-  })
+  for (const skipsJoin of [false, true]) {
+    const when = skipsJoin ? 'skips the join, and contact with it begins late' : 'freezes as soon as it has joined'
+    it(`loses nothing if the new owner ${when}`, async () => {
+      const { cluster, loadedAgain } = await filled()
+      const [first, newcomer] = cluster.nodes
+      if (skipsJoin) {
+        newcomer.skipJoining()
+        newcomer.start([])
+        first.membership.hear(newcomer.id, newcomer.membership.self)
+      } else {
+        // with the default join, a newcomer announces its position only after it has met the owners
+        cluster.start(newcomer)
+        await cluster.run(SETTLED, () => first.core.view.ownerCount === 2)
+      }
+      newcomer.freeze()
+      // too late for a first contact to count, and too soon for the newcomer to be declared dead
+      await cluster.run(2_700)
+      newcomer.thaw('as it came')
+      await cluster.run(3_000)
+      expect(await loadedAgain()).to.equal(0)
+    })
+  }
 
   it('reports the fresh values as offered, and not as taken, ' +
     'if the next change of the ring ends the hand-over', async () => {

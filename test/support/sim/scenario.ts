@@ -59,6 +59,8 @@ export interface Scenario {
   /** Callers read through so many further groups, each of which loads from the one before. @default 0 */
   derivedGroups?: number
   quorum?: number
+  /** Whether {@link World.newcomer} skips the join. Such a scenario also runs with the default join. @default false */
+  skipsJoin?: boolean
   script: (world: World) => Promise<void>
 }
 
@@ -108,6 +110,12 @@ export class World {
     const process = new Process(this, this.#processes.length, machine, { isClient, options })
     this.#processes.push(process)
     return process
+  }
+
+  /** Returns a process that has not started, and that joins as {@link Scenario.skipsJoin} says. */
+  newcomer (machine?: SimMachine): Process {
+    const process = this.process(machine)
+    return this.scenario.skipsJoin === true ? process.skipJoining() : process
   }
 
   /** Returns a machine with an empty folder. In containers, nobody can see whether a process was killed. */

@@ -26,6 +26,7 @@ async function expectCurrentAfterRestart (world: World, machine: SimMachine): Pr
 function removerIsKilled (hasContainers: boolean): Scenario {
   return {
     guardsAgainst: 'stale read',
+    skipsJoin: true,
     async script (world) {
       const machine = world.machine({ hasContainers })
       await fillFolder(world, machine)
@@ -33,7 +34,7 @@ function removerIsKilled (hasContainers: boolean): Scenario {
       await remover.remove(world.keys)
       remover.crash()
       const [first] = await world.cluster(1, machine)
-      const second = world.process(machine).skipJoining()
+      const second = world.newcomer(machine)
       second.start(first)
       await world.wait(SETTLED)
       await second.expectCurrent(world.keys)

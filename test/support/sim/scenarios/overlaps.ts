@@ -9,9 +9,10 @@ import { MOMENT, SETTLED, type Scenario } from '../scenario.js'
  */
 export const joinBesideFrozenOwner: Scenario = {
   guardsAgainst: 'second load',
+  skipsJoin: true,
   async script (world) {
     const owner = world.process(undefined, { options: { copies: 2 } })
-    const [holder, newcomer] = [world.process(), world.process().skipJoining()]
+    const [holder, newcomer] = [world.process(), world.newcomer()]
     await world.start(owner, holder)
     await owner.set(world.keys)
     owner.freeze()

@@ -171,9 +171,10 @@ export const onlyOtherMemberIsCutOff: Scenario = {
 export const thirdOwnerAsks: Scenario = {
   guardsAgainst: 'stale read',
   timing: 'wan',
+  skipsJoin: true,
   async script (world) {
     const { previous, newcomer, keys } = await join(world)
-    const third = world.process().skipJoining()
+    const third = world.newcomer()
     world.cut(newcomer, previous, third)
     await newcomer.remove(keys)
     third.start()
@@ -181,6 +182,7 @@ export const thirdOwnerAsks: Scenario = {
     await world.wait(MOMENT)
     await newcomer.leave()
     third.hearOf(newcomer)
+    await world.until(() => third.seesPositionOf(third))
     await third.expectCurrent(third.ownKeys)
   }
 }
