@@ -227,7 +227,7 @@ export class MemberStates {
     }
   }
 
-  /** A member has answered a probe. @returns whether others still doubt it, so that it should refute */
+  /** A member has answered a probe. @returns whether others still suspect it, so that it should refute */
   answered (id: string): boolean {
     const { table, awake } = this.#init
     table.meet(id)

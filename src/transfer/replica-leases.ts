@@ -129,7 +129,7 @@ export class ReplicaLeases {
     }
     const hasReplicas = lapsed.length > 0 && all.some(({ memory }) => memory.count('replica') > 0)
     const since = Math.min(
-      ...all.map(({ doubtSince }) => doubtSince),
+      ...all.map(({ mayHaveMissedSince }) => mayHaveMissedSince),
       ...hasReplicas ? lapsed.map(({ under }) => under.knownUntil) : []
     )
     if (since === Infinity) return
@@ -140,7 +140,7 @@ export class ReplicaLeases {
       for (const lease of lapsed) lease.inquiry = inquiry
       // if the ring has changed meanwhile, the others are being asked once more
       if (number !== this.#inquiries) return
-      for (const group of groups()) group.resolveDoubt(inquiry)
+      for (const group of groups()) group.applyInquiry(inquiry)
       onResolved()
     })
   }

@@ -38,7 +38,7 @@ export class TransferGroup {
    * From this {@link Clock.now} on, members that have gone may have removed moving values without notifying this
    * member. Infinity = no value can have been removed in that way.
    */
-  doubtSince = Infinity
+  mayHaveMissedSince = Infinity
   /** Counts the values that came from other members, replicas or the folder instead of the loader. */
   takenOver = 0
   /** Another member has announced `copies: 2`, or has sent replicas. */
@@ -124,20 +124,20 @@ export class TransferGroup {
   }
 
   /** The others were asked what members that have gone had removed. */
-  resolveDoubt (inquiry: InquiryState): void {
-    if (this.doubtSince === Infinity && this.memory.count('replica') === 0) return
+  applyInquiry (inquiry: InquiryState): void {
+    if (this.mayHaveMissedSince === Infinity && this.memory.count('replica') === 0) return
     this.receivers = undefined
     this.#reassign(this.history.current, true, inquiry)
   }
 
-  /** @param mayDoubt - the store must report at once which of its values may have been removed unnoticed */
-  #reassign (ring: HashRing, mayDoubt: boolean, inquiry: InquiryState = 'pending'): void {
+  /** @param reportsAtOnce - the store must report at once which of its values may have been removed unnoticed */
+  #reassign (ring: HashRing, reportsAtOnce: boolean, inquiry: InquiryState = 'pending'): void {
     const { view, network, hasLeft, hasSyncedWith } = this.#context
     const { memory } = this
     this.#hasLoneValues ||= this.#wasAlone && memory.size > 0
     this.#wasAlone = view.peers().length === 0
     memory.sweep()
-    this.doubtSince = Infinity
+    this.mayHaveMissedSince = Infinity
     memory.reassign({
       self: view.self,
       members: view.ids,
@@ -147,11 +147,11 @@ export class TransferGroup {
       mayHaveMissed: id => this.#hasLoneValues && !hasSyncedWith(id),
       hasLeft,
       inquire: since => {
-        if (inquiry === 'pending') this.doubtSince = Math.min(this.doubtSince, since)
+        if (inquiry === 'pending') this.mayHaveMissedSince = Math.min(this.mayHaveMissedSince, since)
         return inquiry
       }
     })
-    if (mayDoubt) memory.sweep()
+    if (reportsAtOnce) memory.sweep()
   }
 
   /** Keeps up contact with a new owner, so that this member may answer with the values that wait for it. */

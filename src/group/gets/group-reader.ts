@@ -167,8 +167,8 @@ export class GroupReader<V> implements ReadHandler<V> {
       group.clock.clearTimeout(timer)
       this.fetchMissing([flight])
     }
-    const isCrowded = group.gets.duplicates > MAX_DUPLICATES
-    const timer = isCrowded ? undefined : group.clock.setTimeout(() => { void send() }, HOLD_BACK)
+    const hasTooManyDuplicates = group.gets.duplicates > MAX_DUPLICATES
+    const timer = hasTooManyDuplicates ? undefined : group.clock.setTimeout(() => { void send() }, HOLD_BACK)
     flight.isHeldBack = true
     earlier.whenOver(() => { void send() })
   }

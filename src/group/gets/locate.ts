@@ -94,7 +94,7 @@ export async function * keysOf<V> (
   prefix: string
 ): AsyncGenerator<string> {
   /** Keys listed by a member that is not their owner on this node's ring. The owner may list them as well. */
-  const strays = new Set<string>()
+  const atOtherMembers = new Set<string>()
   const members = peers.members.ids
   for (const id of members) {
     const orNone = (err: unknown): KeysPage => {
@@ -110,11 +110,11 @@ export async function * keysOf<V> (
         : await peers.network.peer(id).call(KEYS, { group: name, prefix, from }).catch(orNone)
       for (const key of page.keys) {
         if (ring.owner(key) === id) yield key
-        else strays.add(key)
+        else atOtherMembers.add(key)
       }
       from = page.next
     } while (from !== 0)
   }
   // an owner that has joined meanwhile was not asked
-  for (const key of strays) if (!members.includes(ring.owner(key) ?? '')) yield key
+  for (const key of atOtherMembers) if (!members.includes(ring.owner(key) ?? '')) yield key
 }

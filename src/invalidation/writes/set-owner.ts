@@ -55,7 +55,7 @@ export class SetOwner {
     if (group === undefined) throw new GroupNotFoundError(name)
     // the value would never reach the new owner from here. The sender is about to hear of that owner, and tries again
     if (owner !== view.self && ownedLately(key, name) && network.peer(owner).lease !== undefined) {
-      group.doubtOwner(key)
+      group.checkOwner(key)
       throw new Error('the key has just got another owner')
     }
     if (log.has(ticket)) {

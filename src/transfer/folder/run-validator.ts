@@ -111,9 +111,9 @@ export class RunValidator {
     if (haveReported.includes(false)) return undefined
     const hasStrangers = members.some(id => !this.#peers.clients.has(id) && !runs.some(run => run.id === id))
     const judge = new Judge({ runs, ended, hasReported: id => reported.has(id), hasStrangers })
-    const doubts = new Map(ended.map(run => [run, judge.doubtOf(run)]))
-    if ([...doubts.values()].includes('unreported')) return undefined
-    const valid = ended.filter(run => doubts.get(run) === undefined)
+    const obstacles = new Map(ended.map(run => [run, judge.obstacleOf(run)]))
+    if ([...obstacles.values()].includes('unreported')) return undefined
+    const valid = ended.filter(run => obstacles.get(run) === undefined)
     if (valid.length > 0) holdSince(elapsed)
     return valid.sort((a, b) => b.ended - a.ended)
   }

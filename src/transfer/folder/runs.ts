@@ -97,7 +97,7 @@ function between (first: Moment, second: Moment): number | undefined {
  * 'unreported': a process ran longer, and has not reported its removals yet. 'unknown': nobody can report them any
  * more. 'superseded': a later run has restored the values, and saved those that were still of use.
  */
-type Doubt = 'unreported' | 'unknown' | 'superseded' | undefined
+type Obstacle = 'unreported' | 'unknown' | 'superseded' | undefined
 
 interface JudgeInit {
   /** All runs in the folder but that of the process that asks. */
@@ -122,20 +122,19 @@ export class Judge {
     this.#ends = new Map(init.ended.map(each => [nameOfRun(each), each]))
   }
 
-  doubtOf (run: EndedRun): Doubt {
-    const doubts = this.#init.runs.filter(other => nameOfRun(other) !== nameOfRun(run)).map(other => {
+  obstacleOf (run: EndedRun): Obstacle {
+    const obstacles = this.#init.runs.filter(other => nameOfRun(other) !== nameOfRun(run)).map(other => {
       const end = this.#ends.get(nameOfRun(other))
       return end === undefined ? this.ofUnended(other) : this.ofEnded(end, run)
     })
-    if (this.#init.hasStrangers || this.hadOthersElsewhere(run)) doubts.push('unknown')
+    if (this.#init.hasStrangers || this.hadOthersElsewhere(run)) obstacles.push('unknown')
     // what will not change comes first
-    return (
-      doubts.find(doubt => doubt !== undefined && doubt !== 'unreported') ?? doubts.find(doubt => doubt !== undefined)
-    )
+    const found = obstacles.filter(obstacle => obstacle !== undefined)
+    return found.find(obstacle => obstacle !== 'unreported') ?? found[0]
   }
 
   /** Another process is running, or was killed. */
-  ofUnended (other: Run): Doubt {
+  ofUnended (other: Run): Obstacle {
     // 1. A process removes a value, and is killed.
     // 2. The next one has its id, but knows nothing of that removal. So its report does not count.
     if (this.#init.runs.some(({ id, began }) => id === other.id && began > other.began)) return 'unknown'
@@ -143,7 +142,7 @@ export class Judge {
   }
 
   /** Another process has ended, too. */
-  ofEnded (other: EndedRun, run: EndedRun): Doubt {
+  ofEnded (other: EndedRun, run: EndedRun): Obstacle {
     const unmet = unmetSince(run, other)
     // a process that came later may have deleted what a third process left, which this one did not meet either
     if (unmet !== undefined && other.began > run.began) return 'unknown'

@@ -135,7 +135,7 @@ export class FakeGroup implements InvalidatedGroup {
 
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
-  doubtOwner (): void {}
+  checkOwner (): void {}
   store ({ key }: NewValue): void { this.done.push(`store ${key}`) }
   detachAll (): void { this.done.push('detach all') }
   onLapse (): void { this.detachAll() }

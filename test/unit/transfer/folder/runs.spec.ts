@@ -19,7 +19,7 @@ function ended (id: string, began: number, end: number, more: Partial<EndedRun> 
   }
 }
 
-function doubt (
+function judge (
   run: EndedRun,
   {
     others = [],
@@ -33,31 +33,31 @@ function doubt (
     ended: [run, ...ended],
     hasReported: id => told.includes(id),
     hasStrangers
-  }).doubtOf(run)
+  }).obstacleOf(run)
 }
 
 describe('the saved values of a stopped process', () => {
   it('are valid if it was the last process to stop', () => {
-    expect(doubt(ended('a', 1, 2))).to.equal(undefined)
-    expect(doubt(ended('b', 2, 4), { ended: [ended('a', 1, 3)] })).to.equal(undefined)
+    expect(judge(ended('a', 1, 2))).to.equal(undefined)
+    expect(judge(ended('b', 2, 4), { ended: [ended('a', 1, 3)] })).to.equal(undefined)
   })
 
   it('are not trusted if a process that outlived it was killed without reporting its removals', () => {
-    expect(doubt(ended('a', 1, 3), { others: [{ id: 'b', began: 2 }] })).to.equal('unreported')
-    expect(doubt(ended('a', 1, 3), { others: [{ id: 'b', began: 4 }] })).to.equal('unreported')
-    expect(doubt(ended('a', 1, 3, { others: ['elsewhere'] }), { told: ['elsewhere'] })).to.equal('unknown')
+    expect(judge(ended('a', 1, 3), { others: [{ id: 'b', began: 2 }] })).to.equal('unreported')
+    expect(judge(ended('a', 1, 3), { others: [{ id: 'b', began: 4 }] })).to.equal('unreported')
+    expect(judge(ended('a', 1, 3, { others: ['elsewhere'] }), { told: ['elsewhere'] })).to.equal('unknown')
   })
 
   it('are not trusted while a member does not share the folder', () => {
-    expect(doubt(ended('a', 1, 3), { hasStrangers: true })).to.equal('unknown')
+    expect(judge(ended('a', 1, 3), { hasStrangers: true })).to.equal('unknown')
   })
 
   it('are not trusted if it was partitioned from a peer for longer than the log of that peer covers', () => {
     for (const [ago, expected] of [[4_000, undefined], [4_001, 'unknown']] as const) {
-      expect(doubt(ended('a', 1, 4, { lost: [['b', ago]] }), { ended: [ended('b', 2, 3, { completeFor: 4_000 })] }))
+      expect(judge(ended('a', 1, 4, { lost: [['b', ago]] }), { ended: [ended('b', 2, 3, { completeFor: 4_000 })] }))
         .to.equal(expected)
       expect(
-        doubt(ended('a', 1, 4, { lost: [['b', ago - 1_000]] }), { ended: [ended('b', 2, 5, { completeFor: 4_000 })] })
+        judge(ended('a', 1, 4, { lost: [['b', ago - 1_000]] }), { ended: [ended('b', 2, 5, { completeFor: 4_000 })] })
       ).to.equal(expected)
     }
   })
@@ -70,34 +70,34 @@ describe('the saved values of a stopped process', () => {
       [['2.b'], 1_999, undefined],
       [['0.b'], 1_999, 'unknown']
     ] as const) {
-      expect(doubt(ended('a', 2, 900, { met: { since, lives: runs } }), { ended: [ended('b', 2, 3, { completeFor })] }))
+      expect(judge(ended('a', 2, 900, { met: { since, lives: runs } }), { ended: [ended('b', 2, 3, { completeFor })] }))
         .to.equal(expected)
     }
   })
 
   it('are valid if a process that outlived it is running and reports its removals', () => {
-    expect(doubt(ended('a', 1, 3, { others: ['b'] }), { others: [{ id: 'b', began: 2 }], told: ['b'] }))
+    expect(judge(ended('a', 1, 3, { others: ['b'] }), { others: [{ id: 'b', began: 2 }], told: ['b'] }))
       .to.equal(undefined)
   })
 
   it('are valid if a process that outlived it has stopped and saved all removals since', () => {
-    expect(doubt(ended('a', 1, 3, { others: ['b'] }), { ended: [ended('b', 2, 4)] })).to.equal(undefined)
-    expect(doubt(ended('a', 1, 3, { others: ['b'] }), { ended: [ended('b', 2, 8, { completeFor: 4_000 })] }))
+    expect(judge(ended('a', 1, 3, { others: ['b'] }), { ended: [ended('b', 2, 4)] })).to.equal(undefined)
+    expect(judge(ended('a', 1, 3, { others: ['b'] }), { ended: [ended('b', 2, 8, { completeFor: 4_000 })] }))
       .to.equal('unknown')
   })
 
   it('are not trusted if its clock disagrees with that of a process that outlived it', () => {
-    expect(doubt(ended('a', 1, 3), { ended: [ended('b', 2, 4, { at: { time: 4_000, uptime: 4_000 + HOUR } })] }))
+    expect(judge(ended('a', 1, 3), { ended: [ended('b', 2, 4, { at: { time: 4_000, uptime: 4_000 + HOUR } })] }))
       .to.equal('unknown')
   })
 
   it('are not trusted if a new process reuses the id of a killed one', () => {
-    expect(doubt(ended('a', 1, 3), { others: [{ id: 'b', began: 2 }, { id: 'b', began: 4 }], told: ['b'] }))
+    expect(judge(ended('a', 1, 3), { others: [{ id: 'b', began: 2 }, { id: 'b', began: 4 }], told: ['b'] }))
       .to.equal('unknown')
   })
 
   it('are superseded once a later process has started and stopped', () => {
-    expect(doubt(ended('a', 1, 2), { ended: [ended('b', 3, 4)] })).to.equal('superseded')
+    expect(judge(ended('a', 1, 2), { ended: [ended('b', 3, 4)] })).to.equal('superseded')
   })
 })
 
