@@ -671,8 +671,8 @@ export interface Group<V, Absent = never> {
   ): Promise<T>
   /**
    * Returns the value of a key, or makes it with the caller's own function. On a miss, one caller in the whole cluster
-   * runs its `load`, in its own process. The other callers wait for that value; if the load fails, the next caller's
-   * `load` runs. A hit costs what `get` costs. It is meant for groups without a loader.
+   * runs its `load`, in its own process. The other callers wait for that value. If the load fails, each process tries
+   * the `load` of one more caller. A hit costs what `get` costs. It is meant for groups without a loader.
    *
    * `load` runs in its caller's async context, so wrap transactions in `cache.write`. To reload a stale value, it runs
    * while its caller waits. `context: 'none'` changes both.
