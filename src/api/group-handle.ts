@@ -297,7 +297,8 @@ export class GroupHandle<V> implements Group<V> {
     this.#host.onMake()
     const now = group.clock.now()
     const isCounted = report?.counted !== 'nothing'
-    if (((unstoredValue(group, key) ?? group.memory.describe(key, now, 'fresh'))?.ttl ?? 0) > 0) {
+    const held = unstoredValue(group, key) ?? group.memory.describe(key, now, 'fresh')
+    if (typeof held === 'object' && held.ttl > 0) {
       return { value: (isCounted ? group.reader.lookUp(key, now, currentDependencies()) : this.peek(key)) as V }
     }
     if (isCounted) group.counts.gets++
@@ -342,7 +343,8 @@ export class GroupHandle<V> implements Group<V> {
     const now = group.clock.now()
     const unstored = unstoredValue(group, key)
     const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
-    noteRead(group.reads, currentDependencies(), held)
+    noteRead(group.reads, currentDependencies(), held === 'overtaken' ? undefined : held)
+    if (unstored === 'overtaken') return undefined
     if (unstored !== undefined) return group.decode(key, unstored)
     const value = memory.peekDecoded(key, now)
     if (value !== MISS) return value

@@ -233,8 +233,14 @@ export class GroupState<V> {
    * @returns a function that ends the wait, unless nothing is watched
    */
   whenStalled (member: string, onStall: () => void): (() => void) | undefined {
+    const delay = this.hedgeDelay
+    return delay === Infinity ? undefined : this.peers.network.peer(member).stalls.watch(delay, onStall)
+  }
+
+  /** Milliseconds; Infinity for `hedge: false`. */
+  get hedgeDelay (): number {
     const { hedge = Math.max(DEFAULT_HEDGE, HEDGE_LOADS * this.times.typical) } = this.settings
-    return hedge === false ? undefined : this.peers.network.peer(member).stalls.watch(hedge, onStall)
+    return hedge === false ? Infinity : hedge
   }
 
   /** Whether a get ends with a miss if the key's owner has stalled, and no other member has the value. */

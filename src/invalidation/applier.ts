@@ -9,10 +9,13 @@ import type { Part, RemovalLog } from './removal-log.js'
 export class Applier {
   readonly #ports: Ports
   readonly #log: RemovalLog
+  readonly #onNew: (announced: Announced) => void
 
-  constructor (ports: Ports, log: RemovalLog) {
+  /** @param onNew - is called for each removal that drops this member's own values */
+  constructor (ports: Ports, log: RemovalLog, onNew: (announced: Announced) => void) {
     this.#ports = ports
     this.#log = log
+    this.#onNew = onNew
   }
 
   /**
@@ -39,6 +42,7 @@ export class Applier {
       if (part !== undefined || this.isNew(announced)) {
         this.#log.add(announced, part)
         this.invalidate(removal)
+        this.#onNew(announced)
         // the value of a set may be a fallback value here, and has been under a bar since it was stored
       } else if (this.#log.partOf(ticket) !== 'stored') this.invalidateCopies(removal)
     }

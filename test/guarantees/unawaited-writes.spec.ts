@@ -158,3 +158,59 @@ describe('a write that nobody awaits', () => {
     }
   }
 })
+
+describe('a set that is not stored yet', () => {
+  useVirtualTime()
+  const HEDGE = 50
+
+  for (const [name, remove] of Object.entries(REMOVALS)) {
+    for (const blocked of ['its owner', 'an earlier removal'] as const) {
+      it(`is not served after a removal by another process, while it waits for ${blocked}: ${name}`, async () => {
+        const cluster = await startCluster(['a', 'b', 'c'])
+        const { a, b } = await cluster.group({ load: undefined, hedge: HEDGE })
+        const key = cluster.key(blocked === 'its owner' ? 'c' : 'b')
+        await b.set(key, 'old')
+        const releases = [cluster.hold('a', 'c'), cluster.hold('b', 'c')]
+        const writes = [blocked === 'its owner' ? undefined : b.remove(key), b.set(key, 'new', TAGGED)]
+        await sleep(1)
+        expect(await b.get(key)).to.equal('new')
+        writes.push(remove(a, key) as Promise<void>)
+        await sleep(AT_ONCE)
+        const reads = Promise.all([b.get(key), b.getMany([key]), Promise.resolve(b.peek(key))])
+        expect(await duration(reads)).to.be.below(AT_ONCE)
+        expect(await reads).to.deep.equal([undefined, [undefined], undefined])
+        expect([await b.has(key), await b.getOrSet(key, () => 'made')]).to.deep.equal([false, 'made'])
+        expect(await b.claim(key)).to.have.keys('set', 'release')
+        for (const release of releases) release()
+        await Promise.all(writes)
+      })
+    }
+  }
+
+  it("gives way to the loader after a removal by another process, and does not keep the loader's value", async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, b } = await cluster.group({ load: () => 'loaded', hedge: HEDGE })
+    const key = cluster.key('c')
+    const releases = [cluster.hold('a', 'c'), cluster.hold('b', 'c')]
+    const writes = [b.set(key, 'new'), a.remove(key)]
+    await sleep(AT_ONCE)
+    expect([await b.get(key), b.peek(key)]).to.deep.equal(['loaded', undefined])
+    for (const release of releases) release()
+    await Promise.all(writes)
+  })
+
+  it('is not lost to a get that comes after the set of another process', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, b } = await cluster.group({ load: undefined, hedge: HEDGE })
+    const key = cluster.key('a')
+    const release = cluster.hold('b', 'a')
+    const writes = [b.set(key, 'of b'), a.set(key, 'of a')]
+    await sleep(10)
+    expect(b.peek(key)).to.equal(undefined)
+    const read = b.get(key)
+    await sleep(10)
+    release()
+    expect(await read).to.equal('of b')
+    await Promise.all(writes)
+  })
+})

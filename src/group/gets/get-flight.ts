@@ -16,6 +16,8 @@ export class GetFlight extends Flight<GetKind> {
   isCounted = true
   /** Its request has not left yet; see {@link GroupReader.fetchAfter}. */
   isHeldBack = false
+  /** It has waited for a set of this process; see {@link GroupReader.waitsForSet}. */
+  hasAwaitedSet = false
   /** Present if its callers can make the value. */
   offer: MakeOffer | undefined = undefined
   /** The latest request to another member that has its key. */

@@ -67,6 +67,10 @@ export class GroupReader<V> implements ReadHandler<V> {
     counts.gets++
     if (--usage.left < 0) usage.look(group.name, key)
     const unstored = unstoredValue(group, key)
+    if (unstored === 'overtaken') {
+      dependencies?.read(reads)
+      return MISS
+    }
     if (unstored !== undefined) {
       counts.hotHits++
       memory.hit = unstored.ttl > 0 ? 'copy' : 'stale'
@@ -127,6 +131,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     const loadsHere = group.settings.loadAt === 'caller' && group.isReadThrough
     const earlierRemovals = group.peers.removals.earlierRemovals()
     for (const flight of flights) {
+      if (this.waitsForSet(flight)) continue
       flight.earlierRemovals = earlierRemovals
       if (loadsHere) flight.offer ??= this.offerLoader()
       const owner = group.remoteOwner(flight.key)
@@ -143,6 +148,36 @@ export class GroupReader<V> implements ReadHandler<V> {
     }
     // a request belongs to one trace, so traced gets cannot share it
     if (RPC.start.hasSubscribers || LOAD.start.hasSubscribers) this.sendAll()
+  }
+
+  /**
+   * Holds a flight back while a set of its key is overtaken (see own-writes.ts), because other members may have a value
+   * from before that set. If the set takes longer than a hedge would wait, the value is made here and not kept, or the
+   * get misses.
+   *
+   * @returns whether it does
+   */
+  private waitsForSet (flight: GetFlight): boolean {
+    const { group } = this
+    const { key } = flight
+    if (flight.hasAwaitedSet || !group.peers.removals.hasSets) return false
+    const canMake = flight.offer !== undefined || group.isReadThrough
+    const patience = canMake || group.missesIfStalled(key) ? group.hedgeDelay : Infinity
+    const decided = group.peers.removals.untilDecided(group.name, key, patience)
+    if (decided === undefined) return false
+    flight.hasAwaitedSet = true
+    void decided.then(isInTime => {
+      if (flight.isOver) return
+      if (isInTime) this.fetchMissing([flight])
+      else if (canMake) {
+        flight.offer ??= new MakeOffer({}, 'make')
+        this.onTurn(flight, NO_TURN)
+      } else {
+        if (flight.isCounted) group.counts.misses++
+        flight.settle(NOTHING)
+      }
+    })
+    return true
   }
 
   /** As {@link fetch}, for flights that have waited, so that their values may be in memory by now. */

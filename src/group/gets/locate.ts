@@ -77,9 +77,10 @@ function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefine
 
 /** Asks for {@link findAge}, which a copy does not tell: the owner, or else the member that finds the replica. */
 export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
-  const { name, ring, peers: { self, network } } = group
+  const { name, ring, peers: { self, network, removals } } = group
   const unstored = unstoredValue(group, key)
-  if (unstored !== undefined) return toAge(unstored)
+  if (typeof unstored === 'object') return toAge(unstored)
+  if (unstored === 'overtaken' && await removals.untilDecided(name, key, group.hedgeDelay) === false) return undefined
   const ask = (member = self): Promise<Age | undefined> =>
     member === self ? findAge(group, key) : network.peer(member).call(HOW_OLD, { group: name, key })
   const owner = ring.owner(key) ?? self

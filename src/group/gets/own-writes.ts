@@ -5,10 +5,19 @@ import type { Content } from '../../store/types.js'
 import type { GetFlight } from './get-flight.js'
 import type { GroupState } from '../group-state.js'
 
-/** The value that this process has last set for a key, if the owner may not have it yet. */
-export function unstoredValue<V> (group: GroupState<V>, key: string): Content | undefined {
+/**
+ * The value that this process has last set for a key, if the owner may not have it yet.
+ *
+ * 'overtaken' = another member has written the value since, and only the owner can put the two writes in order. A read
+ * must then use neither that value nor an older one from memory. Otherwise a removal seems to have no effect:
+ * 1. The owner is frozen. This process sets a permission.
+ * 2. Another process removes it, and this one applies that removal.
+ * 3. This process serves the permission for as long as its set waits.
+ */
+export function unstoredValue<V> (group: GroupState<V>, key: string): Content | 'overtaken' | undefined {
   const newValue = group.peers.removals.unstoredValue(group.name, key)
   if (newValue === undefined || group.lacksQuorum) return undefined
+  if (newValue === 'overtaken') return newValue
   // a copy, because a reader of raw bytes could otherwise change what is about to be sent
   return { bytes: new Uint8Array(newValue.bytes), ttl: newValue.ttl, tags: newValue.tags }
 }

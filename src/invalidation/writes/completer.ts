@@ -7,7 +7,7 @@ import { InvalidationIncompleteError, notStarted } from '../../base/errors.js'
 import { hash32 } from '../../ring/hash-ring.js'
 import { PING } from '../../rpc/messages/cluster.js'
 import { inFrames, weightOf } from '../../rpc/wire/removal-frames.js'
-import { newTicket, type Announced, type Removal } from '../../base/removal.js'
+import { newTicket, type Announced, type Removal, type Ticket } from '../../base/removal.js'
 import { pause, within } from '../../util/clock.js'
 import { VERDICTS_WITHIN } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
@@ -31,11 +31,18 @@ export class Completer {
   readonly #broadcaster: Broadcaster
   readonly #fence: ReadFence
   readonly #awaited = new Map<string, Awaited>()
+  /** Those of the broadcasts in progress. */
+  readonly #tickets = new Set<Ticket>()
 
   constructor (ports: Ports, broadcaster: Broadcaster, fence: ReadFence) {
     this.#ports = ports
     this.#broadcaster = broadcaster
     this.#fence = fence
+  }
+
+  /** Whether a removal is one of this member's callers, and in progress. */
+  isOwn (ticket: Ticket): boolean {
+    return this.#tickets.has(ticket)
   }
 
   onLost (id: string): void {
@@ -73,6 +80,15 @@ export class Completer {
 
   /** As {@link remove}, for one frame of a write that has started. */
   async complete (removals: readonly Announced[], callers: readonly Caller[]): Promise<void> {
+    for (const { ticket } of removals) this.#tickets.add(ticket)
+    try {
+      await this.#broadcast(removals, callers)
+    } finally {
+      for (const { ticket } of removals) this.#tickets.delete(ticket)
+    }
+  }
+
+  async #broadcast (removals: readonly Announced[], callers: readonly Caller[]): Promise<void> {
     const { view, clock, network, quorum = 0 } = this.#ports
     const { group } = (removals[0] as Announced).removal
     this.checkQuorum(removals)

@@ -7,7 +7,7 @@
 // write-order.ts decides when it starts, and whether it is discarded.
 
 import { InvalidationIncompleteError } from '../../base/errors.js'
-import { removalOf, type Announced, type KeyRemoval, type NewValue } from '../../base/removal.js'
+import { removalOf, type Announced, type KeyRemoval, type NewValue, type Ticket } from '../../base/removal.js'
 import { repetitionOf } from '../broadcast/machine.js'
 import type { Applier } from '../applier.js'
 import type { Completer } from './completer.js'
@@ -27,6 +27,8 @@ export class PendingSet {
   state: 'waiting' | 'storing' | 'stored' | 'discarded' = 'waiting'
   /** Undefined once it will not be sent again. */
   newValue: NewValue | undefined
+  /** Another member's write of the value has arrived since the call, and may be the later one. */
+  isOvertaken = false
   subjects: readonly string[] = []
   /** The last caller has given the value. The values of the earlier callers were replaced while they waited. */
   readonly callers: Caller[] = []
@@ -38,6 +40,8 @@ export class PendingSet {
   readonly #onEnd: (set: PendingSet) => void
   /** Made only if a later write waits for it. */
   #stored: PromiseWithResolvers<void> | undefined
+  /** Made only if a get waits for it. */
+  #discarded: PromiseWithResolvers<void> | undefined
   #wait: 'all' | 'owner' = 'owner'
   #sent: Announced | undefined
   #mayRepeat = true
@@ -60,6 +64,15 @@ export class PendingSet {
     return (this.#stored ??= Promise.withResolvers()).promise
   }
 
+  /** For a set that is waiting or storing: as {@link stored}, but also resolves as soon as the set is discarded. */
+  get decided (): Promise<void> {
+    return Promise.race([this.stored, (this.#discarded ??= Promise.withResolvers()).promise])
+  }
+
+  get ticket (): Ticket | undefined {
+    return this.#sent?.ticket
+  }
+
   /** Whether the value may be on its way to the owner. */
   get isInTransit (): boolean {
     return this.state === 'storing' || (this.state === 'discarded' && this.#sent !== undefined)
@@ -68,6 +81,7 @@ export class PendingSet {
   /** @param wait - 'owner' = this caller waits only for the first step */
   replace (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): void {
     this.newValue = newValue
+    this.isOvertaken = false
     this.callers.push(caller)
     if (wait === 'all') this.#wait = wait
   }
@@ -101,6 +115,7 @@ export class PendingSet {
     this.state = 'discarded'
     this.newValue = undefined
     applier.invalidate(removal)
+    this.#discarded?.resolve()
     remove(this.#sent && [this.#sent, repetitionOf(this.#sent)]).then(() => { this.#end() }, (err: unknown) => {
       const [owner] = err instanceof InvalidationIncompleteError ? err.members : []
       this.#end(owner === undefined ? err : setter.unreachable(group, key, String(owner), err))

@@ -2,7 +2,7 @@
 // that are in progress. write-order.ts carries the writes out.
 
 import { idOf, namesOf, removalOf, type KeyRemoval, type NewValue, type Removal } from '../../base/removal.js'
-import { rightAfter } from '../../util/clock.js'
+import { rightAfter, within } from '../../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_REMOVED_TAGS } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
 import { BulkSets, MAX_SETS, type Bulk } from './bulk-sets.js'
@@ -105,12 +105,31 @@ export class Remover {
     return bulk.keys.size > MAX_SETS ? this.#parts.calls.run(bulk.group, run, { maxWait: Infinity }) : run()
   }
 
-  /** The value that a get has to return because this process has set it, although its owner may not have it yet. */
-  unstoredValue (group: string, key: string): NewValue | undefined {
+  get hasSets (): boolean {
+    return this.#order.hasSets
+  }
+
+  /**
+   * The value that a get has to return because this process has set it, although its owner may not have it yet.
+   * 'overtaken' = there is one, but another member has written the value since.
+   */
+  unstoredValue (group: string, key: string): NewValue | 'overtaken' | undefined {
     if (!this.#order.hasSets && this.#bulks.isEmpty) return undefined
     this.#flush()
     this.#bulks.hurry(group, key)
-    return this.#order.unstoredValue(group, key)
+    const set = this.#order.unstoredSet(group, key)
+    return set?.isOvertaken === true ? 'overtaken' : set?.newValue
+  }
+
+  /**
+   * Waits until the overtaken set of a key is stored or discarded, for at most `ms` milliseconds.
+   * @returns undefined if there is no such set; else whether that has happened in time
+   */
+  untilDecided (group: string, key: string, ms: number): Promise<boolean> | undefined {
+    const set = this.#order.unstoredSet(group, key)
+    if (set?.isOvertaken !== true) return undefined
+    const decided = set.decided.then(() => true)
+    return ms === Infinity ? decided : within(this.#ports.awake, ms, decided, () => false)
   }
 
   /** The removals that a get has to see although they are still in progress, if there are any. */

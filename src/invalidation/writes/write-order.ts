@@ -47,10 +47,19 @@ export class WriteOrder {
     for (const each of [this.#sets, this.#listedByKey, this.#removals, this.#unlisted, this.#parts.own]) each.clear()
   }
 
-  /** The value of the last set of a key, until the owner has it. */
-  unstoredValue (group: string, key: string): NewValue | undefined {
+  /** The last set of a key, until it is stored or discarded. */
+  unstoredSet (group: string, key: string): PendingSet | undefined {
     const last = this.#setsOf([subjectOf('keys', group, key)]).at(-1)
-    return last?.state === 'stored' ? undefined : last?.newValue
+    return last?.state === 'waiting' || last?.state === 'storing' ? last : undefined
+  }
+
+  /** Marks the sets whose values another member's write names; see group/gets/own-writes.ts. */
+  onHeard ({ ticket, removal }: Announced): void {
+    if (!this.hasSets || this.#parts.completer.isOwn(ticket)) return
+    if (removal.kind !== 'keys') this.#listByTags()
+    const sets = this.#setsOf(subjectsOf([removal]))
+    if (sets.some(set => set.ticket === ticket)) return
+    for (const set of sets) set.isOvertaken = true
   }
 
   /** Whether removals concern a set in progress, and so take longer than others. */

@@ -17,7 +17,8 @@ async function setUp (): Promise<{ pair: RpcPair, view: View, remove: () => void
   const view = new View(NEAR.toString(), {})
   await pair.near.network.peer(FAR).call(PING, undefined)
   const { clock, near: { network } } = pair
-  const applier = new Applier({ view, network, clock, groups: new Map() } as never, new RemovalLog(clock, () => true))
+  const ports = { view, network, clock, groups: new Map() } as never
+  const applier = new Applier(ports, new RemovalLog(clock, () => true), () => {})
   return { pair, view, remove: () => { applier.hear([{ ticket: 1, removal: { kind: 'all', group: 'g' } }]) } }
 }
 
