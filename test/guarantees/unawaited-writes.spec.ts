@@ -171,7 +171,7 @@ describe('a set that is not stored yet', () => {
         const key = cluster.key(blocked === 'its owner' ? 'c' : 'b')
         await b.set(key, 'old')
         const releases = [cluster.hold('a', 'c'), cluster.hold('b', 'c')]
-        const writes = [blocked === 'its owner' ? undefined : b.remove(key), b.set(key, 'new', TAGGED)]
+        const writes = [...blocked === 'its owner' ? [] : [b.remove(key)], b.set(key, 'new', TAGGED)]
         await sleep(1)
         expect(await b.get(key)).to.equal('new')
         writes.push(remove(a, key) as Promise<void>)
