@@ -279,8 +279,11 @@ export class Checker {
       if (this.#init.quorum !== undefined) return bars.coverAll(network.processes.values(), key, called)
       const covered = this.#coverage.of(change, i)
       const owner = this.#coverage.ownerOf(key, node)
+      // a client that has lost all owners in a partition is on its own side until it has met one again
+      const since = ({ isClient, core, lostAt }: SimNode, other: SimNode): number =>
+        Math.min(change.calledAt, isClient && core.view.ownerCount === 0 ? lostAt.get(other.id) ?? Infinity : Infinity)
       const isApart = (process: SimNode): boolean =>
-        [node, owner].some(other => other !== undefined && network.wasCut(process, other, change.calledAt))
+        [node, owner].some(other => other !== undefined && network.wasCut(process, other, since(process, other)))
       const isWhole = [...network.processes.values()].every(process => covered.has(process) && !isApart(process))
       bars.lasting.add(key, called, isWhole ? undefined : covered)
       for (const process of covered) {
