@@ -14,7 +14,7 @@ const ROWS: Array<[string, (figures: Figures) => string]> = [
   ['One worker killed: p99', ({ kill }) => ms(kill.p99)],
   ['Failed requests: rolling restart, kill', ({ deploy, kill }) => `${deploy.failed}, ${kill.failed}`],
   [
-    'Stale reads',
+    'Outdated reads',
     ({ cold, warmUp, warm, steady, deploy, kill }) =>
       whole(cold.stale + warmUp.stale + warm.stale + steady.stale + deploy.stale + kill.stale)
   ]

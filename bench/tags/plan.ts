@@ -75,7 +75,7 @@ export function table (results: ReadonlyMap<string, Figures>, { rate, replaced }
     ['One process killed: median, p99', ({ kill }) => spread(kill)],
     ['Requests sent again: replaced, killed', ({ deploy, kill }) => `${deploy.retried}, ${kill.retried}`],
     ['Failed requests', figures => whole(total(figures, 'failed'))],
-    ['Stale responses', figures => whole(total(figures, 'stale'))]
+    ['Outdated responses', figures => whole(total(figures, 'stale'))]
   ]
   return markdownTable([...results.keys()], rows.map(([name, cell]) => [name, ...Array.from(results.values(), cell)]))
 }
