@@ -27,9 +27,9 @@ const FOR_INTEGRATIONS = /^(index\.ts|base\/|util\/|usage\/index\.ts)/
 
 interface Import { from: string, to: string, isType: boolean }
 
-function sourceFiles (): string[] {
+function sourceFiles (names = /\.ts$/): string[] {
   return readdirSync(SRC, { recursive: true, encoding: 'utf8' })
-    .filter(file => file.endsWith('.ts'))
+    .filter(file => names.test(file))
     .map(file => normalize(file))
 }
 
@@ -39,8 +39,9 @@ function importsOf (file: string): Import[] {
   return [...found].map(([, type, to]) => ({ from: file, to: to as string, isType: type !== undefined }))
 }
 
+/** Also finds the types that the live page imports in its comments. */
 function dynamicImportsOf (file: string): Import[] {
-  const found = readFileSync(join(SRC, file), 'utf8').matchAll(/\bimport\('(\.[^']+)'\)/g)
+  const found = readFileSync(join(SRC, file), 'utf8').matchAll(/(?:\bimport\(|@import \{[^}]*\} from )'(\.[^']+)'/g)
   return [...found].map(([, to]) => ({ from: file, to: to as string, isType: false }))
 }
 
@@ -119,7 +120,7 @@ describe('the layers', () => {
 })
 
 describe('the parts', () => {
-  const imports = sourceFiles().flatMap(file => [...importsOf(file), ...dynamicImportsOf(file)])
+  const imports = sourceFiles(/\.[jt]s$/).flatMap(file => [...importsOf(file), ...dynamicImportsOf(file)])
   const those = (isWrong: (from: string, to: string) => boolean): string[] => imports.flatMap(link => {
     const to = target(link)
     return to !== undefined && isWrong(link.from, to) ? `${link.from} imports ${to}` : []

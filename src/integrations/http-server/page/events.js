@@ -4,7 +4,7 @@
 import { count, duration } from './format.js'
 
 /** @typedef {import('../dashboard/timeline.js').Mark} Mark */
-/** @typedef {import('../../../usage/rates.js').Rates} Rates */
+/** @typedef {import('../../../usage/index.js').Rates} Rates */
 /** @typedef {{ at: number } & Record<keyof Rates, number | null>} Sample */
 
 /** Milliseconds without a snapshot after which what is shown counts as outdated. */
