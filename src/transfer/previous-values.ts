@@ -91,8 +91,13 @@ export class PreviousValues {
   }
 
   async #fetch (keys: readonly string[], stalled: ReadonlySet<string>): Promise<FetchedValues> {
-    const { clock, awake } = this.#context
-    const { memory, settings, copies } = this.#group
+    const { clock, awake, coherence: { own, log } } = this.#context
+    const { name, memory, settings, copies } = this.#group
+    // The log does not show a removal of this process before its leader's BAR. Without this check a read is outdated:
+    // 1. This process removes a key, and drops its replica. Another replica of the old value is on its way.
+    // 2. That replica arrives, and the owner stalls.
+    // 3. The next get of this process takes the replica.
+    const isRemoved = own.unlogged(log)
     // a stalled member would not answer its probe
     if (stalled.size === 0) await this.#group.sources.firstProbes
     // this member may be asking the others right now whether the replicas of a member that has gone are safe
@@ -134,7 +139,7 @@ export class PreviousValues {
       if (owned !== undefined) return { ...owned, isHeld: true }
       const found = held[i] ?? values.get(key)
       const waited = clock.now() - (values.get(key)?.askedAt ?? now)
-      if (found === undefined || found.ttl < waited) return undefined
+      if (found === undefined || found.ttl < waited || isRemoved(name, key, found.tags)) return undefined
       this.#group.takenOver++
       return { ...found, ttl: found.ttl - waited, age: (found.age ?? 0) + waited, isHeld: found === held[i] }
     })

@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { Keyv } from 'keyv'
 import { KeyvGroupcache } from '../../src/integrations/keyv/index.js'
+import { REPLICA_DELAY } from '../../src/util/constants.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { abortedAfter, duration, sleep } from '../support/virtual-time.js'
@@ -97,6 +98,35 @@ describe('a write that nobody awaits', () => {
     expect(await owner.get(key)).to.equal(undefined)
     for (const release of releases) release()
     await Promise.all(writes)
+  })
+
+  it('is seen although a replica of the old value arrives after it, and the owner stalls', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    let row = 'old'
+    const { a, b } = await cluster.group({ load: () => row, copies: 2, hedge: 20 })
+    const key = cluster.key('a', 'b')
+    await a.get(cluster.key('a', 'c'))
+    await sleep(1_000)
+    // b's removal will go to a, which is leading
+    const releases = [cluster.hold('c', 'a')]
+    const earlier = a.remove('another key')
+    await sleep(1)
+    // let the offer of the replica and b's request for it pass, but not the answer
+    let release = cluster.hold('b', 'a')
+    await a.get(key)
+    await sleep(REPLICA_DELAY + 10)
+    const deliverReplica = cluster.hold('a', 'b')
+    release()
+    await sleep(1)
+    release = cluster.hold('b', 'a')
+    row = 'new'
+    const removal = b.remove(key)
+    deliverReplica()
+    await sleep(1)
+    expect(b.stats().replicaItems).to.equal(1)
+    expect(await b.get(key)).to.equal('new')
+    for (const each of [release, ...releases]) each()
+    await Promise.all([earlier, removal])
   })
 
   it('is seen through Keyv', async () => {

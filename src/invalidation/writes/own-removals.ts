@@ -90,8 +90,13 @@ export class OwnRemovals {
    * @param after - a {@link position}; earlier removals do not count
    */
   isUnlogged ({ group, key, tags }: NewValue, log: Pick<RemovalLog, 'has'>, after = 0): boolean {
+    return this.unlogged(log, after)(group, key, tags)
+  }
+
+  /** Returns {@link isUnlogged} as of now, for values that are yet to arrive. */
+  unlogged (log: Pick<RemovalLog, 'has'>, after = 0): (group: string, key: string, tags: readonly string[]) => boolean {
     const unlogged = [...this.#open].filter(own => own.beganAt > after && !own.tickets.every(ticket => log.has(ticket)))
-    return unlogged.length > 0 && unlogged.some(concerning(group, key, tags))
+    return (group, key, tags) => unlogged.length > 0 && unlogged.some(concerning(group, key, tags))
   }
 
   /** Returns the removals in progress, if there are any. */
