@@ -5,8 +5,8 @@ import { Keyv } from 'keyv'
 import { KeyvGroupcache } from '../../src/integrations/keyv/index.js'
 import { REPLICA_DELAY } from '../../src/util/constants.js'
 import { rejection } from '../support/thrown.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { abortedAfter, duration, sleep } from '../support/virtual-time.js'
+import { sharedCluster, startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
+import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.js'
 import type { Group, SetOptions } from '../../src/index.js'
 
 type Write = (group: Group<string>, key: string, options?: SetOptions) => Promise<unknown>
@@ -27,6 +27,12 @@ const REMOVALS: Record<string, Write> = {
   removeByTag: group => group.removeByTag('t'),
   expire: (group, key) => group.expire(key),
   clear: group => group.clear()
+}
+
+/** The members in the order of their ids. Where several could lead a write, the first one does. */
+function byId<Name extends string> (cluster: VirtualCluster<Name>, names: Name[]): [Name, Name, Name] {
+  const idOf = (name: Name): string => String(cluster.member(name).peerId)
+  return names.toSorted((x, y) => idOf(x) < idOf(y) ? -1 : 1) as [Name, Name, Name]
 }
 
 describe('a write that nobody awaits', () => {
@@ -166,6 +172,74 @@ describe('a write that nobody awaits', () => {
       })
     }
   }
+
+  for (const [name, write] of Object.entries({ ...SETS, ...REMOVALS })) {
+    it(`does not wait behind the broadcast of a member that is blocked: ${name}`, async () => {
+      const cluster = await startCluster(['a', 'b', 'c'])
+      const { a, b, c } = await cluster.group({ load: undefined })
+      const key = cluster.key('a')
+      await a.set(key, 'old', TAGGED)
+      await b.get(key)
+      const releases = [cluster.hold('a', 'c'), cluster.hold('b', 'c')]
+      const earlier = c.remove('another key')
+      await sleep(1)
+      expect(b.peek(key)).to.equal('old')
+      const writing = write(a, key)
+      await sleep(AT_ONCE)
+      expect(b.peek(key)).to.equal(undefined)
+      for (const release of releases) release()
+      await Promise.all([earlier, writing])
+      expect(await c.get(key)).to.equal(name in SETS ? 'new' : undefined)
+    })
+  }
+
+  it('does not wait for a blocked member, just after its own process was frozen', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const groups = await cluster.group({ load: undefined })
+    const [blocked, remover, owner] = byId(cluster, ['a', 'b', 'c'])
+    cluster.stall(3_000)
+    await sleep(1_000)
+    const key = cluster.key(owner)
+    await groups[remover].set(key, 'old')
+    const releases = [cluster.hold(remover, blocked), cluster.hold(owner, blocked)]
+    const removal = groups[remover].clear()
+    await sleep(AT_ONCE)
+    expect(groups[owner].peek(key)).to.equal(undefined)
+    for (const release of releases) release()
+    await removal
+  })
+
+  it('goes from a client through the second store, while the first one is blocked', async () => {
+    const cluster = await startCluster(['a', 'b', 'c', 'd'], name => name < 'c' ? { store: true } : { weight: 0 })
+    const { c, d } = await cluster.group({ load: undefined })
+    const [blocked, owner] = byId(cluster, ['a', 'b'])
+    const key = cluster.key(owner)
+    await c.set(key, 'old')
+    await eventually(async () => await d.get(key) === d.peek(key))
+    expect(d.peek(key)).to.equal('old')
+    const releases = (['c', 'd', owner] as const).map(from => cluster.hold(from, blocked))
+    const removal = c.clear()
+    await sleep(AT_ONCE)
+    expect(d.peek(key)).to.equal(undefined)
+    for (const release of releases) release()
+    await removal
+  })
+
+  it('is not repeated because its leader has paused for a moment', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, b, c } = await cluster.group({ load: undefined })
+    const key = cluster.key('b')
+    await b.set(key, 'old', TAGGED)
+    const releases = [cluster.hold('a', 'c'), cluster.hold('b', 'c')]
+    const earlier = c.remove('another key')
+    await sleep(1)
+    const removal = a.removeByTag('t')
+    await sleep(AT_ONCE)
+    await b.set(key, 'later', { ...TAGGED, wait: 'owner' })
+    for (const release of releases) release()
+    await Promise.all([earlier, removal])
+    expect(await a.get(key)).to.equal('later')
+  })
 
   for (const [name, set] of Object.entries(SETS)) {
     for (const how of ['overdue', 'aborted'] as const) {

@@ -15,6 +15,7 @@ import { Delivery, type Courier } from './delivery.js'
 import { gathering, type Submit } from './gatherer.js'
 import { Leader, type Confirm } from './leader.js'
 import { Machine, isOfKeys, type Host, type RequestOrigin } from './machine.js'
+import { LeaderStalledError, Submitter } from './submitter.js'
 import { Takeover } from './takeover.js'
 import type { Answerers } from '../../rpc/answering/answerers.js'
 import type { Applier } from '../applier.js'
@@ -31,8 +32,6 @@ const RECOVERY_INTERVAL = STALL_TIME / 2
 const MAX_LEADERS = 2
 /** Milliseconds for which a client asks them again, once both have failed. Only then does it lead itself. */
 const CLIENT_PATIENCE = LEASE
-
-class LeaderStalledError extends Error {}
 
 interface BroadcasterParts {
   readonly log: RemovalLog
@@ -57,6 +56,7 @@ export class Broadcaster {
   readonly #parts: BroadcasterParts
   readonly #machine: Machine
   readonly #leader: Leader
+  readonly #submitter: Submitter
   readonly #takeover: Takeover
   readonly #timers: Timers
   readonly #submitWrite: Submit
@@ -97,6 +97,7 @@ export class Broadcaster {
       lift: this.#sendLift
     })
     const leader = this.#leader = new Leader(ports, machine, parts.confirm)
+    this.#submitter = new Submitter(ports, machine)
     const timers = this.#timers = new Timers(clock)
     const throttle = (flush: () => void): () => void => timers.throttled(RECOVERY_INTERVAL, flush)
     this.#submitWrite = gathering(removals => this.#delegate({ removals, isRecovery: false }))
@@ -185,8 +186,9 @@ export class Broadcaster {
       // that counts loads finds no bar after a removal
       if (outcome.acknowledged.length > 1) await untilNextRound(clock).then(() => untilNextRound(clock))
     }
-    const mayBeCancelled = failures.length > 0 && !isRecovery && !isOfKeys(removals)
-    return mayBeCancelled ? { ...outcome, isCancelled: true } : outcome
+    if (failures.length === 0 || isRecovery || isOfKeys(removals) || outcome.isCancelled) return outcome
+    const byFormerLeaders = failures.map(async err => !(err instanceof LeaderStalledError) || err.mayHaveCancelled)
+    return { ...outcome, isCancelled: (await Promise.all(byFormerLeaders)).includes(true) }
   }
 
   /**
@@ -202,7 +204,7 @@ export class Broadcaster {
     for (const leader of leaders) {
       try {
         const hasAlternative = leader !== leaders.at(-1) || !view.isClient(view.self)
-        const outcome = await this.#submitTo(leader, submission, hasAlternative)
+        const outcome = await this.#submitter.submit(leader, submission, hasAlternative)
         applier.hear(submission.removals.filter(({ ticket }) => !heard.has(ticket)))
         if (outcome.isCancelled || outcome.quorum >= quorum) return outcome
       } catch (err) {
@@ -266,16 +268,6 @@ export class Broadcaster {
       if (mayLead && (chosen === undefined || id < chosen)) chosen = id
     }
     return chosen ?? view.self
-  }
-
-  /** @param hasAlternative - another member can lead, so this one is not waited for if it stalls */
-  #submitTo (leader: string, submission: Submission, hasAlternative: boolean): Promise<BroadcastEnd> {
-    const peer = this.#ports.network.peer(leader)
-    if (!hasAlternative) return peer.call(SUBMIT, submission)
-    return new Promise((resolve, reject) => {
-      const onStall = (): void => { reject(new LeaderStalledError('the leader has stalled')) }
-      void peer.call(SUBMIT, submission).then(resolve, reject).then(peer.stalls.whenStalled(onStall))
-    })
   }
 
   readonly #sendBar: Courier['send'] = (id, request, isFirst) => {

@@ -67,9 +67,9 @@ export class StallDetector {
     return this.add(delay, hedge, true)
   }
 
-  /** For a write: as {@link watch}, with STALL_TIME. After a refusal it is cheaper to wait for the verdict. */
-  whenStalled (onStall: () => void): () => void {
-    return this.add(STALL_TIME, onStall, false)
+  /** For a write: as {@link watch}, but after a refusal it is cheaper to wait for the verdict. */
+  whenStalled (onStall: () => void, delay = STALL_TIME): () => void {
+    return this.add(delay, onStall, false)
   }
 
   private add (delay: number, onStall: () => void, isHedge: boolean): () => void {
