@@ -189,12 +189,15 @@ export class Network {
   }
 
   /**
-   * Peers that count on being notified of removals, by id, each with the latest {@link Clock.now} until which it does.
+   * Peers that count on being notified of removals, except those that `unless` names. They are listed by id, each with
+   * the latest {@link Clock.now} until which it does.
    */
-  holders (): ReadonlyMap<string, number> {
+  holders (unless?: (id: string) => boolean): ReadonlyMap<string, number> {
     const now = this.init.clock.now()
     const holders = new Map<string, number>()
-    for (const { id, notifiedUntil } of this.pruneActive()) if (notifiedUntil > now) holders.set(id, notifiedUntil)
+    for (const peer of this.pruneActive()) {
+      if (unless?.(peer.id) !== true && peer.notifiedUntil > now) holders.set(peer.id, peer.notifiedUntil)
+    }
     return holders
   }
 

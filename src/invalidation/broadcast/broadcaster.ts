@@ -73,8 +73,10 @@ export class Broadcaster {
   constructor (ports: Ports, parts: BroadcasterParts) {
     const { view, network, clock, lacksLease } = this.#ports = ports
     const { bars, applier } = this.#parts = parts
-    const peers = (): string[] =>
-      [...new Set([...view.peers(), ...network.holders().keys()])].filter(id => view.isPeer(id))
+    const peers = (): readonly string[] => {
+      const others = network.holders(id => view.has(id) || !view.isPeer(id))
+      return others.size === 0 ? view.peers() : [...view.peers(), ...others.keys()]
+    }
     const courier: Courier = {
       send: this.#sendBar,
       leaseEnd: this.#leaseEnd,

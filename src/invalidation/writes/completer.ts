@@ -66,7 +66,10 @@ export class Completer {
    * @param removals - either all of them are of keys, or none is
    */
   announce (removals: readonly Removal[]): Announced[][] {
-    const announced = removals.flatMap(partsOf).map(removal => ({ ticket: newTicket(this.#ports.random), removal }))
+    const announced: Announced[] = []
+    for (const whole of removals) {
+      for (const removal of partsOf(whole)) announced.push({ ticket: newTicket(this.#ports.random), removal })
+    }
     return inFrames(announced, ({ removal }) => weightOf(removal))
   }
 
@@ -75,7 +78,10 @@ export class Completer {
    * @throws InvalidationIncompleteError naming the members that were not reached
    */
   remove (frames: ReadonlyArray<readonly Announced[]>, callers: readonly Caller[]): Promise<void> {
-    return this.afterResync(async () => { await Promise.all(frames.map(frame => this.complete(frame, callers))) })
+    return this.afterResync(() => {
+      const all = frames.map(frame => this.complete(frame, callers))
+      return all.length === 1 ? all[0] as Promise<void> : Promise.all(all).then(() => {})
+    })
   }
 
   /** As {@link remove}, for one frame of a write that has started. */

@@ -57,7 +57,10 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   ringOf (): this { return this }
   owner (_key: string): string | undefined { return this.ring[0] }
   successor (_key: string): string | undefined { return this.ring[1] }
-  holders (): ReadonlyMap<string, number> { return this.held }
+  holders (unless?: (id: string) => boolean): ReadonlyMap<string, number> {
+    return new Map([...this.held].filter(([id]) => unless?.(id) !== true))
+  }
+
   asked (unless?: (id: string) => boolean): RemovalPeer[] {
     return [...this.strangers].filter(id => unless?.(id) !== true).map(id => this.peer(id))
   }
