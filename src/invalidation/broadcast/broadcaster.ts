@@ -12,7 +12,7 @@ import { retry } from '../../util/retry.js'
 import { LEASE } from '../../util/time-windows.js'
 import { Timers } from '../../util/timers.js'
 import { Delivery, type Courier } from './delivery.js'
-import { gathering, type Submit } from './gatherer.js'
+import { gathering, gatheringWhileOpen, type Submit } from './gatherer.js'
 import { Leader, type Confirm } from './leader.js'
 import { Machine, isOfKeys, type Host, type RequestOrigin } from './machine.js'
 import { LeaderStalledError, Submitter } from './submitter.js'
@@ -102,7 +102,7 @@ export class Broadcaster {
     this.#submitter = new Submitter(ports, machine)
     const timers = this.#timers = new Timers(clock)
     const throttle = (flush: () => void): () => void => timers.throttled(RECOVERY_INTERVAL, flush)
-    this.#submitWrite = gathering(removals => this.#delegate({ removals, isRecovery: false }))
+    this.#submitWrite = gatheringWhileOpen(removals => this.#delegate({ removals, isRecovery: false }), clock)
     this.#submitRecovery = gathering(removals => this.#delegate({ removals, isRecovery: true }), throttle)
     this.#leadRecovery = gathering(removals => leader.submit({ removals, isRecovery: true }), throttle)
     const recover = (removals: readonly Announced[], appliedBy?: string): Promise<unknown> => appliedBy === undefined

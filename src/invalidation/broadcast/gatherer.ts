@@ -1,9 +1,9 @@
-// Gathers submissions, so that many of them cost one request: the writes that have waited for a resync, and the
-// removals that are repeated, taken over or passed on after a fault.
+// Gathers submissions, so that many of them cost one request: the writes of a busy process, those that have waited for
+// a resync, and the removals that are repeated, taken over or passed on after a fault.
 
 import { inFrames, weightOfAll } from '../../rpc/wire/removal-frames.js'
 import type { Announced } from '../../base/removal.js'
-import { rightAfter } from '../../util/clock.js'
+import { inNextRound, rightAfter, type Clock } from '../../util/clock.js'
 import { isOfKeys } from './machine.js'
 import type { BroadcastEnd } from '../../rpc/messages/invalidation.js'
 
@@ -32,5 +32,21 @@ export function gathering (submit: Submit, throttle = (flush: () => void) => flu
   return removals => new Promise(resolve => {
     gathered.push({ removals, resolve })
     rightAfter(() => { if (gathered.at(-1)?.resolve === resolve) flush() })
+  })
+}
+
+/**
+ * As {@link gathering}, but while a submission is open, it merges the calls of one round of the event loop. A call
+ * never waits for that submission, which a frozen member may hold up.
+ */
+export function gatheringWhileOpen (submit: Submit, clock: Clock): Submit {
+  let open = 0
+  const counted: Submit = removals => {
+    open++
+    return submit(removals).finally(() => { open-- })
+  }
+  return gathering(counted, flush => () => {
+    if (open === 0) flush()
+    else inNextRound(clock, flush)
   })
 }

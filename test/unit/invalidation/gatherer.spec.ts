@@ -1,0 +1,22 @@
+import { expect } from 'chai'
+import { gatheringWhileOpen } from '../../../src/invalidation/broadcast/gatherer.js'
+import { systemClock, untilNextRound } from '../../../src/util/clock.js'
+import type { Announced } from '../../../src/base/removal.js'
+
+describe('gatheringWhileOpen', () => {
+  it('submits the first write in its tick, and merges the later ones of a round without waiting for it', async () => {
+    const submitted: number[][] = []
+    const submit = gatheringWhileOpen(removals => {
+      submitted.push(removals.map(({ ticket }) => ticket))
+      return new Promise(() => {})
+    }, systemClock)
+    for (const ticket of [1, 2, 3]) {
+      const announced: Announced = { ticket, removal: { kind: 'all', group: 'g' } }
+      void submit([announced])
+      await Promise.resolve()
+    }
+    expect(submitted).to.deep.equal([[1]])
+    await untilNextRound(systemClock)
+    expect(submitted).to.deep.equal([[1], [2, 3]])
+  })
+})
