@@ -59,6 +59,7 @@ export class Broadcaster {
   readonly #submitter: Submitter
   readonly #takeover: Takeover
   readonly #timers: Timers
+  readonly #openWrites = new Set<Promise<BroadcastEnd>>()
   readonly #submitWrite: Submit
   readonly #submitRecovery: Submit
   readonly #leadRecovery: Submit
@@ -102,7 +103,8 @@ export class Broadcaster {
     this.#submitter = new Submitter(ports, machine)
     const timers = this.#timers = new Timers(clock)
     const throttle = (flush: () => void): () => void => timers.throttled(RECOVERY_INTERVAL, flush)
-    this.#submitWrite = gatheringWhileOpen(removals => this.#delegate({ removals, isRecovery: false }), clock)
+    const submitWrite: Submit = removals => this.#delegate({ removals, isRecovery: false })
+    this.#submitWrite = gatheringWhileOpen(submitWrite, clock, this.#openWrites)
     this.#submitRecovery = gathering(removals => this.#delegate({ removals, isRecovery: true }), throttle)
     this.#leadRecovery = gathering(removals => leader.submit({ removals, isRecovery: true }), throttle)
     const recover = (removals: readonly Announced[], appliedBy?: string): Promise<unknown> => appliedBy === undefined
@@ -117,7 +119,7 @@ export class Broadcaster {
   }
 
   stop (): void {
-    for (const each of [this.#timers, this.#machine.broadcasts, this.#parts.bars]) each.clear()
+    for (const each of [this.#timers, this.#openWrites, this.#machine.broadcasts, this.#parts.bars]) each.clear()
     this.#takeover.stop()
     this.#leader.stop()
   }
@@ -181,6 +183,8 @@ export class Broadcaster {
     // the errors are logged, and this member leads instead
     let outcome = await retry(this.#ports, RETRY, ask, mayRetry).catch(() => undefined)
     if (outcome === undefined) {
+      // a node that has stopped would raise a bar that nobody lifts, and still have it after its next start
+      if (!view.isOpen) return { acknowledged: [], isCancelled: true, quorum: 0 }
       // all owners lose a leader at the same time. If each led in its place, there would be a broadcast for each
       const isLeaderLost = !isClient && !isRecovery && failures.some(err => !(err instanceof LeaderStalledError))
       outcome = await (isLeaderLost ? this.#submitRecovery(removals) : this.#lead(submission))

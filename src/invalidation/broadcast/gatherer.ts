@@ -3,7 +3,7 @@
 
 import { inFrames, weightOfAll } from '../../rpc/wire/removal-frames.js'
 import type { Announced } from '../../base/removal.js'
-import { inNextRound, rightAfter, type Clock } from '../../util/clock.js'
+import { inNextRound, rightAfter, whenSettled, type Clock } from '../../util/clock.js'
 import { isOfKeys } from './machine.js'
 import type { BroadcastEnd } from '../../rpc/messages/invalidation.js'
 
@@ -38,15 +38,18 @@ export function gathering (submit: Submit, throttle = (flush: () => void) => flu
 /**
  * As {@link gathering}, but while a submission is open, it merges the calls of one round of the event loop. A call
  * never waits for that submission, which a frozen member may hold up.
+ *
+ * @param open - holds the open submissions. Clear it when the node stops, since they may then never end
  */
-export function gatheringWhileOpen (submit: Submit, clock: Clock): Submit {
-  let open = 0
-  const counted: Submit = removals => {
-    open++
-    return submit(removals).finally(() => { open-- })
+export function gatheringWhileOpen (submit: Submit, clock: Clock, open: Set<Promise<BroadcastEnd>>): Submit {
+  const listed: Submit = removals => {
+    const outcome = submit(removals)
+    open.add(outcome)
+    whenSettled(outcome, () => { open.delete(outcome) })
+    return outcome
   }
-  return gathering(counted, flush => () => {
-    if (open === 0) flush()
+  return gathering(listed, flush => () => {
+    if (open.size === 0) flush()
     else inNextRound(clock, flush)
   })
 }

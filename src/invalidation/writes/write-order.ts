@@ -68,7 +68,7 @@ export class WriteOrder {
     return this.hasSets && subjectsOf(removals).some(subject => this.#sets.has(subject))
   }
 
-  /** Sends removals in this tick. */
+  /** Starts removals in this tick. */
   remove (removals: readonly Removal[], callers: readonly Caller[]): Promise<void> {
     if (!this.meetsSet(removals)) return this.#list(removals, this.#send(removals, callers))
     const sets = this.#setsOf(subjectsOf(removals))

@@ -9,7 +9,7 @@ describe('gatheringWhileOpen', () => {
     const submit = gatheringWhileOpen(removals => {
       submitted.push(removals.map(({ ticket }) => ticket))
       return new Promise(() => {})
-    }, systemClock)
+    }, systemClock, new Set())
     for (const ticket of [1, 2, 3]) {
       const announced: Announced = { ticket, removal: { kind: 'all', group: 'g' } }
       void submit([announced])

@@ -139,6 +139,16 @@ describe('a set', () => {
 })
 
 describe('a leader', () => {
+  it('raises no bar for a removal that was called just before its node stopped', async () => {
+    const { remover, coherence, network, clock } = await start('me', 'b')
+    network.onNotify = () => new Promise(() => {})
+    const removal = rejection(remover.remove([{ kind: 'all', group: 'g' }]))
+    network.isOpen = false
+    coherence.stop()
+    await Promise.all([removal, clock.advance(1)])
+    expect(coherence.bars.all()).to.deep.equal([])
+  })
+
   it('answers a repeated submission of a group as cancelled, because its first broadcast may have been', async () => {
     const { receive, finish } = await start('me', 'b', 'c')
     const submission = { isRecovery: false, removals: [{ ticket: 7, removal: { kind: 'all', group: 'g' } as const }] }
