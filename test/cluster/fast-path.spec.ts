@@ -206,7 +206,7 @@ describe('a message of a stream', () => {
     expect(pathOf({ tcp: { listenerCount: () => 2 } })).to.deep.equal(['usual'])
   })
 
-  it('reuses the buffer that is written to the socket, and releases those that are read from it', async () => {
+  it('reuses the buffers that are written to the socket and read from it', async () => {
     const { near, far, sockets } = await open(true)
     useFastPath(near)
     const read = readAll(far)
@@ -217,7 +217,8 @@ describe('a message of a stream', () => {
       await until(() => read.bytes === from + 20_000)
     }
     expect([written.length, new Set(written.map(({ buffer }) => buffer)).size]).to.deep.equal([2, 1])
-    expect(pushed.map(({ length }) => length)).to.deep.equal([0, 0])
+    // a later version of Node makes a buffer for each read, which is released
+    expect(pushed.map(({ length }) => length)).to.deep.equal(parseInt(process.versions.node) <= 24 ? [] : [0, 0])
   })
 
   it('arrives in order after the socket was paused', async () => {

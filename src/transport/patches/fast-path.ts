@@ -12,6 +12,7 @@ import { MIN_RELEASED_BYTES, release } from '../../store/release.js'
 import { bufferOf } from '../../util/bytes.js'
 import { NoiseMessages } from './noise-messages.js'
 import { hasMembers, warnUnpatched, type Members } from './internals.js'
+import { shareReadBuffer } from './shared-read-buffer.js'
 import type { Connection, Stream } from '@libp2p/interface'
 import type { Socket } from 'node:net'
 
@@ -128,6 +129,7 @@ export class FastPath {
       if (!(bytes instanceof Uint8Array) || !this.receive(bytes)) onData.call(tcp, bytes)
       else if (isCopying && tcp.socket.listenerCount('data') === 1) release(bytes)
     }
+    if (isCopying) shareReadBuffer(tcp.socket, this.receive)
   }
 
   /**
@@ -194,7 +196,7 @@ export class FastPath {
   // ---- and back ----
 
   /** @returns false = nothing was done: the bytes have to take the usual path */
-  private receive (bytes: Uint8Array): boolean {
+  private readonly receive = (bytes: Uint8Array): boolean => {
     const noise = this.noise
     if (!isReadable(this.tcp) || !isReadable(noise)) return false
     try {
