@@ -7,7 +7,7 @@
 //
 // docs/internals/removals.md has the argument.
 
-import { isExpiry, type Announced, type NewValue, type Removal } from '../../base/removal.js'
+import { isExpiry, namesOf, type Announced, type NewValue, type Removal } from '../../base/removal.js'
 import { whenSettled } from '../../util/clock.js'
 import { addTo, deleteFrom } from '../../util/limits.js'
 import { PendingSet, type WriteParts } from './pending-set.js'
@@ -49,7 +49,8 @@ export class WriteOrder {
 
   /** The last set of a key, until it is stored or discarded. */
   unstoredSet (group: string, key: string): PendingSet | undefined {
-    const last = this.#setsOf([subjectOf('keys', group, key)]).at(-1)
+    const sets = this.#sets.get(subjectOf('keys', group, key))
+    const last = sets && [...sets].at(-1)
     return last?.state === 'waiting' || last?.state === 'storing' ? last : undefined
   }
 
@@ -57,9 +58,12 @@ export class WriteOrder {
   onHeard ({ ticket, removal }: Announced): void {
     if (!this.hasSets || this.#parts.completer.isOwn(ticket)) return
     if (removal.kind !== 'keys') this.#listByTags()
-    const sets = this.#setsOf(subjectsOf([removal]))
-    if (sets.some(set => set.ticket === ticket)) return
-    for (const set of sets) set.isOvertaken = true
+    // this runs for every write in the cluster, and hardly any of them meets a set
+    for (const name of namesOf(removal)) {
+      const sets = this.#sets.get(subjectOf(removal.kind, removal.group, name))
+      if (sets === undefined || [...sets].some(set => set.ticket === ticket)) continue
+      for (const set of sets) set.isOvertaken = true
+    }
   }
 
   /** Whether removals concern a set in progress, and so take longer than others. */
