@@ -20,6 +20,8 @@ export class WriteOrder {
   readonly #parts: WriteParts
   /** The sets in progress, by subject. The sets of a key are in the order of their calls. */
   readonly #sets = new Map<string, Set<PendingSet>>()
+  /** The same sets by their keys, whatever the group. Every get looks here, and a subject would cost it a new string. */
+  readonly #byKey = new Map<string, Set<PendingSet>>()
   /**
    * Sets that are listed only under their keys, with their tags. They are listed under their other subjects only when a
    * tag or group is removed.
@@ -44,13 +46,14 @@ export class WriteOrder {
 
   /** The writes of a node that has stopped never end, so those after its next start must not wait for them. */
   stop (): void {
-    for (const each of [this.#sets, this.#listedByKey, this.#removals, this.#unlisted, this.#parts.own]) each.clear()
+    for (const sets of [this.#sets, this.#byKey, this.#listedByKey]) sets.clear()
+    for (const removals of [this.#removals, this.#unlisted, this.#parts.own]) removals.clear()
   }
 
   /** The last set of a key, until it is stored or discarded. */
   unstoredSet (group: string, key: string): PendingSet | undefined {
-    const sets = this.#sets.get(subjectOf('keys', group, key))
-    const last = sets && [...sets].at(-1)
+    const sets = this.#byKey.get(key)
+    const last = sets && [...sets].findLast(set => set.removal.group === group)
     return last?.state === 'waiting' || last?.state === 'storing' ? last : undefined
   }
 
@@ -115,6 +118,7 @@ export class WriteOrder {
     set.replace(newValue, wait, caller)
     set.subjects = [subject]
     addTo(this.#sets, subject, set)
+    addTo(this.#byKey, key, set)
     this.#listedByKey.set(set, tags)
     this.#discardOnLeave(set, caller)
     if (set.earlier.length === 0) set.start()
@@ -207,6 +211,7 @@ export class WriteOrder {
 
   readonly #unlist = (set: PendingSet): void => {
     this.#listedByKey.delete(set)
+    deleteFrom(this.#byKey, set.removal.keys[0] as string, set)
     for (const subject of set.subjects) deleteFrom(this.#sets, subject, set)
   }
 }
