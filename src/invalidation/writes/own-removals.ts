@@ -8,13 +8,12 @@
 // outdated.
 
 import { HEARD } from '../../rpc/messages/invalidation.js'
-import { EVERY_GROUP, type NewValue, type Removal, type Ticket } from '../../base/removal.js'
+import { EVERY_GROUP, namesOf, type NewValue, type Removal, type Ticket } from '../../base/removal.js'
 import { within } from '../../util/clock.js'
 import { getOrInsert } from '../../util/limits.js'
 import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { ANY_TAG } from '../../util/reserved-tags.js'
-import { subjectsOf, subjectsOfValue } from './subjects.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
 
@@ -32,6 +31,9 @@ export interface EarlierRemovals {
   ): Promise<EarlierRemovals> | undefined
 }
 
+/** What the removals of each kind name in one group. */
+type Names = Record<Removal['kind'], Set<string>>
+
 interface OwnRemoval {
   readonly removals: readonly Removal[]
   /** A member that has heard these tickets has applied the removals. */
@@ -41,8 +43,8 @@ interface OwnRemoval {
   /** The values of the serial counter when the removal began, and when it ended. */
   readonly beganAt: number
   endedAt: number
-  /** Built when a get first needs them. */
-  subjects?: ReadonlySet<string>
+  /** By group. Built when a get first needs them. */
+  names?: ReadonlyMap<string, Names>
   /** By member: the wait until it has applied the removals, and the serial at which that became known. */
   members?: Map<string, { readonly applied: Promise<void>, appliedAt: number }>
 }
@@ -142,11 +144,22 @@ export class OwnRemovals {
 }
 
 function concerning (group: string, key: string, tags: readonly string[] | undefined): (own: OwnRemoval) => boolean {
-  const subjects = subjectsOfValue(group, key, tags ?? [])
-  const hasAnyTag = tags?.includes(ANY_TAG) ?? true
-  return own => {
-    const named = own.subjects ??= new Set(subjectsOf(own.removals))
-    return subjects.some(subject => named.has(subject)) ||
-      (hasAnyTag && own.removals.some(each => each.kind === 'tag' && [group, EVERY_GROUP].includes(each.group)))
+  const isNamedBy = (names: Names | undefined): boolean => {
+    if (names === undefined) return false
+    if (names.all.size > 0 || names.keys.has(key)) return true
+    return names.tag.size > 0 && (tags === undefined || tags.some(tag => tag === ANY_TAG || names.tag.has(tag)))
   }
+  return own => {
+    const byGroup = own.names ??= namesByGroup(own.removals)
+    return isNamedBy(byGroup.get(group)) || isNamedBy(byGroup.get(EVERY_GROUP))
+  }
+}
+
+function namesByGroup (removals: readonly Removal[]): Map<string, Names> {
+  const byGroup = new Map<string, Names>()
+  for (const removal of removals) {
+    const names = getOrInsert(byGroup, removal.group, (): Names => ({ all: new Set(), tag: new Set(), keys: new Set() }))
+    for (const name of namesOf(removal)) names[removal.kind].add(name)
+  }
+  return byGroup
 }
