@@ -342,8 +342,11 @@ export class GroupHandle<V> implements Group<V> {
     const { memory } = group
     const now = group.clock.now()
     const unstored = unstoredValue(group, key)
-    const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
-    noteRead(group.reads, currentDependencies(), held === 'overtaken' ? undefined : held)
+    const dependencies = currentDependencies()
+    if (dependencies !== undefined) {
+      const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
+      noteRead(group.reads, dependencies, held === 'overtaken' ? undefined : held)
+    }
     if (unstored === 'overtaken') return undefined
     if (unstored !== undefined) return group.decode(key, unstored)
     const value = memory.peekDecoded(key, now)
