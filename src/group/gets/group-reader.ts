@@ -27,6 +27,7 @@ import { unstoredValue, untilCurrent } from './own-writes.js'
 import { RemoteRead, type FailedRead, type ReadHandler } from './remote-read.js'
 import type { Turn } from '../../rpc/turns.js'
 import type { Value } from '../../rpc/wire/ask.js'
+import type { Content } from '../../store/types.js'
 import type { GroupState } from '../group-state.js'
 import type { Loads } from '../loads/loads.js'
 
@@ -67,16 +68,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     counts.gets++
     if (--usage.left < 0) usage.look(group.name, key)
     const unstored = unstoredValue(group, key)
-    if (unstored === 'overtaken') {
-      dependencies?.read(reads)
-      return MISS
-    }
-    if (unstored !== undefined) {
-      counts.hotHits++
-      memory.hit = unstored.ttl > 0 ? 'copy' : 'stale'
-      noteRead(reads, dependencies, unstored)
-      return group.decode(key, unstored)
-    }
+    if (unstored !== undefined) return this.readUnstored(key, unstored, dependencies)
     const isWatched = dependencies !== undefined
     let value
     try {
@@ -96,6 +88,21 @@ export class GroupReader<V> implements ReadHandler<V> {
       if (!group.isMemoized) this.loads.refresh(key)
     } else if (isWatched) noteRead(reads, dependencies, { tags: memory.hitTags })
     return value
+  }
+
+  /** {@link lookUp} for a key whose set is in progress in this process. */
+  private readUnstored (
+    key: string, unstored: Content | 'overtaken', dependencies: Dependencies | undefined
+  ): V | typeof MISS {
+    const { group } = this
+    if (unstored === 'overtaken') {
+      dependencies?.read(group.reads)
+      return MISS
+    }
+    group.counts.hotHits++
+    group.memory.hit = unstored.ttl > 0 ? 'copy' : 'stale'
+    noteRead(group.reads, dependencies, unstored)
+    return group.decode(key, unstored)
   }
 
   /** The offer of a get with `loadAt: 'caller'`. */
