@@ -62,6 +62,17 @@ describe('a write that nobody awaits', () => {
     })
   }
 
+  it('is not seen in another group that has the same key', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const [first, second] = [await cluster.group({ load: undefined }), await cluster.group({ load: undefined })]
+    const key = cluster.key('b')
+    const writes = [first.a.set(key, 'first')]
+    expect(second.a.peek(key)).to.equal(undefined)
+    writes.push(second.a.set(key, 'second'))
+    expect([first.a.peek(key), second.a.peek(key)]).to.deep.equal(['first', 'second'])
+    await Promise.all(writes)
+  })
+
   it('is seen after an earlier one, even while that is held up', async () => {
     const cluster = await sharedCluster('a', 'b')
     const { a, b } = await cluster.group({ load: undefined })
@@ -223,6 +234,26 @@ describe('a write that nobody awaits', () => {
     expect(d.peek(key)).to.equal(undefined)
     for (const release of releases) release()
     await removal
+  })
+
+  it('waits longer for a blocked leader if the last write was slow too, as in a busy cluster', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, b, c } = await cluster.group({ load: undefined })
+    const key = cluster.key('b')
+    const seen: unknown[] = []
+    for (const pause of [AT_ONCE / 3, AT_ONCE]) {
+      await b.set(key, 'old')
+      const releases = [cluster.hold('a', 'c'), cluster.hold('b', 'c')]
+      const earlier = c.remove('another key')
+      await sleep(1)
+      const removal = a.remove(key)
+      await sleep(pause)
+      seen.push(b.peek(key))
+      for (const release of releases) release()
+      await Promise.all([earlier, removal])
+    }
+    expect(seen).to.deep.equal(['old', 'old'])
+    expect(b.peek(key)).to.equal(undefined)
   })
 
   it('is not repeated because its leader has paused for a moment', async () => {

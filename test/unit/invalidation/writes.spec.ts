@@ -60,6 +60,23 @@ describe('a removal', () => {
     })
   }
 
+  it('is sent in its tick after a restart, although one from before the stop has never ended', async () => {
+    const { remover, coherence, network, clock, finish, verbs } = await start('me', 'b')
+    network.onNotify = () => new Promise(() => {})
+    const earlier = rejection(remover.remove([keys('earlier')]))
+    await clock.advance(1)
+    coherence.stop()
+    await earlier
+    coherence.start()
+    await coherence.catchUp.syncAllOrDrop()
+    network.onNotify = async () => {}
+    network.done.length = 0
+    const removal = remover.remove([keys('k')])
+    await new Promise(resolve => { process.nextTick(resolve) })
+    expect(verbs()).to.deep.equal(['notify b'])
+    await finish(removal)
+  })
+
   it('is not broadcast again when its silent owner is declared dead', async () => {
     const { remover, coherence, network, clock, finish, verbs } = await start('b', 'me', 'c')
     network.onNotify = network.onPing = async id => id === 'b' ? fail() : undefined
