@@ -155,10 +155,14 @@ function concerning (group: string, key: string, tags: readonly string[] | undef
   }
 }
 
+function noNames (): Names {
+  return { all: new Set(), tag: new Set(), keys: new Set() }
+}
+
 function namesByGroup (removals: readonly Removal[]): Map<string, Names> {
   const byGroup = new Map<string, Names>()
   for (const removal of removals) {
-    const names = getOrInsert(byGroup, removal.group, (): Names => ({ all: new Set(), tag: new Set(), keys: new Set() }))
+    const names = getOrInsert(byGroup, removal.group, noNames)
     for (const name of namesOf(removal)) names[removal.kind].add(name)
   }
   return byGroup

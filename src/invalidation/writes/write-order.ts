@@ -20,7 +20,7 @@ export class WriteOrder {
   readonly #parts: WriteParts
   /** The sets in progress, by subject. The sets of a key are in the order of their calls. */
   readonly #sets = new Map<string, Set<PendingSet>>()
-  /** The same sets by their keys, whatever the group. Every get looks here, and a subject would cost it a new string. */
+  /** The same sets by key, whatever their group. Every get looks here, and a subject would cost it a new string. */
   readonly #byKey = new Map<string, Set<PendingSet>>()
   /**
    * Sets that are listed only under their keys, with their tags. They are listed under their other subjects only when a
