@@ -20,6 +20,11 @@ const ONLY_GATE = ['--fgrep', '[gate]']
  * are busy to the end.
  */
 const QUICK = ['cluster/smoke', 'simulation', 'guarantees', 'unit']
+/** The simulations of whole fleets in deploys, crashes and overload. `quick` leaves them to `gate`. */
+const FLEETS = [
+  'change-costs', 'clients', 'containers', 'machines', 'moving', 'replicas', 'ring-change-costs', 'starvation',
+  'unnoticed', 'write-costs'
+].map(name => `simulation/${name}.spec.js`)
 /** Clusters of processes that measure time: one file at a time. */
 const PROCESSES = 'processes'
 /** .mocharc.json is for single specs, with tsx. Next to other work, what takes seconds may take a minute. */
@@ -34,14 +39,16 @@ const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encodi
 const SETS = {
   quick: () => {
     // the number of runs of each random simulation, and of each scripted scenario
-    process.env.SEEDS ??= '10'
+    process.env.SEEDS ??= '5'
     process.env.SCENARIO_SEEDS ??= '1'
+    const withoutFleets = FLEETS.flatMap(file => ['--ignore', `${compiled}/test/${file}`])
     // These specs hardly wait, and each further process has to load and compile the code again.
-    mocha(QUICK, WITHOUT_LONG, Number(values.jobs ?? Math.min(availableParallelism(), 4)))
+    mocha(QUICK, [...WITHOUT_LONG, ...withoutFleets], Number(values.jobs ?? Math.min(availableParallelism(), 4)))
   },
   gate: () => {
     process.env.SEEDS ??= '60'
-    mocha(['simulation/coherence', 'package', 'cluster'], [...WITHOUT_LONG, '--ignore', `${compiled}/test/package/*/*`])
+    const specs = ['simulation/coherence', 'simulation/membership.', ...FLEETS, 'package', 'cluster']
+    mocha(specs, [...WITHOUT_LONG, '--ignore', `${compiled}/test/package/*/*`])
     processes(ONLY_GATE)
   },
   all: () => {
@@ -53,8 +60,8 @@ const SETS = {
   }
 }
 const USAGE = `node scripts/test.mjs [--jobs N] [--short] [what]
-  quick       ${QUICK.join(', ')}, without the tests marked [long]; npm test runs this
-  gate        what .ci/run adds: more seeds, cluster, package, documents, and the processes marked [gate]
+  quick       ${QUICK.join(', ')}, without fleets and the tests marked [long]; npm test runs this
+  gate        what .ci/run adds: more seeds, fleets, cluster, package, documents, and the processes marked [gate]
   all         every spec; npm run test:all begins with this
   FOLDER...   some of ${folders.join(' ')}
   --jobs N    files at a time; with 1 the tests run in one process, and a leaked handle fails the run
