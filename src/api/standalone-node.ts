@@ -22,7 +22,7 @@ import { functionOption, optionsObject, refuse } from '../base/validation.js'
 import { listenByDefault, parseAddress } from '../transport/addresses.js'
 import { isLoopback } from '../transport/ip-ranges.js'
 import { warnOnce } from '../util/warnings.js'
-import { isForRequests } from '../rpc/wire/frames.js'
+import { isForRequests } from '../rpc/wire/versions.js'
 import type {
   GroupcacheComponents,
   GroupcacheInit,

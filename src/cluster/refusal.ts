@@ -1,7 +1,7 @@
 // Keeps out peers that run another application, or a release that is too old.
 
 import { PeerUnreachableError, show } from '../base/errors.js'
-import { VERSIONS } from '../rpc/wire/frames.js'
+import { OLDEST_VERSION, isAtLeast } from '../rpc/wire/versions.js'
 import { MAX_MEMBERS } from '../util/constants.js'
 import { dropOldest } from '../util/limits.js'
 import { warnOnce } from '../util/warnings.js'
@@ -19,10 +19,10 @@ export type Refusal = (record: MemberRecord) => string | undefined
  *
  * @returns why the peer is refused; undefined = it may be a member
  */
-export function refusalOf (node: RefusalContext, { id, name, app, protocol }: MemberRecord): string | undefined {
+export function refusalOf (node: RefusalContext, { id, name, app, protocol, role }: MemberRecord): string | undefined {
   const { self: { app: own }, roster, view, network, dialler, displayName, warn } = node
-  // the earliest releases announce no protocol
-  const isOutdated = VERSIONS.every(version => (protocol ?? '').localeCompare(version, 'en', { numeric: true }) < 0)
+  // the earliest releases announce no protocol. Release 0.5 announces the same one as 0.6, but no role
+  const isOutdated = protocol === undefined || !isAtLeast(protocol, OLDEST_VERSION) || role === undefined
   roster.refused.delete(id)
   if (!isOutdated && (own === undefined || app === undefined || app === own)) return undefined
   dropOldest(roster.refused.add(id), MAX_MEMBERS)
@@ -30,7 +30,7 @@ export function refusalOf (node: RefusalContext, { id, name, app, protocol }: Me
     warn(
       'GROUPCACHE_MEMBER_TOO_OLD',
       `${displayName} refuses ${name}, whose release of groupcache is too old: ` +
-        'upgrade all members one release at a time; this version works with 0.5'
+        'upgrade all members one release at a time; this version works with 0.6'
     )
     // such a peer would take this node for a member as soon as it got a table or gossip from it
     dialler.abort(view.peerId(id), new PeerUnreachableError(id, 'its release is too old'))

@@ -8,7 +8,7 @@ import { memberAddresses } from '../transport/addresses.js'
 import { Dialler } from '../rpc/connections/dialler.js'
 import { TableExchange } from '../rpc/table-exchange.js'
 import { PathProbe } from '../rpc/connections/path-probe.js'
-import { VERSIONS, requestProtocols } from '../rpc/wire/frames.js'
+import { VERSION, requestProtocols } from '../rpc/wire/versions.js'
 import { handOver, sayGoodbye } from './leave.js'
 import { AwakeClock } from '../util/awake-clock.js'
 import { oncePerTick } from '../util/clock.js'
@@ -320,7 +320,7 @@ function firstRecordOf ({ components, settings, application, displayName }: Clus
     machine: thisMachine(),
     lease: 'held',
     role: weight === 0 ? 'client' : 'owner',
-    protocol: VERSIONS[0],
+    protocol: VERSION,
     ...defined({
       groups: membership === 'manual' || store ? undefined : '',
       // a peer that the user names becomes a member, whatever it runs

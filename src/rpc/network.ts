@@ -22,10 +22,7 @@ export interface NetworkInit
   extends
   Omit<PeerSettings, 'isStarted' | 'opener' | 'turns' | 'reach' | 'active'>,
   Omit<ReachabilityInit, 'transport' | 'awake'> {
-  /**
-   * Protocol names, the newest first. They contain cluster and version, so a peer with others is refused by name. See
-   * rpc/wire/frames.ts.
-   */
+  /** The protocol ids of request streams. They contain the cluster's name, so a peer of another one is refused. */
   protocols: string[]
   /** The protocol by which members relay streams for each other. @default no relaying */
   relayProtocol?: string | undefined

@@ -1,5 +1,6 @@
 // RPC layers that reach each other over streams in memory: no libp2p.
 
+import { VERSION } from '../../src/rpc/wire/versions.js'
 import { AwakeClock } from '../../src/util/awake-clock.js'
 import { peerIdFromString } from '@libp2p/peer-id'
 import { Network } from '../../src/rpc/network.js'
@@ -13,6 +14,7 @@ import type { Connection, PeerId, Stream, StreamHandler } from '@libp2p/interfac
 
 /** The settings of a network that knows no third member. */
 const NO_OTHERS = {
+  versionOf: () => VERSION,
   self: 'self',
   others: () => [],
   probe: async () => 'gone' as const,
@@ -26,6 +28,8 @@ export const FAR = peerIdFromString('12D3KooWCACr4LciSpr5KCvPXH4WFDRnNzxHJLUDHTf
 interface RpcEnd {
   network: Network
   answers: Answerers
+  /** The version that it has announced to the other end. */
+  version: string | undefined
   /** Both ends of each stream that it opened, its own first. */
   streams: Array<[FakeStream, FakeStream]>
   /** What opening a stream comes to, instead of a stream. */
@@ -55,6 +59,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
       answers,
       streams: [],
       dial: undefined,
+      version: VERSION,
       onPeer: async () => {},
       accept: (stream, from) => { void onStream?.(stream.stream, { remotePeer: from } as Connection) },
       network: new Network({
@@ -73,6 +78,7 @@ export async function startRpcPair ({ near = {}, far = {}, timeout = 10_000 }: R
           isReaching: () => false
         },
         ...NO_OTHERS,
+        versionOf: () => other().version,
         registrar: {
           handle: async (_protocols, handler) => { onStream = handler },
           unhandle: async () => { onStream = undefined }

@@ -14,6 +14,7 @@ import type { PollAnswer } from '../../membership/reachability.js'
 export const PING: Message<void, void> = {
   name: 'ping',
   type: 3,
+  since: '1.6.0',
   write: () => {},
   read: () => {},
   answer: DONE,
@@ -49,6 +50,7 @@ const MEMBER_ID: Omit<FrameBody<string>, 'type'> = {
 export const PROBE: Message<string, Probed> = {
   name: 'probe',
   type: 8,
+  since: '1.6.0',
   ...MEMBER_ID,
   answer: done<Probed>(said => PROBED.indexOf(said), code => PROBED[code] ?? 'silent'),
   quota: 'removals',
@@ -61,6 +63,7 @@ export const PROBE: Message<string, Probed> = {
 export const POLL: Message<string, PollAnswer[]> = {
   name: 'poll',
   type: 62,
+  since: '1.6.0',
   ...MEMBER_ID,
   answer: answer(list(u16, struct<PollAnswer>({ member: u32, result: oneOf([...PROBED, 'unheard']) }))),
   quota: 'removals',
@@ -73,6 +76,7 @@ export const POLL: Message<string, PollAnswer[]> = {
 export const RECORD: Message<MemberRecord, boolean> = {
   name: 'record',
   type: 61,
+  since: '1.6.0',
   maxBytes: MAX_RECORD_BYTES,
   write: (_fields, record) => encodeRecord(record),
   read: fields => recordIn(fields.rest()),
@@ -99,6 +103,7 @@ const listedRecord: Layout<MemberRecord> = {
 export const NEWS: Message<NewsBatch, boolean> = {
   name: 'news',
   type: 69,
+  since: '1.6.0',
   ...struct<NewsBatch>({ since: whole, version: whole, records: list(u16, listedRecord) }),
   answer: WHETHER,
   isUrgent: true
@@ -111,6 +116,7 @@ export const NEWS: Message<NewsBatch, boolean> = {
 export const FIGURES: Message<FiguresQuestion, Figures> = {
   name: 'figures',
   type: 21,
+  since: '1.6.0',
   write: writeQuestion,
   read: readQuestion,
   answer: answer({ write: writeFigures, read: readFigures }),
@@ -125,6 +131,7 @@ export const FIGURES: Message<FiguresQuestion, Figures> = {
 export const DAY: Message<Uint8Array, void> = {
   name: 'day',
   type: 25,
+  since: '1.6.0',
   write: (fields, day) => {
     fields.u32(day.length)
     return new Uint8Array(day)
@@ -137,6 +144,7 @@ export const DAY: Message<Uint8Array, void> = {
 export const DISMISS: Message<{ readonly name: string, readonly id: string }, void> = {
   name: 'dismiss',
   type: 30,
+  since: '1.6.0',
   ...struct({ name: shortText, id: shortText }),
   answer: DONE
 }
@@ -157,6 +165,7 @@ export interface TaggedPage { readonly next: number, readonly values: TaggedKey[
 export const TAGGED: Message<TaggedQuestion, TaggedPage> = {
   name: 'tagged',
   type: 60,
+  since: '1.6.0',
   ...struct({ group: shortText, tag: shortText, prefix: text, from: u32 }),
   answer: answer(struct({ next: u32, values: list(u16, struct({ group: shortText, key: text })) })),
   quota: 'requests',

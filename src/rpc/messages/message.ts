@@ -2,9 +2,9 @@
 // of each area. Only GET, with CANCEL and TRACE, is in wire/frames.ts instead: each of its keys is answered separately.
 //
 // To add a kind:
-// 1. Declare it. A member ends the stream when it gets an unknown kind, so never send it to the last release.
+// 1. Declare it, with the version of this release as `since`.
 // 2. Answer it with `answerers.on(KIND, …)`, next to the other handlers of its area.
-// 3. Send it with `peer.call(KIND, question)`.
+// 3. Send it with `peer.call(KIND, question)`, to a peer for which `peer.speaks(KIND)` is true.
 
 import { ProtocolViolationError } from '../../base/errors.js'
 import { FieldReader } from '../wire/field-reader.js'
@@ -13,6 +13,7 @@ import { HEAD_BYTES } from '../wire/frames.js'
 import type { Lease } from '../../store/lease.js'
 import type { FrameWriter } from '../wire/frame-writer.js'
 import type { Ticket } from '../../base/removal.js'
+import type { Version } from '../wire/versions.js'
 
 /** What travels in a frame behind its type and id. */
 export interface FrameBody<T> {
@@ -34,6 +35,11 @@ export interface FrameBody<T> {
 export interface Message<Question, Answer> extends FrameBody<Question> {
   /** The name in metrics. */
   readonly name: string
+  /**
+   * The version that introduced it, or the oldest supported one. A member ends the stream when it gets an unknown kind,
+   * so a member of an earlier version is never sent this one.
+   */
+  readonly since: Version
   readonly answer: FrameBody<Answer>
   /**
    * Which of the peer's limits on open requests this counts against. 'removals' has its own: a peer that waits for as

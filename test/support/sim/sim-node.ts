@@ -1,5 +1,6 @@
 // One process: a real member but for libp2p, in whose place is the simulated network.
 
+import { VERSION } from '../../../src/rpc/wire/versions.js'
 import { memoize } from '../../../src/api/memoize.js'
 import { CacheGroup } from '../../../src/group/cache-group.js'
 import { finishWrites, handOver, sayGoodbye } from '../../../src/node/leave.js'
@@ -174,7 +175,7 @@ export class SimNode implements Host {
         addresses: [],
         lease: 'held',
         role: onlyAsks ? 'client' : 'owner',
-        protocol: '1.6.0',
+        protocol: VERSION,
         ...place,
         ...groups
       },

@@ -14,7 +14,8 @@ import { rejection } from '../../support/thrown.js'
 import { BAR, STORE, SUBMIT } from '../../../src/rpc/messages/invalidation.js'
 import { barOf, submissionOf } from '../../support/removal-requests.js'
 import { PING } from '../../../src/rpc/messages/cluster.js'
-import { answer } from '../../../src/rpc/messages/message.js'
+import { OLDEST_VERSION, VERSION } from '../../../src/rpc/wire/versions.js'
+import { NO_ANSWER, answer } from '../../../src/rpc/messages/message.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 import type { Removal } from '../../../src/base/removal.js'
 
@@ -237,7 +238,8 @@ describe('requests between two members', () => {
 describe('a new kind of request', () => {
   const ECHO: Message<string, string> = {
     name: 'echo',
-    type: 200,
+    type: 100,
+    since: VERSION,
     write: (fields, text) => { fields.text(text) },
     read: fields => fields.text(),
     answer: answer({ write: (_fields, text) => Buffer.from(text), read: fields => fields.restAsText() })
@@ -247,4 +249,27 @@ describe('a new kind of request', () => {
     const { far: { answers } } = await startRpcPair()
     expect(() => answers.on({ ...ECHO, type: PING.type }, (_peer, text) => text)).to.throw('echo and ping')
   })
+
+  for (const version of [VERSION, '1.10.0']) {
+    it(`is sent to a member of version ${version}`, async () => {
+      const { near, far } = await startRpcPair()
+      far.version = version
+      far.answers.on(ECHO, (_peer, text) => text)
+      expect(await near.network.peer(FAR).call(ECHO, 'hello')).to.equal('hello')
+    })
+  }
+
+  for (const version of [OLDEST_VERSION, undefined]) {
+    it(`is not sent to a peer of version ${version}, which would end the stream`, async () => {
+      const { near, far } = await startRpcPair()
+      far.version = version
+      const peer = near.network.peer(FAR)
+      await peer.call(PING, undefined)
+      expect(await rejection(peer.call(ECHO, 'hello'))).to.have.property('name', 'UnsupportedProtocolError')
+      expect(await peer.tryCall(ECHO, 'hello', 1_000, 'unheard')).to.equal('unheard')
+      peer.post({ ...ECHO, answer: NO_ANSWER }, 'hello')
+      await peer.call(PING, undefined)
+      expect(near.streams).to.have.length(1)
+    })
+  }
 })

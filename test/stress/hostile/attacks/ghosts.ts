@@ -23,6 +23,7 @@ function ownRecord (target: Target): MemberRecord {
     since: 1,
     machine: 'attacker',
     lease: 'held',
+    role: 'owner',
     protocol: '1.6.0',
     addresses: node.multiaddrs.map(String)
   }
