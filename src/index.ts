@@ -23,6 +23,7 @@ import type { ClusterSecurity, ClusterSecurityInit } from './transport/cluster-s
 
 export { gossipsubSettings } from './transport/gossipsub.js'
 export { groupcache } from './api/groupcache-service.js'
+export { optionsFromEnv } from './api/env-options.js'
 export { stopOnSignals } from './api/stop-on-signals.js'
 export type { Stoppable } from './api/stop-on-signals.js'
 export { endServer, type StopOptions } from './api/web-server.js'

@@ -19,6 +19,7 @@ export const PAGES = [
     title: 'Creating a cache',
     sections: [
       call('createGroupcache'),
+      call('optionsFromEnv'),
       options('GroupcacheOptions', 'Options'),
       options('HandOverInit', 'Hand-over limits', { prefix: 'handOver.' }),
       options('RpcInit', 'Request limits', { prefix: 'rpc.' }),

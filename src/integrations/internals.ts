@@ -8,6 +8,7 @@ import type { Group } from '../base/types/group.js'
 import type { Groupcache } from '../base/types/groupcache.js'
 
 export { deleteSavedValues } from '../transfer/folder/index.js'
+export { defaultListen, optionsOf } from '../api/env-options.js'
 export { checkCallKey, spellingsOf } from '../api/memoize-key.js'
 export { groupSettings } from '../group/settings.js'
 export type { Counted } from '../group/gets/batch.js'

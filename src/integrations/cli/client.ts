@@ -1,9 +1,10 @@
 // Sends requests to the HTTP server of a running member, and turns each failure into a one-line error.
 
+import { secretsIn } from '../../base/config/secrets.js'
 import { firstOf } from '../../util/abort-signal.js'
 import { readEvents } from '../http-server/page/events.js'
 import { CliError } from './cli-error.js'
-import { checkToken, problemOfToken, secretsIn } from './secrets.js'
+import { checkToken, problemOfToken } from './token.js'
 import type { HistoryColumns } from '../http-server/dashboard/history.js'
 import type { ClusterSnapshot, Status } from '../http-server/dashboard/snapshot.js'
 import type { Command, Parsed, Shell } from './command.js'
@@ -27,7 +28,7 @@ const NOT_IN_HEADERS = /[^\t -~\x80-\xff]/
 
 /** Also checks that the server is a member, because another server may accept any request. @throws CliError */
 export async function clientOf ({ flags }: Parsed, { env, signal }: Shell): Promise<Client & { status: Status }> {
-  const token = (await secretsIn('token', flags, env))[0]?.trim()
+  const token = secretsIn('token', flags, env)[0]?.trim()
   const url = String(flags.url ?? env.GROUPCACHE_URL ?? DEFAULT_URL).trim()
   const parsed = URL.parse(url)
   if (parsed === null || !/^https?:$/.test(parsed.protocol)) {

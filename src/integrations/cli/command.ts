@@ -1,22 +1,15 @@
 // What a command of the command line consists of, and what it gets from its process.
 
-export interface Flag {
-  readonly short?: string
-  /** The flag may be repeated. */
-  readonly multiple?: boolean
-  /** The placeholder for its value in the help. A flag without one is a boolean. */
-  readonly value?: string
-  readonly help: string
-}
+import type { Env, Flag, FlagValues } from '../../base/config/flags.js'
 
 export interface Parsed {
-  readonly flags: Readonly<Record<string, string | boolean | string[] | undefined>>
+  readonly flags: FlagValues
   readonly args: readonly string[]
 }
 
 /** Where a command writes, and what it may use of the process. Passed in, so that tests need no process. */
 export interface Shell {
-  readonly env: Readonly<Record<string, string | undefined>>
+  readonly env: Env
   readonly isTerminal: boolean
   /** Returns the terminal's current number of rows. */
   readonly rows?: () => number

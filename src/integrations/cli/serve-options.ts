@@ -1,55 +1,30 @@
 // Turns the flags, the environment and the config file of `serve` into options for a member and its HTTP server.
 
+import { Config } from '../../base/config/config.js'
+import { SERVE_FLAGS, STORE_FLAGS } from '../../base/config/flags.js'
 import { defined } from '../../base/validation.js'
-import { bootstrap, dns, host, mdns, type Discovery, type GroupcacheOptions } from '../../index.js'
+import { defaultListen, optionsOf } from '../internals.js'
 import { CliError } from './cli-error.js'
-import { Config, fromEnvironment, fromFile } from './config.js'
-import { secretsIn } from './secrets.js'
-import { SERVE_FLAGS, STORE_FLAGS } from './serve-flags.js'
+import type { GroupcacheOptions } from '../../base/types/groupcache.js'
 import type { HttpServerGroup, HttpServerOptions } from '../http-server/options.js'
 import type { Parsed, Shell } from './command.js'
 
 interface ServeOptions {
   node: GroupcacheOptions
   http: Omit<HttpServerOptions, 'cache'> & { groups: Record<string, HttpServerGroup> }
-  /** The memory limit of each group; for a store, of all groups together. */
-  maxBytes: number | undefined
 }
 
-/**
- * @throws CliError
- * @throws InvalidParametersError for an address or a name that discovery refuses
- */
-export async function serveOptions (flags: Parsed['flags'], env: Shell['env'], isStore = false): Promise<ServeOptions> {
-  const names = Object.keys(isStore ? STORE_FLAGS : SERVE_FLAGS).filter(name => name !== 'config')
-  const path = flags.config ?? (env.GROUPCACHE_CONFIG || undefined)
-  const file = typeof path === 'string' ? await fromFile(path, names) : {}
-  const config = new Config(flags, fromEnvironment(env, names), file)
-  const secrets = await secretsIn('secret', flags, env, new Config(file).string('secret-file'))
-  const [token] = await secretsIn('token', flags, env, new Config(file).string('token-file'))
-  const maxBytes = config.size('max-bytes')
-  const discovery = config.list('discovery') ?? ['mdns']
-  // no member is expected on another machine
-  const isLocal = discovery.every(word => word === 'host' || word === 'none')
+/** @throws CliError or InvalidParametersError for a wrong option */
+export function serveOptions (flags: Parsed['flags'], env: Shell['env'], isStore = false): ServeOptions {
+  const config = new Config(env, flags, isStore ? STORE_FLAGS : SERVE_FLAGS)
+  // for `serve`, it is the limit of each group
+  const { maxBytes, ...node } = optionsOf(config)
   return {
-    maxBytes,
-    node: defined({
-      cluster: config.string('cluster'),
-      name: config.string('name'),
-      zone: config.string('zone'),
-      quorum: config.number('quorum'),
-      maxWriteWait: config.duration('max-write-wait'),
-      listen: config.list('listen') ?? (isLocal ? ['/ip4/127.0.0.1/tcp/0'] : undefined),
-      announce: config.list('announce'),
-      discovery: discoveryOf(discovery),
-      folder: config.string('folder'),
-      secret: secrets.length > 1 ? secrets : secrets[0],
-      ...isStore && { store: true, weight: config.number('weight'), maxBytes }
-    }),
+    node: defined({ listen: defaultListen(config), ...node, ...isStore && { store: true, maxBytes } }),
     http: defined({
       host: config.string('http-host'),
       port: config.number('http-port'),
-      token: token?.trim(),
+      token: config.secrets('token')[0]?.trim(),
       allowedHosts: config.list('allowed-host'),
       maxBodyBytes: config.size('max-body-bytes'),
       rateLimit: config.number('rate-limit'),
@@ -59,21 +34,6 @@ export async function serveOptions (flags: Parsed['flags'], env: Shell['env'], i
       groups: groupsOf(config, isStore)
     })
   }
-}
-
-function discoveryOf (words: readonly string[]): Discovery[] {
-  const seeds = words.filter(word => /^[/[]|^[^:]+:[\d-]+$/.test(word))
-  const others = words.filter(word => !seeds.includes(word) && word !== 'none').map(word => {
-    if (word === 'mdns') return mdns()
-    if (word === 'host') return host()
-    const [how, hostname, port] = word.split(':')
-    if (how === 'dns' && hostname !== undefined) {
-      return dns({ hostname, port: Number(port) || port })
-    }
-    throw new CliError('discovery: expected mdns, host, none, dns:NAME:PORT, dns:SRV-NAME, HOST:PORT or a multiaddr, ' +
-      `got ${JSON.stringify(word)}`)
-  })
-  return seeds.length === 0 ? others : [...others, bootstrap(seeds)]
 }
 
 /**

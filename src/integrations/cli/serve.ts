@@ -2,9 +2,9 @@
 // values of all groups.
 
 import { once } from 'node:events'
+import { SERVE_FLAGS, STORE_FLAGS } from '../../base/config/flags.js'
 import { CliError } from './cli-error.js'
-import { checkToken } from './secrets.js'
-import { SERVE_FLAGS, STORE_FLAGS } from './serve-flags.js'
+import { checkToken } from './token.js'
 import type { Command, Parsed, Shell } from './command.js'
 
 const SOURCES = 'Each option may also be set in the environment (--http-port is GROUPCACHE_HTTP_PORT; separate lists ' +
@@ -29,7 +29,7 @@ export const store: Command = {
 async function runMember ({ flags }: Parsed, { env, print, signal }: Shell, isStore = false): Promise<void> {
   // imported here, so that the other commands start fast
   const { serveOptions } = await import('./serve-options.js')
-  const { node, http } = await serveOptions(flags, env, isStore)
+  const { node, http } = serveOptions(flags, env, isStore)
   checkToken(http.token)
   const [{ createGroupcache }, { createHttpServer }, { prometheusMetrics }, { register }] = await Promise.all([
     import('../../index.js'),

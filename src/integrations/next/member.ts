@@ -1,8 +1,8 @@
 // The member of a Next.js server: started once for each process.
 
-import { serveOptions } from '../cli/index.js'
 import { createGroupcache } from '../../index.js'
 import { warnOnce } from '../../util/warnings.js'
+import { memberOptions } from '../member-options.js'
 import { BuildSite } from './build-site.js'
 import { stopAfterServer } from './shutdown.js'
 import { Site } from './site.js'
@@ -37,8 +37,7 @@ export function currentSite (): Site | BuildSite | undefined {
  * member. On SIGTERM or SIGINT, it hands over its values, and stops when Next.js has finished its requests.
  *
  * @param options - as for `createGroupcache`; `maxBytes` limits the pages and all other entries of Next.js, by default
- * to 64 MiB. Absent options come from the environment, as for `groupcache serve`: `GROUPCACHE_CLUSTER`,
- * `GROUPCACHE_DISCOVERY`, `GROUPCACHE_MAX_BYTES` and so on
+ * to 64 MiB. Absent options come from {@link optionsFromEnv}
  * @returns `undefined` while `next build` runs
  * @throws as {@link createGroupcache}
  * @see docs/with-your-framework.md#nextjs
@@ -60,16 +59,9 @@ export async function startMember (options: GroupcacheOptions = {}): Promise<Sta
 }
 
 async function start (options: GroupcacheOptions): Promise<StandaloneGroupcache> {
-  // developers on one network must not share a cache: each has a database of their own
-  const isAlone =
-    process.env.NODE_ENV === 'development' &&
-    options.discovery === undefined &&
-    process.env.GROUPCACHE_CONFIG === undefined &&
-    process.env.GROUPCACHE_DISCOVERY === undefined
-  const env = isAlone ? { ...process.env, GROUPCACHE_DISCOVERY: 'none' } : process.env
-  const { node, maxBytes } = await serveOptions({}, env)
-  const cache = await createGroupcache({ ...node, ...options })
-  const site = new Site(cache, options.maxBytes ?? maxBytes)
+  const { node, maxBytes, isAlone } = memberOptions(options)
+  const cache = await createGroupcache(node)
+  const site = new Site(cache, maxBytes)
   stopAfterServer(cache)
   try {
     if (!isAlone) await cache.ready({ members: 2, signal: AbortSignal.timeout(DISCOVERY_WAIT) })

@@ -1,11 +1,11 @@
 // Options of a node, of an HTTP server and of the command line that somebody mistyped.
 
+import { SERVE_FLAGS } from '../../../../src/base/config/flags.js'
 import { run } from '../../../../src/integrations/cli/run.js'
-import { SERVE_FLAGS } from '../../../../src/integrations/cli/serve-flags.js'
 import { serveOptions } from '../../../../src/integrations/cli/serve-options.js'
 import { INIT_OPTIONS, settingsOf } from '../../../../src/api/settings.js'
 import { serverSettings } from '../../../../src/integrations/http-server/options.js'
-import { must, tried, triedLater } from '../target.js'
+import { must, tried } from '../target.js'
 import { aValue } from './valid-values.js'
 import { Random } from '../random.js'
 import type { HttpServerOptions } from '../../../../src/integrations/http-server/index.js'
@@ -61,7 +61,7 @@ export const options: Target<Input> = {
             word()
           ])
         )
-        return verdict(await triedLater(REFUSALS, () => serveOptions({ discovery: ['none'], ...flags }, env)))
+        return verdict(tried(REFUSALS, () => serveOptions({ discovery: ['none'], ...flags }, env)))
       }
       case 'argv': {
         // of the commands nothing is run: one argument too many

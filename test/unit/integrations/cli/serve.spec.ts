@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { serveOptions } from '../../../../src/integrations/cli/serve-options.js'
-import { rejection } from '../../../support/thrown.js'
+import { thrownBy } from '../../../support/thrown.js'
 import type { Parsed } from '../../../../src/integrations/cli/command.js'
 
 const ORIGIN = 'http://127.0.0.1/a,b/{key}?fields=id,name'
@@ -51,27 +51,28 @@ describe('groupcache serve', () => {
   }
   const withFile = (content: string | Buffer, flag = 'secret-file'): ReturnType<typeof serveOptions> =>
     serveOptions({ [flag]: fileWith(content) }, {})
+  const refusal = (read: () => unknown): Error => thrownBy(read) as Error
   const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le')
 
   for (const [title, [flags, env, expected]] of Object.entries(CASES)) {
-    it(title, async () => { expect(await serveOptions(flags, env)).to.deep.nested.include(expected) })
+    it(title, () => { expect(serveOptions(flags, env)).to.deep.nested.include(expected) })
   }
 
-  it('as a store, listens on all interfaces, has one memory limit and a weight, and no group of its own', async () => {
-    const { node, http } = await serveOptions({ 'max-bytes': '4GB', weight: '2' }, {}, true)
+  it('as a store, listens on all interfaces, has one memory limit and a weight, and no group of its own', () => {
+    const { node, http } = serveOptions({ 'max-bytes': '4GB', weight: '2' }, {}, true)
     expect(node).to.include({ store: true, maxBytes: 4e9, weight: 2 }).and.not.have.property('listen')
     expect(http.groups).to.deep.equal({})
   })
 
-  it('reads a config file in UTF-8 or UTF-16, with comments and trailing commas', async () => {
+  it('reads a config file in UTF-8 or UTF-16, with comments and trailing commas', () => {
     const text = '// ours\n{ "cluster": "ü//b,}", /* two\nlines */ "name": null, "group": ["put",], }\r\n'
     const marked = `\ufeff${text}`
     for (const content of [text, marked, utf16(text), utf16(marked), utf16(marked).swap16()]) {
-      expect((await withFile(content, 'config')).node).to.include({ cluster: 'ü//b,}' }).and.not.have.property('name')
+      expect(withFile(content, 'config').node).to.include({ cluster: 'ü//b,}' }).and.not.have.property('name')
     }
   })
 
-  it('says what is wrong with a config file or one of its options', async () => {
+  it('says what is wrong with a config file or one of its options', () => {
     for (const [content, message] of Object.entries({
       '"ü"': 'is not UTF-8',
       '': 'is empty',
@@ -84,11 +85,11 @@ describe('groupcache serve', () => {
       '{"group":["default"],"origin":"x"}': 'expected each once, got "default" twice',
       '{"secret-file":5}': 'expected a string',
       '{"token-file":"nowhere"}': 'ENOENT'
-    })) expect((await rejection(withFile(Buffer.from(content, 'latin1'), 'config'))).message).to.include(message)
+    })) expect(refusal(() => withFile(Buffer.from(content, 'latin1'), 'config')).message).to.include(message)
   })
 
   for (const [name, path] of [['secret', 'node.secret'], ['token', 'http.token']] as const) {
-    it(`takes the ${name} from a flag's file, else the variable, its file, or the config's file`, async () => {
+    it(`takes the ${name} from a flag's file, else the variable, its file, or the config's file`, () => {
       const [variable, flag] = [`GROUPCACHE_${name.toUpperCase()}`, `${name}-file`]
       const env = {}
       for (const [value, more, flags = {}] of [
@@ -97,19 +98,19 @@ describe('groupcache serve', () => {
         ['file', { [`${variable}_FILE`]: fileWith('file') }],
         ['variable', { [variable]: 'variable' }],
         ['flag', {}, { [flag]: fileWith('flag\r\n') }]
-      ] as const) expect(await serveOptions(flags, Object.assign(env, more))).to.have.nested.property(path, value)
+      ] as const) expect(serveOptions(flags, Object.assign(env, more))).to.have.nested.property(path, value)
     })
   }
 
-  it('reads a secret file however it was saved, and also accepts members that take its raw text', async () => {
+  it('reads a secret file however it was saved, and also accepts members that take its raw text', () => {
     for (const content of ['\ufeffsecret', '  secret ', utf16('\ufeffsecret'), 'export CACHE_SECRET="secret"']) {
-      expect((await withFile(content)).node.secret).to.deep.equal(['secret', content.toString()])
+      expect(withFile(content).node.secret).to.deep.equal(['secret', content.toString()])
     }
-    expect((await withFile(Buffer.from('Grüße \x96 20 \x80', 'latin1'))).node.secret).to.include('Grüße – 20 €')
-    expect((await withFile(Buffer.from('ffeeddccbbaa998801', 'hex'))).node.secret).to.be.a('string')
+    expect(withFile(Buffer.from('Grüße \x96 20 \x80', 'latin1')).node.secret).to.include('Grüße – 20 €')
+    expect(withFile(Buffer.from('ffeeddccbbaa998801', 'hex')).node.secret).to.be.a('string')
   })
 
-  it('reads a secret from an env file with comments and other variables', async () => {
+  it('reads a secret from an env file with comments and other variables', () => {
     const files = [
       '# ours\nthe-real-secret\n',
       'SENTRY_DSN= \nGROUPCACHE_SECRET=the-real-secret\nNOTE="two\nGROUPCACHE_SECRET=lines"',
@@ -119,32 +120,32 @@ describe('groupcache serve', () => {
       'export K8S_SECRET = \'the-real-secret\'',
       'A=\n  # GROUPCACHE_SECRET=old\nGROUPCACHE_SECRET="the-real-secret"\nGROUPCACHE_TOKEN=the-real-token'
     ]
-    for (const file of files) expect((await withFile(file)).node.secret?.[0], file).to.equal('the-real-secret')
-    expect((await withFile(files.at(-1) as string, 'token-file')).http.token).to.equal('the-real-token')
+    for (const file of files) expect(withFile(file).node.secret?.[0], file).to.equal('the-real-secret')
+    expect(withFile(files.at(-1) as string, 'token-file').http.token).to.equal('the-real-token')
     // too short, which createGroupcache refuses
-    expect((await withFile('GROUPCACHE_SECRET=todo')).node.secret?.[0]).to.equal('todo')
+    expect(withFile('GROUPCACHE_SECRET=todo').node.secret?.[0]).to.equal('todo')
   })
 
-  it('refuses a secret file that is a template which was not filled in', async () => {
+  it('refuses a secret file that is a template which was not filled in', () => {
     const templates = [
       'GROUPCACHE_SECRET=', 'GROUPCACHE_SECRET=""', 'export cache_secret=\n', 'CACHE_SECRET= # fill in', 'cache_auth=',
       '# put the secret here', '#GROUPCACHE_SECRET=commented-out', 'GROUPCACHE_SECRET= \nOTHER=something-else'
     ]
     for (const file of templates) {
-      expect((await rejection(withFile(file))).message, file).to.match(/the secret in .* is empty$/)
+      expect(refusal(() => withFile(file)).message, file).to.match(/the secret in .* is empty$/)
     }
     for (const file of ['# GROUPCACHE_SECRET=\nmode=production', 'GROUPCACHE_TOKEN=a-token', 'GROUPCACHE_SECRET: x']) {
-      expect((await rejection(withFile(file))).message, file).to.include('expected GROUPCACHE_SECRET')
+      expect(refusal(() => withFile(file)).message, file).to.include('expected GROUPCACHE_SECRET')
     }
-    const { message } = await rejection(withFile('ONE=something\nOTHER=something-else', 'token-file'))
+    const { message } = refusal(() => withFile('ONE=something\nOTHER=something-else', 'token-file'))
     expect(message).to.match(/^--token-file: expected GROUPCACHE_TOKEN among the variables in /)
   })
 
-  it('reads a bare secret that resembles a variable or a comment', async () => {
+  it('reads a bare secret that resembles a variable or a comment', () => {
     const base64 = 'q83vEjRWeJCrze8SNFZ4kKvN7xI0VniQq83vEjRWeJA='
     const wrapped = [base64, 'abc='].map(end => `${'Ab'.repeat(32)}\n${end}`)
     for (const secret of [base64, ...wrapped, 'JBSWY3DPEHPK3PX=', '#r4nd=0m!pw', 'r4=nd0m&pass#Pw', 'a_b=#r4nd0m']) {
-      expect((await withFile(`${secret}\n`)).node.secret).to.equal(secret)
+      expect(withFile(`${secret}\n`).node.secret).to.equal(secret)
     }
   })
 })

@@ -1,8 +1,8 @@
-// Reads the cluster's secret and the HTTP server's token, and explains why a token is malformed.
+// Reads the cluster's secret and the HTTP server's token.
 
-import { CliError } from './cli-error.js'
+import { InvalidParametersError } from '@libp2p/interface'
 import { readBytes, unicodeText, windows1252Text } from './files.js'
-import type { Parsed, Shell } from './command.js'
+import { variableOf, type Env, type FlagValues } from './flags.js'
 
 /**
  * A variable of an env file. Its value is quoted, or ends with its line or at a `#`. Not `util.parseEnv`, whose results
@@ -30,27 +30,25 @@ const OWN_VARIABLE = /GROUPCACHE_(?:SECRET|TOKEN)/i
  * file of `GROUPCACHE_TOKEN_FILE`, else the file that a configuration names.
  *
  * @returns for a file: its secret; then, if it differs, the whole text, for applications that read it as it is
- * @throws CliError
+ * @throws InvalidParametersError
  */
-export async function secretsIn (
-  name: 'token' | 'secret',
-  flags: Parsed['flags'],
-  env: Shell['env'],
-  configured?: string
-): Promise<string[]> {
-  const variable = `GROUPCACHE_${name.toUpperCase()}`
+export function secretsIn (name: 'token' | 'secret', flags: FlagValues, env: Env, configured?: string): string[] {
+  const variable = variableOf(name)
   const flag = flags[`${name}-file`]
   const value = env[variable]
   if (typeof flag !== 'string' && value !== undefined && value !== '') return [value]
   const file = typeof flag === 'string' ? flag : env[`${variable}_FILE`] || configured
   // a file overrides an empty variable. Without a file the member must refuse it, and not start open to all
   if (file === undefined) return value === undefined ? [] : [value]
-  const bytes = await readBytes(file, `${name}-file`)
+  const what = file === env[`${variable}_FILE`] ? `${variable}_FILE` : `--${name}-file`
+  const bytes = readBytes(file, what)
   const asIs = bytes.toString().replace(/\r?\n$/, '')
   const text = unicodeText(bytes) ?? windows1252Text(bytes, file)
   const secret = text === undefined ? asIs.trim() : secretIn(text.trim(), variable)
-  if (secret === undefined) throw new CliError(`--${name}-file: expected ${variable} among the variables in ${file}`)
-  if (secret === '') throw new CliError(`--${name}-file: the ${name} in ${file} is empty`)
+  if (secret === undefined) {
+    throw new InvalidParametersError(`${what}: expected ${variable} among the variables in ${file}`)
+  }
+  if (secret === '') throw new InvalidParametersError(`${what}: the ${name} in ${file} is empty`)
   return [...new Set([secret, asIs])]
 }
 
@@ -73,25 +71,4 @@ function secretIn (text: string, variable: string): string | undefined {
 
 function isEnvFile (text: string): boolean {
   return [OWN_VARIABLE, ...ENV_FILE].some(sign => sign.test(text))
-}
-
-/** Characters that no token has, by kind. The first that matches is named. */
-const NOT_IN_TOKENS: ReadonlyArray<readonly [RegExp, string]> = [
-  [/[\r\n]/, 'several lines'],
-  [/[\p{Pi}\p{Pf}„‚]/u, 'typographic quotes'],
-  [/["']/, 'quotes'],
-  [/[\s\p{Cc}\p{Cf}]/u, 'whitespace or an invisible character'],
-  [/[^\w.~+/=-]/, 'other characters']
-]
-
-/** Says why no server can have this token, without showing any of it; undefined = its characters are valid. */
-export function problemOfToken (token = ''): string | undefined {
-  const cause = NOT_IN_TOKENS.find(([pattern]) => pattern.test(token))?.[1]
-  return cause === undefined ? undefined : `expected a token of letters, digits and -._~+/, got one with ${cause}`
-}
-
-/** @throws CliError */
-export function checkToken (token?: string): void {
-  const problem = problemOfToken(token)
-  if (problem !== undefined) throw new CliError(`token: ${problem}`)
 }

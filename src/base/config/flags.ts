@@ -1,8 +1,23 @@
 // The flags of `serve` and `store`. Their names are also those of the environment variables and of the config file.
 
-import type { Command } from './command.js'
+export interface Flag {
+  readonly short?: string
+  /** The flag may be repeated. */
+  readonly multiple?: boolean
+  /** The placeholder for its value in the help. A flag without one is a boolean. */
+  readonly value?: string
+  readonly help: string
+}
 
-export const SERVE_FLAGS: Command['flags'] = {
+export type FlagValues = Readonly<Record<string, string | boolean | string[] | undefined>>
+export type Env = Readonly<Record<string, string | undefined>>
+
+/** The variable of `http-port` is `GROUPCACHE_HTTP_PORT`. */
+export function variableOf (name: string): string {
+  return `GROUPCACHE_${name.toUpperCase().replaceAll('-', '_')}`
+}
+
+export const SERVE_FLAGS: Readonly<Record<string, Flag>> = {
   config: { short: 'c', value: 'FILE', help: 'a JSON file with these options, under the same names' },
   cluster: { value: 'NAME', help: 'members join only a cluster of the same name; default "default"' },
   name: { value: 'NAME', help: "decides this member's ring position; default its peer id, shown as host and pid" },
@@ -56,7 +71,7 @@ export const SERVE_FLAGS: Command['flags'] = {
   'rate-limit': { value: 'N', help: 'requests per second from one client; default 10000' }
 }
 
-export const STORE_FLAGS: Command['flags'] = {
+export const STORE_FLAGS: Readonly<Record<string, Flag>> = {
   ...SERVE_FLAGS,
   weight: { value: 'N', help: "this store's share of the keys, relative to the others, from 0.1 to 10; default 1" },
   'max-bytes': {

@@ -1,13 +1,18 @@
-// Reads the files that flags name, in the encodings that people save them in.
+// Reads the files that options name, in the encodings that people save them in.
 
+import { InvalidParametersError } from '@libp2p/interface'
 import { isUtf8 } from 'node:buffer'
-import { readFile } from 'node:fs/promises'
+import { readFileSync } from 'node:fs'
 import { warn } from '../../util/warnings.js'
-import { CliError } from './cli-error.js'
+import { messageOf } from '../errors.js'
 
-/** @param flag - the flag that names the file @throws CliError */
-export function readBytes (file: string, flag: string): Promise<Buffer> {
-  return readFile(file).catch((err: Error) => { throw new CliError(`--${flag}: ${err.message}`) })
+/** @param what - the flag or variable that names the file @throws InvalidParametersError */
+export function readBytes (file: string, what: string): Buffer {
+  try {
+    return readFileSync(file)
+  } catch (err) {
+    throw new InvalidParametersError(`${what}: ${messageOf(err)}`)
+  }
 }
 
 /** The text of a file in UTF-8 or UTF-16; undefined for any other encoding. */

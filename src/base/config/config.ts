@@ -1,0 +1,129 @@
+// Options that come from outside the program: from flags, else the environment, else a JSON file.
+
+import { InvalidParametersError } from '@libp2p/interface'
+import { getNodeValue, parseTree, printParseErrorCode, type ParseError } from 'jsonc-parser'
+import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../../util/units.js'
+import { readBytes, unicodeText } from './files.js'
+import { STORE_FLAGS, variableOf, type Env, type FlagValues } from './flags.js'
+import { secretsIn } from './secrets.js'
+
+/** Some countries write one as 1.000, and others a thousand. */
+const AMBIGUOUS_NUMBER = /^\s*\d{1,3}([.,]\d{3})+\s*$/
+
+/**
+ * Each method returns undefined for an option that is not set, and throws InvalidParametersError for one of the wrong
+ * type.
+ */
+export class Config {
+  readonly #env: Env
+  readonly #flags: FlagValues
+  readonly #variables: FlagValues
+  readonly #file: Record<string, unknown>
+
+  /**
+   * @param known - the options that may be set
+   * @throws InvalidParametersError for a wrong config file
+   */
+  constructor (env: Env, flags: FlagValues = {}, known = STORE_FLAGS) {
+    const names = Object.keys(known).filter(name => name !== 'config')
+    const path = flags.config ?? (env.GROUPCACHE_CONFIG || undefined)
+    const what = flags.config === undefined ? 'GROUPCACHE_CONFIG' : '--config'
+    this.#env = env
+    this.#flags = flags
+    this.#variables = fromEnvironment(env, names)
+    this.#file = typeof path === 'string' ? fromFile(path, what, names) : {}
+  }
+
+  /** @returns as {@link secretsIn} */
+  secrets (name: 'token' | 'secret'): string[] {
+    return secretsIn(name, this.#flags, this.#env, this.string(`${name}-file`))
+  }
+
+  string (name: string): string | undefined {
+    return this.#read(name, 'a string', value => typeof value === 'string' ? value : undefined)
+  }
+
+  /** Flags and the environment have only strings, so a number may be one. Without a unit, its factor is 1. */
+  number (name: string, units?: Units, expected = 'a number'): number | undefined {
+    return this.#read(name, expected, value => {
+      if (typeof value !== 'string') return typeof value === 'number' ? value : undefined
+      const isPlain = value.trim() !== '' && !AMBIGUOUS_NUMBER.test(value) && !Number.isNaN(Number(value))
+      return parseQuantity(value, units) ?? (isPlain ? Number(value) : undefined)
+    })
+  }
+
+  duration (name: string): number | undefined {
+    return this.number(name, DURATION_UNITS, 'milliseconds, or a time such as 30s')
+  }
+
+  size (name: string): number | undefined {
+    return this.number(name, SIZE_UNITS, 'bytes, or a size such as 64MB')
+  }
+
+  boolean (name: string): boolean | undefined {
+    return this.#read(name, 'true or false', value => {
+      if (typeof value === 'string' && /^(true|false)$/i.test(value)) return value.toLowerCase() === 'true'
+      return typeof value === 'boolean' ? value : undefined
+    })
+  }
+
+  /** @param split - splits a string into the items of the list */
+  list (name: string, split = (text: string) => text.split(',')): string[] | undefined {
+    return this.#read(name, 'a list of strings', value => {
+      if (typeof value === 'string') return split(value).map(item => item.trim()).filter(Boolean)
+      return Array.isArray(value) && value.every(item => typeof item === 'string') ? value : undefined
+    })
+  }
+
+  /** Throws the error for a wrong value, which names the variable if the value comes from one. */
+  refuse (name: string, expected: string, value: unknown): never {
+    const isVariable = this.#flags[name] === undefined && this.#variables[name] !== undefined
+    const what = isVariable ? variableOf(name) : name
+    throw new InvalidParametersError(`${what}: expected ${expected}, got ${JSON.stringify(value)}`)
+  }
+
+  /** @param parse - returns undefined for a value of the wrong type */
+  #read<T> (name: string, expected: string, parse: (value: unknown) => T | undefined): T | undefined {
+    // in JSON, null leaves an option unset
+    const value = this.#flags[name] ?? this.#variables[name] ?? this.#file[name] ?? undefined
+    return value === undefined ? undefined : parse(value) ?? this.refuse(name, expected, value)
+  }
+}
+
+/**
+ * Kubernetes sets `GROUPCACHE_HTTP_PORT` too, to `tcp://10.0.0.7:4580` for a service `groupcache-http`; such a value is
+ * ignored.
+ */
+function fromEnvironment (env: Env, names: string[]): FlagValues {
+  return Object.fromEntries(names.map(name => {
+    const value = env[variableOf(name)] ?? ''
+    return [name, value === '' || (name === 'http-port' && /^(tcp|udp|sctp):/.test(value)) ? undefined : value]
+  }))
+}
+
+/** @param what - the flag or variable that names the file */
+function fromFile (file: string, what: string, names: string[]): Record<string, unknown> {
+  const wrong = (problem: string): Error => new InvalidParametersError(`${what}: ${problem}`)
+  const text = unicodeText(readBytes(file, what))
+  if (text === undefined) throw wrong(`${file} is not UTF-8: save it as UTF-8, because older encodings are ambiguous`)
+  if (text.trim() === '') throw wrong(`${file} is empty`)
+  const options = parseJson(text, `${what}: ${file}`)
+  if (options === null || typeof options !== 'object' || Array.isArray(options)) throw wrong('expected a JSON object')
+  const unknown = Object.keys(options)
+    .filter(name => !names.includes(name))
+    .map(name => JSON.stringify(name))
+  if (unknown.length > 0) throw wrong(`unknown ${unknown.join(', ')}; the options are ${names.join(', ')}`)
+  return options as Record<string, unknown>
+}
+
+/** Accepts comments and trailing commas, which people know from other programs' config files. */
+function parseJson (text: string, what: string): unknown {
+  const errors: ParseError[] = []
+  const tree = parseTree(text, errors, { allowTrailingComma: true })
+  const [first] = errors
+  if (first === undefined) return tree && getNodeValue(tree)
+  // turns 'CommaExpected' into 'comma expected'
+  const problem = printParseErrorCode(first.error).replaceAll(/\B[A-Z]/g, ' $&').toLowerCase()
+  const line = text.slice(0, first.offset).split('\n').length
+  throw new InvalidParametersError(`${what} is not JSON: ${problem} in line ${line}, at position ${first.offset}`)
+}

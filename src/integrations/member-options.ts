@@ -1,0 +1,31 @@
+// The options of a member that an integration starts for a framework: those that it is given, else the environment's.
+
+import { Config } from '../base/config/config.js'
+import { defined } from '../base/validation.js'
+import { defaultListen, optionsOf } from './internals.js'
+import type { Size } from '../base/types/group.js'
+import type { GroupcacheOptions } from '../base/types/groupcache.js'
+
+interface MemberOptions {
+  readonly node: GroupcacheOptions
+  /** The memory limit of the framework's group. */
+  readonly maxBytes: Size | undefined
+  /** The member looks for no other. */
+  readonly isAlone: boolean
+}
+
+/** @throws InvalidParametersError for a malformed variable */
+export function memberOptions (
+  given: GroupcacheOptions, isDevelopment = process.env.NODE_ENV === 'development'
+): MemberOptions {
+  const { env } = process
+  // developers on one network must not share a cache: each has a database of their own
+  const isAlone = isDevelopment && (given.discovery ?? env.GROUPCACHE_DISCOVERY ?? env.GROUPCACHE_CONFIG) === undefined
+  const config = new Config(isAlone ? { ...env, GROUPCACHE_DISCOVERY: 'none' } : env)
+  const { maxBytes, ...node } = optionsOf(config)
+  return {
+    node: defined({ listen: defaultListen(config), ...node, ...defined(given) }),
+    maxBytes: given.maxBytes ?? maxBytes,
+    isAlone
+  }
+}
