@@ -2,10 +2,12 @@
 
 import { constants } from 'node:os'
 import { messageOf } from '../base/errors.js'
+import { refuse } from '../base/validation.js'
 import { SIGNALS, hasHandler, stopListener, warningsPrinted } from '../util/signals.js'
 import { warn } from '../util/warnings.js'
 import { ofProcess } from '../util/of-process.js'
-import { endServer, endsWithin, stopOptions, type StopOptions } from './web-server.js'
+import { runDrain } from './drain.js'
+import { closeServer, hasMethods, stopOptions, type StopOptions } from './web-server.js'
 
 /** Milliseconds after which a signal that has not ended the process counts as ignored. */
 const IGNORED_AFTER = 100
@@ -34,7 +36,7 @@ export interface Stoppable {
  *
  * @param options - the options, or just the list of signals
  * @returns a function that removes the signal listeners
- * @throws InvalidParametersError for a wrong option
+ * @throws InvalidParametersError for a wrong option, or when `node` is not a cache, such as a promise of one
  * @see docs/deploying.md#graceful-shutdown
  * @example
  * import { stopOnSignals } from 'groupcache'
@@ -42,6 +44,7 @@ export interface Stoppable {
  * stopOnSignals(cache, { server: server.listen(3000) })
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
+  if (!hasMethods(node, 'stop')) refuse('stopOnSignals', 'a cache, as `await createGroupcache()` returns it', node)
   const { signals = SIGNALS, unlessHandled, ...steps } = stopOptions(options)
   const removeListeners = (): void => { for (const signal of signals) process.off(signal, onSignal) }
   const onSignal = stopListener(signal => {
@@ -72,10 +75,8 @@ async function stopInOrder (node: Stoppable, steps: ReturnType<typeof stopOption
   const { server, drain, timeout } = steps
   if (server !== undefined || drain !== undefined) {
     await Promise.all([
-      server && orWarn('the server could not be closed', () => endServer(server, timeout)),
-      drain && orWarn('`drain` failed', async () => {
-        if (!await endsWithin(timeout, drain())) throw new Error(`it took longer than the \`timeout\` of ${timeout} ms`)
-      }),
+      server && orWarn('the server could not be closed', () => closeServer(server, timeout)),
+      drain && orWarn('`drain` failed', () => runDrain(drain, timeout)),
       orWarn('the values could not be handed over', () => node.handOver?.())
     ])
   }

@@ -1,10 +1,12 @@
 // Shuts down an application's web server. It has to end before the cache, which its requests need.
 
+import { constants } from 'node:os'
 import { nextRound } from '../util/clock.js'
 import { booleanOption, durationOption, functionOption, optionsObject, refuse } from '../base/validation.js'
+import { drainTimeout, endsWithin, extendDrains } from './drain.js'
 import type { Duration } from '../base/types/group.js'
-import type { Server } from 'node:http'
-import type { Socket } from 'node:net'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { Server as NetServer, Socket } from 'node:net'
 
 /**
  * Milliseconds for clients to use their connections once more and get `connection: close`. Closing at once would lose a
@@ -17,9 +19,13 @@ const SWEEP = 200
 const SHORT_ROUND = 2
 /** Milliseconds. */
 const DEFAULT_TIMEOUT = 5_000
+/** The signals that a process can listen for. A portable program also names those that only other systems have. */
+const SIGNAL_NAMES = [...Object.keys(constants.signals), 'SIGBREAK', 'SIGINFO', 'SIGPOLL', 'SIGPWR', 'SIGSTKFLT']
+  .filter(name => name !== 'SIGKILL' && name !== 'SIGSTOP')
 
-type NodeServer =
-  Pick<Server, 'prependListener' | 'close' | 'closeIdleConnections'> & Partial<Pick<Server, 'closeAllConnections'>>
+/** A server of `node:http`, `node:https` or `node:http2`. */
+type NodeServer = Pick<NetServer, 'prependListener' | 'close'> &
+  Partial<Pick<Server, 'closeIdleConnections' | 'closeAllConnections'>>
 /** What `Bun.serve()` returns. */
 interface BunServer { readonly pendingRequests: number, stop (closeActiveConnections?: boolean): unknown }
 /** What `Deno.serve()` returns. */
@@ -47,7 +53,8 @@ export interface StopOptions {
   server?: NodeServer | BunServer | DenoServer | undefined
   /**
    * Ends other work that needs the cache, as `() => worker.close()` does for a queue. It is called at the signal, while
-   * the server ends, and the cache stops when its promise has settled.
+   * the server ends, and the cache stops when its promise has settled. If it calls {@link endServer}, its `timeout`
+   * starts again once that server has ended.
    *
    * @default none
    * @example
@@ -77,22 +84,37 @@ export interface StopOptions {
 /** @param options - the options, or just the list of signals @throws InvalidParametersError for a wrong option */
 export function stopOptions (options: readonly NodeJS.Signals[] | StopOptions): StopOptions & { timeout: number } {
   const given = Array.isArray(options) ? { signals: options } : options as StopOptions
+  if (hasMethods(given, 'then')) refuse('options', 'an object such as { server }', given)
   const known = optionsObject<StopOptions>('options', given, ['signals', 'server', 'drain', 'timeout', 'unlessHandled'])
   booleanOption('unlessHandled', known.unlessHandled, false)
-  const { server, drain } = known
+  const { signals, server, drain } = known
+  if (signals !== undefined) checkSignals(signals)
+  if (server !== undefined) checkServer(server)
   if (drain !== undefined) functionOption('drain', drain)
-  if (server !== undefined && !isNodeServer(server) && !isBunServer(server) && !isDenoServer(server)) {
-    refuse('server', 'a web server, as app.listen() returns it', server)
-  }
   return { ...known, timeout: durationOption('timeout', known.timeout, DEFAULT_TIMEOUT, 0) }
 }
 
-function hasMethods (value: unknown, ...names: string[]): boolean {
+function checkSignals (signals: unknown): void {
+  if (!Array.isArray(signals)) refuse('signals', "an array such as ['SIGTERM']", signals)
+  for (const signal of signals) {
+    if (!SIGNAL_NAMES.includes(signal as string)) {
+      refuse('signals', "names of signals that a process can handle, such as 'SIGTERM'", signal)
+    }
+  }
+}
+
+function checkServer (server: unknown): void {
+  if (isNodeServer(server) || isBunServer(server) || isDenoServer(server)) return
+  refuse('server', 'a web server, as app.listen() returns it', server)
+}
+
+export function hasMethods (value: unknown, ...names: string[]): boolean {
   return names.every(name => typeof Reflect.get(Object(value) as object, name) === 'function')
 }
 
 function isNodeServer (server: unknown): server is NodeServer {
-  return hasMethods(server, 'prependListener', 'close', 'closeIdleConnections')
+  return hasMethods(server, 'prependListener', 'close') &&
+    (hasMethods(server, 'closeIdleConnections') || hasMethods(server, 'updateSettings'))
 }
 
 function isBunServer (server: unknown): server is BunServer {
@@ -103,22 +125,12 @@ function isDenoServer (server: unknown): server is DenoServer {
   return hasMethods(server, 'shutdown') && 'finished' in (server as object)
 }
 
-/** Waits for `work`, but for `ms` at most. Its timer keeps the process running. @returns whether `work` has ended */
-export async function endsWithin (ms: number, work: unknown): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined
-  const late = new Promise<boolean>(resolve => { timer = setTimeout(resolve, ms, false) })
-  try {
-    return await Promise.race([Promise.resolve(work).then(() => true), late])
-  } finally {
-    clearTimeout(timer)
-  }
-}
-
 /**
  * Has a web server answer the requests that it has, and take no more. Unlike `server.close()`, it does not wait for
  * clients that keep using their connections.
  *
- * @param timeout - how long the requests may take, by default 5 seconds; see {@link StopOptions.timeout}
+ * @param timeout - how long the requests may take: by default 5 seconds, or inside `drain` the shutdown's
+ * {@link StopOptions.timeout} if that is shorter
  * @throws InvalidParametersError when `server` is not a web server, or `timeout` is not a duration
  * @example
  * import { endServer } from 'groupcache'
@@ -127,7 +139,14 @@ export async function endsWithin (ms: number, work: unknown): Promise<boolean> {
  * await cache.stop()
  */
 export async function endServer (server: NonNullable<StopOptions['server']>, timeout?: Duration): Promise<void> {
-  const ms = stopOptions({ server, timeout }).timeout
+  checkServer(server)
+  const ending = closeServer(server, durationOption('timeout', timeout, Math.min(DEFAULT_TIMEOUT, drainTimeout()), 0))
+  extendDrains(ending)
+  await ending
+}
+
+/** As {@link endServer}, with valid arguments, and not as a step of `drain`. */
+export async function closeServer (server: NonNullable<StopOptions['server']>, ms: number): Promise<void> {
   if (isNodeServer(server)) await endNodeServer(server, ms)
   else if (isBunServer(server)) await endBunServer(server, ms)
   // Deno can close a server's connections only through the signal that it was started with
@@ -142,7 +161,7 @@ async function endBunServer (server: BunServer, ms: number): Promise<void> {
 
 async function endNodeServer (server: NodeServer, ms: number): Promise<void> {
   // a client that keeps its connection open would otherwise keep sending requests
-  server.prependListener('request', ({ httpVersionMajor }, response) => {
+  server.prependListener('request', ({ httpVersionMajor }: IncomingMessage, response: ServerResponse) => {
     if (httpVersionMajor < 2) response.setHeader('connection', 'close')
   })
   await new Promise(resolve => {
@@ -151,9 +170,9 @@ async function endNodeServer (server: NodeServer, ms: number): Promise<void> {
   await caughtUp()
   // Node counts a connection as idle once its response has ended, even if the client is still downloading it. The
   // method is replaced because `server.close()` calls it too
-  const closeIdleConnections = server.closeIdleConnections.bind(server)
+  const closeIdleConnections = server.closeIdleConnections?.bind(server) ?? (() => {})
   server.closeIdleConnections = () => { if (!isSending(server)) closeIdleConnections() }
-  const sweep = setInterval(() => { void caughtUp().then(() => { server.closeIdleConnections() }) }, SWEEP)
+  const sweep = setInterval(() => { void caughtUp().then(() => { server.closeIdleConnections?.() }) }, SWEEP)
   let late: NodeJS.Timeout | undefined
   await new Promise(resolve => {
     // a server waits for its WebSockets and its sessions of HTTP/2, and has no way to close them

@@ -1,12 +1,13 @@
 import { expect } from 'chai'
 import { once } from 'node:events'
 import { Agent, createServer, request } from 'node:http'
-import { createSecureServer } from 'node:http2'
+import { createSecureServer, createServer as createHttp2Server } from 'node:http2'
 import { connect } from 'node:net'
 import { constants } from 'node:os'
 import { stopOnSignals, type Stoppable } from '../../src/api/stop-on-signals.js'
 import { settled } from '../support/fake-clock.js'
 import { patch } from '../support/patch.js'
+import { rejection } from '../support/thrown.js'
 import { TimerWatch } from '../support/timers.js'
 import { endServer, type StopOptions } from '../../src/api/web-server.js'
 import { until } from '../support/until.js'
@@ -229,26 +230,38 @@ describe('stopping on a signal', () => {
     expect(isStopped).to.equal(true)
   }))
 
-  it('closes an HTTP/2 server, which lacks closeAllConnections()', () => withoutKilling(async killed => {
-    const server = createSecureServer({ allowHTTP1: true }).listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
-    const [socket] = await once(server, 'connection') as [Socket]
-    let isStopped = false
-    // Node's types lack its closeIdleConnections
-    stopOnSignals(
-      {
-        stop: async () => {
-          isStopped = true
-        }
-      },
-      { server: server as never, signals: ['SIGUSR2'], timeout: 10 }
-    )
+  for (const [kind, create] of [['with', createSecureServer], ['without', createHttp2Server]] as const) {
+    it(`closes an HTTP/2 server ${kind} TLS, which lacks closeAllConnections()`, () => withoutKilling(async killed => {
+      const server = create({ allowHTTP1: true } as object).listen(0, '127.0.0.1')
+      await once(server, 'listening')
+      const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+      const [socket] = await once(server, 'connection') as [Socket]
+      let isStopped = false
+      stopOnSignals({ stop: async () => { isStopped = true } }, { server, signals: ['SIGUSR2'], timeout: 10 })
+      process.emit('SIGUSR2', 'SIGUSR2')
+      await until(() => killed.length === 2, { what: 'the process ends' }).finally(() => {
+        for (const each of [client, socket]) each.destroy()
+      })
+      expect([isStopped, server.listening]).to.deep.equal([true, false])
+    }))
+  }
+
+  it('lets `drain` go on after a server that has taken all the time', () => withoutKilling(async killed => {
+    const steps: string[] = []
+    // as with an open event stream, the server ends only when its connections are closed
+    const server = { pendingRequests: 1, stop: (isForced?: boolean) => isForced ?? new Promise(() => {}) }
+    const drain = async (): Promise<void> => {
+      await endServer(server)
+      await settled()
+      steps.push('queue')
+      await new Promise(() => {})
+    }
+    stopOnSignals({ stop: async () => { steps.push('cache') } }, { signals: ['SIGUSR2'], drain, timeout: 50 })
+    const warned = once(process, 'warning')
     process.emit('SIGUSR2', 'SIGUSR2')
-    await until(() => killed.length === 2, { what: 'the process ends' }).finally(() => {
-      for (const each of [client, socket]) each.destroy()
-    })
-    expect(isStopped).to.equal(true)
+    await until(() => killed.length === 2, { what: 'the process ends' })
+    expect(steps).to.deep.equal(['queue', 'cache'])
+    expect(String(await warned)).to.include('it took longer than the `timeout` of 50 ms')
   }))
 
   it('hands over during `drain`, and stops the node after it', () => withoutKilling(async killed => {
@@ -284,11 +297,27 @@ describe('stopping on a signal', () => {
     }))
   }
 
-  it('refuses an object that is not a server, such as an Express app', () => {
-    const app = Object.assign(() => {}, { listen: () => {} })
-    expect(() => stopOnSignals({ stop: async () => {} }, { server: app as never }))
-      .to.throw('server: expected a web server, as app.listen() returns it, got a function')
-  })
+  const node = { stop: async () => {} }
+  const MISTAKES: Array<[string, () => unknown, RegExp]> = [
+    [
+      'an Express app as the server',
+      () => stopOnSignals(node, { server: Object.assign(() => {}, { listen: () => {} }) as never }),
+      /^server: expected a web server, as app.listen\(\) returns it, got a function$/
+    ],
+    ['no server', () => endServer(undefined as never), /^server: .* got undefined$/],
+    ['a cache that was not awaited', () => stopOnSignals(Promise.resolve(node) as never), /await createGroupcache/],
+    ['a promise as the options', () => stopOnSignals(node, Promise.resolve() as never), /^options: /],
+    ['signals as a string', () => stopOnSignals(node, { signals: 'SIGTERM' as never }), /^signals: expected an array/],
+    ['a signal without SIG', () => stopOnSignals(node, ['SIGBREAK', 'TERM' as never]), /^signals: .* got "TERM"$/],
+    ['a signal that cannot be handled', () => stopOnSignals(node, ['SIGKILL']), /^signals: .* got "SIGKILL"$/]
+  ]
+  for (const [what, call, expected] of MISTAKES) {
+    it(`refuses ${what}`, async () => {
+      const { name, message } = await rejection(Promise.resolve().then(call))
+      expect(name).to.equal('InvalidParametersError')
+      expect(message).to.match(expected)
+    })
+  }
 
   it('leaves the exit to other listeners, and can be uninstalled', () => withoutKilling(async killed => {
     const stopped: string[] = []
