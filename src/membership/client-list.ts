@@ -44,8 +44,7 @@ export class ClientList {
   }
 
   /** Whether a record is that of another client, and so belongs here. */
-  readonly takes = (record: MemberRecord): boolean =>
-    record.id !== this.#init.self && isClient(asRelayed(record, this.#known(record.id)))
+  readonly takes = (record: MemberRecord): boolean => record.id !== this.#init.self && isClient(record)
 
   /** Applies the clients in an owner's news. @returns false = this node needs the whole list from that owner */
   hear (from: string, { since, version, records }: NewsBatch): boolean {
@@ -75,11 +74,6 @@ export class ClientList {
     const known = this.#list.get(record.id)
     if (known === undefined || !supersedes(known, adopted)) this.#replace(adopted)
     if (record.id === from && !this.#hasOwner) this.#connectedOnly.add(from)
-  }
-
-  /** An owner of version 0.5 sends no news, so each of its tables stands for a whole list. */
-  keepOnly (records: readonly MemberRecord[]): void {
-    if (!this.#hasReporter) this.#dropUnnamed(records)
   }
 
   /** An owner is lost. If it was the last one, the next owner says which clients are left. */
@@ -115,21 +109,17 @@ export class ClientList {
     return this.#reporter !== undefined && this.#init.table.isMember(this.#reporter)
   }
 
-  #known (id: string): MemberRecord | undefined {
-    return this.#init.table.get(id) ?? this.#list.get(id)
-  }
-
   /**
-   * Returns a record with the metadata that is known of its client. This node may have watched that client so far,
-   * because a table of version 0.5 does not say that a member with an open port is one.
+   * Returns a record with the metadata that is known of its client. This node may have watched it so far, if an
+   * earlier process with that id was an owner.
    */
   #adopt (record: MemberRecord): MemberRecord {
     const { table, states, clock } = this.#init
-    const known = this.#known(record.id)
     const watched = table.get(record.id)
+    const known = watched ?? this.#list.get(record.id)
     states.delete(record.id)
     if (watched !== undefined) this.#list.merge(watched, clock.now())
-    return isDescribed(record) ? { ...record, role: record.role ?? known?.role } : asRelayed(record, known)
+    return isDescribed(record) ? record : asRelayed(record, known)
   }
 
   #replace (record: MemberRecord): void {

@@ -45,13 +45,13 @@ export interface MemberRecord {
    */
   readonly lease?: string | undefined
   /**
-   * 'client' = the user gave the member weight 0. 'owner' = any other member, also while it owns no keys. Absent in
-   * version 0.5. It also counts when another member passes it on.
+   * 'client' = the user gave the member weight 0. 'owner' = any other member, also while it owns no keys. It also counts
+   * when another member passes it on.
    */
   readonly role?: string | undefined
   /** The id of the worker thread that the member runs in; absent = it runs in a main thread. */
   readonly thread?: string
-  /** The newest version of the request protocol that the member speaks. Absent before version 0.3. */
+  /** The newest version of the request protocol that the member speaks; see rpc/wire/versions.ts. */
   readonly protocol?: string
 }
 
@@ -89,10 +89,9 @@ export function supersedes (received: MemberRecord, known: MemberRecord): boolea
 
 /**
  * Whether a member is client-only. Weight 0 alone does not say so: an owner has it while it joins and while it leaves.
- * A client of version 0.5 is recognised only if it has no open port.
  */
 export function isClient (record: MemberRecord | undefined): boolean {
-  return record?.weight === 0 && (record.role === undefined ? record.addresses.length === 0 : record.role === 'client')
+  return record?.weight === 0 && record.role === 'client'
 }
 
 /** Whether a record has the metadata that its member has set. */
@@ -102,7 +101,7 @@ export function isDescribed (record: MemberRecord): boolean {
 
 /** Returns a record that another member has passed on, with the metadata that is known from the member itself. */
 export function asRelayed (relayed: MemberRecord, known: MemberRecord | undefined): MemberRecord {
-  return describedBy({ ...known, lease: relayed.lease, role: relayed.role ?? known?.role }, relayed)
+  return describedBy({ ...known, lease: relayed.lease, role: relayed.role }, relayed)
 }
 
 /** @returns the record in a value that came over the network, or undefined if it is not one */

@@ -92,7 +92,7 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
 
 /** The answer to a catch-up. */
 export function reportOf (missed: Report['missed']): Report {
-  return { missed, ages: [], forgotten: [], witnessedFor: 0, isResyncing: false }
+  return { missed, forgotten: [], witnessedFor: 0, isResyncing: false }
 }
 
 /** Of a peer called 'far'. */

@@ -50,7 +50,7 @@ interface TagAnswer {
 
 /**
  * Notifies a member of revalidations, or asks for all that it has recorded `since` a time of its own clock. The member
- * `by` wants to be asked in return. The field names of questions and answers are shared with version 0.5.
+ * `by` wants to be asked in return. The field names of questions and answers are part of the protocol.
  */
 type TagQuestion =
   { readonly tell: readonly TagRecord[] } | { readonly since: number; readonly by?: string | undefined }

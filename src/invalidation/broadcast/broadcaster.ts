@@ -279,7 +279,7 @@ export class Broadcaster {
   readonly #sendBar: Courier['send'] = (id, request, isFirst) => {
     const { view, network } = this.#ports
     const peer = network.peer(id)
-    const sent = view.roleOf(id) === 'client' ? this.#withoutClients(request) : request
+    const sent = view.isClient(id) ? this.#withoutClients(request) : request
     return isFirst ? peer.call(FIRST_BAR, sent) : peer.call(BAR, sent).then(() => [])
   }
 

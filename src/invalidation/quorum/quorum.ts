@@ -54,8 +54,6 @@ export class Quorum {
   readonly #asking = new Set<string>()
   /** By member, since when it has been asked without success. */
   readonly #unansweredSince = new Map<string, number>()
-  /** The members that have said that they are client-only. A record of version 0.5 may not show that. */
-  readonly #abstainers = new Set<string>()
   #startedAt = 0
   /** Whether this member had the quorum when it last reported that; undefined = it has reported nothing. */
   #reported: boolean | undefined
@@ -81,7 +79,7 @@ export class Quorum {
   }
 
   stop (): void {
-    for (const each of [this.#timers, this.#votes, this.#unansweredSince, this.#abstainers]) each.clear()
+    for (const each of [this.#timers, this.#votes, this.#unansweredSince]) each.clear()
     this.#endResync?.()
   }
 
@@ -92,8 +90,7 @@ export class Quorum {
   /** The other members that count, or may count: one of weight 0 may be waiting to replace another. */
   voters (): string[] {
     const { view, ownsNothing, lacksLease } = this.#ports
-    return view.peers().filter(id =>
-      !ownsNothing(id) || !(view.isClient(id) || this.#abstainers.has(id) || lacksLease(id)))
+    return view.peers().filter(id => !ownsNothing(id) || !(view.isClient(id) || lacksLease(id)))
   }
 
   /** Resolves when this member has the quorum, or knows too few members for it, and at the latest after LEASE. */
@@ -108,7 +105,6 @@ export class Quorum {
 
   onLost (id: string): void {
     this.#unansweredSince.delete(id)
-    this.#abstainers.delete(id)
     this.#count()
   }
 
@@ -168,7 +164,7 @@ export class Quorum {
    * Asks a member for its vote. A vote of a new series counts only after a catch-up with that member. Never rejects.
    */
   async #ask (id: string): Promise<void> {
-    const { view, network, clock, log } = this.#ports
+    const { network, clock, log } = this.#ports
     const askedAt = clock.now()
     this.#asking.add(id)
     if (!this.#unansweredSince.has(id)) this.#unansweredSince.set(id, askedAt)
@@ -178,7 +174,7 @@ export class Quorum {
         const last = this.#votes.get(id)
         const witnessSince = last?.series === series ? last.witnessSince : await this.#catchUpWith(id)
         this.#votes.set(id, { series, until: askedAt + this.#duration, witnessSince })
-      } else if (view.has(id)) this.#abstainers.add(id)
+      }
       this.#unansweredSince.delete(id)
     } catch (err) {
       log('%s gave no vote - %e', id, err)

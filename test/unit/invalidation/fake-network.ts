@@ -53,7 +53,6 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   peers (): string[] { return this.ring.filter(id => id !== this.self) }
   isPeer (): boolean { return true }
   isClient (): boolean { return false }
-  roleOf (): string { return 'owner' }
   ringOf (): this { return this }
   owner (_key: string): string | undefined { return this.ring[0] }
   successor (_key: string): string | undefined { return this.ring[1] }
@@ -106,7 +105,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
         return this.onNotify(id).then(() => [])
       case 'catch_up':
         this.done.push(`catch-up ${id} ${question as number}`)
-        return { missed: await this.onCatchUp(id), ages: [], forgotten: [], witnessedFor: Infinity, isResyncing: false }
+        return { missed: await this.onCatchUp(id), forgotten: [], witnessedFor: Infinity, isResyncing: false }
       case 'heard':
         this.done.push(`heard ${id}`)
         return this.onHeard((question as { tickets: string[] }).tickets)

@@ -48,10 +48,4 @@ describe("a client's list of the other clients", () => {
     list.disconnected('connected')
     expect(listed()).to.deep.equal([])
   })
-
-  it('drops a client that the table of an owner of version 0.5 no longer names', () => {
-    for (const id of ['x', 'y']) list.learn('s1', client(id))
-    list.keepOnly([alive('s1'), client('y')])
-    expect(listed()).to.deep.equal(['y'])
-  })
 })

@@ -246,7 +246,6 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
       isCancelled: random.chance(0.5), quorum: random.u32(), acknowledged: random.list(5, () => random.u32())
     })
   },
-  DROP: { question: aKey, answer: () => {} },
   VOTE: { question: random => random.u32() % 5_000, answer: aTicket },
   CONFIRM: {
     question: random => ({
@@ -266,7 +265,6 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     question: random => random.u32(),
     answer: random => ({
       missed: random.chance(0.3) ? 'all' : random.list(5, () => announced(random)),
-      ages: random.list(5, () => random.u32()),
       forgotten: random.list(3, () => aTicket(random)),
       witnessedFor: random.u32(),
       isResyncing: random.chance(0.5)
