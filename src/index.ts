@@ -120,7 +120,7 @@ export type { ClusterSecurity, ClusterSecurityInit }
  * import { createGroupcache } from 'groupcache'
  *
  * const cache = await createGroupcache({ cluster: 'shop', secret })
- * await cache.ready({ members: 2, allowAlone: true })
+ * await cache.ready({ allowAlone: true })
  */
 export async function createGroupcache (options?: GroupcacheOptions): Promise<StandaloneGroupcache> {
   const callers = callersOf(createGroupcache, CHECKED_CALLERS)

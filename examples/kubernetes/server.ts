@@ -64,7 +64,7 @@ async function answer (path: string): Promise<[number, unknown]> {
 
 // The pod accepts requests once it has found the others, so that it does not load what they have. The very first pod
 // waits for a second.
-await cache.ready({ members: 2, allowAlone: true })
+await cache.ready({ allowAlone: true })
 
 // On SIGTERM, the server finishes its requests, and the cache hands over its values.
 stopOnSignals(cache, { server: server.listen(Number(PORT)) })

@@ -23,7 +23,7 @@ const server = createServer((request, response) => {
 })
 
 // join the others before listening, because the primary stops the old worker as soon as this one listens
-await cache.ready({ members: 2, allowAlone: true })
+await cache.ready({ allowAlone: true })
 
 process.on('SIGINT', () => {}) // Ctrl-C also reaches the workers, but the primary stops them
 stopOnSignals(cache, { server: server.listen(Number(PORT), '127.0.0.1'), signals: ['SIGTERM'] })

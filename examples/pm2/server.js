@@ -24,7 +24,7 @@ const server = createServer((request, response) => {
 })
 
 // join the others before reporting ready, because PM2 then stops the old worker
-await cache.ready({ members: 2, allowAlone: true })
+await cache.ready({ allowAlone: true })
 
 // PM2 stops a worker with SIGINT: finish the requests in progress, close the connections, and hand over the values
 stopOnSignals(cache, { server })

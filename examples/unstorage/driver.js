@@ -11,7 +11,7 @@ export default function groupcacheDriver ({ group: name = 'storage', driver: _pa
   const opening = starting.then(async cache => {
     const group = cache.group(name)
     // otherwise a new process would not see the others' values at first
-    await cache.ready({ members: 2, allowAlone: true })
+    await cache.ready({ allowAlone: true })
     return group
   })
 

@@ -269,9 +269,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   async ready (options: Parameters<Groupcache['ready']>[0]): Promise<void> {
     const names = ['members', 'allowAlone', 'ifThere', 'signal'] as const
     const known = optionsObject('options', objectOption('options', options), names)
-    const wanted = numberOption('members', known.members, { fallback: 1, min: 1, integer: true })
     const signal = signalOption(known.signal)
     const allowAlone = booleanOption('allowAlone', known.allowAlone, booleanOption('ifThere', known.ifThere, false))
+    const wanted = numberOption('members', known.members, { fallback: allowAlone ? 2 : 1, min: 1, integer: true })
     if (!this.isReadyWith(wanted)) {
       if (signal?.aborted === true) throw abortReason(signal)
       if (!this.isRunning) throw notStarted()

@@ -21,7 +21,7 @@ describe('ready({ allowAlone: true })', () => {
   it('resolves early if there is no source, an empty list or only an unused address', async () => {
     for (const discovery of [[], [pull(async () => [])], [bootstrap(['/ip4/127.0.0.1/tcp/1'])]]) {
       const node = await start(...discovery)
-      await node.ready({ members: 2, allowAlone: true, signal: AbortSignal.timeout(60_000) })
+      await node.ready({ allowAlone: true, signal: AbortSignal.timeout(60_000) })
       expect(node.members).to.have.length(1)
     }
   })
@@ -35,7 +35,7 @@ describe('ready({ allowAlone: true })', () => {
     })
     nodes.push(other)
     const node = await start(bootstrap(other.multiaddrs))
-    expect((await rejection(node.ready({ members: 2, allowAlone: true }))).name).to.equal('HandshakeRefusedError')
+    expect((await rejection(node.ready({ allowAlone: true }))).name).to.equal('HandshakeRefusedError')
     await node.addPeer(String((await start()).multiaddrs[0]))
     await node.ready({ members: 3, allowAlone: true })
   })
@@ -44,7 +44,7 @@ describe('ready({ allowAlone: true })', () => {
     const first = await start()
     const addresses = first.multiaddrs.map(String)
     const node = await start(pull(async () => { await wait(2_500); return addresses }))
-    await node.ready({ members: 2, allowAlone: true })
+    await node.ready({ allowAlone: true })
     expect(node.members).to.have.length(2)
   })
 })

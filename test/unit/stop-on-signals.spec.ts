@@ -230,9 +230,9 @@ describe('stopping on a signal', () => {
     expect(isStopped).to.equal(true)
   }))
 
-  for (const [kind, create] of [['with', createSecureServer], ['without', createHttp2Server]] as const) {
+  for (const [kind, create] of Object.entries({ with: createSecureServer, without: createHttp2Server })) {
     it(`closes an HTTP/2 server ${kind} TLS, which lacks closeAllConnections()`, () => withoutKilling(async killed => {
-      const server = create({ allowHTTP1: true } as object).listen(0, '127.0.0.1')
+      const server = create().listen(0, '127.0.0.1')
       await once(server, 'listening')
       const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
       const [socket] = await once(server, 'connection') as [Socket]

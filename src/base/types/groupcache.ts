@@ -641,7 +641,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   setPeers (peers: Iterable<string | Multiaddr>): Promise<void>
   /**
    * Waits until this member has found the others. Call it before your server accepts requests: until a process has
-   * joined, it is a cluster of its own, and its writes reach nobody. With `{ members: 2, allowAlone: true }`:
+   * joined, it is a cluster of its own, and its writes reach nobody. With `{ allowAlone: true }`:
    *
    * - If other members can be reached, it waits until this process has connected to each, and up to two seconds for the
    *   values of its keys. A frozen member delays it by two seconds.
@@ -658,12 +658,15 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * @throws the signal's reason when it aborts first: AbortError, TimeoutError, or what it was given
    * @throws NotStartedError when the cache is not running, or stops meanwhile
    * @example
-   * await cache.ready({ members: 2, allowAlone: true })
+   * await cache.ready({ allowAlone: true })
    * server.listen(3000)
    */
   ready (options: {
-    /** How many members to wait for, including this one. */
-    members: number
+    /**
+     * How many members to wait for, including this one.
+     * @default 2 with `allowAlone`; otherwise 1, which waits for no other member
+     */
+    members?: number | undefined
     /**
      * Also resolves with fewer members, once all of `discovery` has been asked and those found have been dialled.
      * @default false

@@ -36,7 +36,7 @@ export class ModuleHooks implements Hooks {
 
   async onModuleInit (): Promise<void> {
     const { cache, methods } = this
-    const { ready = { members: 2, allowAlone: true }, shutdownTimeout: timeout, http } = this.options
+    const { ready = { allowAlone: true }, shutdownTimeout: timeout, http } = this.options
     const server = this.host.httpAdapter?.getHttpServer() as Server | undefined
     if (server?.closeIdleConnections !== undefined) this.webServer = server
     try {

@@ -8,7 +8,7 @@ import type { HttpServerOptions } from '../http-server/index.js'
 export interface GroupcacheModuleOptions extends GroupcacheOptions {
   /**
    * What the application waits for before it listens; see {@link Groupcache.ready}.
-   * @default `{ members: 2, allowAlone: true }`
+   * @default `{ allowAlone: true }`
    * @example
    * GroupcacheModule.forRoot({ ready: { members: 3 } })
    */
