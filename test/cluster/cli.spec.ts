@@ -108,7 +108,7 @@ describe('the command line', () => {
     expect(await output('remove users absent')).to.equal('found nothing for absent of users\n')
   })
 
-  it('inspect and owner find a memoized key without its quotes, or explain the quotes', async () => {
+  it('inspect and owner find a memoized key without its quotes, and these and get explain the quotes', async () => {
     const { cache } = await openServer()
     const { url } = await openAt(cache, { groups: 'all', token: TOKEN })
     await Promise.all(['ada', '7'].map(id => cache.memoize(`of-${id}`, (id: string) => id)(id)))
@@ -121,6 +121,7 @@ describe('the command line', () => {
       const { code, err } = await run(`${name} of-ada bob -u ${url}`)
       expect([code, err.includes('with strings in quotes')]).to.deep.equal([2, true])
     }
+    for (const id of ['ada', 'bob']) expect((await run(`get of-ada ${id} -u ${url}`)).err).to.include('\'"ada"\'')
   })
 
   it('keys --tag lists more keys than fit into one answer of a member', async () => {
@@ -138,7 +139,7 @@ describe('the command line', () => {
     expect(await output(`inspect late "ada" -u ${url}`)).not.to.include('hello')
     expect((await run(`keys late "a --tag t -u ${url}`)).err).to.include('PrivateKeys')
     expect((await run(`clear late -u ${url}`, '')).err).to.include('denied access')
-    expect((await run(`clear typo -u ${url}`)).err).to.include('NoSuchGroup')
+    expect((await run(`clear typo -u ${url}`)).err).to.include('NoSuchGroup').and.include('"late"')
     expect(await output(`clear late -u ${url}`)).to.equal('cleared late\n')
   })
 
@@ -150,6 +151,7 @@ describe('the command line', () => {
       'check --lenient': /^The cache .*: cluster test, seen by n0\n/,
       '--help': /^ {2}keys <group> \[prefix\] +Lists/m,
       'remove --help': /--tag TAG +remove by/,
+      'help inspect': /^groupcache inspect <group> <key>/,
       '--version': new RegExp(`^${VERSION}\n$`)
     }).map(async ([line, expected]) => expect(await output(line)).to.match(expected)))
   })
@@ -160,10 +162,10 @@ describe('the command line', () => {
     await closed.close()
     const failures: Array<[line: string, code: number, message: string, token?: string]> = [
       ['remove mistyped k', 1, 'NoSuchGroup'],
-      ['get unserved k', 1, 'NoSuchGroup'],
+      ['get unserved k', 1, 'NoSuchGroup: this server serves "notes", "users";'],
       ['get notes absent', 1, 'the key has no value'],
       [`serve --discovery none -p ${new URL(url).port}`, 1, 'choose another port with --http-port'],
-      [`status -u ${closed.url}`, 2, 'cannot be reached: ECONNREFUSED'],
+      [`status -u ${closed.url}`, 2, 'cannot be reached: ECONNREFUSED. A member listens only'],
       [`clear users -u ${other.url}`, 2, 'is not the HTTP server of a groupcache member'],
       [`check -u ${await streaming(['failed', 'broken'])}`, 2, 'has no figures: broken'],
       [`top -u ${await streaming(['failed', 'broken'])}`, 1, 'has no figures: broken'],
@@ -180,6 +182,7 @@ describe('the command line', () => {
       ['remove users k --tag t', 2, 'expected [group], got 2'],
       ['status --nonsense', 2, '--nonsense'],
       ['top -n x', 2, '--count: expected a number'],
+      ['help nonsense', 2, 'unknown command "nonsense"'],
       ['nonsense', 2, 'unknown command "nonsense"']
     ]
     for (const [line, code, message, token] of failures) {

@@ -3,6 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import { getNodeValue, parseTree, printParseErrorCode, type ParseError } from 'jsonc-parser'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../../util/units.js'
+import { warnOnce } from '../../util/warnings.js'
 import { readBytes, unicodeText } from './files.js'
 import { STORE_FLAGS, variableOf, type Env, type FlagValues } from './flags.js'
 import { secretsIn } from './secrets.js'
@@ -52,8 +53,14 @@ export class Config {
     })
   }
 
+  /** A plain number is milliseconds, and causes a warning: in Redis, memcached and HTTP it would be seconds. */
   duration (name: string): number | undefined {
-    return this.number(name, DURATION_UNITS, 'milliseconds, or a time such as 30s')
+    const ms = this.number(name, DURATION_UNITS, 'milliseconds, or a time such as 30s')
+    if (ms !== undefined && ms > 0 && ms < Infinity && Number(this.#valueOf(name)) === ms) {
+      const message = `${this.#labelOf(name)}: ${ms} has no unit, so it means milliseconds. Write ${ms}s or ${ms}ms`
+      warnOnce('GROUPCACHE_NO_UNIT', message, name)
+    }
+    return ms
   }
 
   size (name: string): number | undefined {
@@ -77,15 +84,21 @@ export class Config {
 
   /** Throws the error for a wrong value, which names the variable if the value comes from one. */
   refuse (name: string, expected: string, value: unknown): never {
-    const isVariable = this.#flags[name] === undefined && this.#variables[name] !== undefined
-    const what = isVariable ? variableOf(name) : name
-    throw new InvalidParametersError(`${what}: expected ${expected}, got ${JSON.stringify(value)}`)
+    throw new InvalidParametersError(`${this.#labelOf(name)}: expected ${expected}, got ${JSON.stringify(value)}`)
+  }
+
+  #labelOf (name: string): string {
+    return this.#flags[name] === undefined && this.#variables[name] !== undefined ? variableOf(name) : name
+  }
+
+  #valueOf (name: string): unknown {
+    // in JSON, null leaves an option unset
+    return this.#flags[name] ?? this.#variables[name] ?? this.#file[name] ?? undefined
   }
 
   /** @param parse - returns undefined for a value of the wrong type */
   #read<T> (name: string, expected: string, parse: (value: unknown) => T | undefined): T | undefined {
-    // in JSON, null leaves an option unset
-    const value = this.#flags[name] ?? this.#variables[name] ?? this.#file[name] ?? undefined
+    const value = this.#valueOf(name)
     return value === undefined ? undefined : parse(value) ?? this.refuse(name, expected, value)
   }
 }

@@ -97,7 +97,11 @@ export class Client {
   }
 
   #unreachable (err: unknown, timeout: number): CliError {
-    return new CliError(`${this.url} cannot be reached: ${reasonOf(err, timeout)}`)
+    const reason = reasonOf(err, timeout)
+    const hint = reason === 'ECONNREFUSED'
+      ? '. A member listens only if it calls createHttpServer() of groupcache/http; for another address, pass --url'
+      : ''
+    return new CliError(`${this.url} cannot be reached: ${reason}${hint}`)
   }
 
   #signalFor (timeout: number): AbortSignal {

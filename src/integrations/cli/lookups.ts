@@ -40,6 +40,19 @@ export async function locateKey<T extends KeyLocation> (
   return found
 }
 
+/** Explains a get that has failed. @throws CliError if the key belongs to a memoized function, and lacks its quotes */
+export async function checkQuotes (client: Client, group: string, key: string): Promise<void> {
+  const found = await client.get<KeyLocation>(pathOf(group, 'owner', { key })).catch(asUnknown)
+  // 7 is also found as "7", but is a key of its own
+  const isFoundInQuotes = found !== undefined && found.key !== key && Number.isNaN(Number(key))
+  if (found?.problem === undefined && !isFoundInQuotes) return
+  throw new CliError(
+    `key: ${JSON.stringify(group)} is a memoized function, so expected its arguments as JSON without spaces, with ` +
+      `strings in double quotes. A shell drops those unless single quotes surround them, as in '"ada"' or '7,"USD"'`,
+    1
+  )
+}
+
 /** @param group - undefined = all groups */
 export function findTagged (
   client: Client, group: string | undefined, query: { tag: string, limit: string, prefix?: string }
@@ -66,7 +79,7 @@ export async function hasKey (client: Client, group: string, key: string): Promi
   return isOwnerSilent ? undefined : false
 }
 
-/** A removal goes ahead even if the look before it fails, as it does at an older server, and reports its own errors. */
+/** A command reports its own errors, and not those of an additional look-up, which fails at an older server. */
 function asUnknown (err: unknown): undefined {
   if (err instanceof CliError) return undefined
   throw err

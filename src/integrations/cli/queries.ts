@@ -8,12 +8,13 @@ import { NONE, duration, percent, plural, size } from '../http-server/page/forma
 import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
 import {
-  findTagged, hasKey, hasTag, locateKey, type Inspection, type KeyLocation, type NamedMember
+  checkQuotes, findTagged, hasKey, hasTag, locateKey, type Inspection, type KeyLocation, type NamedMember
 } from './lookups.js'
 import { jsonOf, table } from './terminal.js'
 import type { MemberView } from '../http-server/dashboard/snapshot.js'
 import type { Command, Parsed } from './command.js'
 
+const CALL_KEYS = 'The key of a memoized function is its arguments as JSON, such as 7 or \'"ada"\'.'
 const HIDDEN_KEY = "(hidden: see the server's options groups and showValues)"
 
 /** A command that asks for a result, and prints it as JSON or as lines for people. */
@@ -104,7 +105,7 @@ export const inspect = query(
     name: 'inspect',
     args: '<group> <key>',
     summary: "Shows a value's tags, age and size, and which members have it. Loads nothing.",
-    details: 'The key of a memoized function is its arguments as JSON, such as 7 or \'"ada"\'.'
+    details: CALL_KEYS
   },
   (client, { args }) => locateKey<Inspection>(client, 'look', args),
   ({ held, value, ...location }, parsed) => [
@@ -128,11 +129,15 @@ export const get: Command = {
   name: 'get',
   args: '<group> <key>',
   summary: 'Prints the value of a key. As any get does, it loads a value that is not cached.',
-  details: 'A pipe or a file gets the exact bytes. Exit code 1: the key has no value.',
+  details: `A pipe or a file gets the exact bytes. Exit code 1: the key has no value.\n${CALL_KEYS}`,
   flags: CLIENT_FLAGS,
   async run (parsed, shell) {
     const [group = '', key = ''] = parsed.args
-    const response = await (await clientOf(parsed, shell)).request(pathOf(group, 'key', { key }))
+    const client = await clientOf(parsed, shell)
+    const response = await client.request(pathOf(group, 'key', { key })).catch(async (err: unknown) => {
+      if (err instanceof CliError && err.exitCode === 1) await checkQuotes(client, group, key)
+      throw err
+    })
     const bytes = Buffer.from(await response.arrayBuffer())
     if (!response.ok) throw new CliError(`the key has no value: status ${response.status}`, 1)
     const contentType = response.headers.get('content-type')

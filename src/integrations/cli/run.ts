@@ -23,18 +23,15 @@ interface MainShell extends Shell {
 export async function run ([name, ...args]: readonly string[], shell: MainShell): Promise<number> {
   try {
     if (name === undefined || ['help', '--help', '-h'].includes(name)) {
-      shell.print(overview())
+      const topic = args.find(arg => arg !== 'help' && !arg.startsWith('-'))
+      shell.print(topic === undefined ? overview() : helpOf(commandOf(topic)))
       return name === undefined ? 2 : 0
     }
     if (name === '--version' || name === '-v') {
       shell.print(VERSION)
       return 0
     }
-    const command = COMMANDS.find(each => each.name === name)
-    if (command === undefined) {
-      const names = COMMANDS.map(each => each.name).join(', ')
-      throw new CliError(`unknown command ${JSON.stringify(name)}; the commands are ${names}`)
-    }
+    const command = commandOf(name)
     const parsed = parse(command, args)
     if (parsed.flags.help !== true) return await command.run(parsed, shell) ?? 0
     shell.print(helpOf(command))
@@ -46,6 +43,14 @@ export async function run ([name, ...args]: readonly string[], shell: MainShell)
     shell.printError(`groupcache: ${escaped(message)}`)
     return exitCode
   }
+}
+
+/** @throws CliError */
+function commandOf (name: string): Command {
+  const command = COMMANDS.find(each => each.name === name)
+  if (command !== undefined) return command
+  const names = COMMANDS.map(each => each.name).join(', ')
+  throw new CliError(`unknown command ${JSON.stringify(name)}; the commands are ${names}`)
 }
 
 /** @throws CliError */
@@ -80,7 +85,7 @@ function overview (): string {
   return [
     'groupcache <command> [options]\n',
     ...COMMANDS.map(command => `  ${usageOf(command)}`.padEnd(25) + command.summary),
-    '\ngroupcache <command> --help lists the options of a command. groupcache --version prints the version.'
+    '\ngroupcache help <command> explains a command and its options. groupcache --version prints the version.'
   ].join('\n')
 }
 

@@ -6,6 +6,9 @@ import { applicationGroup, type ServedGroup } from './served-group.js'
 import type { InternalCache } from '../internals.js'
 import type { ServerState } from './context.js'
 
+/** The most groups that an error names. */
+const MAX_LISTED = 30
+
 /** Whether clients may read the values of a group, if it exists. */
 export function servesValues ({ served, servesAll }: ServerState, name: string): boolean {
   return served.has(name) || (servesAll && !HTTP_SERVER_GROUPS.includes(name))
@@ -22,19 +25,25 @@ export async function findGroup (server: ServerState, name: string, usesValues: 
   const served = server.served.get(name)
   if (served !== undefined) return served
   if (!(usesValues ? servesValues : servesKeys)(server, name)) {
-    const known = Array.from(server.served.keys(), each => JSON.stringify(each)).join(', ') || "its member's groups"
-    throw new HttpError(404, 'NoSuchGroup', `this server serves ${known}; the request names another group`)
+    throw noSuchGroup(server, usesValues)
   }
   // `cache.group` creates a group that is missing, so a mistyped name must not get that far
-  if (!Object.hasOwn(cache.stats().groups, name)) {
-    if (cache.store === undefined) {
-      throw new HttpError(404, 'NoSuchGroup', 'this member has no group of this name; its status lists its groups')
-    }
-    if (!await isAtAnyMember(cache, name)) {
-      throw new HttpError(404, 'NoSuchGroup', 'no member of the cluster reports a group of this name')
-    }
-  }
+  const exists = Object.hasOwn(cache.stats().groups, name) ||
+    (cache.store !== undefined && await isAtAnyMember(cache, name))
+  if (!exists) throw noSuchGroup(server, usesValues)
   return applicationGroup(cache.group(name))
+}
+
+/** Lists the groups that the request could have named. */
+function noSuchGroup (server: ServerState, usesValues: boolean): HttpError {
+  const names = [...new Set([...server.served.keys(), ...Object.keys(server.cache.stats().groups)])]
+    .filter(name => (usesValues ? servesValues : servesKeys)(server, name))
+    .sort()
+  const listed = names.slice(0, MAX_LISTED).map(name => JSON.stringify(name)).join(', ')
+  const others = names.length > MAX_LISTED ? ` and ${names.length - MAX_LISTED} more, which its status lists` : ''
+  return new HttpError(404, 'NoSuchGroup', names.length === 0
+    ? 'this server serves no group: its member has none, or the option `groups` names none'
+    : `this server serves ${listed}${others}; the request names another group`)
 }
 
 async function isAtAnyMember ({ members, monitor }: InternalCache, name: string): Promise<boolean> {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { serveOptions } from '../../../../src/integrations/cli/serve-options.js'
 import { thrownBy } from '../../../support/thrown.js'
+import { warningsOf } from '../../../support/warnings.js'
 import type { Parsed } from '../../../../src/integrations/cli/command.js'
 
 const ORIGIN = 'http://127.0.0.1/a,b/{key}?fields=id,name'
@@ -57,6 +58,15 @@ describe('groupcache serve', () => {
   for (const [title, [flags, env, expected]] of Object.entries(CASES)) {
     it(title, () => { expect(serveOptions(flags, env)).to.deep.nested.include(expected) })
   }
+
+  it('warns of a time without a unit, which means milliseconds', async () => {
+    const flags = { ttl: '300ms', 'stale-while-revalidate': '0', timeout: '60' }
+    expect(await warningsOf('GROUPCACHE_NO_UNIT', () => serveOptions(flags, { GROUPCACHE_STALE_IF_ERROR: '300' })))
+      .to.have.members([
+        'timeout: 60 has no unit, so it means milliseconds. Write 60s or 60ms',
+        'GROUPCACHE_STALE_IF_ERROR: 300 has no unit, so it means milliseconds. Write 300s or 300ms'
+      ])
+  })
 
   it('as a store, listens on all interfaces, has one memory limit and a weight, and no group of its own', () => {
     const { node, http } = serveOptions({ 'max-bytes': '4GB', weight: '2' }, {}, true)
