@@ -134,16 +134,17 @@ export class Leader {
 
   /**
    * Starts the next batch unless most peers are late. In that case their machines are saturated, and another batch
-   * would only add to the load.
+   * would only add to the load. A peer without a stream has probably ended, and says nothing about the load.
    */
   #checkAfter (ms: number): void {
-    const { lacksLease } = this.#ports
+    const { network, lacksLease } = this.#ports
     this.#timers.after(Math.min(ms, PATIENCE.max), () => {
       const batch = Array.from(this.#last, ([broadcast, { mayCancel }]) => {
         const { notified, acknowledged } = broadcast
         const awaited = [...notified.keys()].filter(peer => !lacksLease(peer))
         const late = awaited.filter(peer => !acknowledged.has(peer))
-        return { broadcast, mayCancel, late, isSlow: 2 * late.length > awaited.length + 1 }
+        const lost = late.filter(peer => !network.peer(peer).isAsked).length
+        return { broadcast, mayCancel, late, isSlow: 2 * (late.length - lost) > awaited.length - lost + 1 }
       })
       if (ms < PATIENCE.max && batch.some(({ isSlow }) => isSlow)) return this.#checkAfter(2 * ms)
       for (const { broadcast, mayCancel, late } of batch) if (mayCancel) this.#cancelAtStall(broadcast, late)
