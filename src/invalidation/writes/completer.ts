@@ -13,7 +13,7 @@ import { VERDICTS_WITHIN } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
 import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
-import { repetitionOf } from '../broadcast/machine.js'
+import { isOfKeys, repetitionOf } from '../broadcast/machine.js'
 import { isAwaited, type Caller } from './write-calls.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
@@ -31,7 +31,7 @@ export class Completer {
   readonly #broadcaster: Broadcaster
   readonly #fence: ReadFence
   readonly #awaited = new Map<string, Awaited>()
-  /** Those of the broadcasts in progress. */
+  /** Those of the broadcasts in progress, and of their repetitions. */
   readonly #tickets = new Set<Ticket>()
 
   constructor (ports: Ports, broadcaster: Broadcaster, fence: ReadFence) {
@@ -86,20 +86,31 @@ export class Completer {
 
   /** As {@link remove}, for one frame of a write that has started. */
   async complete (removals: readonly Announced[], callers: readonly Caller[]): Promise<void> {
-    for (const { ticket } of removals) this.#tickets.add(ticket)
+    const tickets: Ticket[] = []
+    const noteOwn = (own: readonly Announced[]): void => {
+      for (const { ticket } of own) {
+        tickets.push(ticket)
+        this.#tickets.add(ticket)
+      }
+    }
+    noteOwn(removals)
     try {
-      await this.#broadcast(removals, callers)
+      await this.#broadcast(removals, callers, noteOwn)
     } finally {
-      for (const { ticket } of removals) this.#tickets.delete(ticket)
+      for (const ticket of tickets) this.#tickets.delete(ticket)
     }
   }
 
-  async #broadcast (removals: readonly Announced[], callers: readonly Caller[]): Promise<void> {
+  async #broadcast (
+    removals: readonly Announced[], callers: readonly Caller[], noteOwn: (own: readonly Announced[]) => void
+  ): Promise<void> {
     const { view, clock, network, quorum = 0 } = this.#ports
     const { group } = (removals[0] as Announced).removal
     this.checkQuorum(removals)
     for (let attempts = 0; view.isOpen; attempts++) {
       const members = view.peers().filter(id => !view.isClient(id))
+      // if this broadcast is cancelled, another member may repeat it before this one does
+      if (!isOfKeys(removals)) noteOwn(removals.map(repetitionOf))
       // another leader may keep failing to reach a member that answers this one
       const outcome = await this.#broadcaster.submit({ removals, isRecovery: attempts > 0 }, attempts < 2)
       const silent = this.#silentOwners(removals, members, outcome.acknowledged)
