@@ -1,7 +1,7 @@
 // Paces the sets of a long `setMany`, which would otherwise block the event loop and overload the owners. To later
 // calls, all its sets still seem to have begun at once: a waiting set begins as soon as a later call concerns its key.
 
-import { subjectsOf, wideSubjectsOf } from './subjects.js'
+import { indexOf, wideSubjectsOf } from './subjects.js'
 import type { KeyRemoval, Removal } from '../../base/removal.js'
 
 /** One `setMany` runs this many sets at a time. */
@@ -66,9 +66,9 @@ export class BulkSets {
    * @returns a promise for the end of each such removal
    */
   overtake (removals: readonly Removal[], remove: (removal: KeyRemoval) => Promise<void>): Array<Promise<void>> {
-    const subjects = new Set(subjectsOf(removals))
+    const subjects = indexOf(removals)
     return [...this.#open].flatMap(([{ group, tags, keys }, hurried]) => {
-      const named = wideSubjectsOf(group, tags).some(subject => subjects.has(subject))
+      const named = subjects.hasAny(wideSubjectsOf(group, tags))
         ? [...keys]
         : removals.flatMap(removal => removal.kind === 'keys' && removal.group === group ? removal.keys : [])
       const overtaken = named.filter(key => keys.delete(key))

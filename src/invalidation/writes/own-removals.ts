@@ -1,5 +1,5 @@
-// Lets a get see the removals that this process has called before it, while they are in progress. Otherwise a read is
-// outdated:
+// The removals that this process has called and that are in progress, by subject. Its later sets wait for them, and its
+// later reads see them. Otherwise a read is outdated:
 //
 // 1. This process calls `remove`, which goes to a leader.
 // 2. It calls `get`, which goes to the owner, and arrives before the leader's BAR.
@@ -8,12 +8,12 @@
 // outdated.
 
 import { HEARD } from '../../rpc/messages/invalidation.js'
-import { EVERY_GROUP, namesOf, type NewValue, type Removal, type Ticket } from '../../base/removal.js'
 import { within } from '../../util/clock.js'
 import { getOrInsert } from '../../util/limits.js'
 import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
-import { ANY_TAG } from '../../util/reserved-tags.js'
+import { SubjectIndex, indexOf, subjectsOf, subjectsOfValue } from './subjects.js'
+import type { NewValue, Removal, Ticket } from '../../base/removal.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
 
@@ -22,17 +22,13 @@ export interface EarlierRemovals {
   /**
    * Checks an answer to a request that was sent after this object was made.
    *
-   * @param tags - undefined = the value may have any tag
    * @returns undefined if the answer can be used. Otherwise a promise that resolves when the member has applied the
    * removals, with the object for the next request. It never rejects
    */
   untilApplied (
-    member: string, group: string, key: string, tags: readonly string[] | undefined
+    member: string, group: string, key: string, tags: readonly string[]
   ): Promise<EarlierRemovals> | undefined
 }
-
-/** What the removals of each kind name in one group. */
-type Names = Record<Removal['kind'], Set<string>>
 
 interface OwnRemoval {
   readonly removals: readonly Removal[]
@@ -40,20 +36,30 @@ interface OwnRemoval {
   readonly tickets: readonly Ticket[]
   readonly appliedBy: string | undefined
   readonly ended: Promise<void>
-  /** The values of the serial counter when the removal began, and when it ended. */
+  /** The serial at which the removal began. */
   readonly beganAt: number
-  endedAt: number
-  /** By group. Built when a get first needs them. */
-  names?: ReadonlyMap<string, Names>
   /** By member: the wait until it has applied the removals, and the serial at which that became known. */
   members?: Map<string, { readonly applied: Promise<void>, appliedAt: number }>
+}
+
+/**
+ * A link in the list of the removals that have ended, in that order. An answer may be older than a removal that has
+ * ended while it was on its way. Each request holds the link that was last when it was sent, so the garbage collector
+ * drops the links that no request needs.
+ */
+interface Ended {
+  next?: Ended & { readonly own: OwnRemoval, subjects?: SubjectIndex<true> }
 }
 
 export class OwnRemovals {
   readonly #ports: Ports
   readonly #open = new Set<OwnRemoval>()
-  /** A copy of {@link #open} that gets share until it changes. */
-  #list: readonly OwnRemoval[] | undefined
+  readonly #index = new SubjectIndex<OwnRemoval>()
+  /** The open removals that are not in the index yet. Many end before anything is looked up, and never enter it. */
+  readonly #unlisted = new Set<OwnRemoval>()
+  /** For the removals of a subject, one promise for the end of all those that sets wait for, however many they are. */
+  readonly #ends = new WeakMap<ReadonlySet<OwnRemoval>, Promise<void>>()
+  #lastEnded: Ended = {}
   /** A counter that shows which came first: the request of a get, or the news that a member has applied a removal. */
   #serial = 0
 
@@ -61,28 +67,35 @@ export class OwnRemovals {
     this.#ports = ports
   }
 
-  /** @param appliedBy - a member that has applied the removals already */
+  /**
+   * @param tickets - none for removals that are yet to be sent. Only sets wait for those
+   * @param appliedBy - for the broadcast of a set, the member that has stored its value. No set waits for this one
+   */
   add (removals: readonly Removal[], tickets: readonly Ticket[], done: Promise<void>, appliedBy?: string): void {
-    const end = (): void => {
-      own.endedAt = ++this.#serial
-      this.#open.delete(own)
-      this.#list = undefined
-    }
+    const end = (): void => { this.#end(own) }
     const beganAt = ++this.#serial
-    const own: OwnRemoval = { removals, tickets, appliedBy, ended: done.then(end, end), beganAt, endedAt: Infinity }
+    const own: OwnRemoval = { removals, tickets, appliedBy, ended: done.then(end, end), beganAt }
     this.#open.add(own)
-    this.#list = undefined
+    this.#unlisted.add(own)
   }
 
   clear (): void {
-    for (const own of this.#open) own.endedAt = ++this.#serial
-    this.#open.clear()
-    this.#list = undefined
+    for (const own of this.#open) this.#end(own)
   }
 
   /** Marks the present moment for {@link isUnlogged}. */
   get position (): number {
     return this.#serial
+  }
+
+  /** Returns promises for the end of the removals that a set of this value has to wait for. They never reject. */
+  endsBefore ({ group, key, tags }: NewValue): Array<Promise<void>> {
+    if (this.#open.size === 0) return []
+    const index = this.#listed()
+    return subjectsOfValue(group, key, tags).flatMap(subject => {
+      const removals = index.get(subject)
+      return (removals && this.#ends.get(removals)) ?? []
+    })
   }
 
   /**
@@ -92,32 +105,76 @@ export class OwnRemovals {
    * @param after - a {@link position}; earlier removals do not count
    */
   isUnlogged ({ group, key, tags }: NewValue, log: Pick<RemovalLog, 'has'>, after = 0): boolean {
-    return this.unlogged(log, after)(group, key, tags)
+    return this.#covering(group, key, tags)
+      .some(own => own.beganAt > after && !own.tickets.every(ticket => log.has(ticket)))
   }
 
   /** Returns {@link isUnlogged} as of now, for values that are yet to arrive. */
-  unlogged (log: Pick<RemovalLog, 'has'>, after = 0): (group: string, key: string, tags: readonly string[]) => boolean {
-    const unlogged = [...this.#open].filter(own => own.beganAt > after && !own.tickets.every(ticket => log.has(ticket)))
-    return (group, key, tags) => unlogged.length > 0 && unlogged.some(concerning(group, key, tags))
+  unlogged (log: Pick<RemovalLog, 'hadHeard'>): (group: string, key: string, tags: readonly string[]) => boolean {
+    if (this.#open.size === 0) return () => false
+    const { clock } = this.#ports
+    const [position, since, now] = [this.#serial, this.#lastEnded, clock.now()]
+    // the clock may not have moved between this call and a BAR that follows it
+    const wasLogged = (ticket: Ticket): boolean => log.hadHeard(ticket, clock.now() - now + 1)
+    return (group, key, tags) => this.#covering(group, key, tags, position, since)
+      .some(own => own.appliedBy === undefined && !own.tickets.every(wasLogged))
   }
 
   /** Returns the removals in progress, if there are any. */
   snapshot (): EarlierRemovals | undefined {
-    return this.#open.size === 0 ? undefined : this.#asOfNow(this.#list ??= [...this.#open])
+    return this.#open.size === 0 ? undefined : this.#begunBy(this.#serial)
   }
 
-  /** Later removals are not added, or a steady flow of them would keep a get from ending. */
-  #asOfNow (earlier: readonly OwnRemoval[]): EarlierRemovals {
-    const sentAt = this.#serial
+  /** Later removals do not count, or a steady flow of them would keep a get from ending. */
+  #begunBy (position: number): EarlierRemovals {
+    const [sentAt, since] = [this.#serial, this.#lastEnded]
     return {
       untilApplied: (member, group, key, tags) => {
-        const isConcerned = concerning(group, key, tags)
-        const due = earlier.filter(own => own.appliedBy !== member &&
-          Math.min(own.endedAt, own.members?.get(member)?.appliedAt ?? Infinity) > sentAt && isConcerned(own))
+        const due = this.#covering(group, key, tags, position, since).filter(own =>
+          own.tickets.length > 0 && own.appliedBy !== member &&
+          (own.members?.get(member)?.appliedAt ?? Infinity) > sentAt)
         if (due.length === 0) return undefined
-        return Promise.all(due.map(own => this.#untilApplied(own, member))).then(() => this.#asOfNow(earlier))
+        return Promise.all(due.map(own => this.#untilApplied(own, member))).then(() => this.#begunBy(position))
       }
     }
+  }
+
+  /**
+   * The open removals that cover a value.
+   *
+   * @param position - leaves out those that have begun later
+   * @param since - adds those that have ended after this link
+   */
+  #covering (group: string, key: string, tags: readonly string[], position = Infinity, since?: Ended): OwnRemoval[] {
+    const subjects = subjectsOfValue(group, key, tags)
+    const found = this.#listed().find(subjects).filter(own => own.beganAt <= position)
+    for (let link = since?.next; link !== undefined; link = link.next) {
+      const { own } = link
+      if (own.beganAt <= position && (link.subjects ??= indexOf(own.removals)).hasAny(subjects)) found.push(own)
+    }
+    return found
+  }
+
+  #listed (): SubjectIndex<OwnRemoval> {
+    if (this.#unlisted.size === 0) return this.#index
+    for (const own of this.#unlisted) {
+      for (const subject of subjectsOf(own.removals)) {
+        const removals = this.#index.add(subject, own)
+        if (removals === undefined || own.appliedBy !== undefined) continue
+        this.#ends.set(removals, this.#ends.get(removals)?.then(() => own.ended) ?? own.ended)
+      }
+    }
+    this.#unlisted.clear()
+    return this.#index
+  }
+
+  #end (own: OwnRemoval): void {
+    if (!this.#open.delete(own)) return
+    if (!this.#unlisted.delete(own)) for (const subject of subjectsOf(own.removals)) this.#index.delete(subject, own)
+    const link: Ended['next'] = { own }
+    this.#lastEnded.next = link
+    // no request that has been sent so far needs a later link
+    this.#lastEnded = this.#open.size === 0 ? {} : link
   }
 
   /**
@@ -127,7 +184,7 @@ export class OwnRemovals {
   #untilApplied (own: OwnRemoval, member: string): Promise<void> {
     const { view, network, awake } = this.#ports
     const { tickets, ended } = own
-    const isOpen = (): boolean => view.isOpen && own.endedAt === Infinity
+    const isOpen = (): boolean => view.isOpen && this.#open.has(own)
     own.members ??= new Map()
     return getOrInsert(own.members, member, () => {
       const ask = async (): Promise<void> => {
@@ -141,29 +198,4 @@ export class OwnRemovals {
       return wait
     }).applied
   }
-}
-
-function concerning (group: string, key: string, tags: readonly string[] | undefined): (own: OwnRemoval) => boolean {
-  const isNamedBy = (names: Names | undefined): boolean => {
-    if (names === undefined) return false
-    if (names.all.size > 0 || names.keys.has(key)) return true
-    return names.tag.size > 0 && (tags === undefined || tags.some(tag => tag === ANY_TAG || names.tag.has(tag)))
-  }
-  return own => {
-    const byGroup = own.names ??= namesByGroup(own.removals)
-    return isNamedBy(byGroup.get(group)) || isNamedBy(byGroup.get(EVERY_GROUP))
-  }
-}
-
-function noNames (): Names {
-  return { all: new Set(), tag: new Set(), keys: new Set() }
-}
-
-function namesByGroup (removals: readonly Removal[]): Map<string, Names> {
-  const byGroup = new Map<string, Names>()
-  for (const removal of removals) {
-    const names = getOrInsert(byGroup, removal.group, noNames)
-    for (const name of namesOf(removal)) names[removal.kind].add(name)
-  }
-  return byGroup
 }

@@ -13,6 +13,7 @@ import type { Applier } from '../applier.js'
 import type { Completer } from './completer.js'
 import type { OwnRemovals } from './own-removals.js'
 import type { Setter } from './setter.js'
+import type { Subject } from './subjects.js'
 import type { Caller, WriteCalls } from './write-calls.js'
 
 export interface WriteParts {
@@ -29,7 +30,7 @@ export class PendingSet {
   newValue: NewValue | undefined
   /** Another member's write of the value has arrived since the call, and may be the later one. */
   isOvertaken = false
-  subjects: readonly string[] = []
+  subjects: readonly Subject[] = []
   /** The last caller has given the value. The values of the earlier callers were replaced while they waited. */
   readonly callers: Caller[] = []
   readonly removal: KeyRemoval

@@ -116,7 +116,7 @@ export class Remover {
   unstoredValue (group: string, key: string): NewValue | 'overtaken' | undefined {
     if (!this.#order.hasSets && this.#bulks.isEmpty) return undefined
     this.#flush()
-    this.#bulks.hurry(group, key)
+    if (!this.#bulks.isEmpty) this.#bulks.hurry(group, key)
     const set = this.#order.unstoredSet(group, key)
     return set?.isOvertaken === true ? 'overtaken' : set?.newValue
   }

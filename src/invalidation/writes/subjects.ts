@@ -1,22 +1,88 @@
-// A subject is a string that names a key, a tag or a whole group. Two writes conflict if they have one in common.
+// A subject is a key, a tag or a whole group. A removal covers a value exactly if they have a subject in common, so an
+// index by subject finds the one from the other. `concerns` in base/removal.ts is the rule itself.
 
-import { EVERY_GROUP, namesOf, type Removal } from '../../base/removal.js'
+import { EVERY_GROUP, type Removal } from '../../base/removal.js'
+import { deleteFrom, getOrInsert } from '../../util/limits.js'
+import { ANY_TAG } from '../../util/reserved-tags.js'
 
-export function subjectOf (kind: Removal['kind'], group: string, name: string): string {
-  return `${kind} ${group.length} ${group}${name}`
+export type Subject = readonly [kind: Removal['kind'], group: string, name: string]
+
+/** A subject may occur more than once. */
+export function subjectsOf (removals: readonly Removal[]): Subject[] {
+  const subjects: Subject[] = []
+  for (const removal of removals) {
+    const { group } = removal
+    if (removal.kind === 'keys') for (const key of removal.keys) subjects.push(['keys', group, key])
+    else if (removal.kind === 'tag') subjects.push(['tag', group, removal.tag], ['tag', group, ANY_TAG])
+    else subjects.push(['all', group, ''])
+  }
+  return subjects
 }
 
-export function subjectsOf (removals: readonly Removal[]): string[] {
-  return removals.flatMap(removal => namesOf(removal).map(name => subjectOf(removal.kind, removal.group, name)))
+/** The subjects of a value, apart from its key. */
+export function wideSubjectsOf (group: string, tags: readonly string[]): Subject[] {
+  const subjects: Subject[] = [['all', group, ''], ['all', EVERY_GROUP, '']]
+  for (const tag of tags) subjects.push(['tag', group, tag], ['tag', EVERY_GROUP, tag])
+  return subjects
 }
 
-/** The subjects of the removals of tags and groups that would drop a value with these tags. */
-export function wideSubjectsOf (group: string, tags: readonly string[]): string[] {
-  return [group, EVERY_GROUP].flatMap(group =>
-    [subjectOf('all', group, group), ...tags.map(tag => subjectOf('tag', group, tag))])
+export function subjectsOfValue (group: string, key: string, tags: readonly string[]): Subject[] {
+  return [['keys', group, key], ...wideSubjectsOf(group, tags)]
 }
 
-/** The subjects of all removals that would drop a value. */
-export function subjectsOfValue (group: string, key: string, tags: readonly string[]): string[] {
-  return [subjectOf('keys', group, key), ...wideSubjectsOf(group, tags)]
+/** Lists items under subjects, in the order in which they were added. A lookup builds no string. */
+export class SubjectIndex<T> {
+  /** By kind, name and group, so that a name without items costs one lookup. No inner map or set is empty. */
+  readonly #byKind: Record<Removal['kind'], Map<string, Map<string, Set<T>>>> =
+    { keys: new Map(), tag: new Map(), all: new Map() }
+
+  get hasKeys (): boolean {
+    return this.#byKind.keys.size > 0
+  }
+
+  /** As {@link get}, for the hot path. */
+  ofKey (group: string, key: string): ReadonlySet<T> | undefined {
+    return this.#byKind.keys.get(key)?.get(group)
+  }
+
+  /** @returns the same set for as long as the subject has items */
+  get ([kind, group, name]: Subject): ReadonlySet<T> | undefined {
+    return this.#byKind[kind].get(name)?.get(group)
+  }
+
+  hasAny (subjects: readonly Subject[]): boolean {
+    return subjects.some(subject => this.get(subject) !== undefined)
+  }
+
+  /** The items that have any of the subjects, each of them once. */
+  find (subjects: readonly Subject[]): T[] {
+    let found: Set<T> | undefined
+    for (const subject of subjects) {
+      const items = this.get(subject)
+      if (items !== undefined) for (const item of items) (found ??= new Set()).add(item)
+    }
+    return found === undefined ? [] : [...found]
+  }
+
+  /** @returns the items of the subject; undefined if it had this one already */
+  add ([kind, group, name]: Subject, item: T): ReadonlySet<T> | undefined {
+    const items = getOrInsert(getOrInsert(this.#byKind[kind], name, () => new Map()), group, () => new Set())
+    return items.has(item) ? undefined : items.add(item)
+  }
+
+  delete ([kind, group, name]: Subject, item: T): void {
+    const byGroup = this.#byKind[kind].get(name)
+    if (byGroup !== undefined) deleteFrom(byGroup, group, item)
+    if (byGroup?.size === 0) this.#byKind[kind].delete(name)
+  }
+
+  clear (): void {
+    for (const byName of Object.values(this.#byKind)) byName.clear()
+  }
+}
+
+export function indexOf (removals: readonly Removal[]): SubjectIndex<true> {
+  const index = new SubjectIndex<true>()
+  for (const subject of subjectsOf(removals)) index.add(subject, true)
+  return index
 }

@@ -7,11 +7,9 @@
 //
 // docs/internals/removals.md has the argument.
 
-import { isExpiry, namesOf, type Announced, type NewValue, type Removal } from '../../base/removal.js'
-import { whenSettled } from '../../util/clock.js'
-import { addTo, deleteFrom } from '../../util/limits.js'
+import { isExpiry, type Announced, type NewValue, type Removal } from '../../base/removal.js'
 import { PendingSet, type WriteParts } from './pending-set.js'
-import { subjectOf, subjectsOf, subjectsOfValue, wideSubjectsOf } from './subjects.js'
+import { SubjectIndex, subjectsOf, wideSubjectsOf, type Subject } from './subjects.js'
 import type { Ports } from '../ports.js'
 import type { Caller } from './write-calls.js'
 
@@ -19,21 +17,12 @@ export class WriteOrder {
   readonly #ports: Ports
   readonly #parts: WriteParts
   /** The sets in progress, by subject. The sets of a key are in the order of their calls. */
-  readonly #sets = new Map<string, Set<PendingSet>>()
-  /** The same sets by key, whatever their group. Every get looks here, and a subject would cost it a new string. */
-  readonly #byKey = new Map<string, Set<PendingSet>>()
+  readonly #sets = new SubjectIndex<PendingSet>()
   /**
    * Sets that are listed only under their keys, with their tags. They are listed under their other subjects only when a
    * tag or group is removed.
    */
   readonly #listedByKey = new Map<PendingSet, readonly string[]>()
-  /** By subject, a promise that resolves when all its removals so far have ended. */
-  readonly #removals = new Map<string, Promise<void>>()
-  /**
-   * Removals in progress, by their results. They are listed by subject only when a set is called, which saves an entry
-   * for each key.
-   */
-  readonly #unlisted = new Map<Promise<void>, readonly Removal[]>()
 
   constructor (ports: Ports, parts: WriteParts) {
     this.#ports = ports
@@ -41,19 +30,18 @@ export class WriteOrder {
   }
 
   get hasSets (): boolean {
-    return this.#sets.size > 0
+    return this.#sets.hasKeys
   }
 
   /** The writes of a node that has stopped never end, so those after its next start must not wait for them. */
   stop (): void {
-    for (const sets of [this.#sets, this.#byKey, this.#listedByKey]) sets.clear()
-    for (const removals of [this.#removals, this.#unlisted, this.#parts.own]) removals.clear()
+    for (const writes of [this.#sets, this.#listedByKey, this.#parts.own]) writes.clear()
   }
 
   /** The last set of a key, until it is stored or discarded. */
   unstoredSet (group: string, key: string): PendingSet | undefined {
-    const sets = this.#byKey.get(key)
-    const last = sets && [...sets].findLast(set => set.removal.group === group)
+    const sets = this.#sets.ofKey(group, key)
+    const last = sets && [...sets].at(-1)
     return last?.state === 'waiting' || last?.state === 'storing' ? last : undefined
   }
 
@@ -61,9 +49,8 @@ export class WriteOrder {
   onHeard ({ ticket, removal }: Announced): void {
     if (!this.hasSets || this.#parts.completer.isOwn(ticket)) return
     if (removal.kind !== 'keys') this.#listByTags()
-    // this runs for every write in the cluster, and hardly any of them meets a set
-    for (const name of namesOf(removal)) {
-      const sets = this.#sets.get(subjectOf(removal.kind, removal.group, name))
+    for (const subject of subjectsOf([removal])) {
+      const sets = this.#sets.get(subject)
       if (sets === undefined || [...sets].some(set => set.ticket === ticket)) continue
       for (const set of sets) set.isOvertaken = true
     }
@@ -72,16 +59,16 @@ export class WriteOrder {
   /** Whether removals concern a set in progress, and so take longer than others. */
   meetsSet (removals: readonly Removal[]): boolean {
     if (removals[0]?.kind !== 'keys') this.#listByTags()
-    return this.hasSets && subjectsOf(removals).some(subject => this.#sets.has(subject))
+    return this.hasSets && this.#sets.hasAny(subjectsOf(removals))
   }
 
   /** Starts removals in this tick. */
   remove (removals: readonly Removal[], callers: readonly Caller[]): Promise<void> {
-    if (!this.meetsSet(removals)) return this.#list(removals, this.#send(removals, callers))
-    const sets = this.#setsOf(subjectsOf(removals))
+    if (!this.meetsSet(removals)) return this.#send(removals, callers)
+    const sets = this.#sets.find(subjectsOf(removals))
     const inTransit = sets.filter(set => set.isInTransit).map(set => set.stored)
     const expiries = removals.filter(isExpiry)
-    const removed = new Set(this.#setsOf(subjectsOf(removals.filter(removal => !isExpiry(removal)))))
+    const removed = new Set(this.#sets.find(subjectsOf(removals.filter(removal => !isExpiry(removal)))))
     for (const set of sets) {
       set.neverRepeat()
       const staysStale = !removed.has(set) && this.#ports.groups.get(set.removal.group)?.servesStale === true
@@ -92,17 +79,18 @@ export class WriteOrder {
     // The value of a set in transit may arrive after this broadcast. Then it still has to expire, or other values may
     // be built from it before it is dropped. So the removals are broadcast again afterwards.
     if (inTransit.length > 0 && (expiries.length > 0 || removals[0]?.kind !== 'keys')) {
-      rounds.push(Promise.all(inTransit).then(() => this.#send(removals, callers)))
+      const again = Promise.all(inTransit).then(() => this.#send(removals, callers))
+      this.#parts.own.add(removals, [], again)
+      rounds.push(again)
     }
     // the values that those sets replace may lack the tag, and must be gone too
-    return this.#list(removals, Promise.all(rounds).then(() => {}))
-      .then(async () => { await Promise.allSettled(sets.map(set => set.done)) })
+    return Promise.all(rounds).then(async () => { await Promise.allSettled(sets.map(set => set.done)) })
   }
 
   /** Sends a set when the earlier writes of its value allow it; in this tick if there are none. */
   set (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): Promise<void> {
     const { group, key, tags } = newValue
-    const subject = subjectOf('keys', group, key)
+    const subject: Subject = ['keys', group, key]
     const listed = this.#sets.get(subject)
     const ofKey = listed === undefined ? [] : [...listed]
     let set = ofKey.find(({ state }) => state === 'waiting')
@@ -117,8 +105,7 @@ export class WriteOrder {
     else set = this.#enqueue(newValue, this.#before(newValue, ofKey))
     set.replace(newValue, wait, caller)
     set.subjects = [subject]
-    addTo(this.#sets, subject, set)
-    addTo(this.#byKey, key, set)
+    this.#sets.add(subject, set)
     this.#listedByKey.set(set, tags)
     this.#discardOnLeave(set, caller)
     if (set.earlier.length === 0) set.start()
@@ -129,10 +116,9 @@ export class WriteOrder {
    * Returns a promise for the end of each write that a set has to wait for.
    * @param ofKey - the earlier sets of its key
    */
-  #before ({ group, key, tags }: NewValue, ofKey: readonly PendingSet[]): Array<Promise<void>> {
+  #before (newValue: NewValue, ofKey: readonly PendingSet[]): Array<Promise<void>> {
     const sets = ofKey.filter(({ state }) => state === 'storing').map(({ stored }) => stored)
-    const hasRemovals = this.#unlisted.size + this.#removals.size > 0
-    return hasRemovals ? [...sets, ...this.#endsOf(subjectsOfValue(group, key, tags))] : sets
+    return [...sets, ...this.#parts.own.endsBefore(newValue)]
   }
 
   #enqueue (newValue: NewValue, earlier: ReadonlyArray<Promise<void>>): PendingSet {
@@ -157,10 +143,10 @@ export class WriteOrder {
   #discard (set: PendingSet): void {
     const isOpen = ({ state }: PendingSet): boolean => state === 'waiting' || state === 'storing'
     if (!isOpen(set)) return
-    const ofKey = this.#setsOf(subjectsOf([set.removal]))
+    const ofKey = this.#sets.find(subjectsOf([set.removal]))
     for (const each of [...ofKey.slice(0, ofKey.indexOf(set)), set].filter(isOpen)) {
       const removals = [each.removal]
-      each.discard(announced => this.#list(removals, this.#send(removals, each.callers, announced && [announced])))
+      each.discard(announced => this.#send(removals, each.callers, announced && [announced]))
       if (!each.isInTransit) this.#unlist(each)
     }
   }
@@ -175,44 +161,18 @@ export class WriteOrder {
     return done
   }
 
-  /** Makes later sets wait for removals. @returns `done` */
-  #list (removals: readonly Removal[], done: Promise<void>): Promise<void> {
-    this.#unlisted.set(done, removals)
-    whenSettled(done, () => { this.#unlisted.delete(done) })
-    return done
-  }
-
-  /** Returns promises for the end of the removals of some subjects. They never reject. */
-  #endsOf (subjects: readonly string[]): Array<Promise<void>> {
-    const ends = this.#removals
-    for (const [done, removals] of this.#unlisted) {
-      for (const subject of subjectsOf(removals)) {
-        const release = (): void => { if (ends.get(subject) === end) ends.delete(subject) }
-        const end: Promise<void> = (ends.get(subject)?.then(() => done) ?? done).then(release, release)
-        ends.set(subject, end)
-      }
-    }
-    this.#unlisted.clear()
-    return subjects.flatMap(subject => ends.get(subject) ?? [])
-  }
-
   #listByTags (): void {
     for (const [set, tags] of this.#listedByKey) {
       const subjects = wideSubjectsOf(set.removal.group, tags)
       set.subjects = [...set.subjects, ...subjects]
-      for (const subject of subjects) addTo(this.#sets, subject, set)
+      for (const subject of subjects) this.#sets.add(subject, set)
     }
     this.#listedByKey.clear()
   }
 
-  #setsOf (subjects: readonly string[]): PendingSet[] {
-    return [...new Set(subjects.flatMap(subject => [...this.#sets.get(subject) ?? []]))]
-  }
-
   readonly #unlist = (set: PendingSet): void => {
     this.#listedByKey.delete(set)
-    deleteFrom(this.#byKey, set.removal.keys[0] as string, set)
-    for (const subject of set.subjects) deleteFrom(this.#sets, subject, set)
+    for (const subject of set.subjects) this.#sets.delete(subject, set)
   }
 }
 
