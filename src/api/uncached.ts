@@ -4,6 +4,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { lifetime, tagsOption } from '../base/validation.js'
+import { unstoredValue } from '../group/gets/own-writes.js'
 import { currentDependencies, noteRead } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
@@ -17,16 +18,23 @@ import type { Content } from '../store/types.js'
 /** Milliseconds that the owner has to answer. */
 const LOOK_UP_TIMEOUT = 1_000
 
-/** The fresh value that this member or the key's owner holds. An owner that cannot be asked counts as a miss. */
+/**
+ * The fresh value that this member or the key's owner holds. An owner that cannot be asked counts as a miss, and so
+ * does an answer that may be older than a write of this process.
+ */
 export async function findCached<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
   const { name, memory, clock, peers, encoder, host } = group
+  const unstored = unstoredValue(group, key)
+  if (unstored !== undefined) return unstored !== 'overtaken' && unstored.ttl > 0 ? unstored : undefined
   const held = memory.peek(key, clock.now(), 'fresh')
   const owner = group.remoteOwner(key)
   if (held !== undefined || owner === undefined) return held
+  const earlier = peers.removals.earlierRemovals()
   try {
     const value = await peers.network.peer(owner).fetch(name, key, 'cached get', { timeout: LOOK_UP_TIMEOUT })
     const isFresh = value !== undefined && value.ttl > 0 && !group.hasExpired(value)
-    return isFresh && encoder.isReadable(value.format, value.bytes) ? value : undefined
+    const isCurrent = isFresh && earlier?.untilApplied(owner, name, key, value.tags) === undefined
+    return isCurrent && encoder.isReadable(value.format, value.bytes) ? value : undefined
   } catch (err) {
     host.log('the owner did not say whether it has a value - %e', err)
     return undefined

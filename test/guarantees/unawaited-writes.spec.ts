@@ -62,6 +62,46 @@ describe('a write that nobody awaits', () => {
     })
   }
 
+  for (const [name, write] of Object.entries({ ...SETS, ...REMOVALS })) {
+    const expected = name in SETS ? 'new' : undefined
+
+    it(`is seen by getOrSet inside a write: ${name}`, async () => {
+      const cluster = await sharedCluster('a', 'b')
+      const { a } = await cluster.group({ load: undefined })
+      const key = cluster.key('b')
+      // a write uses only cached values that have no tags
+      await a.set(key, 'old')
+      const [, read] = await cluster.member('a').write(() =>
+        Promise.all([write(a, key, { tags: [] }), a.getOrSet(key, () => 'made')]))
+      expect(read).to.equal(expected ?? (name === 'removeByTag' ? 'old' : 'made'))
+    })
+
+    it(`is seen after a freeze that has cost its process the quorum: ${name}`, async () => {
+      const cluster = await startCluster(['a', 'b', 'c'], { quorum: 2 })
+      const { a } = await cluster.group({ load: undefined })
+      const key = cluster.key('b')
+      await a.set(key, 'old', TAGGED)
+      cluster.stall(3_500)
+      const [, ...reads] = await Promise.all([write(a, key), a.get(key), a.has(key)])
+      expect(reads).to.deep.equal([expected, name in SETS])
+    })
+  }
+
+  it('does not wait behind a removal that waits for the leases of killed members', async () => {
+    const workers = ['w1', 'w2', 'w3', 'w4', 'w5']
+    const cluster = await startCluster(['store', 'a', 'b', ...workers], name =>
+      name === 'store' ? { store: true } : { weight: 0, listen: [] })
+    const { a, b } = await cluster.group({ load: undefined }) as Record<'a' | 'b', Group<string>>
+    await a.set('second', 'old')
+    await Promise.all(workers.map(name => cluster.kill(name)))
+    const first = a.remove('first')
+    await sleep(AT_ONCE)
+    const second = a.remove('second')
+    await sleep(AT_ONCE)
+    expect(await b.get('second')).to.equal(undefined)
+    await Promise.all([first, second])
+  })
+
   it('is not seen in another group that has the same key', async () => {
     const cluster = await sharedCluster('a', 'b')
     const [first, second] = [await cluster.group({ load: undefined }), await cluster.group({ load: undefined })]
@@ -331,6 +371,22 @@ describe('a set that is not stored yet', () => {
     await sleep(AT_ONCE)
     expect([await b.get(key), b.peek(key)]).to.deep.equal(['loaded', undefined])
     for (const release of releases) release()
+    await Promise.all(writes)
+  })
+
+  it('is still served when an earlier clear of its own process is repeated', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a } = await cluster.group({ load: undefined })
+    const key = cluster.key('b')
+    let release = cluster.hold('a', 'c')
+    const writes = [a.clear(), a.set(key, 'new')]
+    // c stalls, so the broadcast is cancelled. Its repetition then waits for b
+    await sleep(1_000)
+    release()
+    release = cluster.hold('a', 'b')
+    await sleep(AT_ONCE)
+    expect(a.peek(key)).to.equal('new')
+    release()
     await Promise.all(writes)
   })
 

@@ -1,6 +1,7 @@
 // Lets the reads of this process see its own writes while those are in progress. The value of a set comes from the
 // call itself until the owner has it. For removals, see invalidation/writes/own-removals.ts.
 
+import { ANY_TAG } from '../../util/reserved-tags.js'
 import type { Content } from '../../store/types.js'
 import type { GetFlight } from './get-flight.js'
 import type { GroupState } from '../group-state.js'
@@ -16,7 +17,9 @@ import type { GroupState } from '../group-state.js'
  */
 export function unstoredValue<V> (group: GroupState<V>, key: string): Content | 'overtaken' | undefined {
   const newValue = group.peers.removals.unstoredValue(group.name, key)
-  if (newValue === undefined || group.lacksQuorum) return undefined
+  if (newValue === undefined) return undefined
+  // without a quorum the set is refused. After a freeze it waits for new votes instead, and a get must not overtake it
+  if (group.lacksQuorum && !group.peers.fence.holdsUp(group.clock.now())) return undefined
   if (newValue === 'overtaken') return newValue
   // a copy, because a reader of raw bytes could otherwise change what is about to be sent
   return { bytes: new Uint8Array(newValue.bytes), ttl: newValue.ttl, tags: newValue.tags }
@@ -39,8 +42,8 @@ export function untilCurrent<V> (
 /** Resolves with whether the owner of a key has applied the removals of this process, or with false if it stalls. */
 export function untilOwnerIsCurrent<V> (group: GroupState<V>, key: string): Promise<boolean> | undefined {
   const earlier = group.peers.removals.earlierRemovals()
-  const owner = earlier && group.remoteOwner(key)
-  if (owner === undefined) return undefined
-  const applied = earlier?.untilApplied(owner, group.name, key, undefined)
+  const owner = earlier && group.ring.owner(key)
+  if (owner === undefined || owner === group.peers.self) return undefined
+  const applied = earlier?.untilApplied(owner, group.name, key, [ANY_TAG])
   return applied && group.unlessStalled(owner, applied).then(outcome => outcome !== 'stalled')
 }
