@@ -11,12 +11,12 @@ import { noteRead } from '../group/tags/dependencies.js'
 import { GROUP_OPTIONS, type MemoizedFunction } from '../group/settings.js'
 import { abortReason, firstOf } from '../util/abort-signal.js'
 import { resultOutside } from '../util/outside.js'
-import { isArrow, isPlainList, sourceOf } from '../util/source-text.js'
+import { isPlainList, sourceOf } from '../util/source-text.js'
 import { warnOnce } from '../util/warnings.js'
 import { GroupHandle } from './group-handle.js'
 import { copyOf, isPlain, signalsOf } from './memoize-arguments.js'
 import { KeyEncoder, decodeArguments, shortened } from './memoize-key.js'
-import { runWithoutThis } from './memoize-this.js'
+import { mayUseThis, runWithoutThis } from './memoize-this.js'
 import { getUnshared } from './uncached.js'
 import type { GroupOptions, LoadContext } from '../base/types/group.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
@@ -89,6 +89,7 @@ export function memoize<V> (
   const state = GroupHandle.stateOf(group)
   const { reads } = state
   if (typeof tags === 'function' || fixedTags.length > 0) reads.noteTags()
+  const usesThis = mayUseThis(fn)
   /** The first object that a call had as its `this`, until one has another. Then each may belong to a request. */
   let onlyThis: unknown
   let hasManyThis = false
@@ -157,7 +158,7 @@ export function memoize<V> (
    */
   async function callInWrite (key: string, self: unknown, args: unknown[], signal?: AbortSignal): Promise<V> {
     const maker = makerOf(key, self, copyOf(args))
-    const hasThis = (self ?? undefined) !== undefined && !isArrow(sourceOf(fn))
+    const hasThis = usesThis && self !== undefined && self !== null
     const mayHoldTransaction = declared !== 'none' && (customKey !== undefined || hasThis)
     noteRead(reads, undefined, state.memory.describe(key, state.clock.now(), 'servable'))
     if (reads.hasTags || mayHoldTransaction || maker.makeInBackground === undefined) {
@@ -191,7 +192,7 @@ export function memoize<V> (
   // not an async function, which would add two promises to each hit
   function memoized (this: unknown, ...args: unknown[]): Promise<V> {
     try {
-      if (this !== onlyThis && this !== undefined && this !== null) noteThis(this)
+      if (usesThis && this !== onlyThis && this !== undefined && this !== null) noteThis(this)
       const key = keyOf(args)
       const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
       if (encoder.ambiguousClass !== undefined) {

@@ -27,7 +27,8 @@ export function callCached (instance: object | undefined, cached: CachedMethod, 
   const candidates = applicationsOf(instance)
   for (const application of candidates) {
     const memoized = instance && application.memoized(instance, cached)
-    if (memoized !== undefined) return memoized.apply(instance, args)
+    // the function is bound to its singleton, which holds nothing of a request
+    if (memoized !== undefined) return memoized(...args)
   }
   if (candidates.some(({ isOpen }) => isOpen)) {
     const name = `${cached.className}.${String(cached.property)}`
