@@ -3,13 +3,12 @@
 // batch is slow instead of being refused.
 
 import { TimeoutError } from '@libp2p/interface'
-import { OverloadedError, OwnerUnreachableError, isAnswer, isLoadFailure } from '../../base/errors.js'
+import { OverloadedError, OwnerUnreachableError, isLoadFailure } from '../../base/errors.js'
 import { checkKey } from '../../base/validation.js'
 import { MISS } from '../../store/group-store.js'
 import { abortReason, onAbortOf } from '../../util/abort-signal.js'
 import { inNextRound, rightAfter, type Timer } from '../../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../../util/constants.js'
-import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
 import { currentLoad } from '../loads/cycle-detector.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
 import { NOTHING, type FlightResult, type Waiter } from '../flights.js'
@@ -299,10 +298,7 @@ export class Batch<V> {
 
   /** When the first failure rejects the batch, the flights of the other keys go on, and their values are kept. */
   private fail (index: number, err: unknown): void {
-    // A load may catch the error and cache a result, but an error has no tags to inherit. After an answer such as a
-    // 404, the result gets every tag, since any write may insert the row. Other failures are temporary, so the result
-    // is cached only briefly.
-    this.dependencies?.read(this.group.reads, [isAnswer(err) ? ANY_TAG : BRIEF_TAG])
+    this.dependencies?.readFailed(this.group.reads, err)
     if (this.yields === 'outcomes') (this.failures ??= new Map()).set(index, err)
     else {
       this.end()

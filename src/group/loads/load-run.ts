@@ -6,7 +6,7 @@ import { MAX_TAGS, UNSET_TTL } from '../../util/constants.js'
 import { outside } from '../../util/outside.js'
 import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
 import { Dependencies, recording } from '../tags/dependencies.js'
-import { warnOfLoader } from './loader-warnings.js'
+import { warnOfCaughtError, warnOfLoader } from './loader-warnings.js'
 import type { Abortable } from '../../util/cancellation.js'
 import type { WatchedLoad } from './cycle-detector.js'
 import type { FlightResult } from '../flights.js'
@@ -14,7 +14,7 @@ import type { GroupState } from '../group-state.js'
 
 /** A value lives up to this fraction shorter than its ttl. */
 const TTL_JITTER = 0.1
-/** Milliseconds for which a value is cached if it was built from a stale one. */
+/** Milliseconds for which a value is cached if it was built from a stale one, or from an error. */
 const BRIEF_TTL = 1_000
 /**
  * Each key of a run inherits all tags that the run has read. So that its memory does not grow with the square of its
@@ -157,9 +157,13 @@ export class LoadRun<V> {
     if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
     const bytes = encoder.encode(key, row.value as V)
     const tags = this.withInherited(row.tags ?? NO_TAGS)
-    const isBrief = tags[0] === BRIEF_TAG
     const isUncacheable = row.ttl === 0
-    const ttl = isUncacheable ? 0 : Math.min(row.ttl ?? settings.ttl, isBrief ? BRIEF_TTL : Infinity)
+    let ttl = row.ttl ?? settings.ttl
+    if (tags[0] === BRIEF_TAG && ttl > BRIEF_TTL) {
+      ttl = BRIEF_TTL
+      const failedGroup = this.dependencies?.failedGroup
+      if (failedGroup !== undefined) warnOfCaughtError(this.group.name, failedGroup)
+    }
     return { bytes, ttl: jittered(ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0 }
   }
 

@@ -9,6 +9,13 @@ export function warnOfLoader (code: string, group: string, problem: string): voi
   warnOnce(code, `the loader of group ${show(group)} ${problem}`, group)
 }
 
+/** @param source - the group of the read that has failed */
+export function warnOfCaughtError (group: string, source: string): void {
+  warnOfLoader('GROUPCACHE_CAUGHT_ERROR', group, `has caught an error of ${show(source)}, so its result is cached for ` +
+    'only a second, and so is every value that is built from it. That is meant for an outage. If the error is normal, ' +
+    `such as a missing file, catch it inside the function of ${show(source)}, and return null instead`)
+}
+
 /**
  * Call this when a function of the application has returned undefined. It warns if the function never returns anything:
  * undefined is cached like any other value, so only the application's users would notice.

@@ -3,9 +3,9 @@
 //
 // A shared queue may run a read in the async context of another caller. The only evidence of that is a late read: one
 // that ends after the load of its context has succeeded. The read may really belong to any running load, so all of them
-// inherit its tags.
+// inherit its tags. That does not hold for a load that has caught a failed read: `Promise.all` leaves the others running.
 
-import { show } from '../../base/errors.js'
+import { isAnswer, show } from '../../base/errors.js'
 import { MAX_TAGS } from '../../util/constants.js'
 import { OnDemandContext } from '../../util/on-demand-context.js'
 import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
@@ -59,12 +59,16 @@ export function noteWritten (target: Reads, tags: readonly string[]): void {
 export class Dependencies {
   /** A value that was read was stale, or built from a stale one. */
   isBrief = false
+  /** The first group of which a read has failed, other than with an answer such as "not found". */
+  failedGroup: string | undefined = undefined
   /** The tags of the values that were read. It stops growing when there are too many for one value. */
   readonly tags = new Set<string>()
   /** The record of reads of the group whose value is loaded. */
   readonly #own: Reads
   readonly #serial = ++serial
-  #state: 'running' | 'succeeded' | 'failed' = 'running'
+  #isRunning = true
+  /** The load or one of its reads has failed, which often leaves other reads running. */
+  #hasFailure = false
 
   /** The caller must call {@link end} once. */
   constructor (own: Reads) {
@@ -73,15 +77,30 @@ export class Dependencies {
     context.retain()
   }
 
-  /** Records a read in this load's context. A failed load often leaves reads running, as `Promise.all` does. */
+  /** Records a read in this load's context. */
   read (source: Reads, tags: readonly string[] = []): void {
-    if (this.#state === 'running') this.#own.addSource(source)
-    if (this.#state !== 'succeeded') this.inherit(tags)
-    else if (tags.length > 0) noteLateRead(source, tags, this.#own.group)
+    if (this.#isRunning) {
+      this.#own.addSource(source)
+      this.inherit(tags)
+    } else if (!this.#hasFailure && tags.length > 0) noteLateRead(source, tags, this.#own.group)
+  }
+
+  /**
+   * Records a read that has failed. The load may catch the error and cache a result, but an error has no tags to
+   * inherit. After an answer such as a 404, the result gets every tag, since any write may insert the row. Other
+   * failures are temporary, so the result is cached only briefly. They never shorten the life of another load's result.
+   */
+  readFailed (source: Reads, err: unknown): void {
+    if (isAnswer(err)) this.read(source, [ANY_TAG])
+    else if (this.#isRunning) {
+      this.read(source, [BRIEF_TAG])
+      this.failedGroup ??= source.group
+    }
+    this.#hasFailure ||= this.#isRunning
   }
 
   inherit (tags: readonly string[]): void {
-    if (this.#state !== 'running') return
+    if (!this.#isRunning) return
     this.isBrief ||= tags[0] === BRIEF_TAG
     if (this.tags.size <= MAX_TAGS) for (const tag of tags) this.tags.add(tag)
   }
@@ -94,7 +113,8 @@ export class Dependencies {
       if (source === own && !own.sources.has(own)) continue
       for (const [tag, readAt] of tags) if (readAt >= this.#serial) this.inherit([tag])
     }
-    this.#state = hasFailed ? 'failed' : 'succeeded'
+    this.#isRunning = false
+    this.#hasFailure ||= hasFailed
     context.release()
     if (--running === 0 && lateTags.size > 0) lateTags.clear()
   }
