@@ -1,6 +1,6 @@
 // Routes the requests of other members to their groups, except for gets; see get-server.ts.
 
-import { BLOCKERS, HOW_OLD, KEYS, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
+import { ABORTED, BLOCKERS, HOW_OLD, KEYS, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
 import { toError } from '../rpc/wire/remote-failure.js'
 import { findAge } from './gets/locate.js'
 import type { Ports } from '../invalidation/ports.js'
@@ -23,6 +23,7 @@ export function handleReads (
       const held = turns.take(id)
       held?.turn.release(typeof failure === 'object' ? toError(failure, group, held.key, peerId, isPrivate) : failure)
     })
+    .on(ABORTED, (_peer, { id }, { turns }) => { turns.get(id)?.onAborted() })
     .on(HOW_OLD, async (peer, { group, key }) => {
       // in this tick if possible, or a removal that follows on the stream would overtake the question
       const meeting = meet(peer)

@@ -6,7 +6,7 @@
 //   asker ── SETTLE or RELEASE ─────► owner      the owner stores the value, and answers them
 
 import { MAX_WAITING_GETS } from '../util/constants.js'
-import { RELEASE, SETTLE, type Kept, type MadeValue, type TurnFailure } from './messages/read.js'
+import { ABORTED, RELEASE, SETTLE, type Kept, type MadeValue, type TurnFailure } from './messages/read.js'
 import { newGrant, type Grant } from './wire/ask.js'
 import { toFailure } from './wire/remote-failure.js'
 import type { Lease } from '../store/lease.js'
@@ -22,11 +22,14 @@ export interface Turn extends Omit<Grant, 'id'> {
   settle (made: MadeValue): Kept | Promise<Kept>
   /** @param failure - absent if nothing was tried: the turn then passes to the next waiter */
   release (failure?: TurnFailure<Error>): void
+  /** Call this when the last caller of the holder has aborted. It does not end the turn. */
+  onAborted (): void
 }
 
 interface Grantor {
   readonly id: string
   call<Question, Answer> (message: Message<Question, Answer>, question: Question): Promise<Answer>
+  post<Question> (message: Message<Question, void>, question: Question): void
 }
 
 /** A turn that a peer has granted to this node. */
@@ -41,7 +44,8 @@ export function remoteTurn (peer: Grantor, group: string, { id, hasStale, isRetr
     release('private')
     return 'no'
   })
-  return { grantor: peer.id, lease, hasStale, isRetry, settle, release }
+  const onAborted = (): void => { peer.post(ABORTED, { id }) }
+  return { grantor: peer.id, lease, hasStale, isRetry, settle, release, onAborted }
 }
 
 /** A peer's turn for a third member, which may keep no copy: it has no lease from that peer. */
@@ -82,6 +86,11 @@ export class StreamTurns {
   }
 
   /** @returns undefined if the turn has ended */
+  get (id: number): Turn | undefined {
+    return this.open.get(id)?.turn
+  }
+
+  /** As {@link get}, for a request that ends the turn. */
   take (id: number): { key: string, turn: Turn } | undefined {
     const entry = this.open.get(id)
     this.open.delete(id)

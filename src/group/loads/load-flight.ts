@@ -1,10 +1,11 @@
 // The flights that produce a value. A load is the work on a key that this member stores; see loads.ts. A run calls a
 // loader or a maker in a turn, for a load that may be in another process.
 
-import { isTimeout } from '../../util/cancellation.js'
+import { isTimeout, type Abortable } from '../../util/cancellation.js'
 import { MAX_WAITING_GETS } from '../../util/constants.js'
-import { Flight } from '../flights.js'
+import { Flight, type Waiter } from '../flights.js'
 import type { QueuedLoad } from './load-queue.js'
+import type { Turn } from '../../rpc/turns.js'
 import type { TurnOrder } from '../turns/turn-order.js'
 
 export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
@@ -16,10 +17,33 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   since = 0
   /** The outcome is for the caller of its maker alone, and says nothing about the database. */
   isUnshared = false
+  /** The turn in which it runs, if any. */
+  turn: Turn | undefined = undefined
+  /** Nobody has waited for it at some time, because its last caller had aborted; see overdue-loads.ts. */
+  wasAborted = false
+  /** The waiters that may leave, and the holder of a load's turn. */
+  callers = 0
   /** Its loader has read `signal`, and so may react to an abort. */
   private hasSignal = false
   /** The last caller has aborted, but the loader could not be told. */
   private isAbandoned = false
+
+  override join (callback: Waiter, caller?: Abortable, index?: number): void {
+    if (caller !== undefined) this.callers++
+    super.join(callback, caller, index)
+  }
+
+  override leave (reason?: Error): void {
+    this.onCallerLeft(reason)
+    super.leave(reason)
+  }
+
+  /** @param reason - absent if the caller has aborted in another process */
+  onCallerLeft (reason?: Error): void {
+    if (--this.callers > 0 || isTimeout(reason) || this.isOver || this.wasAborted) return
+    this.wasAborted = true
+    this.turn?.onAborted()
+  }
 
   /** Call this when the loader first reads its signal. */
   onSignal (): void {

@@ -216,6 +216,7 @@ export class Loads<V> {
     flight.holderSince = request.since ?? now
     // the load goes on when all others have left
     flight.join(() => {})
+    flight.callers++
     times.evicted.loaded(key, now)
     const release: Turn['release'] = failure => {
       if (failure === undefined || mode === 'lock') flight.settle(undefined, RELEASED)
@@ -230,7 +231,7 @@ export class Loads<V> {
       return isKept ? 'here' : 'no'
     }
     const hasStale = memory.describe(key, now, 'expired') !== undefined
-    onTurn({ hasStale, isRetry: mode === 'retry', settle, release })
+    onTurn({ hasStale, isRetry: mode === 'retry', settle, release, onAborted: () => { flight.onCallerLeft() } })
   }
 
   /** Passes a turn on if its holder stalls while another member waits for the value. */

@@ -1,5 +1,6 @@
-// Frees the callers that wait for a stuck load after a write. A load's tags are known only when it ends, so later gets
-// join it even after the removal of a tag, and would wait for a query on a dead connection until `loadTimeout`.
+// Frees the callers that wait for a stuck load after a write, or after all its callers have aborted. A load's tags are
+// known only when it ends, and few loaders can be cancelled. So later gets join the load in both cases, and would wait
+// for a query on a dead connection until `loadTimeout`.
 //
 // A stuck load cannot be told from a slow one. So second loads run one at a time, and not while the database fails: a
 // slow database gets at most one more query than it would otherwise. Until a typical time is known, nothing shows that
@@ -48,9 +49,10 @@ export class OverdueLoads<V> {
 
   private isOverdue (load: LoadFlight): boolean {
     const { clock, times: { typical }, settings } = this.group
-    const { isOver, isUntouched, source, queued, since, key } = load
+    const { isOver, isUntouched, wasAborted, source, queued, since, key } = load
     const isRunning = !isOver && (source === 'loader' || source === 'turn') && queued === undefined
-    if (!isRunning || isUntouched || clock.now() - since < Math.max(MIN_PATIENCE, PATIENCE * typical)) return false
+    if (!isRunning || (isUntouched && !wasAborted)) return false
+    if (clock.now() - since < Math.max(MIN_PATIENCE, PATIENCE * typical)) return false
     return typical > 0 || !load.mayKeep(settings.memoized?.knownTags(key) ?? [])
   }
 

@@ -38,7 +38,7 @@ export class Unshared {
 }
 
 /** For a value that no member would keep. */
-export const NO_TURN: Turn = { hasStale: false, isRetry: false, settle: () => 'no', release: () => {} }
+export const NO_TURN: Turn = { hasStale: false, isRetry: false, settle: () => 'no', release () {}, onAborted () {} }
 
 export class Makers<V> {
   private readonly group: GroupState<V>
@@ -76,6 +76,7 @@ export class Makers<V> {
       get.settle(result, get.reason ?? err)
     }, get)
     if (running === undefined) {
+      run.turn = turn
       this.run(run, offer, turn).catch((err: unknown) => {
         turn.release()
         run.settle(undefined, err)

@@ -107,6 +107,7 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     }),
     answer: random => random.pick(['no', 'here', 'elsewhere'] as const)
   },
+  ABORTED: { question: random => ({ id: aTicket(random) }), answer: () => {} },
   RELEASE: {
     question: random => ({
       group: random.pick(GROUPS),
