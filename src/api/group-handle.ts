@@ -377,7 +377,7 @@ export class GroupHandle<V> implements Group<V> {
     this.#host.onMake()
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
     noteWritten(this.#group.reads, tags)
-    this.#host.writes.recordSet(group, newValue.key)
+    this.#host.writes.recordSet(group, newValue.key, tags)
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     return tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>

@@ -4,9 +4,7 @@
 // 3. The writer commits. The cached row is outdated.
 // So a scope records its removals, repeats them when it ends, and passes them on to the scope around it. If it fails,
 // it also removes the values that were set in it. A call belongs to a scope only if it has that scope's async context.
-//
-// A queue or pool may run a job in the async context of an earlier job. The only evidence of that is a late removal:
-// one in the context of a scope that has ended. It may belong to any scope that is open, so they all repeat it.
+// For a removal in the context of a scope that has ended, see late-removals.ts.
 
 import { messageOf, notStarted } from '../base/errors.js'
 import { functionOption, optionsObject, tagOption } from '../base/validation.js'
@@ -14,14 +12,9 @@ import { EVERY_GROUP, idOf, isExpiry, type Removal } from '../base/removal.js'
 import { getOrInsert } from '../util/limits.js'
 import { OnDemandContext } from '../util/on-demand-context.js'
 import { deduplicated, warn, type Warn } from '../util/warnings.js'
+import { LateRemovals } from './late-removals.js'
 import { removalsOfTags } from './tag-removals.js'
 import type { WriteOptions } from '../base/types/groupcache.js'
-
-/**
- * A scope repeats at least this many of the newest late removals, which are the likeliest to be its own. Older ones are
- * repeated by the first and the last scope to end, or a long queue would take quadratic time.
- */
-const MIN_REPEATED = 100
 
 /** The removal of one key, tag or group at the end of a scope. */
 interface Due {
@@ -32,7 +25,7 @@ interface Due {
 
 interface Scope {
   readonly due: Map<string, Due>
-  /** The number of late calls before the scope began. */
+  /** The number of late removals before the scope began. */
   readonly since: number
   /** The scope around it. */
   outer: Scope | undefined
@@ -46,11 +39,7 @@ export class WriteScopes {
   readonly pending = new Set<Promise<void>>()
   /** The oldest first. */
   readonly #open = new Set<Scope>()
-  /** The late removals and sets since the oldest open scope began, by their number. */
-  readonly #late = new Map<number, Due>()
-  #lateCount = 0
-  /** The number of late calls when a scope last ended. */
-  #repeatedCount = 0
+  readonly #late = new LateRemovals()
   readonly #remove: (removals: readonly Removal[]) => Promise<void>
   readonly #log: Warn
   readonly #warnOnce = deduplicated(warn)
@@ -76,7 +65,7 @@ export class WriteScopes {
     const { tags = [] } = optionsObject('options', options, ['tags'])
     let own = typeof tags === 'function' ? [] : removalsOfTags('tags', EVERY_GROUP, tags, this.#log)
     if (!this.isAccepting && this.position === undefined) throw notStarted()
-    const scope: Scope = { due: new Map(), since: this.#lateCount, outer: this.#nearestOpen(this.#context.current) }
+    const scope: Scope = { due: new Map(), since: this.#late.count, outer: this.#nearestOpen(this.#context.current) }
     const { promise: ended, resolve: onEnd } = Promise.withResolvers<void>()
     const end = (hasFailed: boolean): Promise<void> => this.#end(scope, own, hasFailed).finally(() => {
       this.pending.delete(ended)
@@ -114,7 +103,8 @@ export class WriteScopes {
   }
 
   /** Call this for each set. */
-  recordSet (group: string, key: string): void {
+  recordSet (group: string, key: string, tags: readonly string[]): void {
+    this.#late.cancel(group, key, tags)
     if (this.#context.current !== undefined) this.#add([{ removal: { kind: 'keys', group, keys: [key] }, isSet: true }])
   }
 
@@ -125,7 +115,8 @@ export class WriteScopes {
     const nearest = this.#nearestOpen(scope)
     for (const due of all) {
       if (nearest !== undefined) put(nearest.due, due)
-      if (!isOpen) this.#late.set(this.#lateCount++, due)
+      // a late set is no evidence of a lost context
+      if (!isOpen && due.isSet !== true) this.#late.add(due.removal)
     }
     if (isOpen || all.every(({ isSet }) => isSet)) return
     this.#warnOnce('GROUPCACHE_FOREIGN_CONTEXT', 'a removal has outlived its async context, a cache.write, so all ' +
@@ -138,28 +129,12 @@ export class WriteScopes {
     return scope
   }
 
-  /** The late removals that a scope repeats, once it is no longer open. It drops those that no other scope needs. */
-  #takeLate ({ since }: Scope): Removal[] {
-    const [oldest] = this.#open
-    const count = this.#lateCount
-    const neededFrom = Math.max(since, oldest?.since ?? count)
-    const newestFrom = Math.max(neededFrom, Math.min(this.#repeatedCount, count - MIN_REPEATED))
-    const due = new Map<string, Due>()
-    for (let i = since; i < neededFrom; i++) {
-      put(due, this.#late.get(i) as Due)
-      this.#late.delete(i)
-    }
-    for (let i = newestFrom; i < count; i++) put(due, this.#late.get(i) as Due)
-    this.#repeatedCount = count
-    // a late set is no evidence of a lost context, so it only cancels the earlier removals of its key
-    return [...due.values()].flatMap(({ removal, isSet }) => isSet === true ? [] : [removal])
-  }
-
   /** Runs in the context of the scope's caller. @throws the first failure, once all removals have ended */
   async #end (scope: Scope, own: readonly Removal[], hasFailed: boolean): Promise<void> {
     const all: Due[] = [...scope.due.values(), ...own.map(removal => ({ removal }))]
     this.#open.delete(scope)
-    const late = this.#takeLate(scope)
+    const [oldest] = this.#open
+    const late = this.#late.take(scope.since, oldest?.since)
     // a timer that was set inside keeps the scope alive
     scope.due.clear()
     scope.outer = this.#nearestOpen(scope.outer)

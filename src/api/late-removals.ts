@@ -1,0 +1,75 @@
+// The removals that were made in the async context of a write scope that had ended. A queue or pool may run a job in
+// the context of an earlier job, and such a removal is the only evidence of that. It may belong to any scope that is
+// open, so they all repeat it.
+//
+// It may just as well come from a listener that its write did not await. So a later set cancels the repeat, which would
+// otherwise reverse the order of the two calls.
+
+import { EVERY_GROUP, idOf, type Removal } from '../base/removal.js'
+
+/**
+ * A scope repeats at least this many of the newest late removals, which are the likeliest to be its own. Older ones are
+ * repeated by the first and the last scope to end, or a long queue would take quadratic time.
+ */
+const MIN_REPEATED = 100
+
+export class LateRemovals {
+  /** The number of the next late removal. */
+  count = 0
+  /** {@link count} when a scope last ended. */
+  #repeatedCount = 0
+  /** Those since the oldest open scope began, by their number. */
+  readonly #removals = new Map<number, Removal>()
+  /** Their numbers, by {@link idOf}. */
+  readonly #numbers = new Map<string, number>()
+
+  /** @param removal - has one name */
+  add (removal: Removal): void {
+    this.#delete(removal)
+    this.#numbers.set(idOf(removal), this.count)
+    this.#removals.set(this.count++, removal)
+  }
+
+  /** Cancels the removals that name a value which is being set. */
+  cancel (group: string, key: string, tags: readonly string[]): void {
+    if (this.#removals.size === 0) return
+    for (const expiry of [{}, { isExpiry: true }] as const) {
+      this.#delete({ kind: 'keys', group, keys: [key], ...expiry })
+      for (const tag of tags) {
+        for (const name of [group, EVERY_GROUP]) this.#delete({ kind: 'tag', group: name, tag, ...expiry })
+      }
+    }
+    for (const name of [group, EVERY_GROUP]) this.#delete({ kind: 'all', group: name })
+  }
+
+  /**
+   * The removals that a scope repeats at its end. Those that no other scope needs are dropped.
+   * @param since - {@link count} when the scope began
+   * @param othersSince - the same for the oldest scope that is still open, if any
+   */
+  take (since: number, othersSince = this.count): Removal[] {
+    const neededFrom = Math.max(since, othersSince)
+    const newestFrom = Math.max(neededFrom, Math.min(this.#repeatedCount, this.count - MIN_REPEATED))
+    const unneeded = this.#between(since, neededFrom)
+    for (const removal of unneeded) this.#delete(removal)
+    this.#repeatedCount = this.count
+    return [...unneeded, ...this.#between(newestFrom, this.count)]
+  }
+
+  #between (from: number, to: number): Removal[] {
+    const removals: Removal[] = []
+    for (let number = from; number < to; number++) {
+      const removal = this.#removals.get(number)
+      if (removal !== undefined) removals.push(removal)
+    }
+    return removals
+  }
+
+  #delete (removal: Removal): void {
+    const id = idOf(removal)
+    const number = this.#numbers.get(id)
+    if (number === undefined) return
+    this.#numbers.delete(id)
+    this.#removals.delete(number)
+  }
+}
