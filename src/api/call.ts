@@ -10,9 +10,10 @@ import { AbortError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { Batch, type GetReport, type WaitOptions } from '../group/gets/batch.js'
 import { MISS } from '../store/group-store.js'
-import { hasRequestContext, outsideButTraced } from '../util/outside.js'
+import { Caller } from '../util/caller.js'
+import { outsideButTraced } from '../util/outside.js'
 import { warnOfInference } from '../base/context-option.js'
-import { patiently } from './uncached.js'
+import { getUnshared, patiently } from './uncached.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker, Taker } from '../group/turns/offer.js'
@@ -34,9 +35,10 @@ export interface PendingCall<V> {
 
 export function finishCall<V> (group: CacheGroup<V>, call: PendingCall<V>): Promise<V> {
   const { maker } = call
+  const caller = new Caller()
   return maker instanceof Promise
-    ? maker.then(maker => new RunningCall(group, call, maker).finish())
-    : new RunningCall(group, call, maker).finish()
+    ? maker.then(maker => new RunningCall(group, call, maker, caller).finish())
+    : new RunningCall(group, call, maker, caller).finish()
 }
 
 /** A miss is the common case, so it passes through no async function: each would add two promises. */
@@ -44,14 +46,13 @@ class RunningCall<V> {
   private readonly group: CacheGroup<V>
   private readonly call: PendingCall<V>
   private readonly maker: Maker<V>
-  private isWaiting = true
+  private readonly caller: Caller
 
-  constructor (group: CacheGroup<V>, call: PendingCall<V>, maker: Maker<V>) {
+  constructor (group: CacheGroup<V>, call: PendingCall<V>, maker: Maker<V>, caller: Caller) {
     this.group = group
     this.call = call
     this.maker = maker
-    const { make } = maker
-    if (this.usesRequest) maker.make = (context, unshare) => this.makeWhileWaiting(make, context, unshare)
+    this.caller = caller
   }
 
   private get usesRequest (): boolean {
@@ -60,16 +61,28 @@ class RunningCall<V> {
 
   finish (): Promise<V> {
     const { group, maker, call: { key, cached, report, wait, verifier } } = this
+    if (this.usesRequest) {
+      if (this.caller.isInLateCall) return this.finishLate()
+      const { make } = maker
+      maker.make = (context, unshare) => this.makeWhileWaiting(make, context, unshare)
+    }
     const verifying = verifier && verifier.check(group, key, this.forRenewal())
     const getting = cached === MISS ? this.get(maker, wait, report) : Promise.resolve(cached)
     return getting.then(value => {
       if (verifying !== false || report.isRenewable === true) return this.renewOrVerify(value, verifying)
-      this.isWaiting = false
+      this.caller.isWaiting = false
       return value
     }, (err: unknown) => {
-      this.isWaiting = false
+      this.caller.isWaiting = false
       throw maker.errors === 'original' && err instanceof LoadError ? err.cause : err
     })
+  }
+
+  /** A call that is late from its start takes no turn, so that nobody waits for a result that will be discarded. */
+  private finishLate (): Promise<V> {
+    const { group, maker, call: { key, cached, wait } } = this
+    if (cached !== MISS) return Promise.resolve(cached)
+    return getUnshared(group, key, maker, 'all', wait)
   }
 
   private get (maker: Maker<V>, wait?: WaitOptions, report?: GetReport): Promise<V> {
@@ -79,28 +92,16 @@ class RunningCall<V> {
 
   /** Does not begin after the caller has left, and gives nobody a result after that. */
   private makeWhileWaiting (make: Maker<V>['make'], context: LoadContext<V>, unshare: () => void): Promise<V> {
-    const fail = (err: unknown): never => {
+    const { caller, maker, call: { wait } } = this
+    if (!caller.isWaiting) {
+      unshare()
+      throw new AbortError('the caller has stopped waiting')
+    }
+    return caller.run(() => make(context, unshare), (isLate, hasFailed) => {
       // the maker may have passed its caller's signal to the query
-      if (this.call.wait?.signal?.aborted === true || this.isTooLate()) unshare()
-      throw err
-    }
-    try {
-      if (!this.isWaiting) throw new AbortError('the caller has stopped waiting')
-      return Promise.resolve(make(context, unshare)).then(value => {
-        if (this.isTooLate()) {
-          unshare()
-          warnOfInference(this.maker.inference?.(), 'discarded')
-        }
-        return value
-      }, fail)
-    } catch (err) {
-      return fail(err)
-    }
-  }
-
-  /** Whether the outcome of `make` may come from another request's connection. Call this in the context of `make`. */
-  private isTooLate (): boolean {
-    return !this.isWaiting && (this.maker.mayFinishAlone !== true || hasRequestContext())
+      if (isLate || (hasFailed && wait?.signal?.aborted === true)) unshare()
+      if (isLate && !hasFailed) warnOfInference(maker.inference?.(), 'discarded')
+    }, maker.mayFinishAlone)
   }
 
   /**
@@ -121,7 +122,7 @@ class RunningCall<V> {
       if (verifying !== false && this.usesRequest) await patiently(group, verifying, wait).catch(() => {})
       return value
     } finally {
-      this.isWaiting = false
+      this.caller.isWaiting = false
     }
   }
 

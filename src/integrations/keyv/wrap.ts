@@ -7,6 +7,7 @@ import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-g
 import { warnOfWrongOptions } from './wrong-options.js'
 import { countedAs } from './wrap-reads.js'
 import { lifetime, lifetimeOption, optionsObject, refuse } from '../../base/validation.js'
+import { Caller } from '../../util/caller.js'
 import { systemClock, within } from '../../util/clock.js'
 import { DEFAULT_LOAD_TIMEOUT } from '../../util/constants.js'
 import { contextOption, inferenceOfClosure, warnOfInference, type Inference } from '../../base/context-option.js'
@@ -112,9 +113,20 @@ export async function wrap<T> (
   const read = async (counted: Counted = 'nothing'): Promise<FoundEntry | undefined> =>
     (await countedAs(counted, store, key, () => keyv.getRaw(key)).catch(() => undefined)) as FoundEntry | undefined
 
-  const query = (): T | Promise<T> => {
+  const caller = new Caller()
+  /** The outcome of `make`, if it was late and so is for this caller alone. */
+  let unshared: Promise<T> | undefined
+
+  function query (onLate?: () => void): T | Promise<T> {
     group.steps?.countMiss()
-    return make()
+    if (context === 'none') return make()
+    const outcome: Promise<T> = caller.run(make, (isLate, hasFailed) => {
+      if (!isLate) return
+      unshared = outcome
+      onLate?.()
+      if (!hasFailed) warnOfInference(inference(), 'discarded')
+    }, context === undefined)
+    return outcome
   }
 
   /** If the claim fails, the value is made anyway. */
@@ -156,7 +168,8 @@ export async function wrap<T> (
     const discarded = Promise.withResolvers<typeof DISCARDED>()
     let isDiscarded = false
     const forget = (): void => { if (calls.get(name) === call) calls.delete(name) }
-    const queryUnlessDiscarded = (): unknown => isDiscarded ? DISCARDED : Promise.race([query(), discarded.promise])
+    const queryUnlessDiscarded = (): unknown =>
+      isDiscarded ? DISCARDED : Promise.race([query(call.discard), discarded.promise])
     const run = (): Promise<unknown> => makeWithLock(old, () => { call.hasBegun = true }, queryUnlessDiscarded)
     const call: SharedCall = {
       value: (context === 'none' ? resultOutside(run, outsideButTraced()) : run()).finally(forget),
@@ -177,7 +190,7 @@ export async function wrap<T> (
     const { value, hasBegun } = joinOrStart()
     let made = await value
     if (hasBegun) made = await (await read() ?? joinOrStart()).value
-    return made === DISCARDED ? await makeOnce() : made
+    return made === DISCARDED ? await (unshared ?? makeOnce()) : made
   }
 
   /** `make` may use its caller's connection or signal, which last only while the caller waits. */
@@ -190,13 +203,14 @@ export async function wrap<T> (
     warnOfInference(inference(), 'waits')
     if (await within(systemClock, DEFAULT_LOAD_TIMEOUT, renewing, () => DISCARDED) !== DISCARDED) return
     if (context === undefined && !hasRequestContext()) return
+    caller.isWaiting = false
     call.discard()
     emitError(store as KeyvGroupcache, new TimeoutError(`the value was not renewed within ${DEFAULT_LOAD_TIMEOUT} ms`))
   }
 
   const found = await read('get')
-  // in a write, `make` may read uncommitted rows, which are for its caller alone
-  if (group.isInWrite === true && context !== 'none') {
+  // `make` may read uncommitted rows, or through another request's connection. Those are for its caller alone
+  if ((group.isInWrite === true || caller.isInLateCall) && context !== 'none') {
     if (found !== undefined) return found.value as T
     if (group.isAfterWrite === true) warnOfInference(inference(), 'after write')
     return await query()

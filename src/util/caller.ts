@@ -1,0 +1,76 @@
+// Decides whether the outcome of a function that may use its caller's request is late: it may then come from a
+// connection that the pool has given to another tenant.
+//
+// A nested call is late if the call around it is, although its own caller still waits:
+// 1. A request times out while its dashboard is being made, and returns its connection to the pool.
+// 2. Another tenant's request takes the connection.
+// 3. The dashboard goes on, and waits for the invoices, which are queried through that connection.
+
+import { OnDemandContext } from './on-demand-context.js'
+import { hasRequestContext } from './outside.js'
+
+/** One run of such a function. */
+interface Run {
+  readonly caller: Caller
+  /** 'answered': it has returned a value in time, so it is never late. 'over': it has ended in any other way. */
+  state: 'running' | 'answered' | 'over'
+}
+
+const context = new OnDemandContext<Run>()
+
+/** Create this in the async context of the call. */
+export class Caller {
+  /** Set this to false when the call has ended. */
+  isWaiting = true
+  /** The run that makes the call. One that has ended does not count: a queue or socket may keep its context forever. */
+  readonly #around: Run | undefined
+
+  constructor () {
+    const run = context.current
+    this.#around = run?.state === 'running' ? run : undefined
+  }
+
+  get isInLateCall (): boolean {
+    const around = this.#around
+    return around !== undefined && around.state !== 'answered' &&
+      (!around.caller.isWaiting || around.caller.isInLateCall)
+  }
+
+  /**
+   * Runs a function for this caller, in the current async context.
+   * @param onEnd - called before the promise settles, which fails with whatever this throws
+   * @param mayFinishAlone - its outcome is good after this caller has left, unless it has an async context
+   */
+  run<V> (
+    make: () => V | PromiseLike<V>, onEnd?: (isLate: boolean, hasFailed: boolean) => void, mayFinishAlone = false
+  ): Promise<V> {
+    // a function that outlasts its caller safely needs no context, which slows down every await on Node.js 20 and 22
+    const run: Run | undefined = mayFinishAlone && !hasRequestContext() ? undefined : { caller: this, state: 'running' }
+    const end = (hasFailed: boolean): void => {
+      const isLate = (run !== undefined && !this.isWaiting) || this.isInLateCall
+      if (run !== undefined) {
+        run.state = isLate || hasFailed ? 'over' : 'answered'
+        context.release()
+      }
+      onEnd?.(isLate, hasFailed)
+    }
+    if (run !== undefined) context.retain()
+    return context.run(run ?? context.current, () => promiseOf(make)).then(value => {
+      end(false)
+      return value
+    }, (err: unknown) => {
+      end(true)
+      throw err
+    })
+  }
+}
+
+/** Not async, which would add promises to each miss. */
+function promiseOf<V> (make: () => V | PromiseLike<V>): Promise<V> {
+  try {
+    return Promise.resolve(make())
+  } catch (err) {
+    // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- passed on as it was thrown
+    return Promise.reject(err)
+  }
+}
