@@ -6,6 +6,7 @@ import { GET, GET_MANY, traced, tracedRemoval, type GetTrace } from '../base/tra
 import { Batch, getOne, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/gets/batch.js'
 import { currentDependencies, noteRead, noteWritten } from '../group/tags/dependencies.js'
 import { jittered } from '../group/loads/load-run.js'
+import { limitedTags } from '../group/tags/limit.js'
 import { ageOf, keysOf, locate } from '../group/gets/locate.js'
 import { unstoredValue, untilOwnerIsCurrent } from '../group/gets/own-writes.js'
 import { MISS } from '../store/group-store.js'
@@ -36,6 +37,7 @@ import type { WriteScopes } from './write-scope.js'
 
 /** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
 const AGE_PATIENCE = 1_000
+const SET_OPTIONS = ['ttl', 'tags', 'wait', 'signal'] as const
 
 type MakerOf<V> = () => Maker<V> | Promise<Maker<V>>
 
@@ -80,7 +82,10 @@ export class GroupHandle<V> implements Group<V> {
       return this.peek(key) ?? await new Batch(reader, [key], 'value', { counted }).run(undefined, clock.now()) as V
     },
     claim: (key: string, options?: GetOptions) => this.#claim(key, options, { counted: 'nothing' }),
-    has: (key: string) => this.#hasNow(key),
+    /** Asks in this tick, so it may not see the removals of this process that are in progress. */
+    has: async (key: string): Promise<boolean> => ((await ageOf(this.#group, key))?.ttl ?? 0) > 0,
+    setMany: (entries: ReadonlyMap<string, V>, options: SetOptions, ttlOf: (key: string) => number | undefined) =>
+      this.#setMany(entries, options, ttlOf),
     countMiss: (): void => { this.#group.times.emptyGets++ }
   }
 
@@ -200,12 +205,7 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     group.checkOpen()
     const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined
-    return (current === undefined || await current) && this.#hasNow(key)
-  }
-
-  /** Asks in this tick, so it may not see the removals of this process that are in progress. */
-  async #hasNow (key: string): Promise<boolean> {
-    const group = this.#group
+    if (current !== undefined && !await current) return false
     const known = await ageOf(group, key)
     if (known !== undefined) return known.ttl > 0
     // a get also finds a value whose owner cannot be asked. But it would run a loader, even one whose announcement has
@@ -246,7 +246,7 @@ export class GroupHandle<V> implements Group<V> {
       this.#group.noteClosure(load)
       return {
         ttl: options?.ttl === undefined ? this.#group.defaultTtl(key) : lifetime('ttl', options.ttl),
-        tags: tagsOption('tags', options?.tags, Infinity),
+        tags: tagsOption('tags', options?.tags),
         keepsContext: context !== 'none',
         // or a database that is slower than its callers' timeout would never fill the cache
         mayFinishAlone: context === undefined,
@@ -327,7 +327,7 @@ export class GroupHandle<V> implements Group<V> {
     const timer = turn.grantor === undefined ? clock.setTimeout(release, settings.loadTimeout) : undefined
     return {
       set: async (value, options = {}) => {
-        checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
+        checkOptions(options, SET_OPTIONS)
         const made = { bytes: encoder.encode(key, value), ...this.#valueOptions(key, options), format: encoder.format }
         noteWritten(reads, made.tags)
         // the value may have been made from uncommitted rows, or through another request's connection
@@ -371,7 +371,7 @@ export class GroupHandle<V> implements Group<V> {
   /** @param bulk - see {@link Remover.set} */
   async #set (key: string, value: V, options: SetOptions = {}, bulk?: Bulk): Promise<void> {
     checkKey(key, this.#group)
-    checkOptions(options, ['ttl', 'tags', 'wait', 'signal'])
+    checkOptions(options, SET_OPTIONS)
     const { name: group, encoder, peers } = this.#group
     const { ttl, tags } = this.#valueOptions(key, options)
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
@@ -386,7 +386,14 @@ export class GroupHandle<V> implements Group<V> {
       peers.removals.set(newValue, wait, options.signal, bulk))
   }
 
-  async setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
+  setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
+    return this.#setMany(entries, options)
+  }
+
+  /** @param ttlOf - gives each value a ttl of its own, when its set begins */
+  async #setMany (
+    entries: Iterable<readonly [string, V]>, options: SetOptions = {}, ttlOf?: (key: string) => number | undefined
+  ): Promise<void> {
     if (
       typeof (entries as Partial<Iterable<unknown>> | null | undefined)?.[Symbol.iterator] !== 'function' ||
       typeof entries === 'string'
@@ -403,12 +410,16 @@ export class GroupHandle<V> implements Group<V> {
     }
     const failures = new Map<string, unknown>()
     const { name: group, peers, round, clock } = this.#group
+    checkOptions(options, SET_OPTIONS)
+    const shared = { ...options, tags: limitedTags(group, tagsOption('tags', options.tags)) }
+    const optionsOf = (key: string): SetOptions => ttlOf === undefined ? shared : { ...shared, ttl: ttlOf(key) }
     const bulk: Bulk = {
       group,
-      tags: tagsOption('tags', options?.tags),
+      tags: shared.tags,
       keys: new Set(all.keys()),
       calledAt: clock.now(),
-      set: key => this.#set(key, all.get(key) as V, options, bulk).catch((err: unknown) => failures.set(key, err)),
+      set: key =>
+        this.#set(key, all.get(key) as V, optionsOf(key), bulk).catch((err: unknown) => failures.set(key, err)),
       setEarly: AsyncResource.bind((key: string) => bulk.set(key)),
       giveWay: () => round.giveWay(clock.now())
     }
@@ -420,7 +431,7 @@ export class GroupHandle<V> implements Group<V> {
   #valueOptions (key: string, { ttl, tags }: SetOptions): { ttl: number; tags: string[] } {
     return {
       ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#group.host.random()),
-      tags: tagsOption('tags', tags)
+      tags: limitedTags(this.name, tagsOption('tags', tags))
     }
   }
 

@@ -55,7 +55,7 @@ export async function makeUncached<V> (
   const context: LoadContext<V> = {
     signal: controller.signal,
     setTtl (ttl) { lifetime('setTtl', ttl) },
-    setTags (tags) { noteRead(reads, dependencies, { tags: tagsOption('setTags', tags, Infinity) }) }
+    setTags (tags) { noteRead(reads, dependencies, { tags: tagsOption('setTags', tags) }) }
   }
   return within(clock, loadTimeout, Promise.resolve(maker.make(context, unshare)), () => {
     controller.abort(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))

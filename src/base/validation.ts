@@ -4,7 +4,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { distance } from 'fastest-levenshtein'
 import { hash } from 'node:crypto'
 import { isIP } from 'node:net'
-import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAGS, MAX_TAG_BYTES } from '../util/constants.js'
+import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAG_BYTES } from '../util/constants.js'
 import { detached } from '../util/strings.js'
 import { show } from './errors.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/units.js'
@@ -167,20 +167,15 @@ export function lifetimeOption (what: string, value: unknown, fallback: number):
   return value === undefined ? fallback : lifetime(what, value)
 }
 
-/**
- * Checks each tag with {@link tagOption}, and drops duplicates.
- * @param max - Infinity accepts any number of tags, such as those of a load, which must not fail its get
- */
-export function tagsOption (what: string, value: unknown, max: number = MAX_TAGS): string[] {
+/** Checks each tag with {@link tagOption}, and drops duplicates. */
+export function tagsOption (what: string, value: unknown): string[] {
   if (value === undefined) return []
   if (!Array.isArray(value)) refuse(what, 'an array of strings', value)
   // not map(), which skips the holes of a sparse array
   const all: string[] = []
   for (const tag of value) all.push(tagOption(`a tag in ${what}`, tag))
   // a copy in either case, because push() leaves spare capacity, which the cached value would keep
-  const tags = all.length > 1 ? [...new Set(all)] : all.slice()
-  if (tags.length > max) refuse(what, `at most ${max} tags`, value)
-  return tags
+  return all.length > 1 ? [...new Set(all)] : all.slice()
 }
 
 export function isLongTag (tag: string): boolean {

@@ -2,11 +2,18 @@
 
 import { expect } from 'chai'
 import { memoizeAll } from '../support/memoized.js'
-import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
 import { warningsOf } from '../support/warnings.js'
-import type { GroupOptions } from '../../src/index.js'
+import type { Claim, Group, GroupOptions } from '../../src/index.js'
+
+type Numbers = Group<number, undefined>
+
+const SETS: Record<string, (group: Numbers, key: string, tags: string[]) => Promise<unknown>> = {
+  set: (group, key, tags) => group.set(key, 1, { tags }),
+  setMany: (group, key, tags) => group.setMany([[key, 1]], { tags }),
+  'a claim': async (group, key, tags) => (await group.claim(key) as Claim<number>).set(1, { tags })
+}
 
 function tagsOf (count: number, length = 0): string[] {
   return Array.from({ length: count }, (_, i) => `t${i}`.padEnd(length, '.'))
@@ -58,7 +65,36 @@ describe('the tags of a value', () => {
       for (const made of [8, 9]) expect(await a.getOrSet(key, () => made, { tags })).to.equal(8)
     })
     expect(warnings).to.have.length(1)
-    expect((await rejection(a.set(key, 0, { tags }))).message).to.include('expected at most 1024 tags')
+  })
+
+  for (const [way, set] of Object.entries(SETS)) {
+    it(`may be more than 1,024 in ${way}: it is cached until any tag is removed, and a warning says why`, async () => {
+      const [cluster, tags] = [await sharedCluster('a', 'b', 'c'), tagsOf(2_000)]
+      const [a, c] = (['a', 'c'] as const).map(name => cluster.member(name).group<number>(way)) as [Numbers, Numbers]
+      const key = cluster.key('b')
+      cluster.member('b').group(way)
+      const warnings = await warningsOf('GROUPCACHE_TOO_MANY_TAGS', async () => {
+        for (const tag of ['t1999', 'another']) {
+          await set(a, key, tags)
+          expect(await c.get(key)).to.equal(1)
+          await c.removeByTag(tag)
+          expect([await a.get(key), await c.get(key)]).to.deep.equal([undefined, undefined])
+        }
+      })
+      expect(warnings).to.have.length(1)
+    })
+  }
+
+  it('may be more than 1,024 in a set that nobody awaits, which a later removal of one of them undoes', async () => {
+    const cluster = await sharedCluster('a', 'b', 'c')
+    const { a, c } = await cluster.group<number>({ load: undefined })
+    const key = cluster.key('b')
+    await warningsOf('GROUPCACHE_TOO_MANY_TAGS', async () => {
+      const writes = [a.set(key, 1), a.set(key, 2, { tags: tagsOf(2_000) }), a.removeByTag('t1999')]
+      expect(await a.get(key)).to.equal(undefined)
+      await Promise.all(writes)
+    })
+    expect(await c.get(key)).to.equal(undefined)
   })
 
   it('may be left out if its ttl is 0, and no caller gets it after a tag was removed', async () => {

@@ -501,8 +501,7 @@ describe('tags', () => {
     [null, 'tags: expected an array of strings, got null'],
     [[''], 'a tag in tags: expected a well-formed, non-empty string, got ""'],
     [[5], 'a tag in tags: expected a well-formed, non-empty string, got 5'],
-    [['\ud800'], 'a tag in tags: expected a well-formed, non-empty string, got "\\ud800"'],
-    [Array.from({ length: 1_025 }, (_, i) => `t${i}`), 'tags: expected at most 1024 tags, got an array of 1025']
+    [['\ud800'], 'a tag in tags: expected a well-formed, non-empty string, got "\\ud800"']
   ] as const) {
     it(`that are invalid are refused: ${message}`, () => {
       expect(() => tagsOption('tags', value)).to.throw(InvalidParametersError, message)

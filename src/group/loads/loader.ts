@@ -79,7 +79,7 @@ export class Loader<V> {
         row.tags = options.tags
         const context: LoadContext<V> = run.context({
           setTtl: ms => { row.ttl = lifetime('setTtl', ms) },
-          setTags: tags => { row.tags = tagsOption('setTags', tags, Infinity) }
+          setTags: tags => { row.tags = tagsOption('setTags', tags) }
         } satisfies Omit<LoadContext<V>, 'signal'>)
         const entry = task.previous?.() ??
           (run.isNew ? undefined : group.memory.peek(key, group.clock.now(), 'expired'))
@@ -114,7 +114,7 @@ export class Loader<V> {
         // the loader may have been replaced meanwhile
         return (settings.loadMany ?? loadMany)([...run.keys], run.context({
           setTtl: (key, ms) => { run.rowOf(key).ttl = lifetime('setTtl', ms) },
-          setTags: (key, tags) => { run.rowOf(key).tags = tagsOption('setTags', tags, Infinity) }
+          setTags: (key, tags) => { run.rowOf(key).tags = tagsOption('setTags', tags) }
         } satisfies Omit<ManyContext, 'signal'>))
       },
       collect: collectMany
