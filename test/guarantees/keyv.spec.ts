@@ -43,6 +43,37 @@ describe('groupcache/keyv', () => {
     }
   })
 
+  it('deleteMany() succeeds for more keys than may wait for one member', async () => {
+    const [keyv] = atBoth(store => new Keyv({ store, throwOnErrors: true }))
+    const keys = Array.from({ length: 40_000 }, (_, i) => `k${i}`)
+    await keyv.set('k39999', 1)
+    expect([await keyv.deleteMany(keys), await keyv.get('k39999')]).to.deep.equal([true, undefined])
+  })
+
+  it('delete() waits no longer than maxWriteWait for a frozen owner', async () => {
+    const cluster = await startCluster(['a', 'b'], { maxWriteWait: 100 })
+    const [store] = cluster.names.map(name => new KeyvGroupcache(cluster.member(name))) as [KeyvGroupcache]
+    const keys = Array.from({ length: 20 }, (_, i) => `k${i}`)
+    await store.setMany(keys.map(key => ({ key, value: 1 })))
+    const release = cluster.hold('b', 'a')
+    const deletes = Promise.all(keys.map(key => store.delete(key)))
+    expect(await duration(deletes)).to.be.within(100, 200)
+    expect(await deletes).to.deep.equal(keys.map(() => true))
+    release()
+  })
+
+  it('setMany() has only some of its sets in progress at a time, each with its own ttl', async () => {
+    const [store, other] = atBoth(store => store)
+    let encoded = 0
+    const value = { get id () { return ++encoded } }
+    const setting = store.setMany(Array.from({ length: 1_100 }, (_, i) => ({ key: `k${i}`, value, ttl: 1 + i * 10 })))
+    const begun = encoded
+    await setting
+    expect(begun).to.be.below(encoded)
+    await sleep(1_000)
+    expect(await other.hasMany(['k1', 'k1099'])).to.deep.equal([false, true])
+  })
+
   it('wrap() refuses a Keyv with another store', async () => {
     expect((await rejection(wrap(new Keyv(), 'k', make))).name).to.equal('InvalidParametersError')
   })

@@ -3,9 +3,11 @@
 import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
 import { show } from '../../base/errors.js'
+import { getOrInsert } from '../../util/limits.js'
 import { ofProcess } from '../../util/of-process.js'
 import { warn } from '../../util/warnings.js'
 import { isForWrap, mayBeFromWrap, withMoreTime } from './cache-manager.js'
+import { Deleter } from './deleter.js'
 import { openSharedGroup } from './shared-group.js'
 import { takeCounted } from './wrap-reads.js'
 import type { InternalGroup } from '../internals.js'
@@ -88,6 +90,7 @@ export class KeyvGroupcache extends EventEmitter {
   /** Keyv 5 has an iterator only for the stores that it knows by name. */
   readonly opts = { dialect: 'redis' }
   readonly #group: InternalGroup<unknown>
+  readonly #deleter: Deleter
   /** The namespaces of the Keyvs that use this store. */
   #namespaces: Array<string | undefined> = []
   /** A Keyv has taken the store, and is about to set its namespace. */
@@ -117,6 +120,7 @@ export class KeyvGroupcache extends EventEmitter {
     super()
     stores.add(this)
     this.#group = openSharedGroup(cache, name, options, { loadTimeout: MAX_WAIT })
+    this.#deleter = new Deleter(this.#group)
   }
 
   /** Only Keyv 6 reads this, when it is given the store. It then treats the store as one written for Keyv 6. */
@@ -257,40 +261,54 @@ export class KeyvGroupcache extends EventEmitter {
     // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     const held = isOther ? undefined : this.#take(id)
-    const since = held?.since ?? this.#abandoned.get(id)
-    const ttl = typeof expiry !== 'number' || expiry < EARLIEST_DATE ? expiry : Math.max(0, expiry - Date.now())
-    const options = { tags: tagsOf(this.#namespaceOf(key)), ttl }
-    this.#timedOut.delete(id)
-    this.#abandoned.delete(id)
-    if (since !== undefined) this.#durations.set(id, performance.now() - since)
+    const options = { tags: tagsOf(this.#namespaceOf(key)), ttl: ttlOf(expiry) }
+    this.#noteMade(id, held)
     // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
     if (held !== undefined && held.isMade !== false) await held.claim.set(value, options)
     else await this.#group.set(id, value, options)
     return true
   }
 
-  async setMany (entries: KeyvEntry[]): Promise<boolean[]> {
-    return await Promise.all(entries.map(({ key, value, ttl, expires }) => this.set(key, value, ttl ?? expires)))
+  #noteMade (id: string, held?: HeldClaim): void {
+    const since = held?.since ?? this.#abandoned.get(id)
+    this.#timedOut.delete(id)
+    this.#abandoned.delete(id)
+    if (since !== undefined) this.#durations.set(id, performance.now() - since)
   }
 
-  /** @returns whether there was a value */
+  /** The group paces the sets. If they all began at once, a long list would exhaust the heap. */
+  async setMany (entries: KeyvEntry[]): Promise<boolean[]> {
+    const { steps } = this.#group
+    const writes: Array<Promise<unknown>> = []
+    const byNamespace = new Map<string | undefined, Map<string, unknown>>()
+    const expiries = new Map<string, number | undefined>()
+    for (const { key, value, ttl, expires } of entries) {
+      const id = this.#id(key)
+      if (steps?.setMany === undefined || this.#claims.has(id)) writes.push(this.set(key, value, ttl ?? expires))
+      else {
+        getOrInsert(byNamespace, this.#namespaceOf(key), () => new Map()).set(id, value)
+        expiries.set(id, ttl ?? expires)
+        this.#noteMade(id)
+      }
+    }
+    await Promise.all([...writes, ...Array.from(byNamespace, async ([namespace, values]) =>
+      steps?.setMany(values, { tags: tagsOf(namespace) }, id => ttlOf(expiries.get(id))))])
+    return entries.map(() => true)
+  }
+
+  /** @returns false if there was no value. If the key's owner does not say so in time, the result is true */
   async delete (key: string): Promise<boolean> {
-    const [wasThere] = await this.#delete([key])
+    const [wasThere] = await this.#deleter.delete([this.#id(key)])
     return wasThere === true
   }
 
-  /** @returns whether any of the keys had a value; for Keyv 6, one answer per key */
+  /**
+   * @returns whether any of the keys had a value; for Keyv 6, one answer per key. Only the first 4,096 keys are looked
+   * up, and the others count as having had one
+   */
   async deleteMany (keys: string[]): Promise<boolean | boolean[]> {
-    const wereThere = await this.#delete(keys)
+    const wereThere = await this.#deleter.delete(keys.map(key => this.#id(key)))
     return this.#isForKeyv6 ? wereThere : wereThere.includes(true)
-  }
-
-  async #delete (keys: string[]): Promise<boolean[]> {
-    const ids = keys.map(key => this.#id(key))
-    const asking = Promise.all(ids.map(id => (this.#group.steps ?? this.#group).has(id)))
-    // the removal starts in this tick, because the caller may go on without awaiting it
-    const [wereThere] = await Promise.all([asking, this.#group.removeMany(ids)])
-    return wereThere
   }
 
   async has (key: string): Promise<boolean> {
@@ -360,6 +378,11 @@ export class KeyvGroupcache extends EventEmitter {
 function warnOfSharing (effect: string): void {
   const advice = 'give each Keyv a new KeyvGroupcache(cache)'
   warn('GROUPCACHE_SHARED_STORE', `several Keyvs share a store, and so ${effect}: ${advice}`)
+}
+
+/** @param expiry - see {@link EARLIEST_DATE} */
+function ttlOf (expiry: number | undefined): number | undefined {
+  return typeof expiry !== 'number' || expiry < EARLIEST_DATE ? expiry : Math.max(0, expiry - Date.now())
 }
 
 /** No two namespaces have an id in common, whatever their names. */
