@@ -7,7 +7,8 @@ import { Batch, getOne, reportHit, type Counted, type GetReport, type WaitOption
 import { currentDependencies, noteRead, noteWritten } from '../group/tags/dependencies.js'
 import { jittered } from '../group/loads/load-run.js'
 import { limitedTags } from '../group/tags/limit.js'
-import { ageOf, keysOf, locate } from '../group/gets/locate.js'
+import { KeyListing } from '../group/gets/list-keys.js'
+import { ageOf, locate } from '../group/gets/locate.js'
 import { unstoredValue, untilOwnerIsCurrent } from '../group/gets/own-writes.js'
 import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
@@ -220,7 +221,7 @@ export class GroupHandle<V> implements Group<V> {
     const { prefix = '' } = optionsObject('options', options, ['prefix'])
     if (typeof prefix !== 'string') refuseKey('prefix', 'a string', prefix, this.#group)
     this.#group.checkOpen()
-    yield * keysOf(this.#group, prefix)
+    yield * new KeyListing(this.#group, prefix).keys()
   }
 
   /** Not async, which would add two promises to each miss. */

@@ -1,7 +1,8 @@
 // Routes the requests of other members to their groups, except for gets; see get-server.ts.
 
-import { ABORTED, BLOCKERS, HOW_OLD, KEYS, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
+import { ABORTED, BLOCKERS, HOW_OLD, KEYS, LIST, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
 import { toError } from '../rpc/wire/remote-failure.js'
+import { listedKeys } from './gets/list-keys.js'
 import { findAge } from './gets/locate.js'
 import type { Ports } from '../invalidation/ports.js'
 import type { Answerers } from '../rpc/answering/answerers.js'
@@ -31,4 +32,5 @@ export function handleReads (
       return findAge(groupOf(group), key)
     })
     .on(KEYS, (_peer, { group, prefix, from }) => groupOf(group).memory.keysFrom(from, prefix))
+    .on(LIST, (_peer, question) => listedKeys(groupOf(question.group), question))
 }

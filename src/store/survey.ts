@@ -1,13 +1,18 @@
-// Lists and samples the values that a member owns, for `group.keys()` and the live page.
+// Lists and samples the values of a member, for `group.keys()` and the live page.
 
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
-import { FIRST_SLOT, NEW, PROVEN, type EntryTable } from './entry-table.js'
+import { COPY, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
 
 /** Slots that one page of keys scans at most. */
 const MAX_SCANNED = 65_536
 
-/** @param next - where the next page begins; 0 = there is none */
-export interface OwnedKeys { keys: string[], next: number }
+export interface OwnedKeys {
+  /** Of the values that this member owns, has in transit, or keeps in place of their owners. */
+  keys: string[]
+  replicas: string[]
+  /** Where the next page begins; 0 = there is none. */
+  next: number
+}
 
 /** `bytes` is the size of the encoded value, and `cost` all the memory that its entry takes. */
 export interface Survey {
@@ -20,21 +25,24 @@ function isMain ({ list }: EntryTable<unknown>, slot: number): boolean {
 }
 
 /**
- * One page of the keys that begin with `prefix` and have fresh owned values. Keys that are stored between pages may be
- * missed, or listed twice.
+ * One page of the keys that begin with `prefix`, and have fresh values other than local copies. An entry keeps its slot
+ * when its role changes. Keys that are stored between pages may be missed, or listed twice.
  */
 export function keysPage (table: EntryTable<unknown>, from: number, prefix: string, now: number): OwnedKeys {
-  const keys: string[] = []
+  const page: OwnedKeys = { keys: [], replicas: [], next: 0 }
   const end = Math.min(table.end, from + MAX_SCANNED)
-  let slot = from
-  for (let units = 0; slot < end && keys.length < MAX_BATCH_KEYS && units < MAX_BATCH_UNITS; slot++) {
-    if (!isMain(table, slot) || table.lease[slot] !== undefined || now >= (table.freshUntil[slot] as number)) continue
+  let slot = Math.max(from, FIRST_SLOT)
+  for (let count = 0, units = 0; slot < end && count < MAX_BATCH_KEYS && units < MAX_BATCH_UNITS; slot++) {
+    const list = table.list[slot]
+    if (list === NONE || list === COPY || now >= (table.freshUntil[slot] as number)) continue
     const key = table.keyOf(slot)
     if (!key.startsWith(prefix)) continue
-    keys.push(key)
+    page[list === REPLICA ? 'replicas' : 'keys'].push(key)
+    count++
     units += key.length
   }
-  return { keys, next: slot < table.end ? slot : 0 }
+  if (slot < table.end) page.next = slot
+  return page
 }
 
 /** The `largest` largest of the owned and moving entries, and every `step`th of them. */

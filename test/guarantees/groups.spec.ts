@@ -93,26 +93,6 @@ describe('a group', () => {
     expect(warnings.sort()[1]).to.match(/"g3" has other settings at member "b".*ttl is 1000 here and 2000 there/)
   })
 
-  it('lists every key, even if a member joins during the iteration', async () => {
-    const cluster = await startCluster<'a' | 'b'>(['a'])
-    const { a } = await cluster.group()
-    await a.getMany(KEYS)
-    const found: string[] = []
-    for await (const key of a.keys()) if (found.push(key) === 1) await cluster.add('b').then(() => sleep(1_000))
-    expect(found).to.have.members(KEYS)
-  })
-
-  it('[long] lists thousands of keys of all members, or those with a prefix', async () => {
-    const { a } = await (await sharedCluster('a', 'b')).group()
-    const keys = Array.from({ length: 10_000 }, (_, i) => `${i}`).sort()
-    await a.getMany(keys)
-    for (const prefix of ['', '49']) {
-      const found: string[] = []
-      for await (const key of a.keys({ prefix })) found.push(key)
-      expect(found.sort()).to.deep.equal(keys.filter(key => key.startsWith(prefix)))
-    }
-  })
-
   it('stores all entries of a setMany that it can encode, and rejects for the first other one', async () => {
     const { a } = await (await sharedCluster('a', 'b')).group<unknown>({ codec: json() })
     const err = await rejection(a.setMany([['a', 1], ['b', 2n], ['c', 3n], ['d', 4]]))

@@ -1,8 +1,6 @@
-// Finds out what members hold, without loading anything: where a key is, how old its value is, and which keys exist.
+// Finds out what members hold, without loading anything: where a key is, and how old its value is.
 
-import { GroupNotFoundError } from '../../base/errors.js'
-import { HOW_OLD, KEYS, type Age, type KeysPage } from '../../rpc/messages/read.js'
-import { nextRound } from '../../util/clock.js'
+import { HOW_OLD, type Age } from '../../rpc/messages/read.js'
 import { UNSET_TTL } from '../../util/constants.js'
 import { unstoredValue } from './own-writes.js'
 import type { Located, Member } from '../../base/types/group.js'
@@ -87,35 +85,4 @@ export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age 
   const asking = ask(owner).catch(() => ask(group.inPlaceOf(key, owner))).catch(() => undefined)
   const age = await (owner !== self && group.missesIfStalled(key) ? group.unlessStalled(owner, asking) : asking)
   return age === 'stalled' ? undefined : age
-}
-
-/** See {@link Group.keys}. */
-export async function * keysOf<V> (
-  { name, peers, ring, memory }: GroupState<V>,
-  prefix: string
-): AsyncGenerator<string> {
-  /** Keys listed by a member that is not their owner on this node's ring. The owner may list them as well. */
-  const atOtherMembers = new Set<string>()
-  const members = peers.members.ids
-  for (const id of members) {
-    const orNone = (err: unknown): KeysPage => {
-      if (err instanceof GroupNotFoundError || !peers.members.has(id)) return { keys: [], next: 0 }
-      throw err
-    }
-    let from = 0
-    do {
-      // the caller's loop may never wait for anything either, so yield to the event loop between pages
-      if (from > 0) await new Promise<void>(nextRound)
-      const page: KeysPage = id === peers.self
-        ? memory.keysFrom(from, prefix)
-        : await peers.network.peer(id).call(KEYS, { group: name, prefix, from }).catch(orNone)
-      for (const key of page.keys) {
-        if (ring.owner(key) === id) yield key
-        else atOtherMembers.add(key)
-      }
-      from = page.next
-    } while (from !== 0)
-  }
-  // an owner that has joined meanwhile was not asked
-  for (const key of atOtherMembers) if (!members.includes(ring.owner(key) ?? '')) yield key
 }

@@ -24,6 +24,7 @@ const STATUSES: Readonly<Record<string, ContentfulStatusCode>> = {
   OverloadedError: 503,
   NotStartedError: 503,
   OwnerUnreachableError: 503,
+  PeerUnreachableError: 503,
   InvalidationIncompleteError: 503,
   GroupNotFoundError: 503,
   ConnectionLostError: 503,

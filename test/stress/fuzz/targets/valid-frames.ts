@@ -122,6 +122,10 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     answer: random => random.chance(0.3) ? undefined : { age: random.u32() / 8, ttl: aTtl(random) }
   },
   WAITS: { question: aKey, answer: random => random.list(4, () => aKey(random)) },
+  LIST: {
+    question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32(), mark: 2 ** 52 }),
+    answer: random => ({ arrivals: random.u32(), next: random.u32(), keys: random.list(4, () => random.text()) })
+  },
   KEYS: {
     question: random => ({ group: random.pick(GROUPS), prefix: random.text(5), from: random.u32() }),
     answer: random => ({ keys: random.list(4, () => random.text()), next: random.u32() })
