@@ -5,8 +5,10 @@
 //   npm run bench -- service [--help]     a whole web service, with each cache
 //   npm run bench -- tags [--help]        a service of 24 processes that removes a tag for every write
 //   npm run bench -- fleet [--help]       four processes, in the situations where caches differ
+//   npm run bench -- aside [--help]       a fleet that uses only get, set and delete
 
 import { open, writeFile } from 'node:fs/promises'
+import { runAside } from './aside/command.js'
 import { runFleet } from './fleet/command.js'
 import { runService } from './service/service.js'
 import { describeMachine, machineLine } from './suite/machine.js'
@@ -74,6 +76,7 @@ for (const [signal, code] of [
 
 if (process.argv[2] === 'service') await runService(process.argv.slice(3))
 else if (process.argv[2] === 'fleet') await runFleet(process.argv.slice(3))
+else if (process.argv[2] === 'aside') await runAside(process.argv.slice(3))
 else if (process.argv[2] === 'tags') await runTags(process.argv.slice(3))
 else {
   const options = await chosenOptions()

@@ -11,6 +11,7 @@ within one run.
   npm run bench -- service [--help]    a whole web service instead
   npm run bench -- tags [--help]       a service of 24 processes that removes a tag for every write
   npm run bench -- fleet [--help]      expensive and large values, a network, writes, a blocked process
+  npm run bench -- aside [--help]      a fleet that uses only get, set and delete
 
   --quick              fewer and shorter rounds: less than a minute in all
   --only PARTS         some of ${PARTS.join(',')}; default: all
