@@ -82,7 +82,7 @@ class RunningCall<V> {
   private finishLate (): Promise<V> {
     const { group, maker, call: { key, cached, wait } } = this
     if (cached !== MISS) return Promise.resolve(cached)
-    return getUnshared(group, key, maker, 'all', wait)
+    return getUnshared(group, key, maker, 'all', wait, () => { warnOfInference(maker.inference?.(), 'discarded') })
   }
 
   private get (maker: Maker<V>, wait?: WaitOptions, report?: GetReport): Promise<V> {

@@ -15,7 +15,7 @@ import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { Caller } from '../util/caller.js'
 import { within } from '../util/clock.js'
 import { detached } from '../util/strings.js'
-import { contextOption, inferenceOfClosure } from '../base/context-option.js'
+import { contextOption, inferenceOfClosure, warnOfInference } from '../base/context-option.js'
 import { show } from '../base/errors.js'
 import {
   checkKey, durationOption, lifetime, lifetimeOption, oneOf, optionsObject, refuseKey, signalOption,
@@ -259,7 +259,8 @@ export class GroupHandle<V> implements Group<V> {
     }
     if (context === 'none' || !this.isInWrite) return this.#getOrMake(key, makerOf, wait)
     const maker = makerOf()
-    return getUnshared(this.#group, key, maker, maker.tags?.length === 0 ? 'untagged' : 'none', wait, this.isAfterWrite)
+    const warn = this.isAfterWrite ? () => { warnOfInference(maker.inference?.(), 'after write') } : undefined
+    return getUnshared(this.#group, key, maker, maker.tags?.length === 0 ? 'untagged' : 'none', wait, warn)
   }
 
   /** Whether the current call is checked. That of a writer is not, because its removals come when its scope ends. */

@@ -4,7 +4,7 @@
 // `group.get()` and the HTTP server.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { contextOption } from '../base/context-option.js'
+import { contextOption, warnOfInference } from '../base/context-option.js'
 import { UnknownArgumentsError, show } from '../base/errors.js'
 import { functionOption, oneOf, optionsObject, refuse, tagsOption } from '../base/validation.js'
 import { noteRead } from '../group/tags/dependencies.js'
@@ -162,7 +162,9 @@ export function memoize<V> (
     const mayHoldTransaction = declared !== 'none' && (customKey !== undefined || hasThis)
     noteRead(reads, undefined, state.memory.describe(key, state.clock.now(), 'servable'))
     if (reads.hasTags || mayHoldTransaction || maker.makeInBackground === undefined) {
-      return getUnshared(state, key, maker, reads.hasTags ? 'none' : 'untagged', { signal })
+      if (reads.hasTags) return getUnshared(state, key, maker, 'none', { signal })
+      const inference = hasThis && declared === undefined ? { subject: show(name), through: 'its `this`' } : undefined
+      return getUnshared(state, key, maker, 'untagged', { signal }, () => { warnOfInference(inference, 'in write') })
     }
     const { promise, resolve } = Promise.withResolvers<{ value: V } | void>()
     reads.onTags.add(resolve)
@@ -181,7 +183,8 @@ export function memoize<V> (
     const maker = await makerOfCall(key, self, args)
     if (maker.makeInBackground !== undefined) return GroupHandle.getOrMake(group, key, signal, () => maker)
     const forWriter = reads.hasTags ? 'none' : 'untagged'
-    return getUnshared(state, key, maker, maker.keepsContext === true ? forWriter : 'all', { signal }, true)
+    const warn = (): void => { warnOfInference(maker.inference?.(), 'after write') }
+    return getUnshared(state, key, maker, maker.keepsContext === true ? forWriter : 'all', { signal }, warn)
   }
 
   function makerOfCall (key: string, self: unknown, args: unknown[]): Maker<V> | Promise<Maker<V>> {

@@ -7,8 +7,8 @@ import { lifetime, tagsOption } from '../base/validation.js'
 import { unstoredValue } from '../group/gets/own-writes.js'
 import { currentDependencies, noteRead } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
+import { Caller } from '../util/caller.js'
 import { within } from '../util/clock.js'
-import { warnOfInference } from '../base/context-option.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { WaitOptions } from '../group/gets/batch.js'
 import type { GroupState } from '../group/group-state.js'
@@ -67,12 +67,16 @@ export async function makeUncached<V> (
  * Gets a value for this caller alone: in a write scope, its maker may see uncommitted data.
  * @param cachedValues - which cached values are used instead of making one. A write may be about to remove a value that
  * has tags
- * @param isAfterWrite - the caller's write scope has ended
+ * @param onMake - called if the value has to be made
  */
 export function getUnshared<V> (
   group: GroupState<V>, key: string, maker: Maker<V>, cachedValues: 'none' | 'untagged' | 'all',
-  wait: WaitOptions | undefined, isAfterWrite = false
+  wait: WaitOptions | undefined, onMake?: () => void
 ): Promise<V> {
+  const caller = new Caller()
+  // the maker's nested calls may be stored, and must know when they are late
+  const make: Maker<V>['make'] = (context, unshare) =>
+    caller.run(() => maker.make(context, unshare), undefined, maker.mayFinishAlone)
   async function get (): Promise<V> {
     group.checkOpen()
     const dependencies = currentDependencies()
@@ -81,14 +85,14 @@ export function getUnshared<V> (
       noteRead(group.reads, dependencies, cached)
       return group.decode(key, cached)
     }
-    if (isAfterWrite) warnOfInference(maker.inference?.(), 'after write')
+    onMake?.()
     try {
-      return await makeUncached(group, maker)
+      return await makeUncached(group, { ...maker, make })
     } catch (cause) {
       throw maker.errors === 'original' ? cause : new LoadError({ ...group.subject(key), cause })
     }
   }
-  return patiently(group, get(), wait)
+  return patiently(group, get(), wait).finally(() => { caller.isWaiting = false })
 }
 
 /** Waits for `work` until the caller's timeout or signal. The work goes on. */

@@ -175,6 +175,22 @@ describe('the NestJS module', () => {
     expect(logged.at(-1)).to.include(`has joined cluster "${cluster}" as one of 2 members`)
   })
 
+  it('keeps a method without tags cached inside a write, with its stale value if the source is down', async () => {
+    class Bank {
+      isDown = false
+      async rate (_id: number): Promise<number> { return this.isDown ? Promise.reject(new Error('down')) : ++queries }
+      async order (): Promise<number> { return await this.rate(1) }
+    }
+    decorate(Bank, 'rate', Cached({ staleIfError: '1h' }))
+    decorate(Bank, 'order', RemovesTags(['orders']))
+    const app = await start(Bank)
+    const bank = app.get(Bank)
+    expect([await bank.order(), await bank.order()]).to.deep.equal([1, 1])
+    await app.get<Groupcache>(GROUPCACHE).group('Bank.rate').expire('1')
+    bank.isDown = true
+    expect(await bank.order()).to.equal(1)
+  })
+
   it('lets a write read its own row, and takes tags from its arguments and its result', async () => {
     class Shop extends Rows {
       async move (id: number): Promise<{ to: number, row: string }> { return { to: id + 1, row: await this.find(id) } }

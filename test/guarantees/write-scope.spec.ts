@@ -148,18 +148,28 @@ describe('a write scope', () => {
     expect([await inWrite(), await b?.('1'), await inWrite()]).to.deep.equal(['uncommitted', 'committed', 'committed'])
   })
 
-  it('stores nothing for any call with a `this`, which may hold the transaction', async () => {
-    const role = cache.memoize('method', function (this: { row: string }, _id: string) { return this.row })
-    for (const id of ['1', '2']) {
-      expect(await readUncommitted(id, () => role.call({ row: 'uncommitted' }, id))).to.equal('uncommitted')
-      expect(await role.call({ row: 'committed' }, id)).to.equal('committed')
+  it('stores nothing for a call with a `this`, which may hold the transaction, and warns once', async () => {
+    function method (this: { row: string }, _id: string): string { return this.row }
+    for (const [name, fn] of Object.entries({ method, proxy: new Proxy(method, {}) })) {
+      const role = cache.memoize(name, fn)
+      const warnings = await warningsOf('GROUPCACHE_CALLER_CONTEXT', async () => {
+        for (const id of ['1', '2']) {
+          expect(await readUncommitted(id, () => role.call({ row: 'uncommitted' }, id))).to.equal('uncommitted')
+          expect(await role.call({ row: 'committed' }, id)).to.equal('committed')
+        }
+      })
+      expect(warnings.map(text => /`this`.*uncached inside cache.write.*'none'/.test(text))).to.deep.equal([true])
     }
   })
 
-  it('stores the result of an arrow function, which cannot see the `this` of its call', async () => {
-    let runs = 0
-    const api = { rate: cache.memoize('arrow', () => ++runs) }
-    expect(await cache.write(async () => [await api.rate(), await api.rate()])).to.deep.equal([1, 1])
+  it('leaves a function cached that cannot see the `this` of its call, on however many objects', async () => {
+    const bank = { runs: 0, rate (): number { return ++this.runs } }
+    const functions = { arrow: () => bank.rate(), plain () { return bank.rate() }, bound: bank.rate.bind(bank) }
+    for (const [name, fn] of Object.entries(functions)) {
+      const rate = cache.memoize(name, fn)
+      bank.runs = 0
+      expect(await cache.write(async () => [await { rate }.rate(), await { rate }.rate()]), name).to.deep.equal([1, 1])
+    }
   })
 
   it("leaves code with context: 'none' cached, and outside the transaction", async () => {
@@ -272,6 +282,17 @@ describe('a write scope', () => {
       }))
       expect(await b.getMany(['own', 'of another'])).to.deep.equal(['set', undefined])
     })
+
+    for (const [name, remove] of Object.entries(removals)) {
+      it(`does not have its late ${name} repeated after any request of its process has set the value`, async () => {
+        const { a, b } = await cluster.group({ load: undefined })
+        for (const around of [(work: () => Promise<void>) => work(), cache.write.bind(cache)]) {
+          const login = AsyncResource.bind(() => around(() => a.set('1', 'new session', { tags: ['row:1'] })))
+          await afterCommit(() => remove(a).then(login))
+          expect(await b.get('1')).to.equal('new session')
+        }
+      })
+    }
   })
 
   describe('whose transaction waits in a queue', () => {
