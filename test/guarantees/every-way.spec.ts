@@ -13,8 +13,8 @@ interface Guarantee {
   options?: WayOptions
   /** Present if the test disturbs the members. */
   members?: MemberOptions
-  /** Present if the guarantee holds only for some ways. */
-  appliesTo?: (way: Way) => boolean
+  /** Present if the guarantee holds only for some ways, or only without removals. */
+  appliesTo?: (way: Way, hasRemovals: boolean) => boolean
   check (fleet: Fleet): Promise<void>
 }
 
@@ -270,6 +270,34 @@ const GUARANTEES: Record<string, Guarantee> = {
   'a get that waits for a stuck query ends after its key is removed':
     waitsDuring(({ group, key }) => group.remove(key)),
   'a get that waits for a stuck query ends after its key is set': waitsDuring(({ group, key }) => group.set(key, 2)),
+  'a get does not wait for a stuck query whose callers have all aborted': {
+    async check (fleet) {
+      for (const [i, member] of (fleet.way.hasStores === true ? ['c'] : ['c', 'x']).entries()) {
+        const [known, key] = fleet.cluster.keys(4, 'x', 'y').slice(2 * i)
+        const stuck = Promise.withResolvers<void>()
+        await fleet.get('c', known)
+        fleet.queries = []
+        fleet.onQuery = () => fleet.queries.length === 1 && stuck.promise
+        await rejection(fleet.get(member, key, abortedAfter(10)))
+        expect(await duration(fleet.get('a', key))).to.be.at.most(OVERDUE + LOAD)
+        expect(fleet.queries).to.have.length(2)
+        fleet.onQuery = undefined
+        stuck.resolve()
+      }
+    }
+  },
+  'a slow load is not repeated while its first caller waits, even if others abort': {
+    appliesTo: (_way, hasRemovals) => !hasRemovals,
+    async check (fleet) {
+      await fleet.get('c', fleet.cluster.keys(2, 'x', 'y')[1])
+      fleet.queries = []
+      fleet.queryTime = 2 * OVERDUE
+      const first = fleet.get('c')
+      await sleep(10).then(() => rejection(fleet.get('a', fleet.key, abortedAfter(10))))
+      await Promise.all([first, fleet.get('b')])
+      expect(fleet.queries).to.have.length(1)
+    }
+  },
   'callers that abort their queries fail nobody else': {
     options: { errorTtl: '1m' },
     async check (fleet) {
@@ -392,7 +420,7 @@ describe('every way to make a value:', () => {
       describe(`${way.name}${hasRemovals ? ', while other tags are removed' : ''}:`, () => {
         for (const [title, guarantee] of Object.entries(GUARANTEES)) {
           const { options = {}, members, appliesTo } = guarantee
-          if (appliesTo?.(way) === false) continue
+          if (appliesTo?.(way, hasRemovals) === false) continue
           const isQuick = members === undefined && way.hasStores !== true && hasRemovals === (way.name === 'memoize')
           it(isQuick ? title : `${title} [long]`, async () => {
             const fleet = await Fleet.start(way, options, members)

@@ -174,6 +174,34 @@ describe('inherited tags', () => {
     expect(await page.a.group.has('empty')).to.equal(true)
   })
 
+  it('do not come from what a caught failure leaves running', async () => {
+    const { a: slow } = await cluster.group({ load: (id, { setTags }) => { setTags([`row:${id}`]); return sleep(20) } })
+    const reads: Array<(id: string) => Array<Promise<unknown>>> = [
+      id => [slow.get(id, { timeout: 5 }), slow.get(id, { timeout: 10 })],
+      id => [slow.get(id, { timeout: 5 }), sleep(10).then(() => slow.get(id))],
+      id => [Promise.reject(new Error('not of the cache')), slow.get(id, { timeout: 10 })]
+    ]
+    for (const [i, read] of reads.entries()) {
+      const page = memoizeAll(cluster, id => Promise.all(read(id)).catch(() => 'fallback'))
+      const report = memoizeAll(cluster, () => sleep(50))
+      expect(await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => Promise.all([page.a(`${i}`), report.a('1')])))
+        .to.deep.equal([])
+      await Promise.all([update(`${i}`), sleep(1_000)])
+      expect(await report.a.group.has('1')).to.equal(true)
+    }
+  })
+
+  it('warn once of the function that has caught an error, if that shortens the life of its result', async () => {
+    for (const [status, ttl, count] of [[503, '1h', 1], [503, '1s', 0], [404, '1h', 0]] as const) {
+      const file = memoizeAll(cluster, () => Promise.reject(Object.assign(new Error('failed'), { status })))
+      const layout = memoizeAll(cluster, id => file.a(id).catch(() => null), { ttl })
+      const page = memoizeAll(cluster, id => layout.a(id))
+      const warnings = await warningsOf('GROUPCACHE_CAUGHT_ERROR', () => page.a('1').then(() => page.a('2')))
+      const parts = [`"${layout.a.group.name}"`, `"${file.a.group.name}"`, 'return null']
+      expect(warnings.map(text => parts.filter(part => text.includes(part)))).to.deep.equal(Array(count).fill(parts))
+    }
+  })
+
   for (const [name, options] of Object.entries({ with: ROW_TAGS, without: {} })) {
     it(`limit a value that catches the error of a function ${name} tags`, async () => {
       const fail = (status: string): never => { throw Object.assign(new Error('failed'), { status: Number(status) }) }

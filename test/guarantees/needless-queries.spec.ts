@@ -49,7 +49,8 @@ describe('no query runs without a reason, whatever other requests do:', () => {
   for (const name of ['load', 'memoize', 'getOrSet']) {
     it(`${name} in the clients of a store (seed ${SEED}) [long]`, async () => {
       const cluster = await startCluster<string>(['a', 'b', 'x'], at => at === 'x' ? { store: true } : { weight: 0 })
-      const visit = new Visit(cluster, ['a', 'b'], ROW_WAYS[name] as RowWay, true, SEED)
+      const way = { ...ROW_WAYS[name] as RowWay, cancelsAborted: name === 'load' }
+      const visit = new Visit(cluster, ['a', 'b'], way, true, SEED)
       await sleep(1_000)
       await visit.run(200)
     })

@@ -7,7 +7,7 @@ import { Keyv } from 'keyv'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { KeyvGroupcache, wrap } from '../../src/integrations/keyv/index.js'
 import { seeded } from './seeds.js'
-import { sleep } from './virtual-time.js'
+import { abortedAfter, sleep } from './virtual-time.js'
 import type { VirtualCluster } from './virtual-cluster.js'
 import type { Group, GroupOptions, Groupcache, ManyContext } from '../../src/index.js'
 
@@ -18,11 +18,14 @@ const SETTLE_TIME = 10
 const TTL = 60_000
 
 type Query = (id: string) => Promise<number>
-interface Rows { group: Group<number>, get: (id: string, timeout?: number) => Promise<number> }
+interface Wait { timeout?: number, signal?: AbortSignal }
+interface Rows { group: Group<number>, get: (id: string, wait?: Wait) => Promise<number> }
 
 export interface RowWay {
-  /** Whether the result is discarded if the caller has timed out. The manual names this exception. */
+  /** Whether the result is discarded if the caller has left. The manual names this exception. */
   discardsLate?: 'always' | 'with a context'
+  /** A load is cancelled when its caller aborts, as a store does it. That is an exception too. */
+  cancelsAborted?: boolean
   /** Each value has its id as its tag. */
   open (cache: Groupcache, name: string, query: Query, options: GroupOptions<number>): Rows
 }
@@ -35,7 +38,7 @@ function withLoader (loadAt: 'owner' | 'caller', isForMany: boolean): RowWay {
       const group = cache.group<number>(name, isForMany
         ? { ...options, loadAt, loadMany }
         : { ...options, loadAt, load: (id, { setTags }) => { setTags([id]); return query(id) } })
-      return { group, get: (id, timeout) => group.get(id, { timeout }) }
+      return { group, get: (id, wait) => group.get(id, wait) }
     }
   }
 }
@@ -45,15 +48,17 @@ function memoized (context?: 'caller'): RowWay['open'] {
     const fn = cache.memoize(name, (id: string, _signal?: AbortSignal) => query(id), {
       ...options as object, context, key: id => id, tags: (_value, id) => [id]
     })
-    return { group: fn.group, get: (id, ms) => fn(id, ms === undefined ? undefined : AbortSignal.timeout(ms)) }
+    const get: Rows['get'] = (id, { timeout, signal } = {}) =>
+      fn(id, timeout === undefined ? signal : AbortSignal.timeout(timeout))
+    return { group: fn.group, get }
   }
 }
 
 function closures (context?: 'none'): RowWay['open'] {
   return (cache, name, query, options) => {
     const group = cache.group<number>(name, options)
-    const get: Rows['get'] = (id, timeout) =>
-      group.getOrSet(id, () => query(id), { timeout, tags: [id], ...context && { context } })
+    const get: Rows['get'] = (id, wait) =>
+      group.getOrSet(id, () => query(id), { ...wait, tags: [id], ...context && { context } })
     return { group, get }
   }
 }
@@ -90,6 +95,10 @@ interface Service {
   cache: Groupcache
   rows: Rows
   page: (id: string) => Promise<string>
+  /** Shows a fallback if one of its reads fails, while the others go on. */
+  widgets: (id: string) => Promise<unknown>
+  /** Has no tags, and is no arrow function. */
+  token: (id: string) => Promise<number>
   notes: Group<number, undefined>
   keyv: Keyv
 }
@@ -136,8 +145,13 @@ export class Visit {
         const missing = id.startsWith('broken') ? [`missing ${id}`] : []
         return (await Promise.all([...missing, ...rowsOf(id)].map(row => rows.get(row)))).join()
       })
+      const query = (id: string): Promise<number> => this.#query('token', id)
+      const token = cache.memoize(`${name} tokens`, function (id: string) { return query(id) })
+      const widgets = cache.memoize(`${name} widgets`, (id: string) => Promise.all([
+        token(`missing ${id}`), rows.get(id, { timeout: 1 }), rows.get(`${id} too`)
+      ]).catch(() => 'fallback'))
       const keyv = new Keyv({ store: new KeyvGroupcache(cache, { group: `${name} keyv` }) })
-      return { cache, rows, page, keyv, notes: cache.group<number>(`${name} notes`, {}) }
+      return { cache, rows, page, widgets, token, keyv, notes: cache.group<number>(`${name} notes`, {}) }
     })
   }
 
@@ -191,7 +205,9 @@ export class Visit {
     const theirs = (): string => `theirs${Math.floor(this.#random() * 20)} ${Math.floor(this.#random() * ROWS)}`
     const work = (): Promise<void> => sleep(this.#random() * 40)
     return {
-      reads: ({ page, rows }) => Promise.all([page(theirs()), rows.get(theirs(), 1)]),
+      reads: ({ page, rows }) => Promise.all([page(theirs()), rows.get(theirs(), { timeout: 1 })]),
+      aborts: ({ rows }) => rows.get(theirs(), abortedAfter(1)),
+      fallbacks: ({ widgets }) => widgets(theirs()),
       missing: ({ page }) => page(`broken ${theirs()}`),
       writes: ({ cache }) => cache.write(() => cache.write(work, { tags: [theirs()] }), { tags: [theirs()] }),
       failures: ({ cache, notes }) => cache.write(async () => {
@@ -231,6 +247,13 @@ export class Visit {
       await notes.set(id, value, { tags: [id] })
       this.#cached.set(`note ${id}`, { value, tags: [id] })
     }
+    const leave = async ({ rows }: Service, id: string, wait: Wait): Promise<void> => {
+      const { discardsLate } = this.#way
+      const isDiscarded = discardsLate === 'always' || (discardsLate !== undefined && this.#request !== undefined)
+      if (!isDiscarded) this.#expectRow(id)
+      else if (this.#cached.get(`row ${id}`)?.isStale !== false) this.#due.push(`row ${id}`)
+      await rows.get(id, wait).catch(unlessIntended)
+    }
     return {
       row: async ({ rows }, id) => [await rows.get(id), this.#expectRow(id)],
       page: async ({ rows, page }, id) => {
@@ -242,13 +265,12 @@ export class Visit {
         const build = (): string => rowsOf(id).map(row => this.#expectRow(row)).join()
         return [await page(id), this.#expect(`page ${id}`, rowsOf(id), build)]
       },
-      timeout: async ({ rows }, id) => {
-        const { discardsLate } = this.#way
-        const isDiscarded = discardsLate === 'always' || (discardsLate !== undefined && this.#request !== undefined)
-        if (!isDiscarded) this.#expectRow(id)
-        else if (this.#cached.get(`row ${id}`)?.isStale !== false) this.#due.push(`row ${id}`)
-        await rows.get(id, 1).catch(unlessIntended)
-      },
+      timeout: (service, id) => leave(service, id, { timeout: 1 }),
+      ...this.#way.cancelsAborted !== true && { abort: (service, id) => leave(service, id, abortedAfter(1)) },
+      'method in a write': async (service, id) => [
+        await service.cache.write(() => service.token(id)),
+        this.#expect(`token ${id}`, [], () => this.#versions.get(id) ?? 0)
+      ],
       wrap: async ({ keyv }, id) => [
         await wrap(keyv, id, () => this.#query('wrap', id)),
         this.#expect(`wrap ${id}`, [], () => this.#versions.get(id) ?? 0)
@@ -288,5 +310,6 @@ export class Visit {
 
 function unlessIntended (err: unknown): void {
   if (!(err instanceof Error)) throw err
-  if (err !== ROLLED_BACK && err.name !== 'TimeoutError' && !err.message.includes(NOT_FOUND.message)) throw err
+  const hasLeft = err.name === 'TimeoutError' || err.name === 'AbortError'
+  if (err !== ROLLED_BACK && !hasLeft && !err.message.includes(NOT_FOUND.message)) throw err
 }
