@@ -24,7 +24,8 @@ describe('the async context in real libraries [long]', function () {
   })
   const { path } = usePackages(
     'typeorm@0.3', 'typeorm-transactional@0.5', 'reflect-metadata', 'sequelize@6', 'cls-hooked@4', 'pg@8', 'p-queue@9',
-    'dataloader@2', '@prisma/orm-postgres@8'
+    'dataloader@2', '@prisma/orm-postgres@8', 'knex@3', 'async-mutex@0.5', 'generic-pool@3', 'fastq@1', 'bottleneck@2',
+    'p-limit-4@npm:p-limit@4', 'p-limit-5@npm:p-limit@5', 'p-limit-6@npm:p-limit@6', 'p-limit-7@npm:p-limit@7'
   )
   before(() => cp(new URL('contexts', import.meta.url), path(), { recursive: true }))
   after(() => postgres?.stop())
@@ -65,6 +66,17 @@ describe('the async context in real libraries [long]', function () {
       expect(await run('shared-reads', remedy)).to.eql({ afterCommit: [NEW], areOthersKept: [true], warnings: [] })
     })
   }
+
+  it('is kept and lost by the libraries that the manual names, and its remedies work for all', async () => {
+    const keep = [
+      'pg with await', 'knex', 'Prisma', 'async-mutex', 'generic-pool', 'p-limit 5', 'p-limit 6', 'p-limit 7'
+    ]
+    const lose = ['p-limit 4', 'DataLoader', 'p-queue', 'fastq', 'Bottleneck', "pg's callbacks"]
+    expect(await run('libraries')).to.deep.equal({ keep, lose, warnings: [] })
+    for (const remedy of ['bound', 'own tags']) {
+      expect(await run('libraries', remedy)).to.deep.equal({ keep: [...keep, ...lose], lose: [], warnings: [] })
+    }
+  })
 
   it('leaves no stale or rolled-back row with the recipe for Prisma 8', async () => {
     const [recipe] = codeBlocks(readDocument('docs/with-your-database.md')).filter(({ language }) => language === 'js')
