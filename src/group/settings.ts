@@ -1,7 +1,9 @@
 // Checks the options of a group, and fills in their defaults.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { formatOf, markAs, classesOption, messagePackWith, type Classes } from '../store/codec/index.js'
+import {
+  bytes, classesOption, formatOf, json, markAs, messagePack, messagePackWith, type Classes
+} from '../store/codec/index.js'
 import {
   DEFAULT_FORMAT,
   DEFAULT_HOT_MAX_ITEMS,
@@ -13,8 +15,8 @@ import {
   MAX_VALUE_BYTES
 } from '../util/constants.js'
 import {
-  booleanOption, durationOption, lifetime, lifetimeOption, methodOption, nameOption, numberOption, oneOf, optionsObject,
-  refuse, sizeOption
+  booleanOption, durationOption, lifetime, lifetimeOption, methodOption, nameOption, numberOption, objectOption, oneOf,
+  optionsObject, refuse, sizeOption
 } from '../base/validation.js'
 import { messageOf } from '../base/errors.js'
 import { deduplicated, warn } from '../util/warnings.js'
@@ -173,12 +175,14 @@ function hotSettings (hot: GroupOptions<unknown>['hot']): GroupSettings<unknown>
   }
 }
 
-function codecOption<V> (codec: Codec<V> | undefined, classes: Classes): Codec<V> {
+function codecOption<V> (codec: GroupOptions<V>['codec'], classes: Classes): Codec<V> {
   if (codec === undefined) return messagePackWith(classes)
+  if (typeof codec === 'function') return wrapped(messagePackWith(classes), codec)
   // a codec may have further properties of its own
   const known = optionsObject<Codec<V>>('codec', codec, Object.keys(codec ?? {}) as Array<keyof Codec<V>>)
   if (classes.size > 0) {
-    if (formatOf(known) !== DEFAULT_FORMAT) refuse('codec', 'the default codec, which the option classes needs', codec)
+    const expected = 'the default codec, which the option classes needs, or a function that wraps it'
+    if (formatOf(known) !== DEFAULT_FORMAT) refuse('codec', expected, codec)
     return messagePackWith(classes)
   }
   return markAs(known, {
@@ -187,4 +191,13 @@ function codecOption<V> (codec: Codec<V> | undefined, classes: Classes): Codec<V
     format:
       typeof known.format === 'string' && known.format !== '' ? nameOption('codec.format', known.format) : undefined
   })
+}
+
+/** Its format names the inner one too, so that members with other `classes` do not read each other's values. */
+function wrapped<V> (inner: Codec<V>, wrap: (inner: Codec<V>) => Codec<V>): Codec<V> {
+  // `codec: json` lacks its call, and would ignore the classes
+  if (([bytes, json, messagePack] as unknown[]).includes(wrap)) refuse('codec', `the result of ${wrap.name}()`, wrap)
+  const outer = codecOption(objectOption('the result of codec', wrap(inner)), new Map())
+  const format = nameOption('codec.format', `${nameOption('codec.format', outer.format)} ${formatOf(inner)}`)
+  return { encode: value => outer.encode(value), decode: encoded => outer.decode(encoded), format }
 }

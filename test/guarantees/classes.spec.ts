@@ -4,7 +4,8 @@ import { Long, ObjectId, UUID } from 'bson'
 import { expect } from 'chai'
 import { Decimal } from 'decimal.js'
 import assert from 'node:assert/strict'
-import { CodecError, json } from '../../src/index.js'
+import { deflateSync, inflateSync } from 'node:zlib'
+import { CodecError, json, type Codec } from '../../src/index.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
@@ -99,6 +100,25 @@ describe('the option classes', () => {
     const { a } = await (await sharedCluster('a', 'b')).group<object>({ classes: [Token] })
     const err = await rejection(a.set('k', { token: Object.assign(new Token('t'), { id: 1 }) }))
     expect(err).to.be.instanceOf(CodecError).with.property('message').that.matches(/value\.token .* fromJSON/)
+  })
+
+  it('keeps instances through a codec that wraps the default one, and shares them only by class', async () => {
+    class Price { cents = 500 }
+    const codec = (inner: Codec<Price>): Codec<Price> => ({
+      format: 'deflate',
+      encode: value => deflateSync(inner.encode(value)),
+      decode: bytes => inner.decode(inflateSync(bytes))
+    })
+    const cluster = await sharedCluster('a', 'b', 'c')
+    let loads = 0
+    const load = (): Price => { loads++; return new Price() }
+    const { a, b, c } = await cluster.group<Price>(name => ({ load, codec, classes: name === 'c' ? [] : [Price] }))
+    const key = cluster.key('b')
+    for (const group of [a, b]) expect(await group.get(key)).to.be.instanceOf(Price).and.not.be.frozen
+    expect(loads).to.equal(1)
+    expect([await c.get(key), loads]).to.deep.equal([{ cents: 500 }, 2])
+    expect(() => cluster.member('a').group('g', { codec: json })).to.throw('codec: expected the result of json()')
+    expect(() => cluster.member('a').group('g', { codec: inner => inner })).to.throw('codec.format: expected')
   })
 
   it('takes only classes with different names, and only with the default codec', async () => {

@@ -363,19 +363,23 @@ export interface GroupOptions<V> {
    */
   hot?: false | HotOptions | undefined
   /**
-   * How values are serialized: {@link messagePack}, {@link json}, {@link bytes}, or a codec of your own.
+   * How values are serialized: {@link messagePack}, {@link json}, {@link bytes}, or a codec of your own. A function
+   * wraps the default codec: it receives that codec with the group's `classes`, and returns one that has a `format`.
+   *
    * @default messagePack()
+   * @see docs/caching.md#compressing-values
    * @example
    * import { json } from 'groupcache'
    *
    * cache.group('users', { load, codec: json<User>() })
    */
-  codec?: Codec<V> | undefined
+  codec?: Codec<V> | ((inner: Codec<V>) => Codec<V>) | undefined
   /**
    * Classes whose instances come back as instances, wherever they are in a value. Instances of other classes,
    * subclasses included, become plain data. Each caller gets its own copy, unless `clone` is `false`.
    *
-   * It needs the default codec. Members share values only if they list classes of the same names.
+   * It needs the default codec, or a function that wraps it. Members share values only if they list classes of the same
+   * names.
    *
    * @default none
    * @see docs/caching.md#class-instances
@@ -520,7 +524,9 @@ export interface SetOptions extends SignalOptions {
    */
   ttl?: Duration | undefined
   /**
-   * Up to 1,024 tags, for `removeByTag`. The tags of the old value are not kept.
+   * Tags for `removeByTag`. The tags of the old value are not kept. A value with more than 1,024 tags is removed by the
+   * removal of any tag.
+   *
    * @default none
    * @example
    * await users.set('42', changed, { tags: ['team:7'] })
@@ -725,11 +731,17 @@ export interface Group<V, Absent = never> {
    */
   has (key: string): Promise<boolean>
   /**
-   * Lists the keys of all fresh values that their owners have in memory. A key that is stored, or gets another owner,
-   * during the iteration may be missing, or appear twice.
+   * Lists the keys of all fresh values in the cluster, including those that are moving to a new owner. The list is
+   * complete, or the iteration rejects. Only a key that is stored meanwhile may be missing. Beyond the first 100,000
+   * keys, one may appear more than once if members join or leave.
+   *
+   * To purge values, remove a tag instead: that also covers stale values, local copies and loads in progress.
    *
    * @param options - `prefix` selects the keys that begin with it. By default, all keys are listed
+   * @throws PeerUnreachableError when a member that may have values stays silent
+   * @throws TimeoutError when values keep moving between members for 30 seconds
    * @throws NotStartedError when the cache is not running, or the group is closed
+   * @see docs/caching.md#purging-many-values
    * @example
    * for await (const key of users.keys({ prefix: '4' })) console.log(key)
    */

@@ -125,7 +125,7 @@ export class MethodCache {
     const { classes, ...defaults } = this.#defaults
     const options: MethodOptions = { errors: 'original', ...defaults, ...own }
     // an entity that lost its class would show the fields that the class hides
-    if (classes !== undefined && own.codec === undefined) options.classes = [...classes, ...own.classes ?? []]
+    if (classes !== undefined && typeof own.codec !== 'object') options.classes = [...classes, ...own.classes ?? []]
     return options
   }
 
