@@ -3,6 +3,7 @@
 
 import * as asyncHooks from 'node:async_hooks'
 import { formatWithOptions } from 'node:util'
+import * as zlib from 'node:zlib'
 import * as groupcache from '../../src/index.js'
 import { sharedCluster, startCluster, type MemberOptions } from './virtual-cluster.js'
 import { sleep } from './virtual-time.js'
@@ -37,7 +38,7 @@ export async function runExample (code: string): Promise<string[]> {
     ...code.includes('inEachProcess') ? await threeProcesses(code) : { cache: (await sharedCluster('A')).member('A') },
     console: { log: (...values: unknown[]) => printed.push(formatWithOptions({ breakLength: Infinity }, ...values)) },
     db: createDatabase(new AsyncLocalStorage()),
-    modules: { groupcache, 'node:async_hooks': { AsyncLocalStorage } },
+    modules: { groupcache, 'node:async_hooks': { AsyncLocalStorage }, 'node:zlib': zlib },
     sleep
   }
   try {
