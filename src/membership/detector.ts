@@ -124,15 +124,16 @@ export class Detector {
       return true
     }
     const left = timeout - (awake.now() - begin)
-    const asked = (left > 0 ? this.#helpersFor(id) : []).map(via => transport.pingBy(via, id, left))
+    const helpers = left > 0 ? this.#helpersFor(id) : []
+    const asked = helpers.map(via => transport.pingBy(via, id, left))
     // Indirect probes of a member that was only slow add to the load that made it slow. If most answers are late, the
     // probes therefore become rarer and more patient.
     void direct.then(isAnswered => { if (isAnswered) this.awareness.worse() })
     if (await anyOf([direct, ...asked.map(answer => answer.then(heard => heard === 'answers'))])) return true
     const answers = await Promise.all(asked)
-    // a healthy node hears at least one of the members that it asks; the rest may have died with the probed member
+    // a healthy node hears at least one of the owners that it asks; the rest may have died with the probed member
     if (answers.some(answer => answer !== 'unheard')) this.awareness.better()
-    else if (answers.length > 0) this.awareness.worse()
+    else if (helpers.some(via => !this.#clients.has(via))) this.awareness.worse()
     return false
   }
 }

@@ -12,7 +12,7 @@ import { hash32 } from '../ring/hash-ring.js'
 import { within, type Clock } from '../util/clock.js'
 import { putLast } from '../util/limits.js'
 import { MAX_MEMBERS } from '../util/constants.js'
-import { CONNECT_TIMEOUT, STALL_TIME, TICK } from '../util/patience.js'
+import { CLIENT_ANSWER_TIME, CONNECT_TIMEOUT, STALL_TIME, TICK } from '../util/patience.js'
 import { singleFlight } from '../util/single-flight.js'
 import type { IndirectReport, MembershipTransport, ProbeResult } from './context.js'
 
@@ -44,8 +44,10 @@ export interface ReachabilityInit {
   random: () => number
   /** The ids of all other members. */
   others: () => readonly string[]
-  /** The members that are asked about one, and may relay to it. @default all others */
+  /** The members that are asked about one, and may relay to it. A verdict needs each one's word. @default all */
   witnessesOf?: ((id: string) => readonly string[]) | undefined
+  /** The clients that may relay to a member. Their word counts only if they reach it. @default none */
+  clientsFor?: ((id: string) => readonly string[]) | undefined
   /** Whether this node has ever reached a member, or was reached by it. @default it has */
   hasMet?: ((id: string) => boolean) | undefined
   /** Probes a member, as this node does when another one asks it to. */
@@ -118,9 +120,9 @@ export class Reachability {
 
   /** Yields members that reach `id`, as their answers arrive. Asks the last relay, then some connected members. */
   async * relaysTo (id: string): AsyncGenerator<string, void> {
-    const { random, transport } = this.#init
+    const { random, transport, clientsFor } = this.#init
     const known = this.#knownRelay(id)
-    const sample = this.#witnessesOf(id)
+    const sample = [...this.#witnessesOf(id), ...clientsFor?.(id) ?? []]
       .filter(other => other !== known && transport.isConnected(other))
       .map(other => ({ other, rank: random() }))
       .sort((a, b) => a.rank - b.rank)
@@ -181,8 +183,9 @@ export class Reachability {
   /** What the other members say of one. It has the word of all, unless an answer already rules out a certain death. */
   survey (id: string): Promise<ProbeResults> {
     return singleFlight(this.#surveys, id, async () => {
-      const polled = new Map((await this.#collect(id)).map(({ member, result }) => [member, result]))
-      const survey = new Map<string, ProbeResult | 'refused'>()
+      const [answers, relays] = await Promise.all([this.#collect(id), this.#clientsThatReach(id)])
+      const polled = new Map(answers.map(({ member, result }) => [member, result]))
+      const survey = new Map<string, ProbeResult | 'refused'>(relays.map(client => [client, 'answers']))
       const missing: string[] = []
       for (const member of this.#witnessesOf(id)) {
         const result = polled.get(hash32(member))
@@ -193,6 +196,13 @@ export class Reachability {
       if (isUnreached(survey)) await Promise.all(missing.map(async via => survey.set(via, await ask(via))))
       return survey
     })
+  }
+
+  async #clientsThatReach (id: string): Promise<string[]> {
+    const { clientsFor, transport } = this.#init
+    const clients = clientsFor?.(id) ?? []
+    const results = await Promise.all(clients.map(via => transport.pingBy(via, id, CLIENT_ANSWER_TIME)))
+    return clients.filter((_via, i) => results[i] === 'answers')
   }
 
   /** Fetches the poll of the collector: the member with the lowest id, of those that this node can ask and itself. */

@@ -34,6 +34,7 @@
 import { getOrInsert } from '../util/limits.js'
 import { ReplicaLease, type Lease } from '../store/lease.js'
 import { REPLICA_HEARTBEAT } from '../util/constants.js'
+import { CLIENT_ANSWER_TIME } from '../util/patience.js'
 import { CATCH_UP_TIMEOUT, CONFIRMED_FOR, LEASE, MISSED_MARGIN } from '../util/time-windows.js'
 import { randomId, type TransferContext } from './context.js'
 
@@ -161,13 +162,13 @@ export class ReplicaLeases {
 
   /**
    * Asks all other members what was removed in the last `elapsed` milliseconds. After the loss of a machine the
-   * remaining ones are busy, so each may be silent for CATCH_UP_TIMEOUT. Members that died with the machine have
-   * usually been silent for that long already.
+   * remaining ones are busy, so an owner may be silent for CATCH_UP_TIMEOUT. Members that died with the machine
+   * have usually been silent for that long already.
    */
   async #askAll (elapsed: number): Promise<Inquiry> {
     const { view, network, coherence: { catchUp } } = this.#context
     const answers = await Promise.all(view.peers().map(async id => {
-      const patience = CATCH_UP_TIMEOUT - network.peer(id).silence.duration
+      const patience = (view.isClient(id) ? CLIENT_ANSWER_TIME : CATCH_UP_TIMEOUT) - network.peer(id).silence.duration
       return patience > 0 ? catchUp.trySyncLast(id, elapsed, patience) : undefined
     }))
     return {

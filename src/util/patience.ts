@@ -17,6 +17,12 @@ export const STALL_TIME = LEASE / 10
 /** A running peer answers any request that needs no load within this time. A peer that does not counts as silent. */
 export const ANSWER_TIME = LEASE / 5
 
+/**
+ * A client-only member is often frozen between two calls, which is no fault. So an owner waits only this long for the
+ * answer of one, and concludes nothing from its silence. The exception is BAR, for a client with a lease.
+ */
+export const CLIENT_ANSWER_TIME = 2 * TICK
+
 /** The time to open a connection or a stream, and to exchange member tables. */
 export const CONNECT_TIMEOUT = LEASE
 

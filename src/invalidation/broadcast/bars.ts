@@ -16,7 +16,8 @@ export interface Bar {
 }
 
 const NO_BARS: readonly Bar[] = []
-const OVER_ANY_TAGS: Bar = { effectOn: () => 'removed' }
+/** The bars of a flight whose result counts as removed, whatever its tags. */
+export const OVER_ANY_TAGS: readonly Bar[] = [{ effectOn: () => 'removed' }]
 
 /** The tags that the removals of one bar name in one group. */
 class GroupBar implements Bar {
@@ -83,16 +84,16 @@ export class Bars {
    * or checks a value that it takes over against the log
    */
   over (group: string, key?: string): readonly Bar[] {
-    if (this.#overAll.size > 0) return [OVER_ANY_TAGS]
+    if (this.#overAll.size > 0) return OVER_ANY_TAGS
     const ofKey = key === undefined ? undefined : this.#byKey.get(key)
-    if (ofKey !== undefined && [...ofKey].some(({ removal }) => removal.group === group)) return [OVER_ANY_TAGS]
+    if (ofKey !== undefined && [...ofKey].some(({ removal }) => removal.group === group)) return OVER_ANY_TAGS
     if (this.#wide.size === 0) return NO_BARS
     const bars: Bar[] = []
     for (let [removals, index] of this.#wide) {
       if (index === undefined) this.#wide.set(removals, index = indexOf(removals))
       for (const named of [index.get(group), index.get(EVERY_GROUP)]) {
         if (named === undefined) continue
-        if (named.isWhole) return [OVER_ANY_TAGS]
+        if (named.isWhole) return OVER_ANY_TAGS
         bars.push(named)
       }
     }

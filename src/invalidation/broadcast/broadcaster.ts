@@ -76,7 +76,7 @@ export class Broadcaster {
     const { bars, applier } = this.#parts = parts
     const peers = (): readonly string[] => {
       const others = network.holders(id => view.has(id) || !view.isPeer(id))
-      return others.size === 0 ? view.peers() : [...view.peers(), ...others.keys()]
+      return others.size === 0 ? view.notifiedPeers() : [...view.notifiedPeers(), ...others.keys()]
     }
     const courier: Courier = {
       send: this.#sendBar,
@@ -291,7 +291,7 @@ export class Broadcaster {
     const { view } = this.#ports
     let short = this.#forClients.get(request)
     if (short === undefined) {
-      const clients = new Set(view.peers().filter(id => view.isClient(id)).map(id => hash32(id)))
+      const clients = new Set(view.notifiedPeers().filter(id => view.isClient(id)).map(id => hash32(id)))
       this.#forClients.set(request, short = { ...request, covered: request.covered.filter(hash => !clients.has(hash)) })
     }
     return short

@@ -57,16 +57,18 @@ export class Submitter {
 
   /** Like `answer`, but rejects if the leader is silent for a moment before it has sent BAR. */
   #unlessPaused (leader: string, submission: Submission, answer: Promise<BroadcastEnd>): Promise<BroadcastEnd> {
-    const { network, awake } = this.#ports
+    const { view, network, awake, lacksLease } = this.#ports
     return new Promise((resolve, reject) => {
       const onPause = (): void => {
         if (this.#hasBegun(leader, submission)) return
         reject(new LeaderStalledError(answer.then(({ isCancelled }) => isCancelled, () => true)))
       }
       let stopWatching: (() => void) | undefined
-      const timer = awake.setTimeout(() => {
+      let timer = awake.setTimeout(() => {
         if (this.#hasBegun(leader, submission)) return
         stopWatching = network.peer(leader).stalls.whenStalled(onPause, BAR_PATIENCE)
+        // a client without a lease gets no BAR, but a leader that has answered pings for so long has sent it to others
+        if (lacksLease(view.self)) timer = awake.setTimeout(stopWatching, TICK)
       }, BAR_PATIENCE)
       void answer.then(resolve, reject).then(() => {
         awake.clearTimeout(timer)

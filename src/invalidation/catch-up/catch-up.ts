@@ -4,6 +4,7 @@
 // The methods that end in `OrDrop` drop all values if the peer's log is too short. Those that begin with `try` do not.
 
 import { ConnectionLostError, PeerUnreachableError } from '../../base/errors.js'
+import { PING } from '../../rpc/messages/cluster.js'
 import { CATCH_UP, HEARD, type Report } from '../../rpc/messages/invalidation.js'
 import { within } from '../../util/clock.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
@@ -36,11 +37,12 @@ export interface CaughtUp extends Pick<Report, 'isResyncing'> {
 export class CatchUp {
   /** When this node last dropped everything. It may have missed removals before. */
   emptiedAt = -Infinity
-  /** When it last did so because a peer's log was too short. No later catch-up reaches further back. */
+  /** When it last did so because a peer's log was too short, or took a lease. No catch-up reaches further back. */
   #droppedAt = -Infinity
   readonly #ports: Ports
   readonly #removals: RemovalLog
   readonly #missed: Pick<MissedRemovals, 'apply'>
+  readonly #isUnnotified: () => boolean
   readonly #inProgress = new Map<string, Promise<CaughtUp>>()
   /** The members that have reported which removals this node missed. */
   readonly #caughtUp = new Set<string>()
@@ -52,10 +54,14 @@ export class CatchUp {
   /** The peers that this node knew of when it first took over a value; undefined = it has taken over none. */
   #knownAtTakeOver: ReadonlySet<string> | undefined
 
-  constructor (ports: Ports, removals: RemovalLog, missed: Pick<MissedRemovals, 'apply'>) {
+  /** @param isUnnotified - see {@link ReadFence.isUnnotified} */
+  constructor (
+    ports: Ports, removals: RemovalLog, missed: Pick<MissedRemovals, 'apply'>, isUnnotified = (): boolean => false
+  ) {
     this.#ports = ports
     this.#removals = removals
     this.#missed = missed
+    this.#isUnnotified = isUnnotified
   }
 
   /** From now on this node may hold values. */
@@ -91,20 +97,39 @@ export class CatchUp {
     this.#knownAtTakeOver ??= new Set([...this.#ports.view.peers(), ...this.#ports.candidates()])
   }
 
+  /**
+   * Call this when the owners have confirmed the lease of a client that had none. It has kept no loaded value so far,
+   * but may have stored a set of a group that no owner has. Never rejects.
+   *
+   * @param elapsed - milliseconds since it has asked for the lease
+   */
+  async onLease (elapsed: number): Promise<void> {
+    const { view, clock, log } = this.#ports
+    this.#droppedAt = clock.now() - elapsed
+    await Promise.all(view.peers().map(id => this.syncLastOrDrop(id, elapsed).catch((err: unknown) => {
+      log('%s did not say what was removed - %e', id, err)
+    })))
+  }
+
   /** Catches up with a peer on the whole time without contact. Rejects when the peer does not answer. */
   syncOrDrop (id: string): Promise<CaughtUp> {
     return singleFlight(this.#inProgress, id, () => this.#syncOrDrop(id))
   }
 
   /**
-   * Whether this node has caught up with each member. It should take over no values before that. Otherwise a value is
+   * Whether this node has caught up with each owner. It should take over no values before that. Otherwise a value is
    * lost:
    * 1. A key is set.
    * 2. This node joins, and gets the new value from the owner.
    * 3. Another member reports that set as a missed removal, and this node drops the value.
    */
   get isComplete (): boolean {
-    return this.#ports.view.peers().every(id => this.#caughtUp.has(id))
+    return this.#owners.every(id => this.#caughtUp.has(id))
+  }
+
+  get #owners (): string[] {
+    const { view } = this.#ports
+    return view.peers().filter(id => !view.isClient(id))
   }
 
   /** Whether a peer has reported which removals this node missed. */
@@ -123,7 +148,7 @@ export class CatchUp {
   }
 
   /** Resolves when this node has caught up with these members, they fail to answer, or ANSWER_TIME has passed. */
-  async syncAllOrDrop (ids = this.#ports.view.peers()): Promise<void> {
+  async syncAllOrDrop (ids = this.#owners): Promise<void> {
     const asked = ids.filter(id => !this.#caughtUp.has(id)).map(id => this.syncOrDrop(id))
     if (asked.length > 0) await within(this.#ports.awake, ANSWER_TIME, Promise.allSettled(asked), () => {})
   }
@@ -243,7 +268,12 @@ export class CatchUp {
    * @returns in `unheard`, the removals that this node has missed and whose text the peer has forgotten
    */
   async #ask (id: string, elapsed: number, timeout: number): Promise<CaughtUp & { unheard: Ticket[] | 'unknown' }> {
-    const { view, clock, ownsNothing } = this.#ports
+    const { view, network, clock, ownsNothing } = this.#ports
+    if (this.#isUnnotified()) {
+      // this node keeps nothing that the removals would end, and only has to find out whether the peer is there
+      await network.peer(id).call(PING, undefined, { timeout, evenIfGivenUp: true })
+      return { witnessSince: -Infinity, isResyncing: false, isComplete: true, unheard: [] }
+    }
     const { missed, forgotten, witnessedFor, isResyncing } = await this.#report(id, elapsed, timeout)
     const now = clock.now()
     const peer = { witnessSince: now - witnessedFor, isResyncing }
@@ -289,7 +319,7 @@ export class CatchUp {
    * 3. The frozen member wakes. Its log has the set, which would drop the value of that very set here.
    */
   async #skipOld (tickets: readonly Ticket[]): Promise<void> {
-    const { network, clock, log } = this.#ports
+    const { view, network, clock, log } = this.#ports
     if (tickets.length === 0) return
     const askedAt = clock.now()
     const question = { tickets, ago: Math.ceil(askedAt - this.#startedAt + LEASE) }
@@ -299,7 +329,7 @@ export class CatchUp {
       if (clock.now() > askedAt + ANSWER_TIME) return
       for (const ticket of this.#unheard(old)) this.#removals.addTicket(ticket, 'skipped')
     }
-    const members = [...this.#initialMembers].filter(id =>
+    const members = [...this.#initialMembers].filter(id => !view.isClient(id) &&
       this.#caughtUp.has(id) && this.#knownAtTakeOver?.has(id) !== false && !network.peer(id).isSilent)
     await Promise.all(members.slice(0, MAX_ASKED_FOR_AGE).map(id =>
       network.peer(id).call(HEARD, question, { timeout: ANSWER_TIME }).then(

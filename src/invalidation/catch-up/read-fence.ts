@@ -22,6 +22,8 @@ export class ReadFence {
    * other members own, nor let a get join an earlier request for one.
    */
   leasedFrom = -Infinity
+  /** This process is a client without a lease, which is sent no BAR. */
+  isUnnotified = false
   /** This process has its quorum until this {@link Clock.now}; see quorum.ts. Infinity = it needs none. */
   quorumUntil = Infinity
   /** This process lacks its quorum, and is not about to regain it. */
@@ -42,6 +44,7 @@ export class ReadFence {
 
   start (): void {
     this.leasedFrom = -Infinity
+    this.isUnnotified = false
     this.until = this.init.clock.now() + MAX_STANDSTILL
     this.tick()
   }

@@ -1,25 +1,23 @@
 // Closes the read fence and catches up: when this process was frozen, when the others had declared it dead, and when a
-// lost member is back. It drops everything only if nobody is left who could say what it missed.
+// lost owner is back. It drops everything only if nobody is left who could say what it missed.
 
+import { hash32 } from '../../ring/hash-ring.js'
+import { NEW_OWNERS, type Report } from '../../rpc/messages/invalidation.js'
 import { pause, within } from '../../util/clock.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../util/time-windows.js'
 import { getOrInsert, putLast } from '../../util/limits.js'
-import { RETRY, STALL_TIME, TICK } from '../../util/patience.js'
+import { CLIENT_ANSWER_TIME, RETRY, STALL_TIME, TICK } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { singleFlight } from '../../util/single-flight.js'
 import { ReadFence } from './read-fence.js'
-import type { Report } from '../../rpc/messages/invalidation.js'
 import type { CatchUp, CaughtUp } from './catch-up.js'
 import type { Ports } from '../ports.js'
 
 /** The delays between the attempts to ask a member in the background, once the gets go on without it. */
 const BACKGROUND_RETRY = { first: STALL_TIME, max: MAX_STANDSTILL }
-/**
- * Milliseconds that gets wait for a returning client-only member. Short, because serverless functions wake all the
- * time, and may be frozen again already.
- */
-const CLIENT_PATIENCE = 3 * TICK
+/** Milliseconds that gets wait for a returning member that owns no keys. */
+const KEYLESS_PATIENCE = 3 * TICK
 /** A member that has not answered for so long counts as gone, even without a verdict, as with manual membership. */
 const MAX_UNANSWERED = 2 * LEASE
 
@@ -41,8 +39,10 @@ export class Resync {
   wokenAt = -Infinity
   readonly #ports: Ports
   readonly #catchUp: CatchUp
-  /** Members that left the ring, and may come back with values. */
+  /** Owners that left the ring, and may come back with values. */
   readonly #lost = new Map<string, true>()
+  /** When each owner last joined. At most MAX_MEMBERS. */
+  readonly #joins = new Map<string, number>()
   /** The members that this process keeps pinging after a freeze, and until when. */
   readonly #pingUntil = new Map<string, number>()
   /** One series of retries for each member. A starved process resyncs often, and they would pile up. */
@@ -50,7 +50,7 @@ export class Resync {
   /** The members that have not said what this one has missed, and since when they are asked, by the awake clock. */
   readonly #unanswered = new Map<string, number>()
   #startedAt = 0
-  /** When a member last joined, and when one was last lost while the fence was closed. */
+  /** When an owner last joined, and when one was last lost while the fence was closed. */
   #joinedAt = -Infinity
   #lostAt = -Infinity
   /** When the latest freeze began. */
@@ -84,7 +84,15 @@ export class Resync {
     // this member may still lack the removals of one that has just joined. The asker would miss them too, because it
     // does not know a member that joined while it was away
     const since = Math.max(this.#startedAt, this.#catchUp.emptiedAt, isResyncing ? this.#joinedAt : -Infinity)
-    return { witnessedFor: view.isOpen ? Math.floor(now - since) : 0, isResyncing }
+    // a client hears of removals only while it has a lease
+    const notifiedSince = view.isClient(view.self) ? Math.min(now, this.fence.leasedFrom) : -Infinity
+    return { witnessedFor: view.isOpen ? Math.floor(now - Math.max(since, notifiedSince)) : 0, isResyncing }
+  }
+
+  /** Answers {@link NEW_OWNERS}. */
+  ownersJoinedIn (elapsed: number): number[] {
+    const since = this.#ports.clock.now() - elapsed
+    return [...this.#joins].flatMap(([id, at]) => at >= since ? hash32(id) : [])
   }
 
   /** Whether this process is still resyncing after a freeze, and already knew this member before the freeze. */
@@ -100,29 +108,32 @@ export class Resync {
 
   stop (): void {
     this.fence.stop()
-    this.#lost.clear()
-    this.#unanswered.clear()
+    for (const each of [this.#lost, this.#joins, this.#unanswered]) each.clear()
   }
 
-  /** A member has left the ring. */
+  /** An owner has left the ring. */
   onLost (id: string): void {
     if (!this.fence.renew()) this.#lostAt = this.#ports.clock.now()
     putLast(this.#lost, id, true, MAX_MEMBERS)
     this.#unanswered.delete(id)
   }
 
-  /** A member that comes back may have been on the other side of a partition, where removals were made. */
+  /**
+   * An owner that comes back may have been on the other side of a partition, where removals were made. A client has
+   * completed none without an owner.
+   */
   onJoin (id: string): void {
     const { view, network, clock, awake, lacksLease, ownsNothing } = this.#ports
-    this.#joinedAt = clock.now()
+    if (view.isClient(id)) return
+    putLast(this.#joins, id, this.#joinedAt = clock.now(), MAX_MEMBERS)
     // if a freeze follows, the member must not seem to have restarted during it
     this.fence.renew()
     if (!this.#lost.delete(id) || !view.isOpen) return
     network.peer(id).reached()
-    // a member without a lease has completed no removal without an owner, and may be frozen again already
+    // a newcomer has completed no removal without an owner
     if (lacksLease(id)) return
     if (ownsNothing(id) && this.#catchUp.isUpToDateWith(id)) return
-    const patience = ownsNothing(id) ? CLIENT_PATIENCE : CATCH_UP_TIMEOUT
+    const patience = ownsNothing(id) ? KEYLESS_PATIENCE : CATCH_UP_TIMEOUT
     // if the member cannot be asked, this node drops nothing, as if that member were still away
     this.fence.suspendFor(() => within(awake, patience, this.#insist(id, () => this.#catchUp.syncOrDrop(id)), () => {}))
   }
@@ -159,12 +170,12 @@ export class Resync {
     this.#running++
     await this.#askAll(ask, since)
     this.#running--
-    if (view.peers().some(hasGivenUp)) onStandstill()
+    if (view.peers().some(id => !view.isClient(id) && hasGivenUp(id))) onStandstill()
   }
 
   /**
-   * Catches up with all members. Until a witness has answered, this process waits for a slow member until that leaves
-   * the cluster. It drops everything if a member is absent and none is a witness. Otherwise a read is outdated:
+   * Catches up with all owners. Until a witness has answered, this process waits for a slow owner until that leaves
+   * the cluster. It drops everything if an owner is absent and none is a witness. Otherwise a read is outdated:
    * 1. This process is frozen.
    * 2. A member removes a value that this process holds, and then stops or restarts.
    * 3. This process wakes. Those that answer have just started, or were frozen too, and report nothing.
@@ -172,8 +183,9 @@ export class Resync {
    * @param since - when this process froze. If it did not, every member that answers is a witness
    */
   async #askAll (ask: AskMember, since = Infinity): Promise<void> {
-    const { view, network, lacksLease, ownsNothing } = this.#ports
-    const isOnlyOwner = this.#lostAt < since && view.peers().every(id => ownsNothing(id))
+    const { view, network, awake, lacksLease, ownsNothing } = this.#ports
+    const owners = view.peers().filter(id => !view.isClient(id))
+    const isOnlyOwner = this.#lostAt < since && owners.every(id => ownsNothing(id))
     const contributions = new Set<Contribution>()
     const contributionOf = (id: string, outcome: CaughtUp | undefined): Contribution => {
       // no removal completes without this process within MAX_STANDSTILL
@@ -183,11 +195,42 @@ export class Resync {
     }
     // a client-only member has only local copies to lose, whose leases have ended
     const isNeeded = (): boolean => !contributions.has('witness') && !ownsNothing(view.self)
-    await Promise.all(view.peers().map(async id => {
+    await Promise.all(owners.map(async id => {
       contributions.add(contributionOf(id, await this.#insist(id, ask, isNeeded)))
     }))
+    if (!contributions.has('witness')) {
+      const clients = view.peers().filter(id => view.isClient(id)).map(async id => {
+        contributions.add(await this.#askClient(id, ask, since, owners))
+      })
+      if (clients.length > 0) await within(awake, CLIENT_ANSWER_TIME, Promise.allSettled(clients), () => {})
+    }
     const needsWitness = contributions.has('absent') || this.#lostAt >= since
     if (view.isOpen && needsWitness && !contributions.has('witness')) this.#catchUp.dropAll()
+  }
+
+  /**
+   * Asks a client, because no owner is a witness. A client's own silence or restart hides nothing, since it completes
+   * no removal without an owner. But it may know an owner that this process does not, which then counts as absent.
+   * Otherwise a read is outdated:
+   * 1. This process is the only store, and is frozen.
+   * 2. Another store starts, the clients find it, and it completes a removal. A client without a lease is not told.
+   * 3. This process wakes, and answers before it has met that store.
+   *
+   * @param owners - those that this process has asked
+   */
+  async #askClient (id: string, ask: AskMember, since: number, owners: readonly string[]): Promise<Contribution> {
+    const { view, network, clock, lacksLease } = this.#ports
+    const peer = network.peer(id)
+    if (!lacksLease(id) || !peer.speaks(NEW_OWNERS)) {
+      const { witnessSince, isResyncing } = await ask(id)
+      return witnessSince <= since && !isResyncing && !lacksLease(id) ? 'witness' : 'partial'
+    }
+    // the others may say only a while after a freeze that they have declared this process dead
+    const now = clock.now()
+    const awaySince = now < this.wokenAt + REJOIN_TIME ? this.#frozenAt : now
+    const joined = await peer.call(NEW_OWNERS, Math.ceil(now - Math.min(since, awaySince) + LEASE))
+    const known = new Set([view.self, ...owners].map(owner => hash32(owner)))
+    return joined.every(hash => known.has(hash)) ? 'partial' : 'absent'
   }
 
   /**

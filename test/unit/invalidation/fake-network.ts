@@ -51,6 +51,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   get (): undefined {}
   has (id: string): boolean { return this.ring.includes(id) }
   peers (): string[] { return this.ring.filter(id => id !== this.self) }
+  notifiedPeers (): string[] { return this.peers() }
   isPeer (): boolean { return true }
   isClient (): boolean { return false }
   ringOf (): this { return this }

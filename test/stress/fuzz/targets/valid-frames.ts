@@ -266,6 +266,7 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
     question: random => ({ ago: random.u32(), tickets: [aTicket(random)] }),
     answer: random => [aTicket(random)]
   },
+  NEW_OWNERS: { question: random => random.u32(), answer: random => random.list(5, () => random.u32()) },
   CATCH_UP: {
     question: random => random.u32(),
     answer: random => ({
