@@ -586,9 +586,9 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * Runs a function that changes the database, and then removes tags. It resolves to the function's result. Put the
    * whole transaction inside it.
    *
-   * - Inside, on a miss, `getOrSet`, claims, and memoized functions with tags, `key`, a `this` or `context: 'caller'`
-   *   run for the caller alone, and store nothing. `context: 'none'` exempts `getOrSet`, and a memoized function
-   *   without tags.
+   * - Inside, on a miss, `getOrSet`, claims, and memoized functions that use `this` or have tags, `key` or
+   *   `context: 'caller'` run for the caller alone, and store nothing. `context: 'none'` exempts `getOrSet`, and a
+   *   memoized function without tags.
    * - Removals inside, including those of nested calls of `cache.write`, are repeated before the call resolves.
    * - If `fn` throws, the values that it has set are removed.
    * - A call is inside if it has the async context of `fn`, so wrap a task for a shared queue or pool in
