@@ -21,7 +21,17 @@ export function removalsOfTags (what: string, group: string, tags: unknown, warn
     if (distinct.size <= MAX_REMOVED_TAGS) distinct.add(tag)
   }
   if (distinct.size <= MAX_REMOVED_TAGS) return Array.from(distinct, tag => ({ kind: 'tag', group, tag: check(tag) }))
-  const problem = `a removal names ${tags.length} tags, and at most ${MAX_REMOVED_TAGS} are removed one by one`
+  return clearingInstead(tags.length, [group], warn)
+}
+
+/** The same limit for the removals that a write scope has collected from many calls. */
+export function withinTagLimit (removals: Removal[], warn: Warn): Removal[] {
+  if (removals.length <= MAX_REMOVED_TAGS) return removals
+  return clearingInstead(removals.length, new Set(removals.map(({ group }) => group)), warn)
+}
+
+function clearingInstead (count: number, groups: Iterable<string>, warn: Warn): Removal[] {
+  const problem = `a removal names ${count} tags, and at most ${MAX_REMOVED_TAGS} are removed one by one`
   warn('GROUPCACHE_TOO_MANY_REMOVED_TAGS', `${problem}, so all values of their groups are removed instead`)
-  return [{ kind: 'all', group }]
+  return Array.from(groups, group => ({ kind: 'all', group }))
 }

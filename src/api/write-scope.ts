@@ -13,7 +13,7 @@ import { getOrInsert } from '../util/limits.js'
 import { OnDemandContext } from '../util/on-demand-context.js'
 import { deduplicated, warn, type Warn } from '../util/warnings.js'
 import { LateRemovals } from './late-removals.js'
-import { removalsOfTags } from './tag-removals.js'
+import { removalsOfTags, withinTagLimit } from './tag-removals.js'
 import type { WriteOptions } from '../base/types/groupcache.js'
 
 /** The removal of one key, tag or group at the end of a scope. */
@@ -141,7 +141,7 @@ export class WriteScopes {
     this.#context.release()
     this.#add(all)
     const due = all.flatMap(({ removal, isSet }) => hasFailed || isSet !== true ? [removal] : [])
-    const removing = merged([...due, ...late]).map(list => this.#remove(list))
+    const removing = merged([...due, ...late]).map(list => this.#remove(withinTagLimit(list, this.#log)))
     await Promise.allSettled(removing)
     await Promise.all(removing)
   }

@@ -61,6 +61,18 @@ describe('cache.removeByTag', () => {
     expect(JSON.stringify(logged)).to.contain('a removal names 100001 tags')
   })
 
+  it('clears at the end of a write whose calls have removed more than 100,000 tags together', async () => {
+    const cluster = await startCluster(['a'])
+    const { a } = await cluster.group(tagged)
+    const tags = (prefix: string): string[] => Array.from({ length: 50_001 }, (_, i) => `${prefix} ${i}`)
+    await a.get('kept')
+    await cluster.member('a').write(async () => {
+      await a.removeByTag(tags('inside'))
+      expect(a.peek('kept')).to.equal(1)
+    }, { tags: tags('of the write') })
+    expect(a.peek('kept')).to.equal(undefined)
+  })
+
   it('reaches a member that only another member knows, which then caches the tag again', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
     await cluster.setRing(['a', 'b'], 'a')

@@ -3,7 +3,7 @@
 
 import { idOf, namesOf, removalOf, type KeyRemoval, type NewValue, type Removal } from '../../base/removal.js'
 import { rightAfter, within } from '../../util/clock.js'
-import { MAX_BATCH_KEYS, MAX_REMOVED_TAGS } from '../../util/constants.js'
+import { MAX_BATCH_KEYS } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
 import { BulkSets, MAX_SETS, type Bulk } from './bulk-sets.js'
 import type { Applier } from '../applier.js'
@@ -50,7 +50,6 @@ export class Remover {
    * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
    */
   remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {
-    if (removals.length > MAX_REMOVED_TAGS) return this.remove(this.#clearingOf(removals), signal)
     if (this.#bulks.isEmpty) return this.#remove(removals, signal)
     const ofBulks = this.#bulks.overtake(removals, removal => this.#remove([removal]))
     return Promise.all([...ofBulks, this.#remove(removals, signal)]).then(() => {})
@@ -136,17 +135,6 @@ export class Remover {
   earlierRemovals (): EarlierRemovals | undefined {
     this.#flush()
     return this.#parts.own.snapshot()
-  }
-
-  /**
-   * Replaces the removal of too many tags by a `clear`. The change to the database has usually been committed, so to
-   * refuse the call would leave outdated values.
-   */
-  #clearingOf (removals: readonly Removal[]): Removal[] {
-    const problem = `a removal names ${removals.length} tags, and at most ${MAX_REMOVED_TAGS} are removed one by one`
-    const outcome = 'so all values of their groups are removed instead'
-    this.#ports.warnOfWrite('GROUPCACHE_TOO_MANY_REMOVED_TAGS', `${problem}, ${outcome}`)
-    return Array.from(new Set(removals.map(({ group }) => group)), group => ({ kind: 'all', group }))
   }
 
   readonly #flush = (): void => {
