@@ -27,6 +27,11 @@ export interface FlightResult extends Content {
 /** The result of a flight that finds no value, in a group without a loader. */
 export const NOTHING: FlightResult = { bytes: new Uint8Array(), ttl: Infinity, tags: [] }
 
+/** Whether a result comes from the memory of some member, and not from a load: only a stored value has an age. */
+export function wasCached (result: FlightResult): boolean {
+  return result.age !== undefined
+}
+
 /** Receives a result, or else undefined and an error. It must not throw. */
 export type OnResult = (result: FlightResult | undefined, err?: unknown) => void
 

@@ -124,6 +124,7 @@ export class GroupState<V> {
       fence: peers.fence,
       keepsExpired: () => this.readsPrevious || this.ring.readsPrevious,
       onOwned: key => { this.transfer.stored(key) },
+      onTooLarge: bytes => { this.times.wasTooLarge(bytes, host.clock.now()) },
       onDropped: (key, freshUntil) => { this.times.evicted.add(key, freshUntil, this.memory.size) }
     })
   }

@@ -18,14 +18,17 @@ export function figuresOf (group: CacheGroup<unknown>): GroupStats & Omit<GroupF
   const { times, times: { flow }, backOff: { outage } } = group
   const now = group.clock.now()
   const since = Math.min(outage?.since ?? now, flow.unansweredSince ?? now)
+  const stats = group.stats()
   return {
     name: group.name,
-    ...group.stats(),
+    ...stats,
     loadMs: times.total,
     loadsEnded: times.ended,
     maxBytes: group.memory.capacity,
     loadedAgain: times.evicted.loadedAgain,
     failedAgo: times.failedAgo(now),
+    tooLarge: times.tooLarge(now),
+    foundGets: stats.mainHits + stats.hotHits + times.fetchedHits,
     failedGets: times.failedGets,
     emptyGets: times.emptyGets,
     unreached: times.unreached,

@@ -40,6 +40,7 @@ const GROUP_COUNTERS: MetricTable = {
   takenOver: ['groupcache_taken_over_total', 'Values that came from their previous owners instead of a load.'],
   serverGets: ['groupcache_server_gets_total', 'Values that other members requested from this node.'],
   evictions: ['groupcache_evictions_total', 'Entries evicted to stay within the limits.'],
+  foundGets: ['groupcache_found_gets_total', 'Gets of this node that found a cached value, at any member.'],
   failedGets: ['groupcache_failed_gets_total', 'Gets of this node that got an error instead of a value.'],
   loadedAgain: ['groupcache_loaded_again_total', 'Loads of values that had been evicted while they were fresh.']
 }

@@ -17,6 +17,7 @@ import type { GroupcacheLog } from '../base/types/groupcache.js'
 /** Milliseconds for which a group must be healthy before a trouble counts as over, and may be logged again. */
 const LOADER_RECOVERY = 30_000
 const MEMORY_RECOVERY = 600_000
+const KiB = 1024
 const MiB = 1024 ** 2
 
 interface OperatorLogInit {
@@ -43,6 +44,8 @@ export class OperatorLog {
   readonly #failing = new Map<string, LoggedTrouble>()
   /** By group, when it last had too little memory. */
   readonly #small = new Map<string, number>()
+  /** The groups that have lately had a value that exceeds their limit. */
+  readonly #outgrown = new Set<string>()
 
   constructor (init: OperatorLogInit) {
     this.#init = init
@@ -110,8 +113,9 @@ export class OperatorLog {
     for (const group of groups) {
       this.#checkLoader(group, now)
       this.#checkMemory(group, now)
+      this.#checkValueSize(group)
     }
-    for (const troubles of [this.#failing, this.#small]) {
+    for (const troubles of [this.#failing, this.#small, this.#outgrown]) {
       for (const name of troubles.keys()) if (!groups.some(group => group.name === name)) troubles.delete(name)
     }
   }
@@ -175,7 +179,16 @@ export class OperatorLog {
     if (seen !== undefined) return
     const text = `group ${show(name)} has too little memory: ${Math.ceil(recentAgain / recentMs * 1_000)} ` +
       'values a second are evicted and loaded again. ' +
-      `Raise its maxBytes, now ${Math.round(maxBytes / MiB * 10) / 10} MiB`
+      `Raise its maxBytes, now ${size(maxBytes)}`
+    this.#log('warn', 'GROUPCACHE_MEMORY_SMALL', text, { group: name })
+  }
+
+  #checkValueSize ({ name, maxBytes, tooLarge }: GroupFigures): void {
+    if (tooLarge === 0) this.#outgrown.delete(name)
+    if (tooLarge === 0 || this.#outgrown.has(name)) return
+    this.#outgrown.add(name)
+    const text = `group ${show(name)} has too little memory for a value of ${size(tooLarge)}, which is not cached, ` +
+      `and so is loaded again at every get. Raise its maxBytes, now ${size(maxBytes)}`
     this.#log('warn', 'GROUPCACHE_MEMORY_SMALL', text, { group: name })
   }
 
@@ -200,6 +213,11 @@ function counted (count: number, singular: string, plural: string): string {
 function percent (part: number, whole: number): string {
   const number = 100 * Math.min(1, part / Math.max(1, whole))
   return `${number < 10 ? number.toFixed(1) : Math.round(number)} %`
+}
+
+function size (bytes: number): string {
+  const [unit, name] = bytes < MiB ? [KiB, 'KiB'] : [MiB, 'MiB']
+  return `${Math.round(bytes / unit * 10) / 10} ${name}`
 }
 
 function duration (ms: number): string {

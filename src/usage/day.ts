@@ -1,16 +1,22 @@
-// Stores the rates of the last day, in 16 bytes a minute. A member records its own rates, and adds those of a member
+// Stores the rates of the last day, in 32 bytes a minute. A member records its own rates, and adds those of a member
 // that leaves, so the charts of the live page survive a deploy. The member that serves the page adds up the days of all
 // members.
 
 import { bufferOf } from '../util/bytes.js'
-import { NOTHING, type Rates } from './rates.js'
+import { NOTHING, estimateFound, type Rates } from './rates.js'
+
+type Columns = ReadonlyArray<keyof Rates | undefined>
 
 const MINUTES = 24 * 60
-const ADDITIVE = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached'] as const
-/** The numbers stored for each minute, in this order. */
-const COLUMNS = [...ADDITIVE, 'median', 'p99'] as const
-const ROW = 2 * COLUMNS.length
-const MAX_DAY_BYTES = MINUTES * ROW
+/** The numbers in the main row of a minute, in this order. */
+const MAIN = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'median', 'p99'] as const
+/**
+ * The numbers in its second row. All second rows precede the main ones, and their first number is not known. So version
+ * 0.6, which has only main rows, skips them as old minutes that are not known.
+ */
+const OUTCOMES = [undefined, 'foundGets', 'failedGets'] as const
+const ADDITIVE = ['gets', 'hits', 'foundGets', 'failedGets', 'loads', 'loadErrors', 'peerErrors', 'cached'] as const
+const ROW = 2 * MAIN.length
 /**
  * Each number is a two-byte code: 0 = not known, 1 = zero; higher codes are logarithmic, with STEPS codes for each
  * doubling from SMALLEST on.
@@ -19,33 +25,45 @@ const STEPS = 1_000
 const SMALLEST = 0.001
 
 export class Day {
-  /** The oldest minute first. */
-  bytes: Uint8Array = new Uint8Array()
+  /** The rows of each kind, the oldest minute first. */
+  #main: Uint8Array = new Uint8Array()
+  #outcomes: Uint8Array = new Uint8Array()
+
+  /** The day as it travels between members. */
+  get bytes (): Uint8Array {
+    return Buffer.concat([this.#outcomes, this.#main])
+  }
 
   /** Records the minute that has just passed. The format has no column for misses, so they count as loads. */
   add (rates: Rates): void {
-    const minute = encode([{ ...rates, loads: rates.loads + rates.misses }])
-    this.bytes = Buffer.concat([this.bytes, minute]).subarray(-MAX_DAY_BYTES)
+    this.#append([{ ...rates, loads: rates.loads + rates.misses }])
   }
 
   /** Adds the day of a member that leaves; this member reports both from now on. */
   merge (other: Uint8Array): void {
-    this.bytes = encode(sumOf([this.bytes, other.subarray(-MAX_DAY_BYTES)]))
+    const minutes = sumOf([this.bytes, other.subarray(-2 * MINUTES * ROW)])
+    this.#main = this.#outcomes = new Uint8Array()
+    this.#append(minutes)
+  }
+
+  #append (minutes: readonly Rates[]): void {
+    this.#main = Buffer.concat([this.#main, encode(minutes, MAIN)]).subarray(-MINUTES * ROW)
+    this.#outcomes = Buffer.concat([this.#outcomes, encode(minutes, OUTCOMES)]).subarray(-MINUTES * ROW)
   }
 }
 
-/** Adds up the days of several members, aligned at the latest minute. undefined = that minute is not known. */
-export function sumOf (days: readonly Uint8Array[]): Array<Rates | undefined> {
-  const sums: Array<Rates | undefined> = []
+/** Adds up the days of several members, aligned at the latest minute. */
+export function sumOf (days: readonly Uint8Array[]): Rates[] {
+  const sums: Rates[] = []
   for (const day of days) {
-    for (const [ago, rates] of decode(day).reverse().entries()) sums[ago] = add(sums[ago], rates)
+    for (const [ago, rates] of decode(day).entries()) sums[ago] = add(sums[ago], rates)
   }
   return sums.reverse()
 }
 
 /** Percentiles cannot be added, so the median of a sum is the mean weighted by gets, and p99 is the larger one. */
-function add (a: Rates | undefined, b: Rates | undefined): Rates | undefined {
-  if (a === undefined || b === undefined) return a ?? b
+function add (a: Rates | undefined, b: Rates): Rates {
+  if (a === undefined) return b
   const sum = { ...a, median: a.median ?? b.median, p99: a.p99 ?? b.p99 }
   for (const name of ADDITIVE) sum[name] += b[name]
   if (a.median !== null && b.median !== null) {
@@ -55,19 +73,28 @@ function add (a: Rates | undefined, b: Rates | undefined): Rates | undefined {
   return sum
 }
 
-function encode (minutes: ReadonlyArray<Rates | undefined>): Uint8Array {
+function encode (minutes: readonly Rates[], columns: Columns): Uint8Array {
   const bytes = Buffer.alloc(minutes.length * ROW)
   for (const [i, rates] of minutes.entries()) {
-    for (const [j, name] of COLUMNS.entries()) bytes.writeUInt16BE(codeOf(rates?.[name] ?? null), i * ROW + 2 * j)
+    for (const [j, name] of columns.entries()) {
+      if (name !== undefined) bytes.writeUInt16BE(codeOf(rates[name]), i * ROW + 2 * j)
+    }
   }
   return bytes
 }
 
-function decode (day: Uint8Array): Array<Rates | undefined> {
+/** @returns the latest minute first */
+function decode (day: Uint8Array): Rates[] {
   const bytes = bufferOf(day)
-  return Array.from({ length: Math.floor(bytes.length / ROW) }, (_, i) => {
-    const numbers = COLUMNS.map((name, j) => [name, numberOf(bytes.readUInt16BE(i * ROW + 2 * j))] as const)
-    return numbers[0]?.[1] === null ? undefined : { ...NOTHING, ...Object.fromEntries(numbers) }
+  const offsets = Array.from({ length: Math.floor(bytes.length / ROW) }, (_, i) => i * ROW).reverse()
+  const isKnown = (offset: number): boolean => bytes.readUInt16BE(offset) !== 0
+  const read = (offset: number, columns: Columns): Partial<Rates> => Object.fromEntries(columns.flatMap((name, j) =>
+    name === undefined ? [] : [[name, numberOf(bytes.readUInt16BE(offset + 2 * j))]]))
+  const outcomes = offsets.filter(offset => !isKnown(offset) && isKnown(offset + 2))
+  return offsets.filter(isKnown).map((offset, ago) => {
+    const rates = { ...NOTHING, ...read(offset, MAIN) }
+    const second = outcomes[ago]
+    return { ...rates, ...second === undefined ? { foundGets: estimateFound(rates) } : read(second, OUTCOMES) }
   })
 }
 

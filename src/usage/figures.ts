@@ -40,8 +40,9 @@ const OF_PROCESS = ['uptime', 'cached', 'maxBytes', 'rss', 'members', 'delay', '
 /**
  * Figures of a group. `loadMs` is the total time of all finished loads, and `loadsEnded` their number; `maxBytes` is
  * the group's limit, and `loadedAgain` counts loads of values that it had evicted. `failedAgo` is the age of `failure`,
- * `failedGets` counts callers who got an error, and `emptyGets` those who got no value. `unreached` counts requests to
- * other members that were not answered, while `peerErrors` has those as well that were answered with an error.
+ * and `tooLarge` the size of a value that has lately exceeded the limit. `foundGets` counts callers who got a cached
+ * value from any member, `failedGets` those who got an error, and `emptyGets` those who got no value. `unreached`
+ * counts requests to other members that were not answered, while `peerErrors` also has those answered with an error.
  * `failedKeys` have failed in an outage, and `running` loads have no answer; for `unanswered` milliseconds no load has
  * returned a value, where `missed` values would have come at the earlier rate. The others are those of GroupStats.
  */
@@ -69,6 +70,8 @@ const OF_GROUP = [
   'maxBytes',
   'loadedAgain',
   'failedAgo',
+  'tooLarge',
+  'foundGets',
   'failedGets',
   'emptyGets',
   'unreached',
@@ -79,7 +82,9 @@ const OF_GROUP = [
   ...RECENT
 ] as const
 /** Totals of all groups, as they were `ago` milliseconds ago. `peerErrors` is the sum of their `unreached`. */
-const OF_PAST = ['ago', 'gets', 'hits', 'loads', 'misses', 'loadErrors', 'peerErrors', 'cached'] as const
+const OF_PAST = [
+  'ago', 'gets', 'hits', 'foundGets', 'failedGets', 'loads', 'misses', 'loadErrors', 'peerErrors', 'cached'
+] as const
 
 export type RecentCounts = Numbers<typeof RECENT>
 

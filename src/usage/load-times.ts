@@ -7,7 +7,7 @@ import { LoadFlow } from './load-flow.js'
 import { SLOW_GET } from './waits.js'
 import type { LoadOutcome } from '../base/tracing.js'
 
-/** Milliseconds for which a slow load, and a failure, is remembered. */
+/** Milliseconds for which a slow load, a failure and a value that is too large are remembered. */
 const REMEMBERED_FOR = 10 * 60_000
 const MAX_SLOW = 3
 /** Characters of a failure that are kept. */
@@ -30,6 +30,8 @@ export class LoadTimes {
   ended = 0
   /** The moving average of the milliseconds that successful loads took; 0 before the first. */
   typical = 0
+  /** Counts the keys for which a caller got a cached value from elsewhere than a look-up in this process's memory. */
+  fetchedHits = 0
   /** Counts the keys for which a caller got an error, or ran out of time. */
   failedGets = 0
   /** Counts the keys for which a caller got no value, because there is no loader. Joined gets count too. */
@@ -39,6 +41,7 @@ export class LoadTimes {
   /** When the loader last failed with an error of its own. */
   private errorAt = -Infinity
   private failure: { readonly reason: string, readonly at: number } | undefined
+  private oversized: { readonly bytes: number, readonly at: number } | undefined
   /** The slowest loads, the slowest first. */
   private slow: SlowLoad[] = []
 
@@ -86,6 +89,15 @@ export class LoadTimes {
     // if no load is overdue, the caller has waited for a member
     const isOverdue = now - (this.flow.unansweredSince ?? now) > this.patience
     if (isOverdue && now - this.errorAt > ERROR_PREFERRED_FOR) this.failed(messageOf(reason), now)
+  }
+
+  wasTooLarge (bytes: number, now: number): void {
+    this.oversized = { bytes, at: now }
+  }
+
+  /** The bytes of the latest value that exceeded the group's limit; 0 = there was none lately. */
+  tooLarge (now: number): number {
+    return this.oversized === undefined || now - this.oversized.at >= REMEMBERED_FOR ? 0 : this.oversized.bytes
   }
 
   slowest (now: number): SlowLoad[] {

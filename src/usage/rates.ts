@@ -9,6 +9,10 @@ export interface Rates {
   gets: number
   /** Answered from the memory of the process that asked. */
   hits: number
+  /** Gets that found a cached value at any member, and so did not wait for a load. */
+  foundGets: number
+  /** Gets that ended with an error or a timeout. */
+  failedGets: number
   loads: number
   /** Gets that returned no value, in groups without a loader. The application then asks its database itself. */
   misses: number
@@ -26,7 +30,7 @@ export interface Rates {
 /** Most groups that a member reports; those with the most gets, then bytes, come first. */
 export const MAX_GROUPS = 100
 
-const ZERO = { gets: 0, hits: 0, loads: 0, misses: 0, loadErrors: 0, peerErrors: 0 }
+const ZERO = { gets: 0, hits: 0, foundGets: 0, failedGets: 0, loads: 0, misses: 0, loadErrors: 0, peerErrors: 0 }
 const NAMES = Object.keys(ZERO) as Array<keyof Totals>
 /** The rates of a time without gets. */
 export const NOTHING: Rates = { ...ZERO, cached: 0, median: null, p99: null }
@@ -35,9 +39,11 @@ type Totals = typeof ZERO
 
 export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
   const total = { ...ZERO }
-  for (const { gets, mainHits, hotHits, loads, emptyGets, loadErrors, unreached } of groups) {
+  for (const { gets, mainHits, hotHits, foundGets, failedGets, loads, emptyGets, loadErrors, unreached } of groups) {
     total.gets += gets
     total.hits += mainHits + hotHits
+    total.foundGets += foundGets
+    total.failedGets += failedGets
     total.loads += loads
     total.misses += emptyGets
     total.loadErrors += loadErrors
@@ -49,6 +55,11 @@ export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
 /** A get counts when it begins, and its miss when it ends. So the misses of a period may include earlier gets. */
 export function missesOf (counted: number, gets: number): number {
   return Math.min(counted, gets)
+}
+
+/** Estimates `foundGets` for a member of version 0.6, which does not count them. */
+export function estimateFound ({ gets, loads, misses }: Pick<Rates, 'gets' | 'loads' | 'misses'>): number {
+  return Math.max(0, gets - loads - misses)
 }
 
 /** Adds up members' rates, each computed from the member's totals at two moments. */

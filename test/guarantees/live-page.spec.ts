@@ -134,6 +134,68 @@ describe('the live page', () => {
     })
   }
 
+  const loadMany = (keys: string[]): string[] => keys
+  const shares: Array<[string, object, (group: Group<unknown>, key: string) => unknown]> = [
+    ['batches', { load: undefined, loadMany }, (group, key) => group.getMany([...'abcdefgh'].map(end => key + end))],
+    ['gets that share a load', {}, (group, key) => [group.get(key), group.get(key), group.get(key)]],
+    ["gets with loadAt: 'caller'", { loadAt: 'caller' }, (group, key) => group.get(key)],
+    ['closures', { load: undefined }, (group, key) => group.getOrSet(key, () => key)]
+  ]
+  for (const [what, options, read] of shares) {
+    it(`counts only what finds a cached value, at any member, as a hit: ${what}`, async () => {
+      const cluster = await startCluster(['a', 'b'])
+      const { b } = await cluster.group<unknown>({ ...options, hot: false })
+      let nth = 0
+      traffic = setInterval(() => { for (let i = 0; i < 20; i++) read(b, i < 5 ? `old${i}` : `new${nth++}`) }, 500)
+      await sleep(2_000)
+      await open(cluster.member('a'))
+      const { rates, groups } = page.look.whole
+      for (const sample of [rates, groups[0]!]) expect(hitRate(sample)).to.be.closeTo(0.25, 0.01)
+    })
+  }
+
+  it('shows failed gets and no hits in an outage, also in the last day, and names its groups in one line', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const load = (): never => { throw new Error('connect ECONNREFUSED') }
+    const groups = [await cluster.group({ load }), await cluster.group({ load })] as const
+    ask({ first: groups[0].a, second: groups[1].b }, nth => `${nth % 20}`)
+    await sleep(61_000)
+    await open(cluster.member('a'))
+    const { rates, verdict, groups: [row] } = page.look.whole
+    const day = await (await request('/v1/day')).json() as DaySummary
+    for (const sample of [rates, row!, samplesOf(page.history)[1]!, samplesOf(day.history)[0]!]) {
+      expect(hitRate(sample)).to.equal(0)
+      expect(Number(sample.failedGets) / Number(sample.gets)).to.be.closeTo(1, 0.02)
+    }
+    expect(reasons()).to.equal('gets of g1 and g2 fail: connect ECONNREFUSED')
+    expect(verdict.help[0]?.advice).to.match(/^Check the database/)
+    expect(verdict.story).to.match(/ (\d+) gets per second, \1 of which fail/)
+  })
+
+  it('counts a stale value that replaces an error as a hit', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    let isDown = false
+    const load = (key: string): Promise<string> => isDown ? Promise.reject(new Error('down')) : Promise.resolve(key)
+    ask(await cluster.group({ load, ttl: 500, staleIfError: '1h' }), nth => `${nth % 20}`)
+    await sleep(1_000)
+    isDown = true
+    await sleep(1_000)
+    await open(cluster.member('a'))
+    expect(hitRate(page.look.whole.rates)).to.be.closeTo(1, 0.01)
+  })
+
+  it('points out a value that is too large for its group, which the log of its owner reports once', async () => {
+    const lines: string[] = []
+    const cluster = await startCluster(['a'], { log: { info () {}, warn: (line: string) => lines.push(line) } })
+    ask(await cluster.group({ load: () => 'x'.repeat(30_000), maxBytes: 20_480 }), () => 'large')
+    await open(cluster.member('a'))
+    await sleep(5_000)
+    expect(page.look.whole.groups[0]?.findings.map(({ text }) => text).join())
+      .to.match(/^a value of 29 KiB is too large for g1, and is loaded again at every get$/)
+    expect(lines).to.have.length(1)
+    expect(lines[0]).to.match(/"g1" has too little memory for a value of 29.* Raise its maxBytes, now 20 KiB$/)
+  })
+
   it('counts misses in the hit rate of the time before it was opened, and of the last day', async () => {
     const cluster = await startCluster(['a'])
     const { a } = await cluster.group<unknown>({ load: undefined })

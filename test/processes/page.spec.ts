@@ -93,10 +93,11 @@ describe('the live page in a browser', function () {
       await Promise.all(urls.map(url => fetch(url, { method: 'HEAD' })))
       return await page.locator('#hottest tr').count() > 10
     })
-    for (const width of [1280, 900, 390]) {
+    for (const width of [1280, 1000, 900, 710, 390]) {
       await page.setViewportSize({ width, height: 900 })
       const overflowing = await page.evaluate(() =>
-        [...document.querySelectorAll('html, td')].filter(each => each.scrollWidth > each.clientWidth + 1).length)
+        [...document.querySelectorAll('html, .card, td')]
+          .filter(each => each.scrollWidth > each.clientWidth + 1).length)
       expect(overflowing, `${width} pixels`).to.equal(0)
     }
   })

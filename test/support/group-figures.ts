@@ -27,6 +27,8 @@ export const NO_FIGURES: GroupFigures = {
   maxBytes: 0,
   loadedAgain: 0,
   failedAgo: 0,
+  tooLarge: 0,
+  foundGets: 0,
   failedGets: 0,
   emptyGets: 0,
   unreached: 0,

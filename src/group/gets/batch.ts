@@ -11,7 +11,7 @@ import { inNextRound, rightAfter, type Timer } from '../../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../../util/constants.js'
 import { currentLoad } from '../loads/cycle-detector.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
-import { NOTHING, type FlightResult, type Waiter } from '../flights.js'
+import { NOTHING, wasCached, type FlightResult, type Waiter } from '../flights.js'
 import { GetFlight } from './get-flight.js'
 import { Unshared } from '../turns/makers.js'
 import { MakeOffer, contextOf, type Candidate, type Taker } from '../turns/offer.js'
@@ -258,6 +258,9 @@ export class Batch<V> {
       if (this.window < MAX_BATCH_KEYS) this.window++
       noteRead(this.group.reads, this.dependencies, result)
       if (result === NOTHING && this.report?.counted === undefined) this.group.times.emptyGets++
+      if (wasCached(result) && maker?.purpose !== 'renew' && this.report?.counted !== 'nothing') {
+        this.group.times.fetchedHits++
+      }
       if (this.report !== undefined) {
         this.report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
         this.report.isRenewable = result.isRenewable

@@ -3,7 +3,7 @@
 import { Cancellation } from '../../util/cancellation.js'
 import { MAX_LOAD_WAIT, MAX_TIMEOUT } from '../../util/constants.js'
 import { nextAttempt, withoutLoader, type GetAttempt } from './failover.js'
-import { NOTHING, type OnResult } from '../flights.js'
+import { NOTHING, wasCached, type OnResult } from '../flights.js'
 import { RunFlight } from '../loads/load-flight.js'
 import { locationOf } from './locate.js'
 import { loadForOwner } from '../turns/remote-loaders.js'
@@ -86,8 +86,8 @@ export class GetServer<V> {
         // would tell the asker to renew it
         const mayKeep = group.isOwner(key) && result.ttl >= 1
         const value = this.valueOf(result, mayKeep, mayKeep && group.memory.asked(key, now))
-        // the last answer brings the load time, which the default of `hedge` follows: the asker may never load itself
-        if (request.open === 1) value.loadTime = Math.ceil(group.times.typical) || undefined
+        // the asker may never load itself, but its default of `hedge` follows the load time, and it counts its hits
+        if (!wasCached(result)) value.loadTime = Math.ceil(group.times.typical)
         request.answer(index, value)
       }
     }
@@ -106,8 +106,10 @@ export class GetServer<V> {
       if (mode !== 'lock') this.loads.load({ ...load, done: mode === undefined ? ifFound : done, isHedge: true })
     }
     this.forward(load, owner).then(value => {
-      if (value !== 'load') request.answer(index, value && this.valueOf(value, false, false, value.format))
-      else if (request.isOpen(index)) this.loads.load(load)
+      if (value !== 'load') {
+        const { format, loadTime } = value ?? {}
+        request.answer(index, value && { ...this.valueOf(value, false, false, format), loadTime })
+      } else if (request.isOpen(index)) this.loads.load(load)
     }).catch((err: unknown) => { request.fail(index, err) }).finally(group.whenStalled(owner, hedge))
   }
 

@@ -257,7 +257,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     if (this.repeatsIfOld(flight, read.attempt, value.tags)) return undefined
     const { memory, encoder, settings: { hot } } = group
     const { bytes, ttl, tags, loadTime } = value
-    if (loadTime !== undefined) group.times.took(loadTime)
+    if (loadTime !== undefined && loadTime > 0) group.times.took(loadTime)
     if (value.format !== encoder.format && !encoder.acceptFormat(value.format)) {
       return { flight, err: new Error(`${member} has another \`codec\` or other \`classes\``), isFinal: true }
     }
@@ -283,7 +283,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       return { flight, err, isFinal: true }
     }
     if (flight.isCounted) group.counts.peerHits++
-    flight.settle({ bytes, ttl, tags, id, decoded, isRenewable: ttl === 0 && value.mayKeep })
+    flight.settle({ bytes, ttl, tags, age: ageOf(value), id, decoded, isRenewable: ttl === 0 && value.mayKeep })
     return undefined
   }
 
@@ -456,7 +456,7 @@ export class GroupReader<V> implements ReadHandler<V> {
         const current = untilCurrent(this.group, flight, member, value.tags)
         if (current !== undefined) return await current.then(() => this.askLoaders(flight, earlier))
         if (flight.isCounted) counts.peerHits++
-        flight.settle(value)
+        flight.settle({ ...value, age: ageOf(value) })
         return
       }
       // the members that load the group failed or could not be asked: that is an error, not a miss
@@ -471,4 +471,9 @@ export class GroupReader<V> implements ReadHandler<V> {
       flight.settle(undefined, err)
     }
   }
+}
+
+/** The age of another member's answer, 0 if it is not stated; undefined if the value was loaded for this request. */
+function ageOf ({ loadTime, age = 0 }: Value): number | undefined {
+  return loadTime === undefined ? age : undefined
 }

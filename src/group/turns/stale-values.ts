@@ -22,7 +22,7 @@ export async function fetchStale<V> (
 ): Promise<FlightResult | undefined> {
   if (owner === undefined) return group.memory.peek(flight.key, group.clock.now(), 'ifError')
   const found = await fetchOutdated(group, owner, flight)
-  return found?.mayKeep === true ? { ...found, ttl: 0 } : undefined
+  return found?.mayKeep === true ? { ...found, ttl: 0, age: found.ttl } : undefined
 }
 
 /** @returns undefined if the owner has no stale value, cannot be asked, or writes another format */

@@ -92,10 +92,10 @@ function screenOf (
     group.name,
     count(group.gets),
     percent(hitRate(group)),
+    count(group.failedGets),
     count(group.misses),
     count(group.loads),
     duration(group.loadTime),
-    count(group.loadErrors),
     size(group.bytes),
     size(group.maxBytes || null)
   ])
@@ -107,15 +107,15 @@ function screenOf (
     `${count(rates[field]).padStart(8)}/s  ${sparkline(samples, field, at)}`
   return [
     [`${sign} ${verdict.title.toUpperCase()}   ${heading}`, ...reasonsOf(verdict), `  ${verdict.story}`].join('\n'),
-    `gets      ${rateOf('gets')}  ${percent(hitRate(rates))} hit rate\n` +
-      `loads     ${rateOf('loads')}  ${count(rates.loadErrors)} errors/s\n` +
+    `gets      ${rateOf('gets')}  ${percent(hitRate(rates))} hit rate, ${count(rates.failedGets)} failed/s\n` +
+      `loads     ${rateOf('loads')}  ${count(rates.loadErrors)} failed/s\n` +
       `latency   p99 ${latency(rates.p99)}, median ${latency(rates.median)}; ${size(rates.cached)} cached`,
     table(['member', 'gets/s', 'keys', 'cached', 'CPU', 'loop delay', 'uptime'], memberRows, MAX_CELL) +
       (members.length > memberRows.length ? `\nand ${members.length - memberRows.length} more` : ''),
     keyRows.length > 0 && table(['hottest keys', 'group', 'gets/s', 'size', 'owner'], keyRows, MAX_CELL - 8),
     groupRows.length > 0 &&
       table(
-        ['group', 'gets/s', 'hit rate', 'misses/s', 'loads/s', 'load time', 'errors/s', 'memory', 'limit'],
+        ['group', 'gets/s', 'hit rate', 'failed/s', 'misses/s', 'loads/s', 'load time', 'memory', 'limit'],
         groupRows,
         MAX_CELL - 10
       ) + (note === undefined ? '' : `\n${wrapped(`${escaped(note.text)}. ${note.advice}`)}`),

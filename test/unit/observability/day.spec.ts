@@ -7,6 +7,8 @@ import { NOTHING } from '../../../src/usage/rates.js'
 const busy = {
   gets: 1_234,
   hits: 1_000,
+  foundGets: 1_200,
+  failedGets: 3,
   loads: 12.5,
   misses: 0,
   loadErrors: 0,
@@ -17,15 +19,24 @@ const busy = {
 }
 
 describe("the history of a cluster's last day", () => {
-  it('takes 16 bytes a minute, and stores each number to a thousandth', () => {
+  it('takes 32 bytes a minute, and stores each number to a thousandth', () => {
     const day = new Day()
     for (let minute = 0; minute < 2_000; minute++) day.add(minute < 1_999 ? NOTHING : busy)
-    expect(day.bytes).to.have.length(24 * 60 * 16)
+    expect(day.bytes).to.have.length(24 * 60 * 32)
     const told = sumOf([day.bytes])
     expect(told[0]).to.deep.equal(NOTHING)
     for (const [name, value] of Object.entries(busy)) {
       expect(told.at(-1)?.[name as 'gets'], name).to.be.closeTo(value, value / 1_000)
     }
+  })
+
+  it('estimates the hits in a day of version 0.6, which has only the last of the two rows of a minute', () => {
+    const day = new Day()
+    day.add(busy)
+    const [minute] = sumOf([day.bytes.subarray(16)])
+    expect(minute?.foundGets).to.be.closeTo(busy.gets - busy.loads, 1)
+    // that version skips a row whose gets are not known
+    expect([...day.bytes.subarray(0, 2)]).to.deep.equal([0, 0])
   })
 
   it('adds up members of any age, including those that have left', () => {
@@ -38,7 +49,7 @@ describe("the history of a cluster's last day", () => {
     expect(told.map(minute => Math.round(minute?.gets ?? 0)))
       .to.deep.equal([100, 100, 100, 100, 100, 101, 101, 111, 111, 111])
     expect(told.map(minute => Math.round(minute?.p99 ?? 0))).to.deep.equal([5, 5, 5, 5, 5, 7, 7, 7, 7, 7])
-    young.merge(new Uint8Array(24 * 60 * 16 + 7))
+    young.merge(new Uint8Array(24 * 60 * 32 + 7).fill(1))
     expect(sumOf([young.bytes])).to.have.length(24 * 60)
   })
 })

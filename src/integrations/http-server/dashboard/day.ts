@@ -22,6 +22,6 @@ export async function lastDay ({ cache }: ServerState): Promise<DaySummary> {
   const reports = answers.flat()
   const now = Date.now()
   const samples = sumOf(reports.map(({ news }) => Buffer.from(news.day ?? '', 'base64')))
-    .flatMap((rates, i, { length }) => rates === undefined ? [] : { at: now - (length - 1 - i) * MINUTE, ...rates })
+    .map((rates, i, { length }) => ({ at: now - (length - 1 - i) * MINUTE, ...rates }))
   return { history: columnsOf(samples), marks: withRemovals(timelineOf(reports, cache.members).marks, cache, DAY) }
 }

@@ -9,6 +9,7 @@ import type { FiguresPair } from './history.js'
 export interface GroupSummary extends GroupTotal {
   findings: Finding[]
   hits: number
+  failedGets: number
   loadErrors: number
   hedgedGets: number
   evictions: number
@@ -53,6 +54,8 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
       members: parts.length,
       gets: rate('gets'),
       hits: rate('mainHits') + rate('hotHits'),
+      foundGets: rate('foundGets'),
+      failedGets: rate('failedGets'),
       loads: rate('loads'),
       misses: missesOf(rate('emptyGets'), rate('gets')),
       loadErrors: rate('loadErrors'),
@@ -65,6 +68,7 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
       bytes: sum('bytes') + sum('hotBytes') + sum('secondBytes'),
       loadTime: rate('loadsEnded') === 0 ? null : rate('loadMs') / rate('loadsEnded'),
       slowest: topKeys(parts.flatMap(({ slowest }) => slowest), 'ms', MAX_SLOWEST),
+      tooLarge: Math.max(...parts.map(part => part.tooLarge)),
       failure: lastFailed?.failure ?? '',
       failedAgo: lastFailed?.failedAgo ?? 0,
       unanswered: Math.max(...parts.map(part => part.unanswered)),

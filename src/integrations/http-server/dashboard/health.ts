@@ -3,7 +3,7 @@
 
 import { isPresent } from '../../../base/presence.js'
 import { isTooSmall, loaderTrouble, type GroupFacts } from '../../../usage/index.js'
-import { count, duration, hitRate, percent, plural } from '../page/format.js'
+import { count, duration, hitRate, percent, plural, size } from '../page/format.js'
 import { groupBy, median } from './aggregate.js'
 import type { Member } from '../../../base/types/group.js'
 
@@ -73,6 +73,9 @@ const BAD_FAILURE_SHARE = 0.1
  */
 const MOSTLY_MISSES = { from: 0.4, until: 0.5, gets: 50 }
 
+/** An error that says that a record does not exist. The system's ENOTFOUND is about a host. */
+const NO_RECORD = /(?<!\bE)not.?found|\bno such (?!host)|\bno\b.*\b(?:rows?|records?|found)\b|\b404\b/i
+
 /** Advice by the anchor of its section. */
 const help = (manual: string, advice: string): Help => ({ advice, manual })
 
@@ -91,7 +94,8 @@ export const HELP = {
     'a-loader-fails',
     'Fix the database, or whatever else the loader reads. Until then, only cached values are served.'
   ),
-  failing: help(
+  failing: help('a-loader-fails', 'Check the database, or whatever else the loader reads.'),
+  notFound: help(
     'a-loader-fails',
     'If a record does not exist, return null from the loader: null is cached, errors are not.'
   ),
@@ -104,6 +108,7 @@ export const HELP = {
     'A write lacks a removal. The log names the field and the tags of a value.'
   ),
   memory: help('too-little-memory', 'Raise its maxBytes, or add members.'),
+  tooLarge: help('too-little-memory', 'Raise its maxBytes, or cache smaller values.'),
   misses: help(
     'a-group-mostly-misses',
     'Check that its keys repeat, and that its ttl is longer than the time between two gets of a key.'
@@ -199,8 +204,11 @@ export interface GroupTotal extends GroupFacts {
   /** The milliseconds over which `recentAgain` was counted. */
   recentMs: number
   recentMismatches: number
+  /** The bytes of a value that has lately exceeded the group's limit at its owner; 0 = there was none. */
+  tooLarge: number
   /** Rates per second. */
   gets: number
+  foundGets: number
   loads: number
   misses: number
 }
@@ -223,17 +231,22 @@ export function groupFindings (group: GroupTotal, previous: readonly Finding[] =
     // a 'bad' finding stays 'bad' until the trouble is over
     const isBad = previous.some(({ level }) => level === 'bad') || recentFailed >= BAD_FAILURE_SHARE * recentGets
     const share = percent(Math.min(1, recentFailed / recentGets))
-    findings.push(warning(`${share} of the gets of ${name} fail${reason}`, HELP.failing, isBad ? 'bad' : 'warn'))
+    const help = NO_RECORD.test(failure) ? HELP.notFound : HELP.failing
+    findings.push(warning(`${share} of the gets of ${name} fail${reason}`, help, isBad ? 'bad' : 'warn'))
   }
   if (recentMismatches > 0) {
     const found = plural(recentMismatches, 'outdated hit')
     findings.push(warning(`verify has found ${found} in ${name} in the last half minute`, HELP.stale))
   }
-  if (isTooSmall(group, had(HELP.memory))) {
+  if (isTooSmall(group, previous.some(({ advice }) => advice === HELP.memory.advice))) {
     const rate = count(recentAgain / recentMs * 1_000)
     findings.push(
       warning(`${name} has too little memory: ${rate} values per second are evicted and loaded again`, HELP.memory)
     )
+  }
+  if (group.tooLarge > 0) {
+    const text = `a value of ${size(group.tooLarge)} is too large for ${name}, and is loaded again at every get`
+    findings.push(warning(text, HELP.tooLarge, 'note'))
   }
   const isMissing = (hitRate(group) ?? 1) < (had(HELP.misses) ? MOSTLY_MISSES.until : MOSTLY_MISSES.from)
   // only a note, because every cache begins like that. Any other finding explains the misses

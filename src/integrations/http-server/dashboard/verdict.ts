@@ -3,14 +3,14 @@
 import { isPresent } from '../../../base/presence.js'
 import { count, percent, plural } from '../page/format.js'
 import { groupBy } from './aggregate.js'
-import { HELP, warning, worstFirst, type Finding, type Help } from './health.js'
+import { HELP, warning, worstFirst, type Finding, type GroupTotal, type Help } from './health.js'
 import type { Member } from '../../../base/types/group.js'
 
 export interface ClusterFacts {
   /** The member that serves the page is stopped: its gets fail, and it knows of no others. */
   isStopped?: boolean
   members: Array<Pick<Member, 'displayName' | 'state'> & { findings: Finding[] }>
-  groups: Array<{ findings: Finding[] }>
+  groups: Array<Pick<GroupTotal, 'name' | 'failure'> & { findings: Finding[] }>
   /** The names of members that died and are expected back. */
   missing: string[]
   /** The gets of the last half minute, at members that have warmed up. */
@@ -18,7 +18,7 @@ export interface ClusterFacts {
   /** How many of those gets took longer than a second. */
   slow: number
   /** Rates per second. */
-  rates: { gets: number, loads: number, misses: number }
+  rates: { gets: number, failedGets: number, loads: number, misses: number }
 }
 
 export interface Verdict {
@@ -41,6 +41,8 @@ export const TITLES = {
 
 /** The verdict names at most this many reasons. The list of members shows the rest. */
 const MAX_REASONS = 3
+/** A reason names at most this many members, or groups, and counts the others. */
+const MAX_NAMED = { members: 4, groups: 20 }
 /** Gets that take over a second are a finding from this share of all gets, and from this count. */
 const SLOW_GETS = { share: 0.01, count: 10 }
 /** A rate per second below this counts as zero. */
@@ -53,13 +55,13 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
   const size = missing.length === 0
     ? plural(present.length, 'member')
     : `${present.length} of ${present.length + missing.length} members`
-  const found = groups.flatMap(({ findings }) => findings).filter(({ level }) => level !== 'note')
+  const found = problemsOf(groups)
   if (isStopped === true) {
     found.unshift({ level: 'bad', text: 'this member is stopped, but its HTTP server is still open' })
   }
   if (missing.length > 0) {
     const verb = missing.length === 1 ? 'is' : 'are'
-    found.push(warning(`${listed(missing)} died and ${verb} not back: ${size} are up`, HELP.missing))
+    found.push(warning(`${listed(missing, MAX_NAMED.members)} died and ${verb} not back: ${size} are up`, HELP.missing))
   }
   const ofMembers = present.flatMap(({ displayName: name, findings: [worst] }) =>
     worst === undefined || worst.level === 'note' ? [] : { ...worst, name })
@@ -86,16 +88,38 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
   }
 }
 
-function activityOf ({ gets, loads, misses }: ClusterFacts['rates']): string {
+/** The findings of the groups that need attention. Groups whose loaders fail in the same way share one. */
+function problemsOf (groups: ClusterFacts['groups']): Finding[] {
+  const all = groups.flatMap(({ name, failure, findings }) =>
+    findings.filter(({ level }) => level !== 'note').map(finding => ({ ...finding, name, failure })))
+  const byCause = groupBy(all.sort(worstFirst), finding =>
+    finding.advice === HELP.hanging.advice
+      ? HELP.hanging
+      : finding.manual === HELP.outage.manual ? finding.failure : finding)
+  return Array.from(byCause, ([cause, same]) => {
+    const [worst] = same
+    if (same.length === 1) return worst
+    const names = listed(same.map(({ name }) => name).sort(), MAX_NAMED.groups)
+    if (cause === HELP.hanging) return { ...worst, text: `the loads of ${names} do not finish` }
+    const reason = worst.failure === '' ? '' : `: ${worst.failure}`
+    const outages = same.filter(({ advice }) => advice === HELP.outage.advice)
+    const text = outages.length === same.length ? `no value of ${names} can be loaded` : `gets of ${names} fail`
+    return { ...outages[0] ?? worst, text: text + reason }
+  })
+}
+
+function activityOf ({ gets, failedGets, loads, misses }: ClusterFacts['rates']): string {
   if (gets < IDLE) return 'There are no gets at the moment.'
-  const asked = `${count(gets)} gets per second${misses < IDLE ? '' : `, ${count(misses)} of which miss`}`
+  const unanswered = Object.entries({ fail: Math.min(gets, failedGets), miss: misses })
+    .flatMap(([verb, rate]) => rate < IDLE ? [] : `, ${count(rate)} of which ${verb}`)
+  const asked = `${count(gets)} gets per second${unanswered.join('')}`
   if (loads >= IDLE) return `${asked}, and ${plural(loads, 'load')} from the database.`
   return misses < IDLE ? `${asked}, and no loads from the database.` : `${asked}.`
 }
 
-/** Joins names as `m1, m2 and m3`. With more than four, gives the first three and counts the others. */
-function listed (names: string[]): string {
+/** Joins names as `m1, m2 and m3`. With more than `max`, the last item counts the others. */
+function listed (names: string[], max: number): string {
   return new Intl.ListFormat('en-GB').format(
-    names.length > 4 ? [...names.slice(0, 3), `${names.length - 3} others`] : names
+    names.length > max ? [...names.slice(0, max - 1), `${names.length - max + 1} others`] : names
   )
 }

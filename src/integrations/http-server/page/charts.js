@@ -54,10 +54,11 @@ const KINDS = [
   },
   {
     title: 'Errors',
-    unit: 'failed loads per second',
+    unit: 'failed gets per second',
     format: compact,
     lines: [
-      line('loadErrors', 'red', 'failed loads'),
+      line('failedGets', 'red', 'failed gets'),
+      line('loadErrors', 'orange', 'failed loads'),
       line('peerErrors', 'violet', 'unanswered requests to members')
     ]
   },

@@ -41,10 +41,11 @@ export const clock = orNone(at => new Date(at).toLocaleTimeString('en-GB'))
 /** @param {number} number @param {string} noun */
 export const plural = (number, noun) => `${count(number)} ${noun}${count(number) === '1' ? '' : 's'}`
 
-/** @typedef {Record<'gets' | 'loads' | 'misses', number | null>} Rates */
-
-/** How often the database is asked: by a loader, or by the application after a miss. @param {Rates} rates */
+/**
+ * How often the database is asked: by a loader, or by the application after a miss.
+ * @param {Record<'loads' | 'misses', number | null>} rates
+ */
 export const sourceLoad = ({ loads, misses }) => Number(loads) + Number(misses)
 
-/** The share of the gets that the cache answered without the database. @param {Rates} rates */
-export const hitRate = rates => rates.gets ? Math.max(0, 1 - sourceLoad(rates) / rates.gets) : null
+/** The share of the gets that found a cached value. @param {Record<'gets' | 'foundGets', number | null>} rates */
+export const hitRate = ({ gets, foundGets }) => gets ? Math.min(1, Number(foundGets) / gets) : null

@@ -21,7 +21,7 @@ const IDLE = 0.05
  * @param {string} name
  * @param {(item: T) => number | null | undefined} value
  * @param {(value: number | null | undefined, item: T) => import('./parts.js').Content} format
- * @param {string} className `minor` hides the column on a phone, `spare` also on a tablet
+ * @param {string} className `minor` hides the column on a phone, `spare` on any narrow screen
  * @returns {Column<T>}
  */
 const computed = (name, value, format, className = '') =>
@@ -128,10 +128,11 @@ const showGroups = table('groups', /** @type {Array<Column<Snapshot['whole']['gr
   },
   numeric('gets/s', 'gets', compact),
   computed('hit rate', hitRate, percent),
+  numeric('failed gets/s', 'failedGets', compact),
   numeric('misses/s', 'misses', compact, 'minor'),
   numeric('loads/s', 'loads', compact),
   numeric('load time', 'loadTime', duration, 'minor'),
-  numeric('errors/s', 'loadErrors', compact),
+  numeric('failed loads/s', 'loadErrors', compact, 'minor'),
   numeric('hedged/s', 'hedgedGets', compact, 'spare'),
   numeric('values', 'items', compact, 'minor'),
   numeric('local copies', 'copies', compact, 'spare'),

@@ -1,6 +1,8 @@
 import { expect } from 'chai'
 import { readFileSync } from 'node:fs'
-import { groupFindings, memberFindings } from '../../../../src/integrations/http-server/dashboard/health.js'
+import {
+  HELP, groupFindings, memberFindings, warning
+} from '../../../../src/integrations/http-server/dashboard/health.js'
 import { steadyVerdict } from '../../../../src/integrations/http-server/dashboard/steady-verdict.js'
 import { verdictOf } from '../../../../src/integrations/http-server/dashboard/verdict.js'
 import { NO_FIGURES } from '../../../support/group-figures.js'
@@ -50,6 +52,7 @@ const group = (facts: Partial<GroupTotal>): GroupTotal => ({
   recentGets: 30_000,
   ...facts
 })
+const withFindings = (...findings: Finding[]): ClusterFacts['groups'] => [{ name: 'users', failure: '', findings }]
 const verdict = (facts: Partial<ClusterFacts>): Verdict =>
   verdictOf({
     members: others.map(({ name }) => ({ name, state: 'alive', findings: [] })),
@@ -57,7 +60,7 @@ const verdict = (facts: Partial<ClusterFacts>): Verdict =>
     missing: [],
     gets: 30_000,
     slow: 0,
-    rates: { gets: 1_786, loads: 2_794, misses: 0 },
+    rates: { gets: 1_786, failedGets: 0, loads: 2_794, misses: 0 },
     ...facts
   })
 
@@ -203,7 +206,7 @@ describe('the health report', () => {
     const { level, title, reasons, story } = verdict({
       members,
       missing: ['m2', 'm5'],
-      groups: [{ findings: [{ level: 'bad', text: 'no value of users can be loaded' }] }]
+      groups: withFindings({ level: 'bad', text: 'no value of users can be loaded' })
     })
     expect([level, title]).to.deep.equal(['bad', 'The cache needs attention'])
     expect(reasons).to.deep.equal([
@@ -212,7 +215,7 @@ describe('the health report', () => {
       'a sees 2 of 3 members (2 others too)'
     ])
     expect(
-      verdict({ missing: ['m2'], groups: [{ findings: ['a', 'b', 'c', 'd'].map(text => ({ level: 'warn', text })) }] })
+      verdict({ missing: ['m2'], groups: withFindings(...['a', 'b', 'c', 'd'].map(text => warning(text, HELP.stale))) })
         .reasons
     ).to.deep.equal(['a', 'b', 'c', 'and 2 more'])
     expect(story).to.equal('3 of 5 members. 1,786 gets per second, and 2,794 loads from the database.')
@@ -220,9 +223,30 @@ describe('the health report', () => {
     expect(verdict({ slow: 900 }).reasons).to.deep.equal(['3 % of the gets take longer than a second'])
   })
 
+  it('names the groups whose loaders fail in the same way in one reason', () => {
+    const down = { recentFailed: 30, failedAgo: 20, failure: 'ECONNREFUSED', failedKeys: 15, missed: 40 }
+    const hanging = { running: 300, unanswered: 4_000, missed: 40 }
+    const groups = Object.entries({ a: down, b: hanging, c: down, d: { ...down, failure: 'HTTP 503' }, e: hanging })
+      .map(([name, facts]) => group({ name, ...facts }))
+      .map(total => ({ ...total, findings: groupFindings(total) }))
+    expect(verdict({ groups }).reasons).to.deep.equal([
+      'no value of a and c can be loaded: ECONNREFUSED',
+      'the loads of b and e do not finish',
+      'no value of d can be loaded: HTTP 503'
+    ])
+  })
+
+  it('advises to return null only if the error is about a missing record', () => {
+    const advises = (failure: string): boolean =>
+      groupFindings(group({ recentFailed: 900, failedAgo: 200, failure }))[0]?.advice === HELP.notFound.advice
+    const missing = ['no such user', 'User not found', 'NotFoundError', 'No record was found for a query', 'HTTP 404']
+    const others = ['connect ECONNREFUSED 10.0.0.7:5432', 'getaddrinfo ENOTFOUND db', 'no value within 200 ms']
+    expect([...missing, ...others].filter(advises)).to.deep.equal(missing)
+  })
+
   it('worsens its verdict at once, and improves it only after ten seconds', () => {
     const steady = steadyVerdict()
-    const bad = verdict({ groups: [{ findings: [{ level: 'bad', text: 'it fails' }] }] })
+    const bad = verdict({ groups: withFindings({ level: 'bad', text: 'it fails' }) })
     const levels = [
       [verdict({}), 0],
       [bad, 1],

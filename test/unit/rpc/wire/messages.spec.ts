@@ -352,7 +352,9 @@ describe('figures of a member', () => {
       ),
       past: fc.array(
         fc.record({
-          ...numbers('ago', 'gets', 'hits', 'loads', 'misses', 'loadErrors', 'peerErrors', 'cached'), waits
+          ...numbers('ago', 'gets', 'hits', 'loads', 'misses', 'loadErrors', 'peerErrors', 'cached'),
+          ...numbers('foundGets', 'failedGets'),
+          waits
         }),
         { maxLength: 3 }
       ),
