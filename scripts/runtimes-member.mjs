@@ -2,7 +2,7 @@
 // reports what that took.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { createGroupcache, host } from '../dist/index.js'
+import { createGroupcache, host } from 'groupcache'
 
 const KEYS = 200
 const [cluster, index] = process.argv.slice(2)

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { bootstrap, createGroupcache, stopOnSignals } from '../dist/index.js'
+import { bootstrap, createGroupcache, stopOnSignals } from 'groupcache'
 
 /** Milliseconds for which the request goes on after the signal: longer than a cache takes to stop. */
 const REQUEST_TIME = 1_500

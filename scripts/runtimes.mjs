@@ -1,13 +1,14 @@
 // Checks that two processes on Deno and on Bun share a cache as they do on Node.js, and that a service with the
 // runtime's own web server stops gracefully. Installs both runtimes into a temporary folder, from their npm packages.
 //
-//     npm run runtimes              # both
-//     npm run runtimes -- bun       # one of them
+//     npm run runtimes                 # the newest releases of both
+//     npm run runtimes -- bun          # one of them
+//     npm run runtimes -- bun@1.3.14   # a given release
 
 import assert from 'node:assert/strict'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -24,7 +25,7 @@ const bunArch = arch === 'arm64' ? 'aarch64' : arch
 const RUNTIMES = {
   node: { command: () => [process.execPath] },
   deno: {
-    install: 'deno@2',
+    install: (version = '2') => `deno@${version}`,
     // without --allow-sys
     command: folder => [
       process.execPath, join(folder, 'node_modules/deno/bin.cjs'), 'run', '--no-prompt',
@@ -32,27 +33,34 @@ const RUNTIMES = {
     ]
   },
   bun: {
-    install: `@oven/bun-${platform}-${bunArch}@1`,
+    install: (version = '1') => `@oven/bun-${platform}-${bunArch}@${version}`,
     command: folder => [join(folder, `node_modules/@oven/bun-${platform}-${bunArch}/bin/bun`)]
   }
 }
 const TIMEOUT = 120_000
-const MEMBER = fileURLToPath(new URL('runtimes-member.mjs', import.meta.url))
-const SERVICE = fileURLToPath(new URL('runtimes-service.mjs', import.meta.url))
+const ROOT = fileURLToPath(new URL('..', import.meta.url))
+const [MEMBER, SERVICE] = ['runtimes-member.mjs', 'runtimes-service.mjs']
 
 const asked = process.argv.slice(2)
-const unknown = asked.find(name => !(name in RUNTIMES))
+const versions = new Map((asked.length > 0 ? asked : ['deno', 'bun']).map(each => each.split('@')))
+const names = [...versions.keys()]
+const unknown = names.find(name => !(name in RUNTIMES))
 if (unknown !== undefined) fail(`expected ${Object.keys(RUNTIMES).join(', ')}; got ${unknown}`)
-const names = asked.length > 0 ? asked : ['deno', 'bun']
 
 const folder = mkdtempSync(join(tmpdir(), 'groupcache-runtimes-'))
 process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
-const packages = names.flatMap(name => RUNTIMES[name].install ?? [])
+const packages = names.flatMap(name => RUNTIMES[name].install?.(versions.get(name)) ?? [])
 if (packages.length > 0) {
   execFileSync('npm', ['install', '--prefix', folder, '--ignore-scripts', '--no-audit', '--no-fund', ...packages], {
     stdio: 'inherit'
   })
 }
+// Deno treats code in node_modules differently, so the package goes where an application has it
+const installed = join(folder, 'node_modules/groupcache')
+for (const name of ['dist', 'package.json']) cpSync(join(ROOT, name), join(installed, name), { recursive: true })
+symlinkSync(join(ROOT, 'node_modules'), join(installed, 'node_modules'))
+for (const name of [MEMBER, SERVICE]) cpSync(join(ROOT, 'scripts', name), join(folder, name))
+writeFileSync(join(folder, 'package.json'), JSON.stringify({ dependencies: { groupcache: '*' } }))
 
 for (const name of names) {
   // the second pair is a cluster of both runtimes
@@ -81,6 +89,7 @@ async function stopDuringRequest (name) {
   const rows = cache.group('rows', { load: key => `${key} from Node.js` })
   const [program, ...args] = RUNTIMES[name].command(folder)
   const child = spawn(program, [...args, SERVICE, cluster, String(cache.multiaddrs[0]), join(folder, name)], {
+    cwd: folder,
     stdio: ['ignore', 'pipe', 'pipe'],
     timeout: TIMEOUT
   })
@@ -116,6 +125,7 @@ async function stopDuringRequest (name) {
 function run ([program, ...args], cluster, index) {
   return new Promise((resolve, reject) => {
     const child = spawn(program, [...args, MEMBER, cluster, String(index)], {
+      cwd: folder,
       stdio: ['ignore', 'pipe', 'inherit'],
       timeout: TIMEOUT
     })
