@@ -1,4 +1,4 @@
-# Two members on Deno, on Bun, and on each together with Node.js, with the newest releases of both.
+# Two members on Deno, on Bun, and on each together with Node.js, with the newest and oldest releases of both.
 name: Runtimes
 on:
   schedule:
@@ -17,3 +17,4 @@ jobs:
         with: { node-version: 24, cache: npm }
       - run: npm ci
       - run: npm run runtimes
+      - run: npm run runtimes -- deno@2.7.8 bun@1.3.0
