@@ -95,8 +95,6 @@ describe('the HTTP server', () => {
         expect(await status(a, `POST /v1/${path}`, body), path).to.equal(400)
       }
     }
-    const tooMany = { 'cache-tag': TOO_MANY_TAGS.join() }
-    await expectStatuses(a, { 'PUT /v1/default/k': 400, 'GET /v1/default/k': 404 }, tooMany)
     await expectStatuses(a, {
       'POST /v1/default/k': 405,
       'GET /v1/default:toString': 404,

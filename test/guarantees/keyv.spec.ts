@@ -43,11 +43,12 @@ describe('groupcache/keyv', () => {
     }
   })
 
-  it('deleteMany() succeeds for more keys than may wait for one member', async () => {
+  it('deleteMany() succeeds for more keys than may wait for one member, and gets go on meanwhile', async () => {
     const [keyv] = atBoth(store => new Keyv({ store, throwOnErrors: true }))
     const keys = Array.from({ length: 40_000 }, (_, i) => `k${i}`)
     await keyv.set('k39999', 1)
-    expect([await keyv.deleteMany(keys), await keyv.get('k39999')]).to.deep.equal([true, undefined])
+    expect(await Promise.all([keyv.deleteMany(keys), keyv.get(keys.slice(-10))]))
+      .to.deep.equal([true, Array(10).fill(undefined)])
   })
 
   it('delete() waits no longer than maxWriteWait for a frozen owner', async () => {
