@@ -156,6 +156,11 @@ export const PAGES = [
     sections: [call('startMember'), call('CacheHandler'), call('useCacheHandler')]
   },
   {
+    file: 'unstorage.md',
+    title: '`groupcache/unstorage` and `groupcache/nitro`',
+    sections: [call('groupcacheDriver'), options('UnstorageOptions', 'Options of the driver'), call('nitroModule')]
+  },
+  {
     file: 'opentelemetry.md',
     title: '`groupcache/opentelemetry`',
     sections: [call('traceGroupcache'), options('TraceInit', 'Options')]
@@ -193,12 +198,15 @@ export const LEFT_OUT = {
   'DnsInit.random': undefined,
   'HostInit.clock': undefined,
   'PullInit.clock': undefined,
+  // these have a name too
+  default: undefined,
   // only the cache constructs errors
   KeyErrorInit: undefined,
   // the shapes of other libraries' objects
   AsyncMethodDecorator: undefined,
   DynamicModule: undefined,
   KeyvEntry: undefined,
+  UnstorageDriver: undefined,
   UseCacheHandler: undefined,
   Wrapped: undefined
 }

@@ -28,7 +28,7 @@ export class Config {
   constructor (env: Env, flags: FlagValues = {}, known = STORE_FLAGS) {
     const names = Object.keys(known).filter(name => name !== 'config')
     const path = flags.config ?? (env.GROUPCACHE_CONFIG || undefined)
-    const what = flags.config === undefined ? 'GROUPCACHE_CONFIG' : '--config'
+    const what = flags.config === undefined ? variableOf('config') : '--config'
     this.#env = env
     this.#flags = flags
     this.#variables = fromEnvironment(env, names)

@@ -9,6 +9,7 @@ import { LRUCache } from 'lru-cache'
 import { messageOf } from '../../base/errors.js'
 import { systemClock, within, type Timer } from '../../util/clock.js'
 import { warn } from '../../util/warnings.js'
+import { waitForRun } from '../run-wait.js'
 import type { Claim, Group, Size } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 import type { Revalidations } from './revalidations.js'
@@ -33,12 +34,6 @@ const MAX_PENDING = 10_000
 const PENDING_TTL = 600_000
 /** The most categories of entries whose duration this process remembers. */
 const MAX_CATEGORIES = 1_000
-/**
- * Others wait for an entry WAIT_FACTOR times as long as the last one of its category took, and at most MAX_WAIT
- * milliseconds.
- */
-const WAIT_FACTOR = 2
-const MAX_WAIT = 10_000
 /** Milliseconds to wait while another process stores an entry under the same key. */
 const LOCK_TIMEOUT = 15_000
 
@@ -183,7 +178,7 @@ export class Entries {
   }
 
   #timeoutOf ({ category, timeout }: LookupOptions<unknown>): number {
-    return Math.min(MAX_WAIT, Math.max(timeout, WAIT_FACTOR * (this.#durations.get(category) ?? 0)))
+    return waitForRun(timeout, this.#durations.get(category))
   }
 
   async #read<E> (key: string): Promise<E | undefined> {

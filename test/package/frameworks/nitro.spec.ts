@@ -1,109 +1,147 @@
-// The driver for unstorage in a Nitro server, set up as the README of the example says.
+// Servers of Nuxt and Nitro, built from the lines of docs/nuxt.md as they are printed.
 
 import { expect } from 'chai'
-import { spawn } from 'node:child_process'
+import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { copyFile, mkdtemp, rm } from 'node:fs/promises'
-import { pathToFileURL } from 'node:url'
-import { codeBlocks, readDocument, ROOT } from '../../support/documents.js'
+import { readFile, writeFile } from 'node:fs/promises'
+import { request } from 'undici'
 import { freePort } from '../../../examples/free-ports.js'
-import { Folder, execute } from '../../support/installed.js'
+import { codeBlocks, readDocument } from '../../support/documents.js'
+import { Folder, execute, hasRegistry } from '../../support/installed.js'
 import { leaveOut } from '../../support/leave-out.js'
 import { until } from '../../support/until.js'
-import type { ChildProcess } from 'node:child_process'
 
-const DRIVER = 'examples/unstorage/driver.js'
-/** The members stay on this machine. */
-const OPTIONS = { cluster: `nitro ${process.pid}`, listen: ['/ip4/127.0.0.1/tcp/0'] }
-const PAGES = Array.from({ length: 20 }, (_, i) => i)
-
-interface Driver {
-  setItem(key: string, value: string): Promise<void>
-  getItem(key: string): Promise<unknown>
-  dispose(): Promise<void>
+const SECRET = 'known only at run time'
+const PAGES = Array.from({ length: 20 }, (_, i) => `/blog/${i}`)
+/** With `CI` or `TEST`, Nitro 3 does not shut down gracefully. An inner npx would take npm's options for its own. */
+const ENV = {
+  ...process.env,
+  CI: undefined,
+  TEST: undefined,
+  NODE_ENV: undefined,
+  npm_config_call: undefined,
+  npm_config_package: undefined,
+  NUXT_TELEMETRY_DISABLED: '1',
+  HOST: '127.0.0.1',
+  GROUPCACHE_CLUSTER: `nitro ${process.pid}`,
+  GROUPCACHE_SECRET: SECRET,
+  GROUPCACHE_DISCOVERY: 'host'
 }
 
-describe('the driver for unstorage of the examples', function () {
-  this.timeout(600_000)
+const printed = (name: string): string =>
+  codeBlocks(readDocument('docs/nuxt.md')).find(({ code }) => code.startsWith(`// ${name}`))?.code as string
 
-  it('takes its options as Nitro gives them, with its own path among them', async () => {
-    // inside the package, where its own name leads to it
-    const folder = await mkdtemp(`${ROOT}.tmp-`)
-    await copyFile(ROOT + DRIVER, `${folder}/driver.js`)
-    const { default: create } = await import(pathToFileURL(`${folder}/driver.js`).href).finally(() =>
-      rm(folder, { recursive: true })
-    ) as { default: (options: object) => Driver }
-    const driver = create({ driver: './driver.js', ...OPTIONS, discovery: [] })
-    try {
-      await driver.setItem('key', 'value')
-      expect(await driver.getItem('key')).to.equal('value')
-    } finally {
-      await driver.dispose()
-    }
-  })
-
-  it('has two instances of Nitro share their pages, also after one of them has ended', async function () {
-    const { NITRO } = process.env
-    if (NITRO === undefined) {
-      return leaveOut(this, 'installing and building Nitro is slow: set NITRO=nitropack@2 or NITRO=nitro@3')
-    }
-    const printed = codeBlocks(readDocument('examples/unstorage/README.md')).filter(({ language }) => language === 'js')
-    // only Nitro 2 imports its functions by itself
-    const adapted = (code: string): string =>
-      (NITRO.startsWith('nitropack') ? code : code.replace('// Nitro 3: ', '')).replace(
-        "cluster: 'shop'",
-        JSON.stringify(OPTIONS).slice(1, -1)
-      )
-    const folder = await Folder.with(NITRO)
-    const servers: ChildProcess[] = []
-    try {
-      await folder.write({
-        ...Object.fromEntries(printed.map(({ code }) => [/^\/\/ (\S+)/.exec(code)?.[1] ?? '', adapted(code)])),
-        // a source of members does not fit into Nitro's configuration, which is JSON
-        'driver.js':
-          "import { host } from 'groupcache'\n" +
-          readDocument(DRIVER).replace(
-            'createGroupcache(options)',
-            'createGroupcache({ ...options, discovery: [host()] })'
-          ),
-        'routes/[id].js': adapted(
-          "// Nitro 3: import { defineCachedEventHandler } from 'nitro/runtime'\n" +
-            'export default defineCachedEventHandler(() => crypto.randomUUID(), { maxAge: 600 })'
-        )
-      })
-      await execute('npx', ['--no', 'nitro', 'build'], { cwd: folder.path })
-      const [a, b] = [await freePort(), await freePort()]
-      for (const port of [a, b]) {
-        servers.push(
-          spawn(process.execPath, ['.output/server/index.mjs'], {
-            cwd: folder.path,
-            env: { ...process.env, HOST: '127.0.0.1', PORT: `${port}` },
-            stdio: ['ignore', 'ignore', 'inherit']
-          })
-        )
-      }
-      const page = async (port: number, id: number | string): Promise<string> =>
-        await (await fetch(`http://127.0.0.1:${port}/${id}`, { headers: { connection: 'close' } })).text()
-      const pages = (port: number): Promise<string[]> => Promise.all(PAGES.map(id => page(port, id)))
-      let tries = 0
-      const isShared = async (id: string): Promise<boolean> => await page(a, id) === await page(b, id)
-      await until(() => isShared(`met${tries++}`).catch(() => false), {
-        what: 'the instances have one page',
-        timeout: 60_000
-      })
-      // Nitro stores a page after it has answered
-      await until(async () => String(await pages(a)) === String(await pages(b)), {
-        what: 'the instances have the same pages',
-        timeout: 60_000
-      })
-      const before = await pages(a)
-      const first = servers[0] as ChildProcess
-      first.kill('SIGTERM')
-      await once(first, 'exit')
-      expect(await pages(b)).to.deep.equal(before)
-    } finally {
-      for (const server of servers) server.kill('SIGKILL')
-      await folder.remove()
-    }
-  })
+/** Notes each run, and takes long enough for the requests of a stampede to overlap. */
+const PAGE = `import { appendFileSync } from 'node:fs'
+export default defineEventHandler(async () => {
+  appendFileSync('runs', '.')
+  await new Promise(resolve => setTimeout(resolve, 50))
+  return crypto.randomUUID()
+})`
+const routesIn = (folder: string, imports = ''): Record<string, string> => ({
+  [`${folder}routes/blog/[id].js`]: imports + PAGE,
+  [`${folder}routes/blog/new/[id].js`]: imports + PAGE,
+  [`${folder}api/purge.post.js`]: imports + printed('server/api/purge.post.js')
 })
+const IMPORTS = "import { defineHandler as defineEventHandler } from 'nitro'\n" +
+  "import { useKV as useStorage } from 'nitro/kv'\n"
+
+const FRAMEWORKS = {
+  Nuxt: {
+    packages: ['nuxt@4'],
+    program: 'nuxt/bin/nuxt.mjs',
+    files: { 'nuxt.config.ts': printed('nuxt.config.ts'), ...routesIn('server/') }
+  },
+  'Nitro 2': {
+    packages: ['nitropack@2'],
+    program: 'nitropack/dist/cli/index.mjs',
+    files: { 'nitro.config.ts': printed('nitro.config.ts for Nitro 2'), ...routesIn('') }
+  },
+  'Nitro 3': {
+    packages: ['nitro@latest', 'rolldown', 'unstorage@^2.0.0-beta.0'],
+    program: 'nitro/dist/cli/index.mjs',
+    files: { 'nitro.config.ts': printed('nitro.config.ts for Nitro 3'), ...routesIn('server/', IMPORTS) }
+  }
+}
+
+interface Server { readonly url: string, readonly child: ChildProcess }
+
+const text = async ({ url }: Server, path: string, method = 'GET'): Promise<string> => {
+  const { statusCode, body } = await request(url + path, { method, headers: { host: 'localhost' }, reset: true })
+  expect(statusCode, path).to.equal(200)
+  return body.text()
+}
+const pagesOf = (server: Server): Promise<string[]> => Promise.all(PAGES.map(path => text(server, path)))
+
+for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
+  describe(`servers of ${name}`, function () {
+    this.timeout(600_000)
+    let folder: Folder | undefined
+    const path = (): string => folder?.path as string
+    const servers: Server[] = []
+    /** Nuxt and Nitro 3 need a later Node.js than the package does. */
+    let node: string
+
+    const build = (): Promise<unknown> => execute(node, [`node_modules/${program}`, 'build'], { cwd: path(), env: ENV })
+
+    async function start (env = {}): Promise<Server> {
+      const port = await freePort()
+      const child = spawn(node, ['.output/server/index.mjs'], {
+        cwd: path(), env: { ...ENV, ...env, PORT: `${port}` }, stdio: ['ignore', 'ignore', 'inherit']
+      })
+      const server = { url: `http://127.0.0.1:${port}`, child }
+      servers.push(server)
+      // the processes begin with different handlers, which must not change the keys of their pages
+      const page = `/blog/${servers.length % 2 === 0 ? 'new/' : ''}port${port}`
+      await until(async () => await text(server, page) !== '', { what: 'the server answers' })
+      return server
+    }
+
+    before(async function () {
+      if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
+      folder = await Folder.with(...packages)
+      node = (await execute('npx', ['--yes', 'node@24', '-p', 'process.execPath'], { env: ENV })).stdout.trim()
+      await folder.write(files)
+      await build()
+    })
+    after(async () => {
+      for (const { child } of servers) child.kill('SIGKILL')
+      await folder?.remove()
+    })
+
+    it('have no secret in their build', async () => {
+      const search = await execute('grep', ['-rl', SECRET, '.output'], { cwd: path() }).catch((err: unknown) => err)
+      expect(search).to.include({ code: 1, stdout: '' })
+    })
+
+    it('run a page once in a stampede, hand it over at their end, and purge it', async () => {
+      const [first, second] = [await start(), await start()]
+      await writeFile(`${path()}/runs`, '')
+      const [pages, others] = await Promise.all([pagesOf(first), pagesOf(second)])
+      expect(others).to.deep.equal(pages)
+      const livePort = await freePort()
+      const third = await start({ GROUPCACHE_HTTP_PORT: `${livePort}` })
+      expect(await text({ ...third, url: `http://127.0.0.1:${livePort}` }, '/')).to.include('groupcache')
+      for (const { child } of [first, second]) {
+        child.kill('SIGTERM')
+        expect(await once(child, 'exit')).to.deep.equal([0, null])
+      }
+      expect(await pagesOf(third)).to.deep.equal(pages)
+      // the third has also run the page that showed its start
+      expect(await readFile(`${path()}/runs`, 'utf8')).to.have.length(PAGES.length + 1)
+      await text(third, '/api/purge', 'POST')
+      expect((await pagesOf(third)).filter(page => pages.includes(page))).to.deep.equal([])
+    })
+
+    it('share no page with another build, whose purge reaches them', async () => {
+      const old = await start()
+      const pages = await pagesOf(old)
+      await build()
+      const next = await start()
+      expect((await pagesOf(next)).filter(page => pages.includes(page))).to.deep.equal([])
+      expect(await pagesOf(old)).to.deep.equal(pages)
+      await text(next, '/api/purge', 'POST')
+      expect((await pagesOf(old)).filter(page => pages.includes(page))).to.deep.equal([])
+    })
+  })
+}

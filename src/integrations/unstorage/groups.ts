@@ -1,0 +1,23 @@
+// Opens the groups of a driver. Several drivers may share one.
+
+import { ofProcess } from '../../util/of-process.js'
+import type { Group, Size } from '../../base/types/group.js'
+import type { Groupcache } from '../../base/types/groupcache.js'
+
+/**
+ * Milliseconds after which a get misses instead of waiting for a silent owner. Rendering a page blocks a healthy owner
+ * too, but usually for less.
+ */
+const HEDGE = 200
+
+/** By cache and name. */
+const groups = ofProcess('unstorage groups', () => new WeakMap<object, Map<string, Group<unknown, undefined>>>())
+
+/** @throws DuplicateGroupError when the application has a group of this name */
+export function openGroup (cache: Groupcache, name: string, maxBytes: Size | undefined): Group<unknown, undefined> {
+  const known = groups.get(cache) ?? new Map<string, Group<unknown, undefined>>()
+  // keys may be the tokens of sessions
+  const group = known.get(name) ?? cache.group<unknown>(name, { maxBytes, hedge: HEDGE, privateKeys: true })
+  groups.set(cache, known.set(name, group))
+  return group
+}

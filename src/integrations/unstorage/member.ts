@@ -1,0 +1,43 @@
+// The members that drivers start. The drivers of one cluster share a member, because the environment names one port
+// for the process. It stops with the last of them.
+
+import { createGroupcache } from '../../index.js'
+import { ofProcess } from '../../util/of-process.js'
+import { memberOptions } from '../member-options.js'
+import type { Size } from '../../base/types/group.js'
+import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcache.js'
+
+/** Milliseconds. A framework was written for a cache that answers at once. */
+const MAX_WRITE_WAIT = 250
+
+export interface MemberUse {
+  readonly cache: Groupcache | PromiseLike<Groupcache>
+  /** The memory limit that the environment gives. */
+  readonly maxBytes?: Size | undefined
+  release? (): Promise<void>
+}
+
+interface SharedMember { readonly cache: Promise<StandaloneGroupcache>, users: number }
+
+/** By cluster. */
+const members = ofProcess('unstorage members', () => new Map<string | undefined, SharedMember>())
+
+/** @throws InvalidParametersError for a malformed variable */
+export function useMember (cluster: string | undefined): MemberUse {
+  const { node, maxBytes } = memberOptions({ cluster })
+  // with a quorum, callers must learn of a failed write
+  const defaults = node.quorum === undefined && { maxWriteWait: MAX_WRITE_WAIT }
+  const member = members.get(node.cluster) ?? { cache: createGroupcache({ ...defaults, ...node }), users: 0 }
+  members.set(node.cluster, member)
+  member.users++
+  return {
+    cache: member.cache,
+    maxBytes,
+    async release () {
+      if (--member.users > 0) return
+      members.delete(node.cluster)
+      // the calls that needed the member have reported a failed start
+      await member.cache.then(cache => cache.stop(), () => {})
+    }
+  }
+}

@@ -1,0 +1,70 @@
+// Fits the members of a Nitro server into its life: they join before it listens, and stop after its last request.
+
+import cluster from 'node:cluster'
+import { Config } from '../../base/config/config.js'
+import { messageOf } from '../../base/errors.js'
+import { defined } from '../../base/validation.js'
+import { warningsPrinted } from '../../util/signals.js'
+import { warn } from '../../util/warnings.js'
+import { groupcacheDriver } from './driver.js'
+import type { HttpServer } from '../http-server/index.js'
+import type { UnstorageOptions } from './options.js'
+import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcache.js'
+
+/** Milliseconds after which the server starts although it has not joined. Its calls of the storage go on waiting. */
+const MAX_START_DELAY = 5_000
+
+type NitroPlugin = (app: { hooks: { hook (name: 'close', listener: () => Promise<void>): unknown } }) => void
+
+/**
+ * Starts the members. Nitro 2 does not wait for a plugin, so the module of the plugin awaits this at its top level.
+ *
+ * @param hasWorkers - the primary process of `node:cluster` only supervises the servers
+ * @throws as {@link createGroupcache} and `cache.ready()`, which ends the process
+ * @internal
+ */
+export async function startForNitro (mounts: readonly UnstorageOptions[], hasWorkers: boolean): Promise<NitroPlugin> {
+  if (hasWorkers && cluster.isPrimary) return () => {}
+  const starting = start(mounts)
+  let timer: NodeJS.Timeout | undefined
+  const late = new Promise(resolve => { timer = setTimeout(resolve, MAX_START_DELAY) })
+  await Promise.race([starting, late]).finally(() => { clearTimeout(timer) })
+  // a later failure must end the process too, but Nitro only logs unhandled rejections
+  starting.catch(async (err: unknown) => {
+    warn('GROUPCACHE_NITRO', `the member could not be started: ${messageOf(err)}`)
+    await warningsPrinted()
+    process.exit(1)
+  })
+  return ({ hooks }) => { hooks.hook('close', async () => { await (await starting)() }) }
+}
+
+/** @returns a function that stops everything */
+async function start (mounts: readonly UnstorageOptions[]): Promise<() => Promise<void>> {
+  // the drivers that Nitro creates share these members
+  const caches = await Promise.all(mounts.map(options => groupcacheDriver(options).getInstance()))
+  const httpServer = await startHttpServer(caches[0] as Groupcache)
+  return async () => {
+    await httpServer?.close()
+    await Promise.all([...new Set(caches)].map(cache => (cache as StandaloneGroupcache).stop()))
+  }
+}
+
+/** Serves the live page and the command line, if the environment gives them a port. */
+async function startHttpServer (cache: Groupcache): Promise<HttpServer | undefined> {
+  const config = new Config(process.env)
+  const port = config.number('http-port')
+  if (port === undefined) return undefined
+  const options = defined({
+    host: config.string('http-host'),
+    token: config.secrets('token')[0]?.trim(),
+    allowedHosts: config.list('allowed-host'),
+    showValues: config.boolean('show-values')
+  })
+  const { createHttpServer } = await import('../http-server/index.js')
+  return createHttpServer({ ...options, cache, port, groups: 'all' }).catch((err: NodeJS.ErrnoException) => {
+    // usually another process of the application has the port, and its server covers the whole cluster
+    if (err.code !== 'EADDRINUSE') throw err
+    warn('GROUPCACHE_NITRO', `this process runs without the HTTP server: ${err.message}`)
+    return undefined
+  })
+}

@@ -1,0 +1,130 @@
+// The options of the driver. Nitro writes them into its build as JSON, so all that differs between deployments, and
+// all that is secret, comes from the environment instead.
+
+import { InvalidParametersError } from '@libp2p/interface'
+import { nameOption, numberOption, optionsObject, refuse } from '../../base/validation.js'
+import { groupSettings } from '../internals.js'
+import type { Size } from '../../base/types/group.js'
+import type { Groupcache } from '../../base/types/groupcache.js'
+
+/** The options of {@link groupcacheDriver}. */
+export interface UnstorageOptions {
+  /**
+   * The name of the cluster. The drivers of a process share one member for each cluster.
+   *
+   * @default `GROUPCACHE_CLUSTER`, or else one cluster for each application
+   * @example
+   * import groupcacheDriver from 'groupcache/unstorage'
+   *
+   * groupcacheDriver({ cluster: 'shop' })
+   */
+  cluster?: string | undefined
+  /**
+   * A cache of your own, or a promise of one, instead of `cluster` and the environment. Give it a `maxWriteWait`, or
+   * writes wait for a frozen process. `dispose()` does not stop it.
+   *
+   * @default none: the driver starts a member at its first call
+   * @example
+   * import groupcacheDriver from 'groupcache/unstorage'
+   *
+   * groupcacheDriver({ cache: createGroupcache({ cluster: 'shop', maxWriteWait: '250ms' }) })
+   */
+  cache?: Groupcache | PromiseLike<Groupcache> | undefined
+  /**
+   * The name of the group. Drivers with the same group share their keys, as with one Redis database.
+   *
+   * @default 'unstorage'
+   * @example
+   * import groupcacheDriver from 'groupcache/unstorage'
+   *
+   * groupcacheDriver({ group: 'previews' })
+   */
+  group?: string | undefined
+  /**
+   * The memory limit of the group in each process. If drivers share a group, that of the first one applies.
+   *
+   * @default `GROUPCACHE_MAX_BYTES`, or else 64 MiB
+   * @example
+   * import groupcacheDriver from 'groupcache/unstorage'
+   *
+   * groupcacheDriver({ maxBytes: '256MB' })
+   */
+  maxBytes?: Size | undefined
+  /**
+   * A prefix for all keys. The driver lists and clears only the keys under it.
+   *
+   * @default none
+   * @example
+   * import groupcacheDriver from 'groupcache/unstorage'
+   *
+   * groupcacheDriver({ base: 'shop' })
+   */
+  base?: string | undefined
+  /**
+   * The lifetime in seconds of a value that is set without a `ttl`. Here and there, 0 means no expiry.
+   *
+   * @default 0
+   * @example
+   * import groupcacheDriver from 'groupcache/unstorage'
+   *
+   * groupcacheDriver({ ttl: 3600 })
+   */
+  ttl?: number | undefined
+}
+
+/** What the module for Nitro adds to the options of a mount. */
+export interface NitroMount {
+  /** Differs for each build. */
+  readonly build: string
+  /** This is the mount `cache`, which has all entries of Nitro that name no other `base`. */
+  readonly isCache: boolean
+}
+
+/** @internal */
+export interface DriverSettings extends Omit<UnstorageOptions, 'group' | 'base' | 'ttl'> {
+  readonly group: string
+  /** Empty, or ends with a colon. */
+  readonly base: string
+  /** Milliseconds. */
+  readonly ttl: number
+  readonly nitro: NitroMount | undefined
+}
+
+const FROM_ENVIRONMENT = ['secret', 'discovery', 'listen', 'announce']
+
+/**
+ * @throws InvalidParametersError for a wrong option
+ * @internal
+ */
+export function driverSettings (given: UnstorageOptions & { driver?: string, nitro?: NitroMount }): DriverSettings {
+  const misplaced = FROM_ENVIRONMENT.find(name => Object.hasOwn(Object(given) as object, name))
+  if (misplaced !== undefined) {
+    const variable = `GROUPCACHE_${misplaced.toUpperCase()}`
+    throw new InvalidParametersError(`${misplaced}: expected it in the variable ${variable} at run time, got an option`)
+  }
+  // Nitro 2 passes the name of the driver too
+  const { cluster, cache, group = 'unstorage', maxBytes, base = '', ttl, nitro } =
+    optionsObject('options', given, ['cluster', 'cache', 'group', 'maxBytes', 'base', 'ttl', 'driver', 'nitro'])
+  if (cluster !== undefined) nameOption('cluster', cluster)
+  if (cache !== undefined) {
+    if (cluster !== undefined) refuse('cluster', 'none together with `cache`', cluster)
+    if (!['group', 'then'].some(name => typeof Reflect.get(Object(cache) as object, name) === 'function')) {
+      refuse('cache', 'a cache, or a promise of one', cache)
+    }
+  }
+  if (typeof base !== 'string') refuse('base', 'a string', base)
+  groupSettings({ maxBytes })
+  return { cluster, cache, group: nameOption('group', group), maxBytes, base: prefixOf(base), ttl: ttlOf(ttl), nitro }
+}
+
+/** Turns `/blog/2024` into `blog:2024:`, as unstorage does. */
+export function prefixOf (base: string): string {
+  return base.split(/[:/\\]/).filter(Boolean).map(segment => `${segment}:`).join('')
+}
+
+/** Turns a ttl of unstorage into milliseconds. Redis takes the seconds as a string too. */
+export function ttlOf (seconds: unknown, fallback = Infinity): number {
+  if (seconds === undefined || seconds === null) return fallback
+  const number = typeof seconds === 'string' && /^\d+$/.test(seconds) ? Number(seconds) : seconds
+  return 1_000 * numberOption('ttl in seconds', number, { fallback, min: 0, max: Infinity }) || Infinity
+}

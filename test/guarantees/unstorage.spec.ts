@@ -1,0 +1,166 @@
+// The driver for unstorage, and what it adds in Nitro. test/package/frameworks/nitro.spec.ts has the real frameworks.
+
+import { expect } from 'chai'
+import nitroModule from '../../src/integrations/nitro/index.js'
+import groupcacheDriver from '../../src/integrations/unstorage/index.js'
+import { rejection } from '../support/thrown.js'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
+import { sleep } from '../support/virtual-time.js'
+import type { UnstorageDriver, UnstorageOptions } from '../../src/integrations/unstorage/index.js'
+
+const NAMES = ['a', 'b', 'c'] as const
+type Name = typeof NAMES[number]
+const PAGE = 'nitro:routes:_:index.json'
+const FUNCTION = 'nitro:functions:price:.json'
+
+/** Runs the module on the options of a build. */
+function configured (mount: object, more: object = {}): { storage: { cache: object }, plugins: string[] } {
+  const storage = { cache: { driver: 'groupcache/unstorage', ...mount } }
+  const options = { dev: false, preset: 'node-server', storage, plugins: [], virtual: {}, ...more }
+  nitroModule.setup({ options })
+  return options
+}
+const newBuild = (): object => configured({}).storage.cache
+
+async function timeOf (work: Promise<unknown>): Promise<number> {
+  const begin = Date.now()
+  await work
+  return Date.now() - begin
+}
+
+describe('the driver for unstorage', () => {
+  useVirtualTime()
+  let cluster: VirtualCluster<Name>
+  let runs: number
+
+  async function drivers (options: object = {}): Promise<Record<Name, UnstorageDriver>> {
+    const all = NAMES.map(name => [name, groupcacheDriver({ ...options, cache: cluster.member(name) })] as const)
+    await Promise.all(all.map(([, driver]) => driver.getInstance()))
+    await sleep(500)
+    return Object.fromEntries(all) as Record<Name, UnstorageDriver>
+  }
+
+  /** One call of a function that Nitro caches for a minute, and then renews in the background. */
+  async function call (driver: UnstorageDriver, key: string, took = 100): Promise<number> {
+    const entry = JSON.parse(await driver.getItem(key) ?? '{}') as { value?: number, mtime?: number }
+    if (Date.now() - (entry.mtime ?? 0) <= 60_000) return entry.value as number
+    const [expires, value] = [Date.now() + 60_000, ++runs]
+    await sleep(took)
+    await driver.setItem(key, JSON.stringify({ expires, value, mtime: Date.now() }))
+    return entry.value ?? value
+  }
+  const stampede = (all: Record<Name, UnstorageDriver>, key: string, took?: number): Promise<number[]> =>
+    Promise.all(NAMES.map(name => call(all[name], key, took)))
+
+  beforeEach(async () => {
+    cluster = await startCluster([...NAMES], { maxWriteWait: 250 })
+    runs = 0
+  })
+
+  it('takes `base` and `ttl` as the Redis driver does', async () => {
+    const [{ a, b }, { c: whole }] = [await drivers({ base: 'shop:', ttl: 2 }), await drivers()]
+    await Promise.all([a.setItem('menu', 'x', { ttl: 0 }), a.setItem('offer', 'x'), a.setItem('day', 'x', { ttl: 9 })])
+    await whole.setItem('shopping', 'x')
+    expect(await b.getKeys()).to.have.members(['menu', 'offer', 'day'])
+    await sleep(2_000)
+    expect(await whole.getKeys('shop')).to.have.members(['shop:menu', 'shop:day'])
+    expect([await b.getItem('menu'), await b.getItem('offer'), await b.hasItem('day')]).to.deep.equal(['x', null, true])
+    await b.clear()
+    expect(await whole.getKeys()).to.deep.equal(['shopping'])
+  })
+
+  it('answers at once while a member is silent, and clears a base there too', async () => {
+    const { a, c } = await drivers()
+    const keysOf = (base: string): string[] => Array.from({ length: 12 }, (_, i) => `${base}:${i}:index`)
+    const [blog, others] = [keysOf('pages:blog'), keysOf('pages:blogroll')]
+    await Promise.all([...blog, ...others].map(key => a.setItem(key, 'old')))
+    cluster.isolate('c')
+    expect(await timeOf(Promise.all(blog.flatMap(key => [a.getItem(key), a.hasItem(key)])))).to.be.below(500)
+    expect(await timeOf(a.clear('pages:blog:'))).to.be.below(500)
+    cluster.heal()
+    await sleep(10_000)
+    expect(await c.getKeys('pages')).to.have.members(others)
+  })
+
+  it('leaves a cache that it was given running, and refuses calls after `dispose`', async () => {
+    const driver = groupcacheDriver({ cache: Promise.resolve(cluster.member('a')) })
+    await driver.setItem('key', 'value')
+    await driver.dispose()
+    expect((await rejection(driver.getItem('key'))).name).to.equal('NotStartedError')
+    expect(await groupcacheDriver({ cache: cluster.member('a') }).getItem('key')).to.equal('value')
+  })
+
+  it('in Nitro, has one process run a missing entry, also after a purge, and renew a stale one', async () => {
+    const all = await drivers(newBuild())
+    expect(await stampede(all, PAGE)).to.deep.equal([1, 1, 1])
+    await all.a.clear('nitro:routes')
+    expect(await stampede(all, PAGE)).to.deep.equal([2, 2, 2])
+    await sleep(60_001)
+    expect(await stampede(all, PAGE)).to.deep.equal([2, 2, 2])
+    await sleep(100)
+    expect([...await stampede(all, PAGE), runs]).to.deep.equal([3, 3, 3, 3])
+  })
+
+  it('in Nitro, waits half a second for an entry that is not stored, and only once', async () => {
+    const { a, b, c } = await drivers(newBuild())
+    expect(await timeOf(a.getItem(PAGE))).to.be.below(50)
+    expect(await timeOf(b.getItem(PAGE))).to.be.within(400, 550)
+    for (const driver of [a, b, c]) expect(await timeOf(driver.getItem(PAGE))).to.be.below(50)
+  })
+
+  it('in Nitro, waits longer for a function that was slow before', async () => {
+    const all = await drivers(newBuild())
+    await stampede(all, FUNCTION, 2_000)
+    await all.a.removeItem(FUNCTION)
+    runs = 0
+    expect(await stampede(all, FUNCTION, 2_000)).to.deep.equal([1, 1, 1])
+  })
+
+  it('in Nitro, does not wait for a silent member, even one that runs a slow function', async () => {
+    const all = await drivers(newBuild())
+    const { a, c } = all
+    await stampede(all, PAGE, 2_000)
+    const keys = Array.from({ length: 24 }, (_, i) => `nitro:routes:_:${i}.json`)
+    await Promise.all(keys.slice(12).map(key => c.getItem(key)))
+    cluster.isolate('c')
+    expect(await timeOf(Promise.all(keys.map(key => a.getItem(key))))).to.be.below(500)
+  })
+
+  it('in Nitro, shares all but the pages between builds, and removes from all builds', async () => {
+    const [{ a: old }, { b: next }] = [await drivers(newBuild()), await drivers(newBuild())]
+    const pages = [PAGE, 'blog:_:index.json', 'nuxt:payload:index']
+    const shared = [FUNCTION, 'nitrofunctions.hash:price:.json', 'settings.json']
+    const keptBy = async (driver: UnstorageDriver): Promise<string[]> => {
+      const found = await Promise.all([...pages, ...shared].map(key => driver.hasItem(key)))
+      return [...pages, ...shared].filter((_, i) => found[i])
+    }
+    for (const key of [...pages, ...shared]) await old.setItem(key, 'old')
+    expect([await keptBy(old), await keptBy(next)]).to.deep.equal([[...pages, ...shared], shared])
+    expect(await next.getKeys()).to.have.members([...pages, ...shared])
+    // Nitro 3 invalidates an entry by setting null
+    await Promise.all([next.removeItem(PAGE), next.setItem('blog:_:index.json', 'null'), next.clear('nuxt')])
+    expect(await keptBy(old)).to.deep.equal(shared)
+  })
+})
+
+describe('the options of the driver for unstorage', () => {
+  it('are refused when they are wrong, also during a build of Nitro', () => {
+    for (const [options, message] of [
+      [{ secret: 'hidden' }, /^secret: expected it in the variable GROUPCACHE_SECRET at run time, got an option$/],
+      [{ url: 'redis:' }, /expected options among/],
+      [{ ttl: '1h' }, /^ttl in seconds: expected a number/],
+      [{ maxBytes: 'much' }, /^maxBytes: expected/],
+      [{ cache: {} }, /^cache: expected a cache/]
+    ] as const) {
+      expect(() => groupcacheDriver(options as UnstorageOptions)).to.throw(message)
+      expect(() => configured(options)).to.throw(message)
+    }
+    expect(() => configured({ driver: 'redis' })).to.throw("expected a mount with the driver 'groupcache/unstorage'")
+  })
+
+  it('join no cluster in the development server, or while prerendering', () => {
+    for (const more of [{ dev: true }, { preset: 'nitro-prerender' }]) {
+      expect(configured({}, more)).to.deep.include({ storage: { cache: { driver: 'memory' } }, plugins: [] })
+    }
+  })
+})
