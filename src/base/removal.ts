@@ -2,6 +2,8 @@
 // previous values in all members, and the protocol calls that part a removal. So a `Removal` also carries the
 // invalidation of a set.
 
+import { ANY_TAG } from '../util/reserved-tags.js'
+
 /** Names values of one group. With `isExpiry`, an owned value stays as a stale one. */
 export type Invalidation =
   | { readonly kind: 'keys', readonly keys: readonly string[], readonly isExpiry?: true }
@@ -20,9 +22,14 @@ export const EVERY_GROUP = ''
 export function concerns (removal: Removal, key: string, tags: readonly string[]): boolean {
   switch (removal.kind) {
     case 'all': return true
-    case 'tag': return tags.includes(removal.tag)
+    case 'tag': return coveredTags(removal).some(tag => tags.includes(tag))
     case 'keys': return removal.keys.includes(key)
   }
+}
+
+/** The removal of a tag covers the values that have one of these tags. */
+export function coveredTags ({ tag }: { readonly tag: string }): readonly string[] {
+  return [tag, ANY_TAG]
 }
 
 /** The keys that a removal names, or its tag; the group's name stands for all of it. */

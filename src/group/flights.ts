@@ -5,9 +5,8 @@
 // not kept. For the removal of a tag, see tag-log.ts.
 
 import { AbortError } from '@libp2p/interface'
-import { isExpiry, type Removal } from '../base/removal.js'
+import { coveredTags, isExpiry, type Removal } from '../base/removal.js'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
-import { ANY_TAG } from '../util/reserved-tags.js'
 import { TagLog } from './tags/tag-log.js'
 import type { Bar } from '../invalidation/broadcast/bars.js'
 import type { Content } from '../store/types.js'
@@ -281,7 +280,7 @@ export class Flights<F extends Flight = Flight> {
     if (this.byKey.size === 0) return
     if (removal?.kind === 'tag') {
       this.serial++
-      for (const tag of [removal.tag, ANY_TAG]) this.log.add(tag, isExpiry(removal) ? 'stale' : 'removed', this.serial)
+      for (const tag of coveredTags(removal)) this.log.add(tag, isExpiry(removal) ? 'stale' : 'removed', this.serial)
       return
     }
     for (const flight of this.all(removal?.kind === 'keys' ? removal.keys : undefined)) {

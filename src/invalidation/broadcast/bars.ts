@@ -2,9 +2,8 @@
 // gets from them meanwhile may be outdated, and so may a value that it builds from one. So a flight that begins under a
 // bar treats the removal as if it had arrived right after the flight began. machine.ts raises and lifts the bars.
 
-import { EVERY_GROUP, type Announced } from '../../base/removal.js'
+import { EVERY_GROUP, coveredTags, type Announced } from '../../base/removal.js'
 import { addTo, deleteFrom, getOrInsert } from '../../util/limits.js'
-import { ANY_TAG } from '../../util/reserved-tags.js'
 
 /** What a removal does to a value: an expiry makes it stale. */
 export type Effect = 'stale' | 'removed'
@@ -107,7 +106,7 @@ function indexOf (removals: readonly Announced[]): Map<string, GroupBar> {
     const named = getOrInsert(index, removal.group, () => new GroupBar())
     if (removal.kind !== 'tag') named.isWhole = true
     else {
-      for (const tag of [removal.tag, ANY_TAG]) {
+      for (const tag of coveredTags(removal)) {
         if (named.tags.get(tag) !== 'removed') named.tags.set(tag, removal.isExpiry === true ? 'stale' : 'removed')
       }
     }

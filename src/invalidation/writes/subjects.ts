@@ -1,9 +1,8 @@
 // A subject is a key, a tag or a whole group. A removal covers a value exactly if they have a subject in common, so an
 // index by subject finds the one from the other. `concerns` in base/removal.ts is the rule itself.
 
-import { EVERY_GROUP, type Removal } from '../../base/removal.js'
+import { EVERY_GROUP, coveredTags, type Removal } from '../../base/removal.js'
 import { deleteFrom, getOrInsert } from '../../util/limits.js'
-import { ANY_TAG } from '../../util/reserved-tags.js'
 
 export type Subject = readonly [kind: Removal['kind'], group: string, name: string]
 
@@ -13,7 +12,7 @@ export function subjectsOf (removals: readonly Removal[]): Subject[] {
   for (const removal of removals) {
     const { group } = removal
     if (removal.kind === 'keys') for (const key of removal.keys) subjects.push(['keys', group, key])
-    else if (removal.kind === 'tag') subjects.push(['tag', group, removal.tag], ['tag', group, ANY_TAG])
+    else if (removal.kind === 'tag') for (const tag of coveredTags(removal)) subjects.push(['tag', group, tag])
     else subjects.push(['all', group, ''])
   }
   return subjects
