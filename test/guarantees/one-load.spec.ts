@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { CountingOrigin, INVALIDATIONS } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { abortedAfter, duration, sleep } from '../support/virtual-time.js'
 import type { Located } from '../../src/index.js'
 
 describe('one load for the cluster:', () => {
@@ -89,6 +89,19 @@ describe('one load for the cluster:', () => {
       for (const err of await Promise.all(aborted)) expect(err.message).to.equal('mine')
       await origin.finish()
       expect([origin.aborted, groups.b.peek(key)]).to.deep.equal([[true], undefined])
+    })
+
+    it(`a stuck load that ignores its signal becomes overdue when its last caller ${where} aborts`, async () => {
+      const cluster = await sharedCluster('a', 'b', 'c')
+      const stuck = Promise.withResolvers<string>()
+      let queries = 0
+      const groups = await cluster.group({ load: () => ++queries === 2 ? stuck.promise : sleep(10).then(() => 'v') })
+      const [known, key] = cluster.keys(2, 'b') as [string, string]
+      await groups[name].get(known)
+      await rejection(groups[name].get(key, abortedAfter(10)))
+      expect(await duration(groups.c.get(key))).to.be.within(1_400, 1_800)
+      expect(queries).to.equal(3)
+      stuck.resolve('v')
     })
   }
 
