@@ -11,9 +11,10 @@ export function warnOfLoader (code: string, group: string, problem: string): voi
 
 /** @param source - the group of the read that has failed */
 export function warnOfCaughtError (group: string, source: string): void {
-  warnOfLoader('GROUPCACHE_CAUGHT_ERROR', group, `has caught an error of ${show(source)}, so its result is cached for ` +
-    'only a second, and so is every value that is built from it. That is meant for an outage. If the error is normal, ' +
-    `such as a missing file, catch it inside the function of ${show(source)}, and return null instead`)
+  const problem = `has caught an error of ${show(source)}, so its result is cached for only a second, and so is ` +
+    'every value that is built from it. That is meant for an outage'
+  const advice = `If the error is normal, such as a missing file, let ${show(source)} catch it and return null`
+  warnOfLoader('GROUPCACHE_CAUGHT_ERROR', group, `${problem}. ${advice}`)
 }
 
 /**

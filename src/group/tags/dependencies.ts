@@ -3,7 +3,8 @@
 //
 // A shared queue may run a read in the async context of another caller. The only evidence of that is a late read: one
 // that ends after the load of its context has succeeded. The read may really belong to any running load, so all of them
-// inherit its tags. That does not hold for a load that has caught a failed read: `Promise.all` leaves the others running.
+// inherit its tags. A load that has caught a failed read gives no such evidence, because `Promise.all` leaves the other
+// reads running.
 
 import { isAnswer, show } from '../../base/errors.js'
 import { MAX_TAGS } from '../../util/constants.js'
