@@ -48,7 +48,7 @@ export async function checkQuotes (client: Client, group: string, key: string): 
   if (found?.problem === undefined && !isFoundInQuotes) return
   throw new CliError(
     `key: ${JSON.stringify(group)} is a memoized function, so expected its arguments as JSON without spaces, with ` +
-      `strings in double quotes. A shell drops those unless single quotes surround them, as in '"ada"' or '7,"USD"'`,
+      'strings in double quotes. A shell drops those unless single quotes surround them, as in \'"ada"\'',
     1
   )
 }
