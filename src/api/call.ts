@@ -10,7 +10,7 @@ import { AbortError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { Batch, type GetReport, type WaitOptions } from '../group/gets/batch.js'
 import { MISS } from '../store/group-store.js'
-import { Caller } from '../util/caller.js'
+import { MakerCaller } from '../util/caller.js'
 import { outsideButTraced } from '../util/outside.js'
 import { warnOfInference } from '../base/context-option.js'
 import { getUnshared, patiently } from './uncached.js'
@@ -35,7 +35,7 @@ export interface PendingCall<V> {
 
 export function finishCall<V> (group: CacheGroup<V>, call: PendingCall<V>): Promise<V> {
   const { maker } = call
-  const caller = new Caller()
+  const caller = new MakerCaller()
   return maker instanceof Promise
     ? maker.then(maker => new RunningCall(group, call, maker, caller).finish())
     : new RunningCall(group, call, maker, caller).finish()
@@ -46,9 +46,9 @@ class RunningCall<V> {
   private readonly group: CacheGroup<V>
   private readonly call: PendingCall<V>
   private readonly maker: Maker<V>
-  private readonly caller: Caller
+  private readonly caller: MakerCaller
 
-  constructor (group: CacheGroup<V>, call: PendingCall<V>, maker: Maker<V>, caller: Caller) {
+  constructor (group: CacheGroup<V>, call: PendingCall<V>, maker: Maker<V>, caller: MakerCaller) {
     this.group = group
     this.call = call
     this.maker = maker

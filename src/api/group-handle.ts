@@ -12,7 +12,7 @@ import { ageOf, locate } from '../group/gets/locate.js'
 import { unstoredValue, untilOwnerIsCurrent } from '../group/gets/own-writes.js'
 import { MISS } from '../store/group-store.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
-import { Caller } from '../util/caller.js'
+import { MakerCaller } from '../util/caller.js'
 import { within } from '../util/clock.js'
 import { detached } from '../util/strings.js'
 import { contextOption, inferenceOfClosure, warnOfInference } from '../base/context-option.js'
@@ -307,14 +307,14 @@ export class GroupHandle<V> implements Group<V> {
     if (isCounted) group.counts.gets++
     let claim: Claim<V> | undefined
     const { isInWrite } = this
-    const caller = new Caller()
+    const caller = new MakerCaller()
     const hold = (turn: Turn): void => { claim = this.#claimOf(key, turn, isInWrite, caller) }
     const batch = new Batch(group.reader, [key], 'value', report, { purpose: 'lock', hold })
     const value = await batch.run(wait, now) as V
     return claim ?? { value }
   }
 
-  #claimOf (key: string, turn: Turn, isOfWrite: boolean, caller: Caller): Claim<V> {
+  #claimOf (key: string, turn: Turn, isOfWrite: boolean, caller: MakerCaller): Claim<V> {
     const { encoder, clock, settings, reads } = this.#group
     let isOver = false
     /** @returns whether the claim was still open */
@@ -333,7 +333,7 @@ export class GroupHandle<V> implements Group<V> {
         const made = { bytes: encoder.encode(key, value), ...this.#valueOptions(key, options), format: encoder.format }
         noteWritten(reads, made.tags)
         // the value may have been made from uncommitted rows, or through another request's connection
-        if (isOfWrite || this.isInWrite || caller.isInLateCall || new Caller().isInLateCall) release()
+        if (isOfWrite || this.isInWrite || caller.isInLateCall || new MakerCaller().isInLateCall) release()
         return end() && await untilAborted(options.signal, Promise.resolve(turn.settle(made))) !== 'no'
       },
       release

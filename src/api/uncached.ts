@@ -7,7 +7,7 @@ import { lifetime, tagsOption } from '../base/validation.js'
 import { unstoredValue } from '../group/gets/own-writes.js'
 import { currentDependencies, noteRead } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
-import { Caller } from '../util/caller.js'
+import { MakerCaller } from '../util/caller.js'
 import { within } from '../util/clock.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { WaitOptions } from '../group/gets/batch.js'
@@ -73,7 +73,7 @@ export function getUnshared<V> (
   group: GroupState<V>, key: string, maker: Maker<V>, cachedValues: 'none' | 'untagged' | 'all',
   wait: WaitOptions | undefined, onMake?: () => void
 ): Promise<V> {
-  const caller = new Caller()
+  const caller = new MakerCaller()
   // the maker's nested calls may be stored, and must know when they are late
   const make: Maker<V>['make'] = (context, unshare) =>
     caller.run(() => maker.make(context, unshare), undefined, maker.mayFinishAlone)

@@ -10,20 +10,20 @@ import { OnDemandContext } from './on-demand-context.js'
 import { hasRequestContext } from './outside.js'
 
 /** One run of such a function. */
-interface Run {
-  readonly caller: Caller
+interface MakerRun {
+  readonly caller: MakerCaller
   /** 'answered': it has returned a value in time, so it is never late. 'over': it has ended in any other way. */
   state: 'running' | 'answered' | 'over'
 }
 
-const context = new OnDemandContext<Run>()
+const context = new OnDemandContext<MakerRun>()
 
-/** Create this in the async context of the call. */
-export class Caller {
+/** The caller of such a function. Create it in the async context of the call. */
+export class MakerCaller {
   /** Set this to false when the call has ended. */
   isWaiting = true
   /** The run that makes the call. One that has ended does not count: a queue or socket may keep its context forever. */
-  readonly #around: Run | undefined
+  readonly #around: MakerRun | undefined
 
   constructor () {
     const run = context.current
@@ -45,7 +45,8 @@ export class Caller {
     make: () => V | PromiseLike<V>, onEnd?: (isLate: boolean, hasFailed: boolean) => void, mayFinishAlone = false
   ): Promise<V> {
     // a function that outlasts its caller safely needs no context, which slows down every await on Node.js 20 and 22
-    const run: Run | undefined = mayFinishAlone && !hasRequestContext() ? undefined : { caller: this, state: 'running' }
+    const needsCaller = !mayFinishAlone || hasRequestContext()
+    const run: MakerRun | undefined = needsCaller ? { caller: this, state: 'running' } : undefined
     const end = (hasFailed: boolean): void => {
       const isLate = (run !== undefined && !this.isWaiting) || this.isInLateCall
       if (run !== undefined) {

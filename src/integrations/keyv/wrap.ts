@@ -7,7 +7,7 @@ import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-g
 import { warnOfWrongOptions } from './wrong-options.js'
 import { countedAs } from './wrap-reads.js'
 import { lifetime, lifetimeOption, optionsObject, refuse } from '../../base/validation.js'
-import { Caller } from '../../util/caller.js'
+import { MakerCaller } from '../../util/caller.js'
 import { systemClock, within } from '../../util/clock.js'
 import { DEFAULT_LOAD_TIMEOUT } from '../../util/constants.js'
 import { contextOption, inferenceOfClosure, warnOfInference, type Inference } from '../../base/context-option.js'
@@ -113,7 +113,7 @@ export async function wrap<T> (
   const read = async (counted: Counted = 'nothing'): Promise<FoundEntry | undefined> =>
     (await countedAs(counted, store, key, () => keyv.getRaw(key)).catch(() => undefined)) as FoundEntry | undefined
 
-  const caller = new Caller()
+  const caller = new MakerCaller()
   /** The outcome of `make`, if it was late and so is for this caller alone. */
   let unshared: Promise<T> | undefined
 
