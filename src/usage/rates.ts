@@ -52,8 +52,8 @@ export function totalOf ({ groups }: Pick<Figures, 'groups'>): Totals {
   return total
 }
 
-/** A get counts when it begins, and its miss when it ends. So the misses of a period may include earlier gets. */
-export function missesOf (counted: number, gets: number): number {
+/** A get counts when it begins, and its miss or failure when it ends. So a period may have those of earlier gets. */
+export function atMostGets (counted: number, gets: number): number {
   return Math.min(counted, gets)
 }
 
@@ -81,7 +81,13 @@ export class RateSum {
 
   done (): Rates {
     const { rates } = this
-    return { ...rates, misses: missesOf(rates.misses, rates.gets), median: this.#within(0.5), p99: this.#within(0.99) }
+    return {
+      ...rates,
+      failedGets: atMostGets(rates.failedGets, rates.gets),
+      misses: atMostGets(rates.misses, rates.gets),
+      median: this.#within(0.5),
+      p99: this.#within(0.99)
+    }
   }
 
   /** Milliseconds within which a share of the callers had their value. */

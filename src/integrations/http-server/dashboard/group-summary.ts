@@ -1,6 +1,6 @@
 // Adds up the figures of each group over all members.
 
-import { MAX_GROUPS, missesOf, type Figures, type GroupFigures } from '../../../usage/index.js'
+import { MAX_GROUPS, atMostGets, type Figures, type GroupFigures } from '../../../usage/index.js'
 import { groupBy, sumBy, topKeys } from './aggregate.js'
 import { RANKS, groupFindings, type Finding, type GroupTotal } from './health.js'
 import type { FiguresPair } from './history.js'
@@ -55,9 +55,9 @@ export function summarizeGroups (members: readonly FiguresPair[], previous: Grou
       gets: rate('gets'),
       hits: rate('mainHits') + rate('hotHits'),
       foundGets: rate('foundGets'),
-      failedGets: rate('failedGets'),
+      failedGets: atMostGets(rate('failedGets'), rate('gets')),
       loads: rate('loads'),
-      misses: missesOf(rate('emptyGets'), rate('gets')),
+      misses: atMostGets(rate('emptyGets'), rate('gets')),
       loadErrors: rate('loadErrors'),
       hedgedGets: rate('hedgedGets'),
       evictions: rate('evictions'),

@@ -110,7 +110,7 @@ function problemsOf (groups: ClusterFacts['groups']): Finding[] {
 
 function activityOf ({ gets, failedGets, loads, misses }: ClusterFacts['rates']): string {
   if (gets < IDLE) return 'There are no gets at the moment.'
-  const unanswered = Object.entries({ fail: Math.min(gets, failedGets), miss: misses })
+  const unanswered = Object.entries({ fail: failedGets, miss: misses })
     .flatMap(([verb, rate]) => rate < IDLE ? [] : `, ${count(rate)} of which ${verb}`)
   const asked = `${count(gets)} gets per second${unanswered.join('')}`
   if (loads >= IDLE) return `${asked}, and ${plural(loads, 'load')} from the database.`
