@@ -29,6 +29,7 @@ import { availableMemory } from '../util/available-memory.js'
 import { setRealTimeout, systemClock, type Timer } from '../util/clock.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
 import { outside } from '../util/outside.js'
+import { onProcessEnd } from '../util/process-end.js'
 import { machineUptime } from '../util/system-facts.js'
 import { deduplicated, warnOnce } from '../util/warnings.js'
 import { notStarted, show } from '../base/errors.js'
@@ -91,6 +92,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   /** How many callers wait in {@link ready}, or for the writes of a stop. */
   #waiting = 0
   #isLeaving = false
+  #removeExitListener: (() => void) | undefined
 
   readonly #lifecycle = new Lifecycle({
     listen: () => this.#listen(),
@@ -405,6 +407,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     // 2. The node cannot listen, and is stopped.
     // 3. join() returns. Discovery would start, and nothing would stop it.
     if (!await this.#cluster.join()) return
+    this.#removeExitListener = onProcessEnd('exit', () => { this.#cluster.leaveAtExit() })
     this.#writes.isAccepting = true
     await this.#sources.start()
     this.#readiness.search.begin(this.#settings.discovery.length > 0)
@@ -465,6 +468,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   async #end (): Promise<void> {
+    this.#removeExitListener?.()
     this.#writes.isAccepting = false
     this.#readiness.fail(new NotStartedError('the node was stopped'))
     this.#monitor.figures.stop()
@@ -479,11 +483,6 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     }
     this.#memory.clear()
     for (const group of this.#groups.values()) group.close()
-  }
-
-  /** See {@link Cluster.leaveAtExit}. */
-  protected leaveAtExit (): void {
-    this.#cluster.leaveAtExit()
   }
 
   /** Leaves without notifying anyone, and hands over nothing. Call {@link stop} next. */

@@ -30,7 +30,7 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
   constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean) {
     super(components, init, mayJoin)
     this.#components = components
-    this.#hold = new EventLoopHold(components, { isCalled: () => this.isCalled, onExit: () => { this.leaveAtExit() } })
+    this.#hold = new EventLoopHold(components, () => this.isCalled)
     const { peerStore, connectionManager, logger } = components
     const isPresent = (peer: PeerId): boolean =>
       this.members.some(member => member.peerId.equals(peer)) || connectionManager.getConnections(peer).length > 0

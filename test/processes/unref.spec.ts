@@ -25,12 +25,24 @@ describe('a process whose cache was unref()ed', () => {
     expect(await run(cluster, addressOf(node), LOOPBACK)).to.equal('8 values')
   })
 
-  it('says goodbye as it exits', async () => {
-    const node = await startNode({ cluster: `unref-goodbye-${process.pid}` })
-    node.group('g', { load: key => key })
-    const end = Promise.race(['member:leave', 'member:fail'].map(type => once(node, type).then(() => type)))
-    await run(node.cluster, addressOf(node), LOOPBACK)
-    expect(await end).to.equal('member:leave')
+  for (const [how, code] of [['return', 0], ['exit', 0], ['throw', 1]] as const) {
+    it(`says goodbye as it exits by "${how}"${how === 'return' ? '' : ', even after ref()'}`, async () => {
+      const node = await startNode({ cluster: `unref-goodbye-${process.pid}` })
+      node.group('g', { load: key => key })
+      const end = Promise.race(['member:leave', 'member:fail'].map(type => once(node, type).then(() => type)))
+      const exitCode = await run(node.cluster, addressOf(node), LOOPBACK, how)
+        .then(() => 0, (err: unknown) => (err as { code: number }).code)
+      expect([await end, exitCode]).to.deep.equal(['member:leave', code])
+    })
+  }
+
+  it('has no more listeners for its end with many caches than with one', async () => {
+    const counts: string[] = []
+    for (let i = 0; i < 3; i++) {
+      (await startNode({ cluster: `unref-many-${process.pid}` })).unref()
+      counts.push(`${process.listenerCount('beforeExit')} ${process.listenerCount('exit')}`)
+    }
+    expect(new Set(counts).size).to.equal(1)
   })
 
   it('stops the cache and exits by itself, also with multicast discovery', async () => {

@@ -1,5 +1,5 @@
 // A script that asks another process for values, and is done. Run with tsx: cluster; 'mdns', 'host' or the address of
-// the other process; an address of its own; and 'stop' to stop the node at the end.
+// the other process; an address of its own; and how it ends, if not by itself: 'stop', 'exit' or 'throw'.
 
 import { bootstrap, createGroupcache, host, mdns } from '../../src/index.js'
 
@@ -13,6 +13,9 @@ const keys = Array.from({ length: 8 }, (_, i) => `${i}`)
 const values = await group.getMany(keys)
 await group.remove('3')
 process.stdout.write(`${values.length} values`)
+if (end === 'exit' || end === 'throw') cache.ref()
+if (end === 'exit') process.exit()
+if (end === 'throw') throw new Error('the script has failed')
 if (end === 'stop') {
   await cache.stop()
   process.stdout.write(', handed over')

@@ -3,6 +3,7 @@
 // yamux's. If a later version keeps them elsewhere, the process runs on until the node is stopped.
 
 import { systemClock } from '../../util/clock.js'
+import { onProcessEnd } from '../../util/process-end.js'
 import type { GroupcacheComponents } from '../../base/types/groupcache.js'
 import type { Connection } from '@libp2p/interface'
 
@@ -19,13 +20,6 @@ interface Parts extends Omit<GroupcacheComponents, 'pubsub'> {
   }
 }
 
-interface HeldNode {
-  /** Whether a call waits for this node. The process keeps running while one does. */
-  readonly isCalled: () => boolean
-  /** The process is exiting because nothing keeps it running. No timer or I/O callback runs after this. */
-  readonly onExit: () => void
-}
-
 /** Milliseconds within which the first ping of a connection is usually answered. */
 const FIRST_PING = 500
 /** Milliseconds of each timer that keeps the process running while a call waits. */
@@ -33,12 +27,14 @@ const MOMENT = 20
 
 export class EventLoopHold {
   readonly #parts: Parts
-  readonly #node: HeldNode
+  readonly #isCalled: () => boolean
   #isHeld = true
+  #stopListening: (() => void) | undefined
 
-  constructor (parts: GroupcacheComponents, node: HeldNode) {
+  /** @param isCalled - whether a call waits for this node. The process keeps running while one does */
+  constructor (parts: GroupcacheComponents, isCalled: () => boolean) {
     this.#parts = parts as unknown as Parts
-    this.#node = node
+    this.#isCalled = isCalled
   }
 
   /** The node does not keep the process running any more. */
@@ -46,7 +42,7 @@ export class EventLoopHold {
     if (!this.#isHeld) return
     this.#isHeld = false
     this.#parts.events.addEventListener('connection:open', this.#onConnection)
-    process.on('beforeExit', this.#onIdle)
+    this.#stopListening = onProcessEnd('beforeExit', this.#onIdle)
     for (const handle of this.#handles) handle?.unref?.()
     this.#followHeartbeat()
   }
@@ -56,7 +52,7 @@ export class EventLoopHold {
     this.#isHeld = true
     for (const handle of this.#handles) handle?.ref?.()
     this.#parts.events.removeEventListener('connection:open', this.#onConnection)
-    process.off('beforeExit', this.#onIdle).off('exit', this.#node.onExit)
+    this.#stopListening?.()
   }
 
   readonly #onConnection = ({ detail }: CustomEvent<Connection>): void => {
@@ -69,10 +65,7 @@ export class EventLoopHold {
    * then goes on.
    */
   readonly #onIdle = (): void => {
-    const { isCalled, onExit } = this.#node
-    process.off('exit', onExit)
-    if (isCalled()) setTimeout(() => {}, MOMENT)
-    else process.once('exit', onExit)
+    if (this.#isCalled()) setTimeout(() => {}, MOMENT)
   }
 
   get #handles (): Array<Handle | undefined> {
