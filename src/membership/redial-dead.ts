@@ -3,7 +3,7 @@
 import type { MembershipContext } from './context.js'
 
 /**
- * The most rounds for which a member that refuses is skipped. Not forever: a firewall may refuse on behalf of the other
+ * The most rounds for which a member is skipped. Not forever: a firewall or a proxy may answer on behalf of the other
  * half of a partition, which only redialling finds again.
  */
 const MAX_BACKOFF = 8
@@ -11,16 +11,18 @@ const MAX_BACKOFF = 8
 /**
  * Dials one random dead member per `redialInterval`, until the timers are cleared.
  *
- * It backs off from a member whose host refuses. Otherwise:
+ * It backs off from a member whose host refuses, or accepts the connection for somebody else. Otherwise:
  * 1. A process dies, and another one starts at its address.
- * 2. All members of that host keep dialling the dead one.
- * 3. The new one counts these as failed attempts, and lets nobody of that host in.
+ * 2. All members keep dialling the dead one.
+ * 3. The new one logs each attempt as a bad request. If it is a member, it lets nobody of the same host in.
  */
 export function redialDead ({ transport, timers, random, timing }: MembershipContext, dead: () => string[]): void {
   /** By member: the round until which it is skipped, and for how many rounds it was skipped last. */
   const backoffs = new Map<string, { until: number, rounds: number }>()
   const inFlight = new Set<string>()
   let round = 0
+  const isElsewhere = (id: string, outcome: string): boolean =>
+    outcome === 'refused' || (outcome === 'failed' && transport.isReaching?.(id) === true)
   const redialOne = async (): Promise<void> => {
     const all = dead()
     round++
@@ -32,7 +34,7 @@ export function redialDead ({ transport, timers, random, timing }: MembershipCon
     // a table exchange lets a live member refute its death; a new connection starts an exchange by itself
     if (transport.isConnected(id)) {
       await transport.exchange(id).catch(() => {})
-    } else if (await transport.connect(id) === 'refused') {
+    } else if (isElsewhere(id, await transport.connect(id))) {
       const rounds = Math.min(MAX_BACKOFF, 2 * (backoffs.get(id)?.rounds ?? 1))
       backoffs.set(id, { until: round + rounds, rounds })
     } else {

@@ -18,7 +18,7 @@ interface Started {
   finish: Map<string, () => void>
 }
 
-interface Options { isSlow?: boolean, failsExchange?: boolean, outcome?: 'failed' | 'refused' }
+interface Options { isSlow?: boolean, failsExchange?: boolean, outcome?: 'failed' | 'refused' | 'accepted' }
 
 function start (ids: string[], { isSlow = false, failsExchange = false, outcome = 'failed' }: Options = {}): Started {
   const clock = new FakeClock()
@@ -26,8 +26,9 @@ function start (ids: string[], { isSlow = false, failsExchange = false, outcome 
     connect: async id => {
       started.dialled.push(id)
       if (isSlow) await new Promise<void>(resolve => started.finish.set(id, resolve))
-      return outcome
+      return outcome === 'accepted' ? 'failed' : outcome
     },
+    isReaching: () => outcome === 'accepted',
     exchange: async id => {
       started.exchanged.push(id)
       if (failsExchange) throw new Error('it is silent')
@@ -57,13 +58,15 @@ describe('dead members', () => {
     expect([...dialled].sort()).to.deep.equal(['a', 'a', 'b'])
   })
 
-  it('whose host refuses are redialled with back-off, at least every eighth round', async () => {
-    const { clock, dialled } = start(['a'], { outcome: 'refused' })
-    await clock.advance(62 * INTERVAL)
-    expect(dialled.length).to.be.within(8, 11)
-    await clock.advance(320 * INTERVAL)
-    expect(dialled.length).to.be.within(44, 56)
-  })
+  for (const [outcome, what] of [['refused', 'refuses'], ['accepted', 'accepts for somebody else']] as const) {
+    it(`whose host ${what} are redialled with back-off, at least every eighth round`, async () => {
+      const { clock, dialled } = start(['a'], { outcome })
+      await clock.advance(62 * INTERVAL)
+      expect(dialled.length).to.be.within(8, 11)
+      await clock.advance(320 * INTERVAL)
+      expect(dialled.length).to.be.within(44, 56)
+    })
+  }
 
   it('that are connected are asked for their table instead, and again when that fails', async () => {
     const { clock, connected, dialled, exchanged } = start(['a'], { failsExchange: true })
