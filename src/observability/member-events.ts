@@ -26,7 +26,7 @@ interface Dead extends SeenMember { readonly position: string, readonly hadKeys:
 /** `at` is when it joined, or took its ring position. */
 interface Newcomer { readonly at: number, readonly hasPosition: boolean }
 
-/** The display name of the dead member that another one replaces, and how many milliseconds ago it died. */
+/** The display name of a dead member that is back or made up for, and how many milliseconds ago it died. */
 export interface Replaced { readonly name: string, readonly ago: number }
 
 export class MemberEvents {
@@ -60,7 +60,7 @@ export class MemberEvents {
     this.#positions.clear()
   }
 
-  /** Records an event. @returns the dead member that a joining member replaces, if any */
+  /** Records an event. @returns the dead member that a joining member is, or makes up for, if any */
   record (
     kind: MemberEvent['kind'],
     member: { name: string; displayName?: string; id: string; weight?: number }
@@ -70,8 +70,9 @@ export class MemberEvents {
     const position = this.#positions.get(id)?.position ?? name
     this.#positions.delete(id)
     this.#newcomers.delete(id)
+    const last = this.#events.find(event => event.name === name)
     // a member that has left gracefully, and is back under its name, replaces nobody
-    const isNew = kind === 'join' && this.#events.find(event => event.name === name)?.kind !== 'leave'
+    const isNew = kind === 'join' && last?.kind !== 'leave'
     const replaced = isNew ? this.#replace(this.#dead.get(name) ?? this.#firstDead(weight > 0)) : undefined
     // a member with a name waits for no ring position
     if (isNew && weight === 0 && name === id) this.#newcomers.set(id, { at, hasPosition: false })
@@ -83,7 +84,8 @@ export class MemberEvents {
     this.#events.unshift({ kind, name, displayName, id, at })
     this.#events.length = Math.min(this.#events.length, MAX_EVENTS)
     this.count++
-    return replaced
+    // a member that was only frozen is back, even if another one has joined in its absence
+    return kind === 'join' && last?.kind === 'fail' ? { name: displayName, ago: at - last.at } : replaced
   }
 
   /**

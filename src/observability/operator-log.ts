@@ -52,7 +52,7 @@ export class OperatorLog {
   }
 
   /**
-   * @param replaced - the dead member that a joining one replaces
+   * @param replaced - the dead member that a joining one is, or makes up for
    * @param members - how many there are now
    * @param owners - how many of them own keys
    */
@@ -84,9 +84,10 @@ export class OperatorLog {
       log('info', 'GROUPCACHE_MEMBER_LEFT', `has left: ${counted(members, 'member remains', 'members remain')}`)
     } else if (replaced !== undefined) {
       const ago = duration(replaced.ago)
+      // the dead member may only be frozen, so the line does not say that it is replaced
       const text = replaced.name === name
         ? `is back after ${ago}`
-        : `replaces ${JSON.stringify(replaced.name)}, which died ${ago} ago`
+        : `has joined, ${ago} after ${JSON.stringify(replaced.name)} was declared dead`
       log('info', 'GROUPCACHE_MEMBER_BACK', `${text}: ${counted(members, 'member', 'members')}`)
     }
   }

@@ -55,6 +55,11 @@ describe('a dead member', () => {
     expect(play('fail a, fail b, fail c, wait 40, join b, join d, join 0e, ring 0e 0e, join f').replaced)
       .to.deep.equal(['b', 'a', 'c'].map(name => ({ name, ago: 40_000 })))
   })
+
+  it('that was only frozen is back, and replaces nobody, even if a new member has joined meanwhile', () => {
+    expect(play('fail a, wait 1, join b, fail c, wait 2, join a').replaced.at(-1))
+      .to.deep.equal({ name: 'a', ago: 3_000 })
+  })
 })
 
 it('the members that a new member finds at its start are not recorded as joining', () => {

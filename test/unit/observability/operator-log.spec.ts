@@ -42,7 +42,7 @@ describe('the operator\'s log', () => {
     expect(said).to.deep.equal([
       'MEMBER_DIED cluster "shop": member "m2" at 10.0.1.3:4001 died: 2 members now answer for its keys',
       'MEMBER_BACK cluster "shop": member "m2" is back after 40 s: 3 members',
-      'MEMBER_BACK cluster "shop": member "new\\nline" replaces "m3", which died 10 min ago: 3 members',
+      'MEMBER_BACK cluster "shop": member "new\\nline" has joined, 10 min after "m3" was declared dead: 3 members',
       'MEMBER_DIED cluster "shop": member "asks" died: it had no keys',
       'MEMBER_DIED cluster "shop": member "store" died: 1 member now answers for its keys',
       'MEMBER_DIED cluster "shop": member "last store" died: no member that keeps values is left'
