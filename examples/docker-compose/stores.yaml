@@ -13,13 +13,14 @@ services:
       GROUPCACHE_LISTEN: /ip4/0.0.0.0/tcp/4001
       GROUPCACHE_DISCOVERY: dns:store:4001
       GROUPCACHE_SECRET_FILE: /run/secrets/cache
+      # the container needs 1.5 times as much, plus 350 MB; see docs/performance.md#memory
       GROUPCACHE_MAX_BYTES: 1GB
     secrets:
       - cache
     # time to hand over to the other store
     stop_grace_period: 20s
     healthcheck:
-      test: ['CMD', 'node_modules/.bin/groupcache', 'status']
+      test: ['CMD', 'node', '--eval', 'fetch("http://127.0.0.1:4580/readyz").then(({ ok }) => process.exit(ok ? 0 : 1))']
       interval: 10s
       timeout: 5s
       start_period: 30s

@@ -24,7 +24,7 @@ spec:
   serviceName: shop-store
   # a store that stops hands its values over to the other
   replicas: 2
-  # a new store is ready as soon as it answers, but needs time to find the other store before that one is stopped
+  # a new store is ready when it has joined, and needs a moment more to receive its values before the other one stops
   minReadySeconds: 10
   selector:
     matchLabels:
@@ -69,9 +69,10 @@ spec:
                 secretKeyRef:
                   name: shop-cache
                   key: secret
+          # the store's HTTP server listens on loopback, which an httpGet probe cannot reach
           readinessProbe:
             exec:
-              command: ['node_modules/.bin/groupcache', 'status']
+              command: ['node', '--eval', 'fetch("http://127.0.0.1:4580/readyz").then(({ ok }) => process.exit(ok ? 0 : 1))']
             periodSeconds: 10
             timeoutSeconds: 5
           resources:
@@ -79,7 +80,7 @@ spec:
               # on a busy node a pod gets no more than this, and a hand-over needs CPU time
               cpu: '1'
               memory: 6Gi
-            # more than the store's memory limit for values; see docs/performance.md
+            # at least 1.5 × GROUPCACHE_MAX_BYTES + 350 MB; see docs/performance.md#memory
             limits:
               memory: 7Gi
           securityContext:

@@ -91,9 +91,10 @@ spec:
               # on a busy node a pod gets no more than this, and a hand-over needs CPU time
               cpu: 500m
               memory: 256Mi
-            # 1.6 times the maxBytes of all groups, plus what Node.js and the app need
+            # at least 1.5 × maxBytes + 350 MB + what the app needs; see docs/performance.md#memory
+            # without the option, maxBytes is up to a quarter of this limit
             limits:
-              memory: 512Mi
+              memory: 768Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
