@@ -102,7 +102,7 @@ describe('the live page', () => {
   })
 
   it('tells a member that waits for its keys from a client-only one', async () => {
-    const cluster = await startCluster<'old' | 'fresh' | 'client'>(['old'], { name: undefined })
+    const cluster = await startCluster<'old' | 'other' | 'fresh' | 'client'>(['old', 'other'], { name: undefined })
     await sleep(11_000)
     await cluster.add('fresh', { weight: 2 })
     await cluster.add('client', { weight: 0 })

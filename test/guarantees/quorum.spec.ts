@@ -143,14 +143,14 @@ describe('with a quorum', () => {
   })
 
   it('a process that waits to replace another counts, and a client-only member does not', async () => {
-    const groups = await start(['a'], { name: undefined })
+    const groups = await start(['a', 'd'], { name: undefined, quorum: 3 })
     await cluster.add('b', { weight: 0 })
     await sleep(11_000)
     for (const group of [groups.a, groups.b]) {
       expect((await rejection(group.remove('k'))).name).to.equal('InvalidationIncompleteError')
     }
     await cluster.add('c')
-    expect(cluster.member('a').members.filter(({ weight }) => weight > 0)).to.have.length(1)
+    expect(cluster.member('a').members.filter(({ weight }) => weight > 0)).to.have.length(2)
     await Promise.all(cluster.names.map(name => groups[name].remove('k')))
   })
 

@@ -40,7 +40,7 @@ describe('a change of the ring after thousands of removals', () => {
     guardsAgainst: 'second load',
     isUnnamed: true,
     async script (world) {
-      const [previous] = await world.cluster(1)
+      const [previous] = await world.cluster(2)
       const next = world.process()
       next.start(previous)
       // it waits a minute for a member to replace, and then takes a position of its own
@@ -49,7 +49,7 @@ describe('a change of the ring after thousands of removals', () => {
       await previous.get(world.keys)
       let named = 0
       const undo = patch(Peer, 'call', original => function (this: Peer, ...args) {
-        if (args[0] === PULL) named += (args[1] as Pull).tickets.length
+        if (args[0] === PULL && this.id === previous.id) named += (args[1] as Pull).tickets.length
         return original.apply(this, args) as never
       })
       next.delay(PULL, previous, MOMENT)

@@ -95,8 +95,8 @@ export const PULL: Message<Pull, Pulled> = {
 // These requests decide who takes a stopping member's position on the ring: see transfer/succession.ts.
 
 /**
- * Whether a cluster has existed for a while. 'other' = it belongs to another application; 'full' = it is old, but as
- * many processes wait for a position as there are positions.
+ * Whether a cluster has existed for a while. 'other' = it belongs to another application; 'full' = it is old, but
+ * the asker is not to wait for a position: the ring lacks an owner, or as many processes wait as there are positions.
  */
 export type ClusterAge = typeof AGES[number]
 

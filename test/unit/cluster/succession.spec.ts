@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { EventEmitter } from 'node:events'
 import { pause, within } from '../../../src/util/clock.js'
 import { Succession } from '../../../src/transfer/succession.js'
 import { UnsupportedProtocolError } from '@libp2p/interface'
@@ -68,6 +69,7 @@ function start (
     view,
     network: { peer } as never,
     membership: () => ({ take }) as never,
+    events: new EventEmitter(),
     clock,
     log: fakeLog()
   }, lease)
@@ -121,17 +123,33 @@ describe('succession:', () => {
   })
 
   it('no more processes are told to wait than there are positions', async () => {
-    const { succession, clock } = start(() => true)
+    const { succession, clock, view } = start(() => true)
     await clock.advance(10_000)
-    expect([B, C].map(id => succession.ageFor(id, 'shop'))).to.deep.equal(['old', 'full'])
+    view.put(unnamed(B))
+    expect([C, D, 'E'].map(id => succession.ageFor(id, 'shop'))).to.deep.equal(['old', 'old', 'full'])
+  })
+
+  it('no process is told to wait while the ring has one owner, or for a minute after it has lost one', async () => {
+    const { succession, clock, view } = start(() => true)
+    await clock.advance(10_000)
+    expect(succession.ageFor(D, 'shop')).to.equal('full')
+    for (const id of [B, C]) view.put(unnamed(id))
+    succession.membersChanged('join')
+    view.remove(C)
+    succession.membersChanged('leave')
+    await clock.advance(59_999)
+    expect(succession.ageFor(D, 'shop')).to.equal('full')
+    await clock.advance(1)
+    expect(succession.ageFor(D, 'shop')).to.equal('old')
   })
 
   it('only members of the same application affect the position of a new process', async () => {
-    const { succession, taken } = start(() => true, true, id => id === B ? 'other' : 'old')
+    const { succession, taken, view } = start(() => true, true, id => id === B ? 'other' : 'old')
     await succession.meet(B)
     expect([taken, succession.mayBeAnnounced]).to.deep.equal([[], false])
     await Promise.all([succession.meet(B), succession.meet(C)])
     expect([taken, succession.mayBeAnnounced]).to.deep.equal([[NONE], true])
+    for (const id of [B, C]) view.put(unnamed(id))
     expect(['shop', 'admin', ''].map(application => succession.ageFor(D, application)))
       .to.deep.equal(['old', 'other', 'old'])
   })
@@ -171,11 +189,11 @@ describe('succession:', () => {
     expect(other.taken.at(-1)).to.deep.equal(OWN)
   })
 
-  it('a new process waits for a position until a member dies, or no member has one', async () => {
+  it('a new process waits for a position until an owner goes without a replacement', async () => {
     for (const how of ['fail', 'leave'] as const) {
       const { succession, taken, view } = start(() => true)
       await succession.meet(B)
-      view.put(unnamed(B, { weight: 0 }))
+      for (const id of [B, C, D]) view.put(unnamed(id))
       succession.membersChanged('join')
       expect(taken).to.deep.equal([NONE])
       view.remove(B)
@@ -184,11 +202,12 @@ describe('succession:', () => {
     }
   })
 
-  it('a new process waits five seconds if no member has a position, and a minute otherwise', async () => {
+  it('a new process waits five seconds if there is only one owner, and a minute otherwise', async () => {
     for (const [weight, patience] of [[0, 5_000], [1, 60_000]] as const) {
       const { succession, taken, view, clock } = start(() => true)
       await succession.meet(B)
       view.put(unnamed(B, { weight }))
+      view.put(unnamed(C))
       succession.membersChanged('join')
       await clock.advance(patience - 1)
       expect(taken).to.deep.equal([NONE])
