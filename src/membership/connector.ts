@@ -19,6 +19,8 @@ interface ConnectorContext extends MembershipContext {
   detector: Pick<Detector, 'probe'>
   /** Called after a failed dial: that member may have to hear of this node by gossip. */
   onUnreached: (id: string) => void
+  /** Awaited before a member that has ended is declared dead: it may have said goodbye to others. Never rejects. */
+  seekGoodbye: (id: string) => Promise<void>
 }
 
 /** Lasts from a start of the membership to its stop. */
@@ -64,7 +66,7 @@ export class Connector {
    * @param delay - milliseconds between two dials. By default about as long as a dial may take
    */
   async #keepDialling (id: string, dialling: Set<string>, delay?: number): Promise<void> {
-    const { transport, timers, random, table, states, detector, onUnreached } = this.#context
+    const { transport, timers, random, table, states, detector, onUnreached, seekGoodbye } = this.#context
     const isWanted = (): boolean => this.#isRunning && table.isMember(id) && !transport.isConnected(id)
     if (dialling.has(id)) return
     dialling.add(id)
@@ -73,6 +75,7 @@ export class Connector {
       if (!isWanted()) break
       if (outcome !== 'connected') onUnreached(id)
       const report = outcome === 'connected' ? 'heard' : await transport.unreached(id, outcome === 'refused')
+      if (report === 'ended' && isWanted()) await seekGoodbye(id)
       // the member may have dialled this node while this node's own dial was still waiting for an answer
       if (isWanted()) {
         if (report === 'ended') states.declareDead(id, true)

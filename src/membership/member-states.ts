@@ -47,7 +47,7 @@ const DEATH_DELAY = { silent: { perMember: 5, max: 500 }, ended: { perMember: 20
 export class MemberStates {
   readonly #init: MemberStatesInit
   readonly #suspicions: Suspicions
-  /** By peer id: reports of the death of a member that seems healthy here. This node probes each such member. */
+  /** By peer id: reports that a member has died or left, while it is present here. This node probes each such member. */
   readonly #reported = new Map<string, MemberRecord>()
   /** Suspected members whose time is up, and that are probed one last time. */
   readonly #lastProbed = new Set<string>()
@@ -183,6 +183,8 @@ export class MemberStates {
     const { id } = relayed
     const known = table.get(id)
     let record = asRelayed(relayed, known)
+    // a later process with the same id has another `since`
+    if (relayed.state === 'left' && relayed.since === known?.since && table.isMember(from)) this.#check(known, record)
     // the peer may just have lost sight of the member, so a death counts as a suspicion, which a live member refutes
     if (isPresent(known) && !isPresent(record)) record = { ...record, state: 'suspect' }
     if (known !== undefined && !supersedes(record, known)) {
@@ -205,17 +207,14 @@ export class MemberStates {
 
   /** Applies gossip that a third member is suspect or dead. Ignored if either of the two is not known as a member. */
   applyAccusation (accuser: string, received: MemberRecord): void {
-    const { table, timers, awake, detector, candidates } = this.#init
+    const { table, timers, awake, candidates } = this.#init
     const { id, state, incarnation } = received
     const known = table.get(id)
     if (known === undefined || !table.isMember(accuser)) return
     const record = describedBy(known, received)
     if (state === 'dead' && known.state === 'dead' && incarnation >= known.incarnation) timers.cancel(`dead ${id}`)
     if (state === 'dead' && isPresent(known)) {
-      // the accuser may be wrong, even about a suspected member, and a probe costs little
-      if (!supersedes(record, known)) return
-      this.#reported.set(id, record)
-      void detector.probe(id)
+      this.#check(known, record)
     } else if (isPresent(record) && !this.#isTrusted(accuser, known)) {
       // the accuser believes that the member is back
       if (supersedes(record, known)) candidates.add(record)
@@ -225,6 +224,13 @@ export class MemberStates {
         this.#suspicions.accuse(id, accuser, awake.now())
       }
     }
+  }
+
+  /** Probes a member that is said to have gone. The report may be wrong, even about a suspect, and a probe is cheap. */
+  #check (known: MemberRecord, report: MemberRecord): void {
+    if (!isPresent(known) || !supersedes(report, this.#reported.get(known.id) ?? known)) return
+    this.#reported.set(known.id, report)
+    void this.#init.detector.probe(known.id)
   }
 
   /** A member has answered a probe. @returns whether others still suspect it, so that it should refute */
@@ -255,11 +261,19 @@ export class MemberStates {
     }
   }
 
-  /** Declares a member dead, and gossips that soon. @param hasEnded - see {@link MemberChange.hasEnded} */
+  /**
+   * Declares a member dead, and gossips that soon, unless another member has reported its goodbye.
+   * @param hasEnded - see {@link MemberChange.hasEnded}
+   */
   declareDead (id: string, hasEnded = false): void {
     const { table, timers, random, accuse } = this.#init
     const known = table.get(id)
     if (!isPresent(known)) return
+    const reported = this.#reported.get(id)
+    if (reported?.state === 'left' && supersedes(reported, known)) {
+      this.#apply(reported)
+      return
+    }
     const record: MemberRecord = { ...known, state: 'dead' }
     this.#apply(record, { hasEnded })
     const { perMember, max } = hasEnded ? DEATH_DELAY.ended : DEATH_DELAY.silent

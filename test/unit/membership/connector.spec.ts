@@ -39,6 +39,7 @@ function start (): Started {
     states: { declareDead: id => { said.push(`dead ${id}`); members.set(id, dead(id)) } },
     detector: { probe: async id => { said.push(`unreachable ${id}`) } },
     onUnreached: () => {},
+    seekGoodbye: async () => {},
     ...contextOf(clock, seeded(9), {
       connect: async id => {
         dialled.push([id, clock.now()])

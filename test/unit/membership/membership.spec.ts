@@ -4,6 +4,7 @@ import { settled } from '../../support/fake-clock.js'
 import { startMembership as start, startWith, type OneMembership } from '../../support/one-membership.js'
 import { alive, dead, left, suspect } from '../../support/records.js'
 import { TIMINGS } from '../../../src/membership/timings.js'
+import type { MemberRecord } from '../../../src/membership/member-record.js'
 
 describe('a member', () => {
   it('refutes with a higher incarnation any report that it is dead, suspect or has left', () => {
@@ -195,4 +196,32 @@ describe('the membership', () => {
     await clock.advance(5_000)
     expect(published.map(({ id, state }) => [id, state])).to.deep.include(['m', 'alive'])
   })
+})
+
+describe('a goodbye', () => {
+  it('also goes to a peer that was sent the table, and is no member yet', async () => {
+    const { membership, connected, confirms } = await startWith(['x'])
+    const told: string[] = []
+    connected.add('newcomer')
+    confirms.set('newcomer', async () => told.push(membership.self.state) > 0)
+    membership.tableFor('newcomer')
+    await membership.announceWithdrawal()
+    await membership.leave()
+    expect(told).to.deep.equal(['left'])
+  })
+
+  const reports: Array<[string, Partial<MemberRecord>, boolean, string[]]> = [
+    ['counts if the member is silent', {}, true, ['leave y']],
+    ['does not count if the member answers', {}, false, []],
+    ['does not count for another process with the same id', { since: 1 }, true, ['fail y']]
+  ]
+  for (const [title, differences, isSilent, ends] of reports) {
+    it(`in the table of another member ${title}`, async () => {
+      const { membership, clock, silent, changes } = await startWith(['x', 'y'])
+      if (isSilent) silent.add('y')
+      membership.learn('x', [alive('x'), { ...left('y'), ...differences }])
+      await clock.advance(20_000)
+      expect(changes.filter(change => !change.startsWith('update'))).to.deep.equal(ends)
+    })
+  }
 })
