@@ -733,7 +733,7 @@ export interface StandaloneGroupcache extends Groupcache {
   handOver (): Promise<void>
   /**
    * Lets the process exit without `stop()`, like `unref()` of Node's servers and timers. Pending calls still keep the
-   * process running. When it then ends by itself, the member says goodbye to the others, but hands no values over.
+   * process running. As at any exit, the member says goodbye to the others, but only `stop()` hands its values over.
    *
    * @example
    * const cache = (await createGroupcache({ weight: 0 })).unref()
