@@ -45,6 +45,12 @@ const routesIn = (folder: string, imports = ''): Record<string, string> => ({
 })
 const IMPORTS = "import { defineHandler as defineEventHandler } from 'nitro'\n" +
   "import { useKV as useStorage } from 'nitro/kv'\n"
+/** The second driver shares the member, which must outlive it. */
+const USE_STORAGE = `storage.mount('other', groupcacheDriver({ base: 'other' }))
+await Promise.all(['prices:apple', 'other:pear'].map(key => storage.setItem(key, { euros: 2 })))
+await storage.unmount('other')
+console.log(await storage.getKeys(), await storage.getItem('prices:apple'))
+await storage.dispose()`
 
 const FRAMEWORKS = {
   Nuxt: {
@@ -112,6 +118,12 @@ for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
     it('have no secret in their build', async () => {
       const search = await execute('grep', ['-rl', SECRET, '.output'], { cwd: path() }).catch((err: unknown) => err)
       expect(search).to.include({ code: 1, stdout: '' })
+    })
+
+    it('have a version of unstorage in which the driver works alone, and lets its process end', async () => {
+      await folder?.write({ 'storage.js': printed('storage.js') + USE_STORAGE })
+      const { stdout } = await execute(node, ['storage.js'], { cwd: path(), env: ENV, timeout: 60_000 })
+      expect(stdout).to.equal("[ 'prices:apple' ] { euros: 2 }\n")
     })
 
     it('run a page once in a stampede, hand it over at their end, and purge it', async () => {
