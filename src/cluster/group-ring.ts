@@ -11,6 +11,8 @@ export interface OwnGroups {
   readonly groups?: ReadonlyMap<string, { readonly terms: GroupTerms }>
   /** This node is a store: it has every group, with the settings of the members that load it. @default false */
   readonly isStore?: boolean | undefined
+  /** The user names the members, which announce nothing to each other. @default false */
+  readonly isManual?: boolean | undefined
   /** Whether a member's group of that name is a different group from this node's. @default no */
   readonly isOther?: ((member: string, group: string) => boolean) | undefined
 }
@@ -48,6 +50,7 @@ export class GroupRing {
   private wasPrivate = false
   private wasPreviousRead = false
   private last: LastTerms | undefined
+  private othersAllowFills = false
 
   constructor (view: RingSource, group: string) {
     this.view = view
@@ -93,6 +96,13 @@ export class GroupRing {
   get readsPrevious (): boolean {
     if (this.version !== this.view.version) this.update()
     return this.wasPreviousRead
+  }
+
+  /** Whether no member loads the group, or has announced {@link GroupTerms.forbidsFills}. */
+  get allowsFills (): boolean {
+    if (this.version !== this.view.version) this.update()
+    const { self, own } = this.view
+    return this.othersAllowFills && own.isManual !== true && allowFills(this.termsOf(self))
   }
 
   /** The member that is responsible for a key; undefined when no member is, not even this node. */
@@ -225,6 +235,9 @@ export class GroupRing {
     this.wasPrivate ||= [...all, ...adopted].some(terms => terms?.privateKeys)
     this.wasPreviousRead ||= [...all, ...adopted].some(terms => terms?.readsPrevious)
     if (view.own.isStore === true) this.last = this.termsElsewhere() ?? this.last ?? withoutFormat(adopted[0])
+    // a member with too many groups announces them without their terms
+    this.othersAllowFills = view.others().every((id, i) =>
+      allowFills(all[i + 1]) && (all[i + 1] !== undefined || view.groupsOf(id)?.announced?.has(this.tag) !== true))
     const loaders = all.filter(terms => terms?.hasLoader)
     if (loaders.length > 0) this.lastMemoized = loaders.find(terms => terms?.memoized)?.memoized
     else this.lastMemoized ??= adopted[0]?.memoized
@@ -234,6 +247,10 @@ export class GroupRing {
     const before = this.ring.peers
     if (next.size !== before.length || next.peers.some((peer, i) => peer !== before[i])) this.ring = next
   }
+}
+
+function allowFills (terms: GroupTerms | undefined): boolean {
+  return terms?.hasLoader !== true && terms?.forbidsFills !== true
 }
 
 function withoutFormat (terms: GroupTerms | undefined): LastTerms | undefined {

@@ -30,6 +30,7 @@ const ONLY_NAMED = 'o'
 const NAMED_AND_MAKING = 'm'
 const PRIVATE_KEYS = 'p'
 const READS_PREVIOUS = 'r'
+const FORBIDS_FILLS = 'b'
 /** The terms of most groups. They are not written out. */
 const DEFAULT_TERMS = decodeTerms('')
 
@@ -103,7 +104,8 @@ function encodeTerms (terms: GroupTerms): string {
     terms.isOnlyNamed !== true ? '' : terms.makesValues === true ? NAMED_AND_MAKING : ONLY_NAMED,
     terms.hedge ?? '',
     terms.privateKeys === true && terms.memoized === undefined ? PRIVATE_KEYS : '',
-    terms.readsPrevious === true ? READS_PREVIOUS : ''
+    terms.readsPrevious === true ? READS_PREVIOUS : '',
+    terms.forbidsFills === true ? FORBIDS_FILLS : ''
   ]
   const count = fields.findLastIndex(field => field !== '') + 1
   return fields.slice(0, count).join(BETWEEN)
@@ -111,7 +113,8 @@ function encodeTerms (terms: GroupTerms): string {
 
 function decodeTerms (fields: string): GroupTerms {
   const [
-    loader, ttl, staleWhileRevalidate, staleIfError, format = '', copies, timeout, named, hedge, privacy, previous
+    loader, ttl, staleWhileRevalidate, staleIfError, format = '', copies, timeout, named, hedge, privacy, previous,
+    fills
   ] = fields.split(BETWEEN)
   const memoized = (['arguments', 'custom'] as const).find(keys => keys[0] === loader)
   return {
@@ -127,6 +130,7 @@ function decodeTerms (fields: string): GroupTerms {
     ...hedge === 'false' && { hedge: false },
     ...(privacy === PRIVATE_KEYS || memoized !== undefined) && { privateKeys: true },
     ...previous === READS_PREVIOUS && { readsPrevious: true },
+    ...fills === FORBIDS_FILLS && { forbidsFills: true },
     ...named === ONLY_NAMED && { isOnlyNamed: true },
     ...named === NAMED_AND_MAKING && { isOnlyNamed: true, makesValues: true }
   }

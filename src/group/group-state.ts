@@ -103,6 +103,8 @@ export class GroupState<V> {
   readonly times = new LoadTimes()
   /** The group was closed for good. */
   isEnded = false
+  /** A caller of this node has offered to make a value; see {@link GroupTerms.forbidsFills}. */
+  protected hasMakers = false
   private hasSeenClosure = false
   private hasClosureWithPrevious = false
 
@@ -123,6 +125,7 @@ export class GroupState<V> {
       node: host.memory,
       fence: peers.fence,
       keepsExpired: () => this.readsPrevious || this.ring.readsPrevious,
+      onOutlived: (hash, until) => { if (!this.hasLoader) peers.evicted.add(name, hash, until, host.clock.now()) },
       onOwned: key => { this.transfer.stored(key) },
       onTooLarge: bytes => { this.times.wasTooLarge(bytes, host.clock.now()) },
       onDropped: (key, freshUntil) => { this.times.evicted.add(key, freshUntil, this.memory.size) }
@@ -172,6 +175,23 @@ export class GroupState<V> {
     if (!mayReadPrevious(sourceOf(closure), 0)) return
     this.hasClosureWithPrevious = true
     this.host.onTerms?.()
+  }
+
+  /** Call this before a caller offers to make a value. */
+  noteMaker (): void {
+    if (this.hasMakers || this.hasLoader) return
+    this.hasMakers = true
+    this.transfer.termsChanged()
+    this.host.onTerms?.()
+  }
+
+  /**
+   * Whether a key's owner may complete a set without notifying this member. A value that is found or made in place of
+   * that owner must then be neither kept nor shared with later callers.
+   */
+  mayBeFilledElsewhere (key: string): boolean {
+    const owner = this.transfer.mayBeFilled(this.clock.now()) ? this.remoteOwner(key) : undefined
+    return owner !== undefined && !this.peers.network.peer(owner).isGone
   }
 
   /** How an error names a key. */

@@ -138,6 +138,7 @@ export class Cluster {
       ...host,
       self: firstRecordOf(host),
       isStore: store,
+      isManual: membership === 'manual',
       quorum,
       mayReplace: membership !== 'manual' && name === undefined && weight > 0 && !store,
       isOther: (id, group) => this.#localCaches?.isOther(id, group) === true,

@@ -22,6 +22,7 @@ const WRITES_TIMEOUT = 10_000
 export async function handOver (core: RingCore, membership: Membership, limits: HandOverLimits): Promise<void> {
   const { succession, transfers, view, context: { self, clock } } = core
   core.names.isLeaving = true
+  core.coherence.endFills()
   const start = clock.now()
   const end = start + limits.timeout
   const timeFor = (step: keyof typeof SHARES): number => {

@@ -106,6 +106,11 @@ export class Lease {
     return this.notifiedUntil - LEASE
   }
 
+  /** {@link Clock.now} of the change of the ring that has put the values under this lease; Infinity = none has. */
+  get movedAt (): number {
+    return Infinity
+  }
+
   /** Ends it at once: copies under it are not served any more. */
   end (): void {
     this.promisedUntil = this.notifiedUntil
@@ -175,6 +180,10 @@ abstract class NewOwnerLease extends Lease {
   constructor (owner: string, change: Change) {
     super(owner)
     this.change = change
+  }
+
+  override get movedAt (): number {
+    return this.change.at
   }
 
   protected isInWindow (now: number): boolean {

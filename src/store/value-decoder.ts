@@ -76,7 +76,10 @@ export class ValueDecoder<V> {
     try {
       value = codec.decode(bytes)
     } catch (err) {
-      if (table.slotOf(id) === slot) table.delete(slot)
+      if (table.slotOf(id) === slot) {
+        this.eviction.reportCopies(slot)
+        table.delete(slot)
+      }
       throw err
     }
     if (clone === true) return value

@@ -59,6 +59,7 @@ export class Replication {
   /** Schedules the replica of a new value. */
   stored (group: TransferGroup, key: string): void {
     if (!this.#isReplicated(group)) return
+    group.fills.hasReplicated = true
     addTo(this.#new, group, key)
     this.#timer ??= this.#context.clock.setTimeout(() => {
       const keys = this.#new
@@ -66,6 +67,11 @@ export class Replication {
       this.#timer = undefined
       void this.#sendKeys(keys)
     }, REPLICA_DELAY)
+  }
+
+  /** See {@link Backups.holderOf}. */
+  holderOf ({ settings, history }: TransferGroup, key: string): string | undefined {
+    return settings.copies === 2 ? this.#holderOn(history.current, hash32(key)) : undefined
   }
 
   /** See {@link Backups.backupsOf}. */
@@ -168,6 +174,7 @@ export class Replication {
     if (!this.#isReplicated(group)) return
     const { clock, view } = this.#context
     const ring = group.history.current
+    group.fills.hasReplicated = true
     const sweep = { group }
     this.#sweeps.add(sweep)
     // the store assigns the new roles first, and the holders hear of the change

@@ -82,6 +82,11 @@ export class RingHistory {
     return [this.current, ...this.#past.map(({ ring }) => ring)]
   }
 
+  /** The rings that this member has had after a time. */
+  since (time: number): HashRing[] {
+    return [this.current, ...this.#past.flatMap(({ ring, until }) => until > time ? ring : [])]
+  }
+
   /** Whether this member owned a key until less than {@link LEASE} ago. */
   ownedLately (key: string, now: number): boolean {
     const lately = this.#past.filter(({ until }) => now - until < LEASE)

@@ -7,6 +7,7 @@ import { GroupNotFoundError } from '../base/errors.js'
 import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/messages/transfer.js'
 import { randomId, untilFenceOpen, type TransferContext } from './context.js'
 import { DEFERRED } from './receiver.js'
+import type { Ticket } from '../base/removal.js'
 import type { PackedBatch, Snapshot } from '../store/snapshot.js'
 import type { TransferGroup } from './transfer-group.js'
 
@@ -99,7 +100,7 @@ export class Sender {
 
   /** Answers a PULL. The values are read in the same step as the removals that they have outlived. */
   async serve (asker: string, { id, group, mark, tickets }: Pull): Promise<Pulled> {
-    const { groupNamed, clock, coherence: { fence, log, bars } } = this.#context
+    const { groupNamed, clock, coherence: { fence, log, bars, notices } } = this.#context
     // this process was frozen, so its values may be old
     await untilFenceOpen(this.#context)
     if (!fence.isOpenNow) throw new Error('this member has stopped, or is catching up')
@@ -115,9 +116,10 @@ export class Sender {
       offer.transfer.group.hasSent = true
       batch = offer.batch = offer.transfer.snapshot.next(clock.now(), maxBytes, true)
     }
+    const inProgress = (): Ticket[] => [...bars.all().map(({ ticket }) => ticket), ...notices.tickets]
     return {
       unheard: tickets.filter(ticket => !log.has(ticket)),
-      inProgress: batch === undefined && mark === 0 ? [] : bars.all().map(({ ticket }) => ticket),
+      inProgress: batch === undefined && mark === 0 ? [] : inProgress(),
       holding: mark === 0 ? 'unknown' : groupNamed(group)?.holding(asker, mark) ?? 'none',
       format: offer?.transfer.group.encoder.format ?? '',
       records: batch?.bytes ?? NO_RECORDS

@@ -4,6 +4,7 @@
 import { TAKE_OVER_WINDOW } from '../util/time-windows.js'
 import { hash32, type HashRing } from '../ring/hash-ring.js'
 import { placement } from '../ring/placement.js'
+import { FillPeriod } from './fill-period.js'
 import { RingHistory } from './ring-history.js'
 import { ValueSources } from './value-sources.js'
 import type { View } from '../cluster/view.js'
@@ -29,6 +30,7 @@ export class TransferGroup {
   readonly encoder: GroupParts['encoder']
   readonly settings: GroupParts['settings']
   readonly history: RingHistory
+  readonly fills: FillPeriod
   sources = new ValueSources()
   /** The members for which values wait here; undefined = the hand-over has not selected them yet. */
   receivers: ReadonlySet<string> | undefined = new Set()
@@ -59,6 +61,7 @@ export class TransferGroup {
     this.encoder = group.encoder
     this.settings = group.settings
     this.history = new RingHistory(context.view.self)
+    this.fills = new FillPeriod(context.view, this)
     this.#wasAlone = context.view.peers().length === 0
   }
 
@@ -91,6 +94,8 @@ export class TransferGroup {
     const { view, clock } = this.#context
     const now = clock.now()
     this.history.record(view.ringOf(this.name).current, now, true)
+    this.fills.onRingChange(now)
+    this.fills.readTerms(now)
     this.#readTerms()
     this.#expectValues(now)
   }
@@ -113,6 +118,7 @@ export class TransferGroup {
     const wasOnlyOwner = before.ids.every(id => id === view.self)
     const now = clock.now()
     this.history.record(ring, now, hasJoined || wasOnlyOwner)
+    this.fills.onRingChange(now)
     this.receivers = undefined
     this.#group.onRingChange()
     // when other members are replaced, no value moves to or from this one, and its loads wait for nobody

@@ -8,7 +8,7 @@
 
 import { waitUntil } from '../util/wait.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
-import { LEASE, TAKE_OVER_WINDOW } from '../util/time-windows.js'
+import { LEASE, LEFTOVERS_KEPT_FOR, TAKE_OVER_WINDOW } from '../util/time-windows.js'
 import { OFFER, PULL } from '../rpc/messages/transfer.js'
 import { HandOver } from './hand-over.js'
 import { PreviousSets } from './previous-sets.js'
@@ -25,6 +25,8 @@ import type { TransferContext } from './context.js'
 
 /** After a change of the ring, a previous owner keeps handed-over values this long, for members that still ask it. */
 const HANDED_OVER_TTL = 3_000
+/** The changes of the ring within this many milliseconds share one search for leftovers. */
+const LEFTOVERS_INTERVAL = 2_000
 
 export class Transfers {
   readonly handOver: HandOver
@@ -37,6 +39,8 @@ export class Transfers {
   readonly #groups = new WeakMap<GroupParts, TransferGroup>()
   #changedAt = -Infinity
   readonly #timers: Timers
+  /** A later change of the ring does not postpone these. */
+  readonly #leftoverTimers: Timers
 
   constructor (node: Omit<TransferContext, 'groups' | 'groupNamed'>, groups: ReadonlyMap<string, GroupParts>) {
     const context = this.#context = {
@@ -46,6 +50,7 @@ export class Transfers {
     }
     this.#cacheGroups = groups
     this.#timers = new Timers(node.clock)
+    this.#leftoverTimers = new Timers(node.clock)
     this.#leases = new ReplicaLeases(context)
     this.#receiver = new Receiver(context, this.#leases)
     this.#sender = new Sender(context, id => {
@@ -73,9 +78,17 @@ export class Transfers {
         const { replacement } = this.handOver
         return replacement === undefined ? backups : [...backups, replacement]
       },
+      holderOf: key => this.#replication.holderOf(group, key),
       keep: (from, newValue) => this.#receiver.keep(group, from, newValue),
       replicated: (...args) => this.#replication.replicated(group, ...args),
-      configured: () => { this.#replication.ringChanged(group) },
+      mayFill: now => this.handOver.replacement === undefined && group.fills.isOpen(now),
+      mayBeFilled: now => group.fills.mayBeOpenElsewhere(now),
+      postponeFills: now => { group.fills.postpone(now) },
+      configured: () => {
+        this.#replication.ringChanged(group)
+        this.termsChanged([group])
+      },
+      termsChanged: () => { this.termsChanged([group]) },
       get takenOver () { return group.takenOver },
       get hasAnswered () { return group.hasSent }
     }
@@ -98,6 +111,7 @@ export class Transfers {
 
   stop (): void {
     this.#timers.clear()
+    this.#leftoverTimers.clear()
     for (const id of this.#receiver.checks.keys()) this.onGone(id)
     this.#replication.stop()
     this.handOver.stop()
@@ -133,18 +147,39 @@ export class Transfers {
       if (group.update(hasReturned)) hasChanged = true
       if (group.history.current !== before) this.#replication.ringChanged(group, before)
     }
+    this.termsChanged()
     if (!view.isOpen) return
     this.#changedAt = clock.now()
     this.#leases.ringChanged(() => { this.handOver.ringChanged() })
     if (!hasChanged) return
     this.handOver.ringChanged()
+    this.#dropLeftoversLater()
     this.#timers.clear()
     this.#timers.after(HANDED_OVER_TTL, () => {
       // until the new owner has sent its replicas, the delivered values are the only second copies
       const since = clock.now() - TAKE_OVER_WINDOW
-      for (const { memory, copies } of groups()) memory.dropDelivered(copies === 2 ? since : Infinity)
+      for (const { memory, copies, fills } of groups()) {
+        // if such a key came back, this member would not know of the copies that it has given out
+        memory.dropDelivered(copies === 2 ? since : Infinity, fills.mayBeOpenElsewhere(clock.now()))
+      }
     })
     this.#timers.after(TAKE_OVER_WINDOW, () => { for (const group of groups()) group.settle() })
+  }
+
+  /** Call when the terms of any member may have changed. */
+  termsChanged (groups = this.#context.groups()): void {
+    const now = this.#context.clock.now()
+    if (groups.filter(({ fills }) => fills.readTerms(now)).length > 0) this.#dropLeftoversLater()
+  }
+
+  #dropLeftoversLater (): void {
+    const { view, groups, clock } = this.#context
+    const now = clock.now()
+    const before = LEFTOVERS_INTERVAL * (Math.floor(now / LEFTOVERS_INTERVAL) + 1)
+    if (!view.isOpen || this.#leftoverTimers.has(before)) return
+    this.#leftoverTimers.after(before - LEFTOVERS_INTERVAL + LEFTOVERS_KEPT_FOR - now, () => {
+      for (const { fills } of groups()) fills.dropLeftovers(before)
+    }, before)
   }
 
   /** See {@link RingHistory.ownedLately}. A group that was closed has no history, and may have owned any key. */

@@ -92,6 +92,11 @@ export const MAX_LOGGED_BYTES = 16 * 1024 * 1024
 export const MAX_RECENT_REMOVALS = 131_072
 /** Removals that a member remembers having worked on, so that it does not do so again. 40 bytes each. */
 export const MAX_TICKETS = 262_144
+/**
+ * Evicted values that a member remembers while others may have copies of them, at 40 bytes each. If more are evicted
+ * in that time, its sets are broadcast.
+ */
+export const MAX_EVICTED_COPIES = 262_144
 /** Keys in one frame: of a GET, or of a removal. */
 export const MAX_BATCH_KEYS = 4_096
 /**

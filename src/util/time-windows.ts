@@ -51,6 +51,21 @@ export const REMOVALS_KEPT_FOR = 10 * 60_000
 export const TAKE_OVER_WINDOW = 60_000
 
 /**
+ * In a group that allows fills, a member drops what a change of the ring has left with it within this time: copies from
+ * previous owners, values that wait for a new owner, and replicas that another member holds now.
+ */
+export const LEFTOVERS_KEPT_FOR = 4 * LEASE
+
+/**
+ * An owner stores no fill for this long after a change of the ring. Another member may hear of the change a lease
+ * later, and may pause unnoticed before it drops its leftovers.
+ */
+export const FILL_DELAY = LEFTOVERS_KEPT_FOR + LEASE + MAX_STANDSTILL
+
+/** In a group that allows fills, no copy is served for longer, so its owner knows when the last one has expired. */
+export const MAX_COPY_TTL = 10 * 60_000
+
+/**
  * How long a member keeps a value that it loaded because the owner could not be asked. A dead owner is off the ring
  * by then.
  */

@@ -1,8 +1,8 @@
 // Many runs from the command line: npm run simulate -- coherence --from 0 --count 100000
 // One of them, with its trace: npm run simulate -- coherence --seed 17
-// With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, faults,
-// deploys, crashes, restarts, firewalls or islands, those faults occur. With --quorum, all clusters have a quorum, and
-// no read may be stale during their partitions either. With --clients, most members are client-only.
+// With --makers load, loadMany or callers, all groups get their values in that way. With --kind overlaps, fills,
+// faults, deploys, crashes, restarts, firewalls or islands, those faults occur. With --quorum, all clusters have a
+// quorum, and no read may be stale during their partitions either. With --clients, most members are client-only.
 
 import { parseArgs } from 'node:util'
 import { checkLossBudget } from '../support/sim/loss-budget.js'

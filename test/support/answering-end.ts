@@ -85,7 +85,7 @@ export function answersOf (handlers: Partial<Handlers> = {}): Answerers {
   return new Answerers(perKey(get))
     .on(SUBMIT, (peer, { removals }) => submit(peer, removals))
     .on(BAR, (peer, { removals }) => bar(peer, removals))
-    .on(STORE, (peer, { ticket, newValue, hop }) => store(peer, ticket, newValue, hop))
+    .on(STORE, (peer, { ticket, newValue, hop }) => store(peer, ticket, newValue, hop).then(() => false))
     .on(PROBE, probe)
     .on(CATCH_UP, (peer, elapsed) => reportOf(catchUp(peer, elapsed)))
 }

@@ -122,6 +122,7 @@ export class Batch<V> {
     this.report = report
     this.maker = maker
     this.enter = maker && contextOf(maker)
+    if (maker !== undefined) this.group.noteMaker()
     const isRenewal = maker?.purpose === 'renew'
     this.isCounted = !isRenewal && report?.counted !== 'nothing'
     // if only other members have a loader, that comes before the caller's function
@@ -186,14 +187,18 @@ export class Batch<V> {
     this.goOn()
   }
 
-  /** Joins the flight of each missing key, or starts one. The new flights leave together. */
-  private fetch (missing: readonly number[], now: number): void {
+  /**
+   * Joins the flight of each missing key, or starts one. The new flights leave together.
+   * @param isRepeated - the keys were counted before, and any flight that they can join has begun after this call
+   */
+  private fetch (missing: readonly number[], now: number, isRepeated = false): void {
     const group = this.group
     const { gets, cycles } = group
     const resyncing = group.resync(now)
     const { load, maker, purpose } = this
     const kind = purpose === 'retry' ? 'make' : purpose ?? 'plain'
     const started: GetFlight[] = []
+    const isCounted = this.isCounted && !isRepeated
     const waiter: Waiter = (result, err, index) => { this.settle(index, result, err) }
     for (const index of missing) {
       const key = this.keys[index] as string
@@ -216,24 +221,39 @@ export class Batch<V> {
       const flight = mayJoin ? running : new GetFlight(gets, key, kind)
       if (!mayJoin) {
         started.push(flight)
-        flight.isCounted = this.isCounted
+        flight.isCounted = isCounted
         flight.offer = maker && purpose && new MakeOffer(maker, purpose, this.candidate(maker))
         if (running !== undefined) this.reader.fetchAfter(running, flight)
       } else {
-        if (this.isCounted) group.counts.joined++
+        if (isCounted) group.counts.joined++
         if (maker !== undefined) flight.offer?.propose(this.candidate(maker))
       }
       this.flights[index] = flight
-      flight.join(waiter, undefined, index)
+      const isLate = flight.request !== undefined && kind === 'plain' && !isRepeated && group.transfer.mayBeFilled(now)
+      flight.join(isLate ? this.lateWaiter(flight, now) : waiter, undefined, index)
       if (isNested) cycles.follow(load, flight)
     }
     if (this.report?.trace !== undefined) this.report.trace.from ??= started.length === 0 ? 'joined' : 'begun'
-    if (this.isCounted) this.started += started.length
+    if (isCounted) this.started += started.length
     // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
     if (now < group.peers.fence.leasedFrom) rightAfter(() => { for (const flight of started) flight.isDetached = true })
     const due = started.filter(flight => !flight.isHeldBack)
     if (resyncing === undefined) this.reader.fetch(due)
     else void resyncing.then(() => { this.reader.fetchMissing(due) })
+  }
+
+  /**
+   * Asks again if a request that had left before this call brings a miss, or a value that had expired by then. No BAR
+   * marks the flight if the key is filled, so otherwise a get misses a set that has resolved:
+   * 1. The owner answers with a miss, which is held up.
+   * 2. Another process sets the key.
+   * 3. A get begins here, and shares that miss.
+   */
+  private lateWaiter (flight: GetFlight, joinedAt: number): Waiter {
+    return (result, err, index) => {
+      if (result === undefined || joinedAt < flight.validUntil || this.isOver) this.settle(index, result, err)
+      else this.fetch([index], this.group.clock.now(), true)
+    }
   }
 
   private candidate (maker: Taker<V>): Candidate {

@@ -22,6 +22,8 @@ export class GetFlight extends Flight<GetKind> {
   offer: MakeOffer | undefined = undefined
   /** The latest request to another member that has its key. */
   request: { cancel (flight: GetFlight, reason: Error): void } | undefined = undefined
+  /** A caller that has joined after this {@link Clock.now} must not use the answer; see {@link Batch.fetch}. */
+  validUntil = Infinity
   /** If that member has stalled: the flight that seeks the value elsewhere meanwhile. */
   hedge: GetFlight | undefined = undefined
   /** The removals of this process that were in progress when the get was sent. */

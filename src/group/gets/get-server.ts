@@ -46,6 +46,7 @@ export class GetServer<V> {
       // the asker renews the result of a memoized function, whose arguments it has
       const refreshes = mode === undefined || (mode !== 'cached' && group.ring.memoized === undefined)
       group.counts.serverGets += keys.length
+      if (mode !== undefined && mode !== 'cached') group.transfer.postponeFills(now)
       let callers: Cancellation[] | undefined
       for (let i = 0; i < keys.length; i++) {
         const hit = memory.serve(keys[i] as string, now, request, i, group.encoder.format, want)
@@ -84,7 +85,9 @@ export class GetServer<V> {
       else {
         // A copy depends on the lease of its owner, so only the owner's answer may be kept. On a stale value, the flag
         // would tell the asker to renew it
-        const mayKeep = group.isOwner(key) && result.ttl >= 1
+        const mayKeep = group.isOwner(key) && result.ttl >= 1 &&
+          // this member knows of a copy only through its own entry
+          (!group.transfer.mayBeFilled(now) || group.memory.roleOf(key) === 'owned')
         const value = this.valueOf(result, mayKeep, mayKeep && group.memory.asked(key, now))
         // the asker may never load itself, but its default of `hedge` follows the load time, and it counts its hits
         if (!wasCached(result)) value.loadTime = Math.ceil(group.times.typical)

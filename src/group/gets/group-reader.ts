@@ -16,6 +16,7 @@ import { LOAD, RPC } from '../../base/tracing.js'
 import { MISS } from '../../store/group-store.js'
 import { rightAfter } from '../../util/clock.js'
 import { DEFAULT_HEDGE, MAX_ASKED, MAX_BATCH_KEYS, VERDICTS_WITHIN } from '../../util/constants.js'
+import { MAX_COPY_TTL } from '../../util/time-windows.js'
 import { noteRead, type Dependencies } from '../tags/dependencies.js'
 import { isGone, nextAttempt, withoutLoader, type GetAttempt } from './failover.js'
 import { NOTHING, type OnResult } from '../flights.js'
@@ -37,6 +38,8 @@ const MIN_HALF = 8
 const HOLD_BACK = 10
 /** Once a group has this many {@link Flights.duplicates}, it holds a request back until the earlier one has ended. */
 const MAX_DUPLICATES = 1_024
+/** A copy must not outlive its owner's entry, even if this machine's clock runs slower by this factor. */
+const SLOW_CLOCK = 0.999
 
 export class GroupReader<V> implements ReadHandler<V> {
   readonly group: GroupState<V>
@@ -242,6 +245,8 @@ export class GroupReader<V> implements ReadHandler<V> {
     const { member } = read.attempt
     const { key, offer } = flight
     const isMiss = value === undefined || group.hasExpired(value)
+    const mayBeFilled = group.transfer.mayBeFilled(now)
+    if (mayBeFilled) flight.validUntil = read.sentAt + (isMiss ? 0 : Math.min(SLOW_CLOCK * value.ttl, MAX_COPY_TTL))
     if (isMiss && offer !== undefined) {
       this.askAgain(flight, read.attempt)
       return undefined
@@ -269,7 +274,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       flight.mayKeep(tags) && group.ring.owner(key) === member
     let id, decoded
     try {
-      id = isKept ? memory.put(key, value, now, 'copy', value.lease) : 0
+      id = isKept ? memory.put(key, value, now, 'copy', value.lease, flight.validUntil) : 0
       decoded = memory.decode(key, bytes, id)
     } catch (cause) {
       if (id === undefined) {
@@ -390,6 +395,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       if (isFinal === true) next = undefined
       const isOwner = next !== undefined && next.member === group.ring.owner(flight.key)
       flight.divertedAt = isOwner ? undefined : flight.divertedAt ?? now
+      if (!isOwner && group.mayBeFilledElsewhere(flight.key)) flight.isDetached = true
       // the value may have been loaded here for others, while this get waited for a member that could not answer
       if (!group.isMissing(flight, now)) continue
       // a fallback value would hide the one that was set at the owner, which this member cannot read

@@ -80,6 +80,11 @@ export class RemoteRead<V> implements GetReceiver {
     return this.sent
   }
 
+  /** {@link Clock.now} when the request last left. The member has read its answers after that. */
+  get sentAt (): number {
+    return this.sent?.sentAt ?? -Infinity
+  }
+
   /** Withdraws a key that has no outcome yet. */
   cancel (flight: GetFlight, reason: Error): void {
     const { counts, times } = this.handler.group

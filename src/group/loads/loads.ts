@@ -333,7 +333,9 @@ export class Loads<V> {
 
   private noteOwner (flight: LoadFlight): void {
     flight.inPlaceOf = this.group.remoteOwner(flight.key)
-    if (flight.inPlaceOf !== undefined) flight.divertedAt ??= this.group.clock.now()
+    if (flight.inPlaceOf === undefined) return
+    flight.divertedAt ??= this.group.clock.now()
+    flight.isDetached ||= this.group.mayBeFilledElsewhere(flight.key)
   }
 
   private readonly beginAll = (): void => {

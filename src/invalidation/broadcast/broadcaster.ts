@@ -118,6 +118,17 @@ export class Broadcaster {
     return Promise.all(this.#leader.outcomes)
   }
 
+  /**
+   * The removals whose broadcasts were cancelled, and have not been repeated. Some member may still have their values.
+   */
+  get cancelled (): Announced[] {
+    const cancelled: Announced[] = []
+    for (const { state, removals } of this.#machine.broadcasts.values()) {
+      if (state === 'cancelled') for (const announced of removals) cancelled.push(announced)
+    }
+    return cancelled
+  }
+
   stop (): void {
     for (const each of [this.#timers, this.#openWrites, this.#machine.broadcasts, this.#parts.bars]) each.clear()
     this.#takeover.stop()

@@ -41,7 +41,7 @@ export class Resync {
   readonly #catchUp: CatchUp
   /** Owners that left the ring, and may come back with values. */
   readonly #lost = new Map<string, true>()
-  /** When each owner last joined. At most MAX_MEMBERS. */
+  /** When each owner last joined, or this one has started. At most MAX_MEMBERS. */
   readonly #joins = new Map<string, number>()
   /** The members that this process keeps pinging after a freeze, and until when. */
   readonly #pingUntil = new Map<string, number>()
@@ -58,14 +58,14 @@ export class Resync {
   /** How many resyncs after a freeze are in progress. */
   #running = 0
 
-  constructor (ports: Ports, catchUp: CatchUp, onWoken: () => void) {
+  constructor (ports: Ports, catchUp: CatchUp, onWoken: (elapsed: number) => void) {
     this.#ports = ports
     this.#catchUp = catchUp
     this.fence = new ReadFence({
       clock: ports.clock,
       onLapse: () => { for (const group of ports.groups.values()) group.onLapse() },
       catchUp: elapsed => {
-        onWoken()
+        onWoken(elapsed)
         return this.#afterFreeze(elapsed)
       }
     })
@@ -73,6 +73,8 @@ export class Resync {
 
   start (): void {
     this.#startedAt = this.#ports.clock.now()
+    const { view } = this.#ports
+    if (!view.isClient(view.self)) this.#joins.set(view.self, this.#startedAt)
     this.fence.start()
   }
 

@@ -1,5 +1,5 @@
 // A set of this process, from its call to its end. It has two steps under one ticket: the key's owner stores the value
-// (setter.ts), and then a broadcast removes the old value everywhere else.
+// (setter.ts), and then a broadcast removes the old value everywhere else. A fill has no old value, and no second step.
 //
 //     waiting ──► storing ◄──► stored      back to storing if the owner ends before the broadcast does
 //        └───────────┴───────► discarded   the set ends as a removal of its key
@@ -12,7 +12,7 @@ import { repetitionOf } from '../broadcast/machine.js'
 import type { Applier } from '../applier.js'
 import type { Completer } from './completer.js'
 import type { OwnRemovals } from './own-removals.js'
-import type { Setter } from './setter.js'
+import type { Outcome, Setter } from './setter.js'
 import type { Subject } from './subjects.js'
 import type { Caller, WriteCalls } from './write-calls.js'
 
@@ -43,6 +43,8 @@ export class PendingSet {
   #stored: PromiseWithResolvers<void> | undefined
   /** Made only if a get waits for it. */
   #discarded: PromiseWithResolvers<void> | undefined
+  /** Ends the wait for the replica. */
+  #onLeft: ((outcome: Outcome) => void) | undefined
   #wait: 'all' | 'owner' = 'owner'
   #sent: Announced | undefined
   #mayRepeat = true
@@ -102,6 +104,12 @@ export class PendingSet {
     if (this.state === 'stored') this.newValue = undefined
   }
 
+  /** Its last caller has left. If the owner has the value, the broadcast need not wait for a slow holder any more. */
+  onCallerLeft (): void {
+    this.neverRepeat()
+    this.#onLeft?.('stored')
+  }
+
   /**
    * Ends a set that is not stored yet as a removal of its key. If the value has been sent, that takes two tickets. The
    * set's own ticket lifts the owner's bar. The next ticket drops the value if it has arrived, or makes the owner
@@ -131,14 +139,21 @@ export class PendingSet {
     const sent = this.#sent = { ticket: setter.newTicket(callers.at(-1) as Caller), removal }
     completer.checkQuorum([sent])
     for (;;) {
-      const owner = await setter.store(sent, this.newValue as NewValue, callers, isStoring)
+      const { owner, outcome: first } = await setter.store(sent, this.newValue as NewValue, callers, isStoring)
       if (!isStoring()) return
       this.state = 'stored'
       if (!this.#mayRepeat) this.newValue = undefined
       // in this tick, so that this process does not answer its callers with the value that they have replaced
-      applier.hear([sent])
+      if (first === 'fill') applier.invalidateCopies(removal)
+      else applier.hear([sent])
       this.#stored?.resolve()
       for (const caller of callers) caller.onStored()
+      const outcome = typeof first === 'string' ? first : await this.#untilReplicated(first, sent, owner)
+      if (outcome === 'fill') return
+      if (outcome === 'lost' && this.#mayRepeat && setter.isAwaited(callers)) {
+        this.#storeAgain()
+        continue
+      }
       const broadcast = (callers: readonly Caller[]): Promise<void> => {
         const done = completer.complete([sent], callers)
         // a get that fails over may reach a member that still has the old value
@@ -152,9 +167,22 @@ export class PendingSet {
       await broadcast(callers)
       // an owner that has ended meanwhile may have taken the value with it
       if (!this.#mayRepeat || !setter.mustRepeat(owner, callers)) return
-      this.state = 'storing'
-      this.#stored = undefined
+      this.#storeAgain()
     }
+  }
+
+  #untilReplicated (replicating: Promise<Outcome>, { ticket, removal }: Announced, owner: string): Promise<Outcome> {
+    const outcome = new Promise<Outcome>(resolve => {
+      this.#onLeft = resolve
+      void replicating.then(resolve)
+    })
+    this.#parts.own.add([removal], [ticket], outcome.then(() => {}), owner)
+    return outcome
+  }
+
+  #storeAgain (): void {
+    this.state = 'storing'
+    this.#stored = undefined
   }
 
   #end (err?: unknown): void {

@@ -63,7 +63,7 @@ export class Remover {
     for (const removal of removals.slice(0, MAX_BATCH_KEYS)) applier.invalidate(removal)
     if (this.#merged === undefined) {
       this.#merged = new Map()
-      rightAfter(this.#flush)
+      rightAfter(this.flush)
       return calls.run(first.group, caller => this.#order.remove(removals, [caller]), { signal })
     }
     // removals that may have to wait for a set, or for a silent owner, do not hold the others up
@@ -91,7 +91,7 @@ export class Remover {
     const { group, key } = newValue
     // only the copies: a value that this member owns stays until it is replaced
     applier.invalidateCopies(removalOf(newValue))
-    this.#flush()
+    this.flush()
     this.#bulks.hurry(group, key, bulk)
     const setAt = bulk?.calledAt ?? this.#ports.clock.now()
     return calls.run(group, caller => this.#order.set(newValue, wait, caller), { signal, setAt })
@@ -114,7 +114,7 @@ export class Remover {
    */
   unstoredValue (group: string, key: string): NewValue | 'overtaken' | undefined {
     if (!this.#order.hasSets && this.#bulks.isEmpty) return undefined
-    this.#flush()
+    this.flush()
     if (!this.#bulks.isEmpty) this.#bulks.hurry(group, key)
     const set = this.#order.unstoredSet(group, key)
     return set?.isOvertaken === true ? 'overtaken' : set?.newValue
@@ -133,11 +133,12 @@ export class Remover {
 
   /** The removals that a get has to see although they are still in progress, if there are any. */
   earlierRemovals (): EarlierRemovals | undefined {
-    this.#flush()
+    this.flush()
     return this.#parts.own.snapshot()
   }
 
-  readonly #flush = (): void => {
+  /** Starts the merged removals of this tick now. */
+  readonly flush = (): void => {
     if (this.#merged === undefined) return
     const all = this.#merged.values()
     this.#merged = undefined

@@ -4,12 +4,15 @@
 // - The owner first catches up, also on the sets of the key's previous owner, so that it does not hear of an earlier
 //   removal after it has stored the value.
 // - It stores the value only if it has heard of no write that may have been called after the set's call was over.
+//
+// The sets of a key take effect in the order of their arrival, but none waits for an earlier one.
 
-import { IS_AWAITED, type Setting } from '../../rpc/messages/invalidation.js'
-import { newTicket, removalOf, type Ticket } from '../../base/removal.js'
+import { IS_AWAITED, REPLICATING, type Setting } from '../../rpc/messages/invalidation.js'
+import { newTicket, removalOf, type NewValue, type Ticket } from '../../base/removal.js'
 import { whenSettled } from '../../util/clock.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
 import { repetitionOf, type RequestOrigin } from '../broadcast/machine.js'
+import { SubjectIndex, type Subject } from './subjects.js'
 import type { CatchUp } from '../catch-up/catch-up.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
 import type { Ports } from '../ports.js'
@@ -26,7 +29,23 @@ interface SetParts {
   readonly fence: ReadFence
 }
 
-type IsAwaited = () => boolean | Promise<boolean>
+/** A set that this member has sent. */
+interface SentSet {
+  readonly isAwaited: () => boolean | Promise<boolean>
+  /** @param owner - the member that reports that the value is stored */
+  readonly onReplicating: (owner: string) => void
+}
+
+/** A set that has arrived here, and is not stored yet. */
+interface Arrival {
+  readonly sender: RequestOrigin
+  readonly setting: Setting
+  readonly at: number
+  readonly outcome: PromiseWithResolvers<boolean>
+  /** It has had to wait for the key's previous owner, or has asked its sender already. */
+  hasWaited: boolean
+  isStored: boolean
+}
 
 /**
  * The ticket of a set is odd if its call may be over before the owner has answered, because of a signal or
@@ -41,7 +60,9 @@ export class SetGate {
   readonly #ports: Ports
   readonly #parts: SetParts
   /** The sets that this member has called, or may have forwarded. */
-  readonly #open = new Map<Ticket, IsAwaited>()
+  readonly #open = new Map<Ticket, SentSet>()
+  /** The sets of each key that wait here, in the order of their arrival. */
+  readonly #waiting = new SubjectIndex<Arrival>()
 
   constructor (ports: Ports, parts: SetParts) {
     this.#ports = ports
@@ -50,13 +71,18 @@ export class SetGate {
 
   /** Whether the caller of a set that this member has sent still waits for it. */
   isAwaited (ticket: Ticket): boolean | Promise<boolean> {
-    return this.#open.get(ticket)?.() ?? false
+    return this.#open.get(ticket)?.isAwaited() ?? false
   }
 
-  /** Runs `work`, which may send a set. Meanwhile `isAwaited` answers the questions about it. */
-  sending<T> (ticket: Ticket, isAwaited: IsAwaited, work: () => Promise<T>): Promise<T> {
+  /** Handles a REPLICATING. */
+  onReplicating (from: string, ticket: Ticket): void {
+    this.#open.get(ticket)?.onReplicating(from)
+  }
+
+  /** Runs `work`, which may send a set. Meanwhile `sent` gets the questions and reports about it. */
+  sending<T> (ticket: Ticket, sent: SentSet, work: () => Promise<T>): Promise<T> {
     if (this.#open.has(ticket)) return work()
-    this.#open.set(ticket, isAwaited)
+    this.#open.set(ticket, sent)
     const done = work()
     whenSettled(done, () => { this.#open.delete(ticket) })
     return done
@@ -64,45 +90,100 @@ export class SetGate {
 
   /**
    * Runs {@link SetOwner.store}.
-   * @param waitsSince - when the set arrived, if it has waited here already
    * @throws Error if the value may be outdated by now
    */
-  readonly store = async (sender: RequestOrigin, setting: Setting, waitsSince?: number): Promise<void> => {
+  readonly store = (sender: RequestOrigin, setting: Setting): Promise<boolean> => {
+    const outcome = Promise.withResolvers<boolean>()
+    const at = this.#ports.clock.now()
+    const arrival: Arrival = { sender, setting, outcome, at, hasWaited: false, isStored: false }
+    const subject = subjectOf(setting.newValue)
+    const admitting = this.#admit(arrival)
+    admitting.catch((err: unknown) => { if (!arrival.isStored) outcome.reject(err) })
+    if (arrival.isStored) return outcome.promise
+    this.#waiting.add(subject, arrival)
+    whenSettled(admitting, () => { this.#waiting.delete(subject, arrival) })
+    return outcome.promise
+  }
+
+  async #admit (arrival: Arrival): Promise<void> {
     const { view, network, clock, groups } = this.#ports
-    const { log, own, owner, catchUp, fence } = this.#parts
-    const { ticket, hop, newValue: { group, key, tags } } = setting
-    const from = sender.peer
-    const now = clock.now()
-    const arrivedAt = waitsSince ?? now
+    const { log, own, catchUp, fence } = this.#parts
+    const { sender: { peer: from }, setting: { ticket, hop, newValue }, at: arrivedAt, hasWaited } = arrival
+    const { group, key, tags } = newValue
+    arrival.hasWaited = true
     // a resync covers only the members that were known when it began
-    const catchingUp = fence.isOpen(now)
+    const catchingUp = fence.isOpen(clock.now())
       ? catchUp.beforeValuesOf(from)
       : fence.resync().then(() => catchUp.beforeValuesOf(from))
     if (catchingUp !== undefined) await catchingUp
     const mayLeave = ticket % 2 === 1 && from !== view.self
     // a sender does not give up on this member within MAX_STANDSTILL of having answered it, so its caller still waits
-    const isPrompt = !mayLeave && catchingUp === undefined && waitsSince === undefined && !log.has(ticket) &&
+    const isPrompt = !mayLeave && catchingUp === undefined && !hasWaited && !log.has(ticket) &&
       (from === view.self || arrivedAt < (network.peer(from).lease?.knownUntil ?? -Infinity) + MAX_STANDSTILL)
     const since = arrivedAt - 2 * INVALIDATION_TIMEOUT
     const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since || !log.isCurrent(group, key, tags, since, () => false) ||
-      own.isUnlogged(setting.newValue, log))
-    if (mayBeOld && from !== view.self) {
+      own.isUnlogged(newValue, log))
+    if (mayBeOld && from !== view.self && !arrival.isStored) {
       const [askedAt, position, ownPosition] = [clock.now(), log.position, own.position]
       if (!await this.#ask(from, ticket)) throw notAwaited()
-      // the caller may have left since it answered, so a write that has arrived meanwhile may be later than the set
-      const isOvertaken = mayLeave && (own.isUnlogged(setting.newValue, log, ownPosition) ||
-        !log.isCurrent(group, key, tags, askedAt, (_ticket, at) => at <= position))
-      if (isOvertaken) return this.store(sender, setting, arrivedAt)
+      // The caller may have left since it answered, so a removal that has arrived meanwhile may be later than the set.
+      // A set that was stored here meanwhile had arrived before this one, or has taken it along
+      const isOlder = (other: Ticket, at: number): boolean => at <= position ||
+        (log.partOf(other) === 'stored' && this.#owns(newValue))
+      const isOvertaken = mayLeave &&
+        (own.isUnlogged(newValue, log, ownPosition) || !log.isCurrent(group, key, tags, askedAt, isOlder))
+      if (isOvertaken) return this.#admit(arrival)
     }
-    const isDiscarded = log.has(repetitionOf({ ticket, removal: removalOf(setting.newValue) }).ticket)
-    if (isDiscarded || (from === view.self && this.isAwaited(ticket) === false)) throw notAwaited()
-    const isOwner = view.ringOf(group).owner(key) === view.self
+    if (arrival.isStored) return
+    if (this.#isDiscarded(arrival)) throw notAwaited()
+    const isOwner = this.#owns(newValue)
     // this comes last, because the key may have moved here during any of the waits above
     const takingOver = isOwner || hop === 'forwarded' ? groups.get(group)?.transfer.beforeSetOf(key) : undefined
-    if (takingOver !== undefined) return takingOver.then(() => this.store(sender, setting, arrivedAt))
-    const store = (): Promise<void> => owner.store(sender, setting)
+    if (takingOver !== undefined) return takingOver.then(() => this.#admit(arrival))
+    if (isOwner) this.#storeEarlier(arrival)
+    this.#store(arrival, newValue, isOwner)
+  }
+
+  /**
+   * Stores the earlier sets of a key that still wait, with the value of a later one. It is as if that set had replaced
+   * their values at once. They must not be stored after it, because their callers may have left before it was called.
+   * Nor can it wait for them, because their senders may be frozen.
+   */
+  #storeEarlier (later: Arrival): void {
+    const { ticket, newValue } = later.setting
+    const { log } = this.#parts
+    // a set that is repeated may not be stored at all
+    if (log.partOf(ticket) === 'stored' || log.isSuperseded(ticket, newValue)) return
+    for (const earlier of this.#waiting.get(subjectOf(newValue)) ?? []) {
+      if (earlier === later) return
+      if (!earlier.isStored && !this.#isDiscarded(earlier)) this.#store(earlier, newValue, true)
+    }
+  }
+
+  #owns ({ group, key }: NewValue): boolean {
+    const { view } = this.#ports
+    return view.ringOf(group).owner(key) === view.self
+  }
+
+  #isDiscarded ({ sender, setting: { ticket, newValue } }: Arrival): boolean {
+    return this.#parts.log.has(repetitionOf({ ticket, removal: removalOf(newValue) }).ticket) ||
+      (sender.peer === this.#ports.view.self && this.isAwaited(ticket) === false)
+  }
+
+  #store (arrival: Arrival, newValue: NewValue, isOwner: boolean): void {
+    const { view, network } = this.#ports
+    const { sender, setting: { ticket, hop }, outcome } = arrival
+    const onReplicating = (): void => {
+      // only a caller that may leave needs to know, because its set would end as a removal
+      if (ticket % 2 === 0) return
+      if (sender.peer === view.self) this.onReplicating(view.self, ticket)
+      else network.peer(sender.peer).post(REPLICATING, ticket)
+    }
+    const store = (): Promise<boolean> => this.#parts.owner.store(sender, { ticket, hop, newValue }, onReplicating)
+    const isAwaited = (): Promise<boolean> => this.#ask(sender.peer, ticket)
+    arrival.isStored = true
     // only a member that does not own the key forwards the set, and is asked about it
-    return isOwner ? store() : this.sending(ticket, () => this.#ask(from, ticket), store)
+    outcome.resolve(isOwner ? store() : this.sending(ticket, { isAwaited, onReplicating }, store))
   }
 
   /**
@@ -128,4 +209,8 @@ export class SetGate {
 
 function notAwaited (): Error {
   return new Error('nobody waits for the set any more')
+}
+
+function subjectOf ({ group, key }: NewValue): Subject {
+  return ['keys', group, key]
 }

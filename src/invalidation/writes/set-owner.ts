@@ -1,13 +1,16 @@
 // Stores the value of a set: at the key's owner, and at the members that answer for the key if the owner does not.
 
 import { GroupNotFoundError } from '../../base/errors.js'
-import { REPLACE, STORE, type Setting } from '../../rpc/messages/invalidation.js'
-import { EVERY_GROUP, concerns, removalOf, type Announced } from '../../base/removal.js'
+import { FILL, HEARD, REPLACE, STORE, type Setting } from '../../rpc/messages/invalidation.js'
+import { EVERY_GROUP, concerns, removalOf, type Announced, type NewValue } from '../../base/removal.js'
+import { ANSWER_TIME } from '../../util/patience.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import type { Applier } from '../applier.js'
 import type { Bars } from '../broadcast/bars.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { RequestOrigin } from '../broadcast/machine.js'
+import type { FillCheck } from '../fills/fill-check.js'
+import type { FillNotices } from '../fills/fill-notices.js'
 import type { InvalidatedGroup, Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
 
@@ -25,6 +28,8 @@ interface SetOwnerParts {
   readonly applier: Applier
   readonly bars: Bars
   readonly broadcaster: Broadcaster
+  readonly fills: FillCheck
+  readonly notices: FillNotices
 }
 
 export class SetOwner {
@@ -38,15 +43,18 @@ export class SetOwner {
 
   /**
    * Resolves when the value and its replica are stored. The caller of the set must still be waiting; see set-gate.ts.
+   *
+   * @param onReplicating - called if the value is stored, and the set goes on waiting for its replica
+   * @returns whether the set is complete, because it was a fill. Otherwise its sender has it broadcast
    * @throws GroupNotFoundError
    */
-  async store (from: RequestOrigin, { ticket, newValue, hop }: Setting): Promise<void> {
+  async store (from: RequestOrigin, { ticket, newValue, hop }: Setting, onReplicating: () => void): Promise<boolean> {
     const { view, network, groups, ownedLately } = this.#ports
-    const { log, broadcaster } = this.#parts
+    const { log, applier, broadcaster, fills, notices } = this.#parts
     const { group: name, key } = newValue
     const announced = { ticket, removal: removalOf(newValue) }
     // a set that is repeated, because its owner or its stream was lost, keeps its position among the writes of its key
-    if (log.partOf(ticket) === 'stored' || log.isSuperseded(ticket, newValue)) return
+    if (log.partOf(ticket) === 'stored' || log.isSuperseded(ticket, newValue)) return false
     const owner = view.ringOf(name).owner(key) ?? view.self
     if (hop === 'owner' && owner !== view.self) {
       return network.peer(owner).call(STORE, { ticket, newValue, hop: 'forwarded' }, PATIENTLY)
@@ -58,6 +66,7 @@ export class SetOwner {
       group.checkOwner(key)
       throw new Error('the key has just got another owner')
     }
+    const isFill = owner === view.self && !log.has(ticket) && fills.replacesNothing(group, newValue)
     if (log.has(ticket)) {
       // 1. The owner sends this member the value, and dies.
       // 2. This member begins to load the key.
@@ -65,10 +74,15 @@ export class SetOwner {
       log.touch(announced)
       group.invalidate(announced.removal)
     }
-    broadcaster.expect(announced, from)
+    if (isFill) applier.hear([announced])
+    else broadcaster.expect(announced, from)
     group.store(newValue)
     log.setPart(ticket, 'stored')
-    await this.#backUp(group, announced, { ticket, newValue, hop: 'forwarded' })
+    const backingUp = this.#backUp(group, announced, newValue, isFill)
+    if (group.transfer.holderOf(key) !== undefined) onReplicating()
+    if (!await backingUp) return false
+    notices.add(announced)
+    return true
   }
 
   /**
@@ -76,24 +90,54 @@ export class SetOwner {
    * lost:
    * 1. A member drops its replica of the old value.
    * 2. The owner dies before it has sent the new one.
+   *
+   * @returns whether the set is a complete fill. The holder may have the replica of a value that was evicted here, so
+   * it must have heard of the set
    */
-  #backUp ({ transfer }: InvalidatedGroup, announced: Announced, setting: Setting): Promise<void> {
-    const { view, network, log } = this.#ports
-    const { key, bytes } = setting.newValue
+  async #backUp (
+    { transfer }: InvalidatedGroup, announced: Announced, newValue: NewValue, isFill: boolean
+  ): Promise<boolean> {
+    const { view, network, clock, log } = this.#ports
+    const { key, bytes } = newValue
+    const setting: Setting = { ticket: announced.ticket, newValue, hop: 'forwarded' }
+    const holder = transfer.holderOf(key)
+    const isLarge = bytes.length > MAX_REPLACED_BYTES
     // a peer that is about to join may own the key already on its own ring
     const backups = [...transfer.backupsOf(key), ...network.asked(id => view.has(id)).map(({ id }) => id)]
     const answers = new Map<string, Promise<boolean>>()
-    for (const id of bytes.length <= MAX_REPLACED_BYTES ? backups : []) {
+    const heardBy = new Set<string>()
+    for (const id of isLarge ? [] : backups) {
       if (id === view.self || answers.has(id)) continue
-      answers.set(id, network.peer(id).call(REPLACE, setting).catch((err: unknown) => {
+      answers.set(id, network.peer(id).call(isFill && id === holder ? FILL : REPLACE, setting).then(isKept => {
+        heardBy.add(id)
+        return isKept
+      }, (err: unknown) => {
         log('%s did not take the value of a set - %e', id, err)
         return false
       }))
     }
     let broadcast: Promise<void> | undefined
-    return transfer.replicated(key, answers, () => {
-      broadcast ??= this.#parts.broadcaster.passOn([announced], { isRecovery: false })
-    })
+    const announce = (): void => { broadcast ??= this.#parts.broadcaster.passOn([announced], { isRecovery: false }) }
+    await transfer.replicated(key, answers, announce)
+    if (!isFill) return false
+    const hasHeard = holder === undefined || (isLarge ? await this.#hasHeard(holder, announced) : heardBy.has(holder))
+    if (hasHeard && transfer.mayFill(clock.now())) return true
+    // the sender may not live to broadcast it
+    announce()
+    return false
+  }
+
+  async #hasHeard (id: string, { ticket }: Announced): Promise<boolean> {
+    const heard = await this.#ports.network.peer(id).tryCall(HEARD, { tickets: [ticket], ago: 0 }, ANSWER_TIME, [])
+    return heard.length > 0
+  }
+
+  /** Answers a FILL. The holder sends a notice too, or nobody would if the owner died. */
+  onFill (from: string, setting: Setting): boolean {
+    const { ticket, newValue } = setting
+    const isKept = this.onReplace(from, setting)
+    this.#parts.notices.add({ ticket, removal: removalOf(newValue) })
+    return isKept
   }
 
   /** Answers a REPLACE. @returns whether the value is kept */

@@ -13,6 +13,19 @@ import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { Ports } from '../ports.js'
 import type { Completer } from './completer.js'
 
+/**
+ * How the first step of a set has ended. 'fill' = the set is complete, and needs no broadcast. 'lost' = the owner had
+ * stored the value, but has not said that its replica is stored, and may have ended.
+ */
+export type Outcome = 'fill' | 'stored' | 'lost'
+
+export interface Stored {
+  /** The member that has taken the value. */
+  readonly owner: string
+  /** A promise while the owner waits for the replica. It never rejects. */
+  readonly outcome: Outcome | Promise<Outcome>
+}
+
 interface SetterParts {
   readonly broadcaster: Broadcaster
   readonly completer: Completer
@@ -32,10 +45,14 @@ export class Setter {
     return newSetTicket(this.#ports.random, mayLeave)
   }
 
+  isAwaited (callers: readonly Caller[]): boolean {
+    return isAwaited(callers, this.#ports.clock.now())
+  }
+
   /** Whether a set has to be stored again, because the member that took its value has ended. */
   mustRepeat (owner: string, callers: readonly Caller[]): boolean {
-    const { view, network, clock } = this.#ports
-    return (!view.has(owner) || network.peer(owner).isGone) && isAwaited(callers, clock.now())
+    const { view, network } = this.#ports
+    return (!view.has(owner) || network.peer(owner).isGone) && this.isAwaited(callers)
   }
 
   /**
@@ -44,17 +61,16 @@ export class Setter {
    * 2. The key is set at the next owner.
    * 3. The first owner wakes. Nobody has heard the ticket, so the request drops the newer value.
    *
-   * @param isWanted - false once the set has been discarded
-   * @returns the member that has taken the value
+   * @param isWanted - false once the set has been stored or discarded
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
   async store (
     announced: Announced, newValue: NewValue, callers: readonly Caller[], isWanted: () => boolean
-  ): Promise<string> {
-    const { broadcaster, completer, gate } = this.#parts
+  ): Promise<Stored> {
+    const { broadcaster, completer } = this.#parts
     const setting: Setting = { ticket: announced.ticket, newValue, hop: 'owner' }
     try {
-      return await gate.sending(setting.ticket, isWanted, () => this.#store(setting, callers, isWanted))
+      return await this.#untilStored(setting, callers, isWanted)
     } catch (err) {
       if (!isWanted() || !this.#ports.view.isOpen) throw err
       if ((err as Error).cause instanceof LargePacketsLostError) await completer.complete([announced], callers)
@@ -63,18 +79,32 @@ export class Setter {
     }
   }
 
+  /** Resolves with the owner's answer, or earlier if the owner reports that only the replica is missing. */
+  #untilStored (setting: Setting, callers: readonly Caller[], isWanted: () => boolean): Promise<Stored> {
+    return new Promise((resolve, reject) => {
+      const onReplicating = (owner: string): void => {
+        resolve({ owner, outcome: answer.promise.then(({ outcome }) => outcome, () => 'lost') })
+      }
+      const answer = Promise.withResolvers<Stored>()
+      const store = (): Promise<Stored> => this.#store(setting, callers, isWanted)
+      answer.resolve(this.#parts.gate.sending(setting.ticket, { isAwaited: isWanted, onReplicating }, store))
+      answer.promise.then(resolve, reject)
+    })
+  }
+
   /** An owner that is gone, or lacks the group, holds nothing, so the next in line is asked at once. */
-  async #store (setting: Setting, callers: readonly Caller[], isWanted: () => boolean): Promise<string> {
-    const { view, network, clock, log } = this.#ports
+  async #store (setting: Setting, callers: readonly Caller[], isWanted: () => boolean): Promise<Stored> {
+    const { view, network, clock, log, quorum } = this.#ports
     const { group, key } = setting.newValue
     const ownerNow = (): string => view.ringOf(group).owner(key) ?? view.self
     let asked = view.self
-    const ask = (id: string, setting: Setting): Promise<void> => {
+    const ask = (id: string, setting: Setting): Promise<boolean> => {
       asked = id
       return this.#storeAt(id, setting)
     }
-    const attempt = (): Promise<void> => ask(ownerNow(), setting).catch((err: unknown) => {
-      if (asked === view.self || !(network.peer(asked).isGone || err instanceof GroupNotFoundError)) throw err
+    const attempt = (): Promise<boolean> => ask(ownerNow(), setting).catch((err: unknown) => {
+      const holdsNothing = asked !== view.self && (network.peer(asked).isGone || err instanceof GroupNotFoundError)
+      if (!holdsNothing || !isWanted()) throw err
       const forwarded: Setting = { ...setting, hop: 'forwarded' }
       const next = asked === ownerNow()
         ? ask(view.ringOf(group).successor(key) ?? view.self, forwarded)
@@ -86,17 +116,17 @@ export class Setter {
       })
     })
     try {
-      await retry(this.#ports, RETRY, attempt, err => {
+      const isFill = await retry(this.#ports, RETRY, attempt, err => {
         log('%s did not store a value - %e', asked, err)
         return view.isOpen && isWanted() && !(err instanceof LargePacketsLostError) && isAwaited(callers, clock.now())
       })
-      return asked
+      return { owner: asked, outcome: isFill && quorum === undefined ? 'fill' : 'stored' }
     } catch (cause) {
       throw this.unreachable(group, key, asked, cause)
     }
   }
 
-  #storeAt (id: string, setting: Setting): Promise<void> {
+  #storeAt (id: string, setting: Setting): Promise<boolean> {
     const { view, network } = this.#ports
     return id === view.self
       ? this.#parts.gate.store({ peer: id, stream: { isClosed: false } }, setting)

@@ -134,7 +134,7 @@ export class WriteOrder {
   #discardOnLeave (set: PendingSet, caller: Caller): void {
     caller.onLeave = () => {
       if (set.callers.at(-1) !== caller) return
-      set.neverRepeat()
+      set.onCallerLeft()
       this.#discard(set)
     }
   }

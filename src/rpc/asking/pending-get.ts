@@ -38,7 +38,7 @@ export interface GetReceiver {
 }
 
 /** What the asker can do with its request. */
-export type SentGet = Pick<PendingGet, 'cancel' | 'sendNow'>
+export type SentGet = Pick<PendingGet, 'cancel' | 'sendNow' | 'sentAt'>
 
 /** The states of a key. A cancelled key has been sent, and its id stays taken until the answer comes. */
 const WANTED = 0

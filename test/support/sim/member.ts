@@ -101,7 +101,8 @@ export function createMember (process: SimNode, init: MemberInit): Member {
     .on('quorum', isHeld => { log(isHeld ? 'has its quorum again' : 'lacks its quorum') })
     .on('handOver', init.onHandOver)
   const addGroup: Member['addGroup'] = (name, options, memoized) => {
-    const host = { cluster: '', clock, random, log, usage: new Usage() }
+    const onTerms = (): void => { if (self.groups !== undefined) membership.setGroups(encodeGroups(groups)) }
+    const host = { cluster: '', clock, random, log, usage: new Usage(), onTerms }
     const cacheGroup = new CacheGroup(name, { ...groupSettings(options), memoized }, core.peersOf(name), host)
     groups.set(name, cacheGroup as CacheGroup<unknown>)
     return { cacheGroup, group: new GroupHandle(cacheGroup, HANDLE_HOST) }

@@ -5,6 +5,7 @@ import { Checker } from './checker.js'
 import { assertInvariants } from './invariants.js'
 import { reachesAll } from './coverage.js'
 import { Faults } from './faults.js'
+import { FillsRun } from './fills.js'
 import { IDS } from './ids.js'
 import { withoutStacks } from './no-stacks.js'
 import { Origin } from './origin.js'
@@ -61,8 +62,11 @@ export interface SimulateOptions {
   isTraced?: boolean
   /** How patient members are with each other. */
   timing?: TimingPreset
-  /** What befalls the cluster. @default by the seed: two in five are 'overlaps', and one in five 'deploys' */
-  kind?: PlanKind | 'overlaps'
+  /**
+   * What befalls the cluster. @default by the seed: one in four has 'fills', and of the others two in five have
+   * 'overlaps'
+   */
+  kind?: PlanKind | 'overlaps' | 'fills'
   /** @default by the seed: in half of them a loader for each key */
   makers?: Makers
   /** The members have a quorum, except in 'overlaps'. @default by the seed, unless `kind` or `makers` is given */
@@ -71,7 +75,8 @@ export interface SimulateOptions {
   clients?: boolean
 }
 
-function kindOf (seed: number, { quorum, clients }: SimulateOptions): PlanKind | 'overlaps' {
+function kindOf (seed: number, { quorum, clients }: SimulateOptions): NonNullable<SimulateOptions['kind']> {
+  if ((seed >> 3) % 4 === 3 && quorum !== true && clients !== true) return 'fills'
   if (seed % 5 >= 3 && quorum !== true && clients !== true) return 'overlaps'
   return seed % 3 === 0 ? 'deploys' : 'faults'
 }
@@ -84,8 +89,8 @@ export async function simulate (seed: number, options: SimulateOptions = {}): Pr
   const { isTraced = false, timing = 'lan', kind = kindOf(seed, options), makers = makersOf(seed) } = options
   const isFree = (options.kind ?? options.makers) === undefined
   const { quorum = isFree && seed % 11 < 3, clients = isFree && seed % 13 < 4 } = options
-  const run = kind === 'overlaps'
-    ? new OverlapsRun(seed, isTraced)
+  const run = kind === 'overlaps' || kind === 'fills'
+    ? new (kind === 'fills' ? FillsRun : OverlapsRun)(seed, isTraced)
     : new Run(seed, isTraced, timing, kind, makers, { quorum, clients })
   await withoutStacks(isTraced, () => run.go())
   return run.outcome()

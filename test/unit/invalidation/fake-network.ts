@@ -133,9 +133,16 @@ export class FakeGroup implements InvalidatedGroup {
   readonly done: string[] = []
   hasAnswered = true
   transfer = {
-    beforeSetOf: () => undefined, backupsOf: () => [], keep: () => false, replicated: async () => {}
+    beforeSetOf: () => undefined,
+    holderOf: () => undefined,
+    backupsOf: () => [],
+    keep: () => false,
+    replicated: async () => {},
+    mayFill: () => false,
+    mayBeFilled: () => false
   }
 
+  mayHaveValue (): boolean { return true }
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
   checkOwner (): void {}

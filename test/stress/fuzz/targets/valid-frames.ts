@@ -98,7 +98,19 @@ interface Samples<M extends { read: (...args: never[]) => unknown, answer: { rea
  * Questions and answers of each kind that rpc/messages/ declares: without those of a new kind, this does not compile.
  */
 const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
-  STORE: { question: aSet, answer: () => {} },
+  STORE: { question: aSet, answer: random => random.chance(0.5) },
+  FILL: { question: aSet, answer: random => random.chance(0.5) },
+  REPLICATING: { question: aTicket, answer: () => {} },
+  FILLED: {
+    question: random => ({
+      isSubmission: random.chance(0.5),
+      notices: random.list(4, () => ({
+        mark: aTicket(random),
+        announced: { ticket: aTicket(random), removal: { kind: 'keys', group: 'g', keys: [random.text()] } }
+      }))
+    }),
+    answer: () => {}
+  },
   SETTLE: {
     question: random => ({
       group: random.pick(GROUPS),

@@ -1,0 +1,68 @@
+// Decides at a key's owner whether a set is a fill: no other member can serve a value of its key, so it needs no
+// broadcast before it resolves. docs/internals/removals.md has the argument.
+
+import { FILL } from '../../rpc/messages/invalidation.js'
+import { EVERY_GROUP, type Announced, type NewValue } from '../../base/removal.js'
+import { ANY_TAG } from '../../util/reserved-tags.js'
+import { LEASE } from '../../util/time-windows.js'
+import { EvictedCopies } from './evicted-copies.js'
+import type { Bars } from '../broadcast/bars.js'
+import type { InvalidatedGroup, Ports } from '../ports.js'
+import type { RemovalLog } from '../removal-log.js'
+import type { OwnRemovals } from '../writes/own-removals.js'
+
+interface FillCheckParts {
+  readonly log: RemovalLog
+  readonly bars: Bars
+  readonly own: OwnRemovals
+  /** Starts the removals that this process has called in this tick. They have dropped its values already. */
+  readonly startRemovals: () => void
+  /** The removals whose broadcasts were cancelled, and have not been repeated. */
+  readonly cancelled: () => readonly Announced[]
+  /** When this member last dropped values without a bar: it caught up after a freeze, or dropped everything. */
+  readonly caughtUpAt: () => number
+}
+
+export class FillCheck {
+  readonly evicted = new EvictedCopies()
+  /** This member is about to stop, and hand its values over. */
+  isEnded = false
+  readonly #ports: Ports
+  readonly #parts: FillCheckParts
+
+  constructor (ports: Ports, parts: FillCheckParts) {
+    this.#ports = ports
+    this.#parts = parts
+  }
+
+  /** Call this right before the value is stored. */
+  replacesNothing (group: InvalidatedGroup, newValue: NewValue): boolean {
+    const { view, clock, quorum, ownsNothing } = this.#ports
+    const now = clock.now()
+    return !this.isEnded && quorum === undefined && !ownsNothing(view.self) && group.transfer.mayFill(now) &&
+      !group.mayHaveValue(newValue.key, now) && !this.evicted.mayExist(newValue.group, newValue.key, now) &&
+      !this.mayBeRemoving(newValue, now) && this.#knowsAllPeers()
+  }
+
+  /**
+   * Whether a removal in progress may have dropped the key's value here, but not yet everywhere. Nobody knows the tags
+   * of that value any more, so the removal of any tag counts.
+   */
+  mayBeRemoving (newValue: NewValue, now: number): boolean {
+    const { log, bars, own, startRemovals, cancelled, caughtUpAt } = this.#parts
+    const { group, key } = newValue
+    startRemovals()
+    return bars.over(group, key).length > 0 || own.isUnlogged({ ...newValue, tags: [ANY_TAG] }, log) ||
+      cancelled().some(({ removal }) => [group, EVERY_GROUP].includes(removal.group)) || now < caughtUpAt() + LEASE
+  }
+
+  /**
+   * A member of the previous release keeps none of the rules that fills rely on. A peer that is no member yet may take
+   * itself for the key's owner.
+   */
+  #knowsAllPeers (): boolean {
+    const { view, network, candidates } = this.#ports
+    return candidates().length === 0 && view.notifiedPeers().every(id => network.peer(id).speaks(FILL)) &&
+      network.holders(id => view.has(id)).size === 0
+  }
+}

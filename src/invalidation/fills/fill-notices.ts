@@ -1,0 +1,163 @@
+// Enters the fills in the logs of all members, in the background. A member that was apart may still have an older
+// value, and learns of the fill from any of these logs, as of any other set.
+//
+//     owner, and holder of the replica ──► the owner with the lowest id ──► everybody else
+//
+// Each step gathers for a moment, so the whole cluster sends a few batches a second. A notice needs no bar, and nobody
+// waits for it.
+
+import { FILLED, type FillNotice } from '../../rpc/messages/invalidation.js'
+import { inFrames, weightOf } from '../../rpc/wire/removal-frames.js'
+import { ANSWER_TIME, STALL_TIME } from '../../util/patience.js'
+import { LEASE } from '../../util/time-windows.js'
+import { Timers } from '../../util/timers.js'
+import type { Announced, Ticket } from '../../base/removal.js'
+import type { Applier } from '../applier.js'
+import type { MissedRemovals } from '../catch-up/missed-removals.js'
+import type { Ports } from '../ports.js'
+import type { RemovalLog } from '../removal-log.js'
+
+/** Milliseconds for which a member gathers its own fills, and for which the leader gathers those of all members. */
+const GATHERING = { own: STALL_TIME, all: STALL_TIME / 2 }
+
+interface FillNoticesParts {
+  readonly log: RemovalLog
+  readonly applier: Applier
+  readonly missed: MissedRemovals
+}
+
+export class FillNotices {
+  readonly #ports: Ports
+  readonly #parts: FillNoticesParts
+  readonly #timers: Timers
+  /** This member's notices that the leader has not sent yet, and those of them that it has not been given. */
+  readonly #open = new Set<FillNotice>()
+  readonly #unsubmitted: FillNotice[] = []
+  /** The batch that this member gathers as the leader. */
+  #batch: { readonly notices: Map<Ticket, FillNotice>, readonly sent: Promise<void> } | undefined
+  /** The mark of the present ring, since when this member has it, and that of the last ring that it had for a lease. */
+  #ring = { mark: 0, since: Infinity, previous: 0 }
+
+  constructor (ports: Ports, parts: FillNoticesParts) {
+    this.#ports = ports
+    this.#parts = parts
+    this.#timers = new Timers(ports.clock)
+  }
+
+  /** The fills of which other members may not have heard yet. */
+  get tickets (): Ticket[] {
+    return Array.from(this.#open, ({ announced }) => announced.ticket)
+  }
+
+  stop (): void {
+    this.#timers.clear()
+    this.#open.clear()
+    this.#unsubmitted.length = 0
+    this.#batch = undefined
+    this.#ring = { mark: 0, since: Infinity, previous: 0 }
+  }
+
+  onRingChange (): void {
+    const { ringMark, clock } = this.#ports
+    const mark = ringMark()
+    if (mark === this.#ring.mark) return
+    this.#ring = { mark, since: clock.now(), previous: this.#steadyMark }
+    // values are about to move, and their receivers wait until they have heard of these fills
+    this.#submit()
+  }
+
+  add (announced: Announced): void {
+    const notice = { announced, mark: this.#steadyMark }
+    this.#open.add(notice)
+    if (this.#unsubmitted.push(notice) === 1) this.#timers.after(GATHERING.own, this.#submit, this)
+  }
+
+  /** Sends this member's notices straight to all others, because it is about to stop. */
+  flush (): void {
+    this.#sendToAll([...this.#open])
+    this.#open.clear()
+    this.#unsubmitted.length = 0
+  }
+
+  /** Answers a FILLED. A submission is answered when its notices have left. */
+  onNotices (from: string, notices: readonly FillNotice[], isSubmission: boolean): Promise<void> | undefined {
+    this.#hear(from, notices)
+    return isSubmission ? this.#lead(notices) : undefined
+  }
+
+  /**
+   * A member that shared the owner's ring has no older value, and only logs the fill. If it dropped the value, that
+   * would be lost:
+   * 1. The owner stores a fill, and dies.
+   * 2. This member takes the value over from the holder of its replica.
+   * 3. The holder's notice arrives.
+   */
+  #hear (from: string, notices: readonly FillNotice[]): void {
+    const { view } = this.#ports
+    const { log, applier, missed } = this.#parts
+    const shared = [this.#steadyMark, this.#ring.previous]
+    const ofOtherRings: Announced[] = []
+    for (const { announced, mark } of notices) {
+      if (log.has(announced.ticket)) continue
+      if (mark !== 0 && shared.includes(mark)) log.add(announced, 'missed')
+      else ofOtherRings.push(announced)
+    }
+    // no other member has a value from a client
+    if (view.isClient(view.self)) applier.hear(ofOtherRings, 'missed')
+    else missed.apply(ofOtherRings, from)
+  }
+
+  /** A member that has only just got its ring may have brought values from elsewhere. */
+  get #steadyMark (): number {
+    const { mark, since, previous } = this.#ring
+    return this.#ports.clock.now() >= since + LEASE ? mark : previous
+  }
+
+  readonly #submit = (): void => {
+    const { view, network, ownsNothing, log } = this.#ports
+    this.#timers.cancel(this)
+    if (this.#unsubmitted.length === 0) return
+    const leader = view.peers().reduce((lowest, id) => {
+      const mayLead = id < lowest && !ownsNothing(id) && !network.peer(id).isGone && !network.peer(id).isSilent
+      return mayLead ? id : lowest
+    }, view.self)
+    for (const notices of framesOf(this.#unsubmitted.splice(0))) {
+      const sending = leader === view.self
+        ? this.#lead(notices)
+        : network.peer(leader).call(FILLED, { notices, isSubmission: true }, { timeout: ANSWER_TIME })
+      void sending.catch((err: unknown) => {
+        log('%s did not pass on the notices of fills - %e', leader, err)
+        return view.isOpen ? this.#lead(notices) : undefined
+      }).then(() => { for (const notice of notices) this.#open.delete(notice) })
+    }
+  }
+
+  #lead (notices: readonly FillNotice[]): Promise<void> {
+    const batch = this.#batch ??= {
+      notices: new Map<Ticket, FillNotice>(),
+      sent: this.#timers.sleep(GATHERING.all).then((): void => {
+        this.#batch = undefined
+        this.#sendToAll([...batch.notices.values()])
+      })
+    }
+    for (const notice of notices) batch.notices.set(notice.announced.ticket, notice)
+    return batch.sent
+  }
+
+  /** A member that misses a notice finds the fill in the logs when it next catches up. */
+  #sendToAll (all: readonly FillNotice[]): void {
+    const { view, network, log } = this.#ports
+    const peers = view.notifiedPeers().map(id => network.peer(id))
+      .filter(peer => peer.speaks(FILLED) && (view.isClient(peer.id) ? peer.isAsked : !peer.isGone))
+    for (const notices of framesOf(all)) {
+      for (const peer of peers) {
+        peer.call(FILLED, { notices, isSubmission: false })
+          .catch((err: unknown) => { log('%s did not take the notices of fills - %e', peer.id, err) })
+      }
+    }
+  }
+}
+
+function framesOf (notices: readonly FillNotice[]): FillNotice[][] {
+  return inFrames(notices, ({ announced }) => weightOf(announced.removal))
+}

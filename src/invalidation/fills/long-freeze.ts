@@ -1,0 +1,55 @@
+// Checks whether a process that was frozen for long can catch up on all the fills that it has missed. A witness is not
+// enough, because the other logs hear of a fill only after it has resolved. Otherwise a read is outdated:
+//
+// 1. This process is frozen, and declared dead. Half a minute later, the next owner fills one of its keys.
+// 2. That owner dies, or has joined meanwhile and is unknown here.
+// 3. This process wakes, catches up with members that have no notice of the fill yet, and serves its old value.
+
+import { hash32 } from '../../ring/hash-ring.js'
+import { NEW_OWNERS } from '../../rpc/messages/invalidation.js'
+import { within } from '../../util/clock.js'
+import { RETRY } from '../../util/patience.js'
+import { retry } from '../../util/retry.js'
+import { CATCH_UP_TIMEOUT, FILL_DELAY, LEASE } from '../../util/time-windows.js'
+import type { ReadFence } from '../catch-up/read-fence.js'
+import type { Ports } from '../ports.js'
+
+/** Milliseconds for which an owner is asked. After a pause of the whole machine, all are slow. */
+const PATIENCE = 2 * LEASE
+
+/**
+ * Keeps the fence closed while it asks all owners. Unless all answer, and no other owner has joined, it drops the
+ * values of the groups that allow fills.
+ *
+ * @param elapsed - the milliseconds for which this process was frozen
+ */
+export function checkLongFreeze (ports: Ports, fence: ReadFence, elapsed: number): void {
+  const { view, network, groups, clock, log } = ports
+  if (elapsed < FILL_DELAY - LEASE || view.isClient(view.self)) return
+  const now = clock.now()
+  const filled = [...groups].filter(([, group]) => group.transfer.mayBeFilled(now))
+  const owners = view.peers().filter(id => !view.isClient(id) && network.peer(id).speaks(NEW_OWNERS))
+  if (filled.length === 0) return
+  fence.suspendFor(async () => {
+    const answers = await Promise.all(owners.map(id => knowsNoNewOwner(ports, id, now - elapsed)))
+    if (!answers.includes(false)) return
+    log('dropping the values that may have been filled during a freeze')
+    for (const [name, group] of filled) group.invalidate({ kind: 'all', group: name })
+  })
+}
+
+/** Never rejects. @returns false too if the owner does not answer */
+function knowsNoNewOwner (ports: Ports, id: string, since: number): Promise<boolean> {
+  const { view, network, clock, awake, log } = ports
+  const peer = network.peer(id)
+  const deadline = awake.now() + PATIENCE
+  const ask = async (): Promise<boolean> => {
+    const joined = await peer.call(NEW_OWNERS, Math.ceil(clock.now() - since), { timeout: CATCH_UP_TIMEOUT })
+    return joined.every(hash => hash === hash32(view.self))
+  }
+  const asking = retry(ports, RETRY, ask, err => {
+    log('%s did not say which owners have joined - %e', id, err)
+    return view.isOpen && view.has(id) && !peer.isGone && awake.now() < deadline
+  })
+  return within(awake, PATIENCE, asking, () => false).catch(() => false)
+}
