@@ -4,7 +4,7 @@
 import { NotStartedError } from '@libp2p/interface'
 import { openGroup } from './groups.js'
 import { Items } from './items.js'
-import { useMember, type MemberUse } from './member.js'
+import { untilJoined, useMember, type MemberUse } from './member.js'
 import { NitroItems } from './nitro-items.js'
 import { driverSettings, ttlOf, type DriverSettings, type UnstorageOptions } from './options.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
@@ -75,7 +75,7 @@ async function openStorage (settings: DriverSettings): Promise<OpenStorage> {
     const cache = await member.cache
     const group = openGroup(cache, settings.group, settings.maxBytes ?? member.maxBytes)
     const items = nitro === undefined ? new Items(group, base) : new NitroItems(cache, group, base, nitro)
-    await cache.ready({ allowAlone: true })
+    await untilJoined(cache)
     return { cache, items, member }
   } catch (err) {
     await member.release?.()

@@ -21,6 +21,14 @@ interface SharedMember { readonly cache: Promise<StandaloneGroupcache>, users: n
 
 /** By cluster. */
 const members = ofProcess('unstorage members', () => new Map<string | undefined, SharedMember>())
+const joined = ofProcess('unstorage joined', () => new WeakSet<Groupcache>())
+
+/** Waits only for the first drivers of a cache, because each `ready` waits for a frozen member again. */
+export async function untilJoined (cache: Groupcache): Promise<void> {
+  if (joined.has(cache)) return
+  await cache.ready({ allowAlone: true })
+  joined.add(cache)
+}
 
 /** @throws InvalidParametersError for a malformed variable */
 export function useMember (cluster: string | undefined): MemberUse {
