@@ -76,8 +76,8 @@ describe('the driver for unstorage', () => {
     await Promise.all([...blog, ...others].map(key => a.setItem(key, 'old')))
     cluster.isolate('c')
     expect(await timeOf(Promise.all(blog.flatMap(key => [a.getItem(key), a.hasItem(key)])))).to.be.below(500)
-    // as in Nitro, which creates its driver after the member has joined
-    expect(await timeOf(groupcacheDriver({ cache: cluster.member('a') }).getItem('first'))).to.be.below(500)
+    const later = groupcacheDriver({ cache: cluster.member('a'), group: 'later' })
+    expect(await timeOf(later.getItem('first'))).to.be.below(500)
     expect(await timeOf(a.clear('pages:blog:'))).to.be.below(500)
     cluster.heal()
     await sleep(10_000)

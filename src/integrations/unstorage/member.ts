@@ -23,7 +23,7 @@ interface SharedMember { readonly cache: Promise<StandaloneGroupcache>, users: n
 const members = ofProcess('unstorage members', () => new Map<string | undefined, SharedMember>())
 const joined = ofProcess('unstorage joined', () => new WeakSet<Groupcache>())
 
-/** Waits only for the first drivers of a cache, because each `ready` waits for a frozen member again. */
+/** Waits only for the first drivers of a cache, because after each new group `ready` waits for a frozen member. */
 export async function untilJoined (cache: Groupcache): Promise<void> {
   if (joined.has(cache)) return
   await cache.ready({ allowAlone: true })
