@@ -29,6 +29,17 @@ describe('with copies: 2,', () => {
     expect(await a.get(key)).to.equal('new')
   })
 
+  it('a value survives a crash right after a process without a name has joined the only owner', async () => {
+    const cluster = await startCluster<'old' | 'fresh'>(['old'], { name: undefined })
+    const groups = await cluster.group({ copies: 2, hot: false, load: undefined })
+    await sleep(11_000)
+    await cluster.add('fresh')
+    await cluster.member('fresh').ready({ members: 2 })
+    await groups.fresh.setMany(KEYS.map(key => [key, key]))
+    await cluster.kill('old')
+    expect(await groups.fresh.getMany(KEYS)).to.deep.equal(KEYS)
+  })
+
   it('a replica is removed with its value, and expires with it', async () => {
     const cluster = await startCluster(['a', 'b'])
     const { a, b } = await cluster.group({ copies: 2, load: undefined })
