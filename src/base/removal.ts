@@ -18,8 +18,19 @@ export type KeyRemoval = Extract<Removal, { kind: 'keys' }>
 /** In the removal of a tag or of all values, this stands for all groups. No group has this name. */
 export const EVERY_GROUP = ''
 
-/** Whether a removal in its group names the value of a key. */
-export function concerns (removal: Removal, key: string, tags: readonly string[]): boolean {
+/** All that a removal can name a value by. */
+export interface ValueName {
+  readonly group: string
+  readonly key: string
+  readonly tags: readonly string[]
+}
+
+/**
+ * Whether a removal covers a value. This is the rule for every index that finds the one from the other, and
+ * test/unit/invalidation/concerns.spec.ts checks them against it.
+ */
+export function concerns (removal: Removal, { group, key, tags }: ValueName): boolean {
+  if (removal.group !== group && removal.group !== EVERY_GROUP) return false
   switch (removal.kind) {
     case 'all': return true
     case 'tag': return coveredTags(removal).some(tag => tags.includes(tag))
@@ -72,13 +83,10 @@ export interface Announced {
 }
 
 /** A value to store at its owner, while all other values of the key are removed. */
-export interface NewValue {
-  readonly group: string
-  readonly key: string
+export interface NewValue extends ValueName {
   /** If the value came over the wire, this is a view of the frame, valid only during the call: copy it to keep it. */
   readonly bytes: Uint8Array
   readonly ttl: number
-  readonly tags: readonly string[]
   /** As {@link Value.format}. */
   readonly format: string
 }

@@ -2,7 +2,7 @@
 
 import { GroupNotFoundError } from '../../base/errors.js'
 import { FILL, HEARD, REPLACE, STORE, type Setting } from '../../rpc/messages/invalidation.js'
-import { EVERY_GROUP, concerns, removalOf, type Announced, type NewValue } from '../../base/removal.js'
+import { concerns, removalOf, type Announced, type NewValue } from '../../base/removal.js'
 import { ANSWER_TIME } from '../../util/patience.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import type { Applier } from '../applier.js'
@@ -143,13 +143,13 @@ export class SetOwner {
   /** Answers a REPLACE. @returns whether the value is kept */
   onReplace (from: string, { ticket, newValue }: Setting): boolean {
     const { log, applier, bars } = this.#parts
-    const { group, key, tags } = newValue
+    const { group, key } = newValue
     applier.hear([{ ticket, removal: removalOf(newValue) }])
     if (!['invalidated', 'replaced'].includes(log.partOf(ticket))) return false
     log.setPart(ticket, 'replaced')
     // the owner may hear of such a removal after the set, and then the value must not survive here
-    const isContested = bars.all(key).some(({ ticket, removal }) => [group, EVERY_GROUP].includes(removal.group) &&
-      concerns(removal, key, tags) && log.partOf(ticket) !== 'replaced')
+    const isContested = bars.all(key).some(({ ticket, removal }) =>
+      concerns(removal, newValue) && log.partOf(ticket) !== 'replaced')
     // Missed writes count too. Otherwise a read is outdated:
     // 1. This member is frozen, and the value waits at its sender for a stream.
     // 2. The set resolves, and the key is removed.

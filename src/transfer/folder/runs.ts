@@ -209,17 +209,10 @@ export class Removed {
     run: EndedRun,
     heard: ReadonlySet<Ticket>
   ): boolean {
+    // the index cannot list the removals of all tags
     return tags.includes(ANY_TAG) || [group, EVERY_GROUP, key, ...tags].some(name =>
-      this.#byName
-        .get(name)
-        ?.some(
-          known =>
-            [group, EVERY_GROUP].includes(known.removal.group) &&
-            !heard.has(known.ticket) &&
-            concerns(known.removal, key, tags) &&
-            mayHaveMissed(run, known)
-        )
-    )
+      this.#byName.get(name)?.some(known =>
+        !heard.has(known.ticket) && concerns(known.removal, { group, key, tags }) && mayHaveMissed(run, known)))
   }
 }
 

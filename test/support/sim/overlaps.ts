@@ -314,7 +314,7 @@ export class OverlapsRun {
     group.invalidate = removal => {
       const isNew = node.startedAt > this.#now - 1_000 && memory.size === 0
       if (removal.kind !== 'all') {
-        for (const key of KEYS.filter(key => concerns(removal, key, [tagOf(key)]))) {
+        for (const key of KEYS.filter(key => concerns(removal, { group: name, key, tags: [tagOf(key)] }))) {
           const entry = memory.peek(key, node.clock.now(), 'owned')
           const what = `${node.name} drops ${name} ${key} at ${this.#now.toFixed(2)}`
           this.#trace.add(what, memory.roleOf(key))
