@@ -90,7 +90,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
     this.isExpired = false
     this.serial = ++this.table.serial
     this.log = this.table.log = this.table.log.seal()
-    this.bars = this.table.rules.barsOver(this.key, this.table)
+    this.bars = this.table.rules.barsOver(this.key, this.table, this.kind)
   }
 
   /** Whether no removal can have affected this flight, whatever tags its result has. */
@@ -187,7 +187,7 @@ const RENEW_AFTER = 64
 
 interface FlightRules {
   /** The raised bars that may concern the value of a key. Their removals count as arriving right after its start. */
-  barsOver (key: string, table: object): readonly Bar[]
+  barsOver (key: string, table: object, kind: string): readonly Bar[]
   /** While this is true, flights start detached, and nobody joins the earlier ones. */
   readonly lacksQuorum: boolean
   /** Whether a get may join a flight that has a {@link Flight.divertedAt}. */

@@ -4,6 +4,7 @@ import { NotStartedError, type Logger } from '@libp2p/interface'
 import {
   CodecError, PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit
 } from '../base/errors.js'
+import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
 import { GroupStore } from '../store/group-store.js'
 import { DEFAULT_HEDGE, MAX_ASKED, UNSET_TTL } from '../util/constants.js'
@@ -16,7 +17,6 @@ import { Reads } from './tags/reads.js'
 import { Round } from './round.js'
 import type { Member } from '../base/types/group.js'
 import type { Observer } from '../base/tracing.js'
-import type { Bar } from '../invalidation/broadcast/bars.js'
 import type { NodeMemory } from '../store/node-memory.js'
 import type { Clock } from '../util/clock.js'
 import type { GetFlight } from './gets/get-flight.js'
@@ -132,8 +132,23 @@ export class GroupState<V> {
     })
   }
 
-  barsOver (key: string, table: object): readonly Bar[] {
+  barsOver (key: string, table: object, kind: string): readonly Bar[] {
+    if (kind === 'load' && this.isUnnotified) return OVER_ANY_TAGS
     return this.peers.bars.over(this.name, table === this.gets ? key : undefined)
+  }
+
+  /**
+   * No removal reaches the group in this client, so it keeps nothing that one would end: no loaded value, no error, and
+   * no flight that a later get could join.
+   */
+  get isUnnotified (): boolean {
+    return this.peers.fence.isUnnotified || this.isOwnerless
+  }
+
+  /** The group has `hot: false` in a client that knows no owner. An owner that it has yet to find may take writes. */
+  get isOwnerless (): boolean {
+    const { self, members } = this.peers
+    return this.settings.hot === false && members.ownerCount === 0 && members.isClient(self)
   }
 
   /** This member may be missing removals. So each get runs the loader here, and shares and keeps nothing. */

@@ -45,8 +45,8 @@ export interface MemberRecord {
    */
   readonly lease?: string | undefined
   /**
-   * 'client' = the user gave the member weight 0. 'owner' = any other member, also while it owns no keys. It also counts
-   * when another member passes it on.
+   * 'client' = the user gave the member weight 0. 'owner' = any other member, also while it owns no keys. It also
+   * counts when another member passes it on.
    */
   readonly role?: string | undefined
   /** The id of the worker thread that the member runs in; absent = it runs in a main thread. */

@@ -3,7 +3,7 @@
 
 import { pause } from '../util/clock.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
-import { HANDSHAKE_TIMEOUT } from '../util/patience.js'
+import { ANSWER_TIME, HANDSHAKE_TIMEOUT } from '../util/patience.js'
 import { LEASE } from '../util/time-windows.js'
 import { waitUntil } from '../util/wait.js'
 import type { CoreContext } from '../cluster/context.js'
@@ -14,6 +14,9 @@ export class OwnLease {
   joining: Promise<void> | undefined
   readonly #context: CoreContext
   readonly #coherence: Coherence
+  /** This client waits until the owners have confirmed its lease. */
+  #isTaking = false
+  #hasOwner = false
 
   constructor (context: CoreContext, coherence: Coherence) {
     this.#context = context
@@ -54,16 +57,14 @@ export class OwnLease {
     const hasTable = (): boolean => membership().records().length > 1 || membership().isMeeting?.(sponsor) === false
     await waitUntil(awake, HANDSHAKE_TIMEOUT, () => hasTable() || !view.isOpen)
     // if most members are slow to meet, the cluster lacks CPU time, and one more lease holder would add to its load
-    const hasMetMost = (): boolean => 2 * this.#connected().length > this.#owners().length + this.#candidates.length
+    const hasMetMost = (): boolean => 2 * this.#connected().length > this.#owners().length + this.#unmet
     const end = awake.now() + HANDSHAKE_TIMEOUT
     while (!await this.#untilConnected(LEASE) && !hasMetMost() && awake.now() < end);
-    if (this.#keepsNothing) {
-      this.#coherence.fence.leasedFrom = Infinity
-      return
-    }
-    const isConfirmed = await membership().takeLease?.('held')
-    // a member that has not heard of the lease may still complete a removal without this one
-    if (isConfirmed !== true && view.isOpen) await pause(clock, LEASE)
+    if (!this.#keepsNothing && await membership().takeLease?.('held') === true) return
+    // a member that has not heard of the lease may still complete a removal without this one. It sends a client no BAR
+    // at all, so `update` asks again
+    if (view.isClient(view.self)) this.#goWithoutLease()
+    else if (view.isOpen) await pause(clock, LEASE)
   }
 
   /**
@@ -84,7 +85,7 @@ export class OwnLease {
     const { view, awake } = this.#context
     const connected = (): number => this.#connected().length
     const isDone = (): boolean =>
-      !view.isOpen || (connected() === this.#owners().length && this.#candidates.length === 0)
+      !view.isOpen || (connected() === this.#owners().length && this.#unmet === 0)
     for (let most = connected(); !isDone(); most = Math.max(most, connected())) {
       if (!await waitUntil(awake, patience, () => isDone() || connected() > most)) return false
     }
@@ -100,40 +101,74 @@ export class OwnLease {
     return this.#owners().filter(id => this.#coherence.catchUp.hasSyncedWith(id))
   }
 
-  /** The members that this one has only heard of. */
-  get #candidates (): readonly string[] {
-    return this.#context.membership().candidates ?? []
+  /** The number of owners that this member has only heard of. */
+  get #unmet (): number {
+    return this.#context.membership().unmetOwners ?? 0
+  }
+
+  /** Gives up the lease of a client-only member while it keeps nothing, and takes one again when it needs it. */
+  async update (): Promise<void> {
+    const { self, view, groups } = this.#context
+    if (self.weight > 0) return
+    const hasLostOwners = this.#hasOwner && view.ownerCount === 0
+    this.#hasOwner = view.ownerCount > 0
+    if (hasLostOwners) this.#dropValues([...groups].filter(([, group]) => group.isOwnerless))
+    // the application may create more groups in this tick
+    await Promise.resolve()
+    if (!this.#mayChange) return
+    const membership = this.#context.membership()
+    if (!this.#keepsNothing) {
+      if (this.#coherence.fence.isUnnotified && !this.#isTaking) await this.#take()
+    } else if (membership.self.lease !== 'none') {
+      this.#goWithoutLease()
+      await membership.takeLease?.('none')
+    }
+  }
+
+  get #mayChange (): boolean {
+    const { view, membership } = this.#context
+    const isAnnounced = membership().takeLease !== undefined && membership().self.state !== 'left'
+    return view.isOpen && isAnnounced && this.joining === undefined
+  }
+
+  #goWithoutLease (): void {
+    const { fence } = this.#coherence
+    fence.isUnnotified = true
+    fence.leasedFrom = Infinity
+    this.#dropValues()
   }
 
   /**
-   * Gives up the lease of a client-only member while each of its groups has `hot: false` and an owner elsewhere. A
-   * lease that it takes again counts only after the removals that did not wait for it have ended.
+   * Announces a lease until all owners have confirmed it, since the others would send this client no BAR. Its copies
+   * count only after the removals that did not wait for it have ended.
    */
-  async update (): Promise<void> {
-    const { self, view, clock } = this.#context
-    const { fence } = this.#coherence
-    // the application may create more groups in this tick
-    await Promise.resolve()
-    const membership = this.#context.membership()
-    if (self.weight > 0 || !view.isOpen || membership.takeLease === undefined || this.joining !== undefined) return
-    const lease = this.#keepsNothing ? 'none' : 'held'
-    if (membership.self.lease === lease) return
-    fence.leasedFrom = Infinity
-    if (lease === 'none') this.#dropValues()
-    // a client whose last owner is leaving keeps its own values, but that owner's removals do not wait for it yet
-    const lift = lease === 'held' ? this.#coherence.bars.raiseOverAll() : undefined
-    await membership.takeLease(lease)
-    lift?.()
-    if (membership.self.lease === 'held') fence.leasedFrom = clock.now() + LEASE
+  async #take (): Promise<void> {
+    const { groups, membership, clock } = this.#context
+    const { fence, catchUp } = this.#coherence
+    const isWanted = (): boolean => this.#mayChange && !this.#keepsNothing
+    const since = clock.now()
+    this.#isTaking = true
+    while (isWanted()) {
+      // the lease may have been given up again meanwhile
+      if (await membership().takeLease?.('held') === true && membership().self.lease === 'held') break
+      await pause(clock, ANSWER_TIME)
+    }
+    this.#isTaking = false
+    if (!isWanted()) return
+    for (const group of groups.values()) group.detachAll()
+    fence.isUnnotified = false
+    fence.leasedFrom = clock.now() + LEASE
+    await catchUp.onLease(clock.now() - since)
   }
 
+  /** Whether each group has `hot: false`, and its values are either at another member or nowhere. */
   get #keepsNothing (): boolean {
     const { self, view, groups } = this.#context
-    return self.weight === 0 && groups.size > 0 &&
-      [...groups].every(([name, { settings }]) => settings.hot === false && view.ringOf(name).owner('') !== self.id)
+    return self.weight === 0 && groups.size > 0 && [...groups.values()].every(group =>
+      group.settings.hot === false && (view.ownerCount === 0 || !group.isOwner('')))
   }
 
-  #dropValues (): void {
-    for (const [name, group] of this.#context.groups) group.invalidate({ kind: 'all', group: name })
+  #dropValues (groups = [...this.#context.groups]): void {
+    for (const [name, group] of groups) group.invalidate({ kind: 'all', group: name })
   }
 }

@@ -236,7 +236,9 @@ export class Batch<V> {
     if (this.report?.trace !== undefined) this.report.trace.from ??= started.length === 0 ? 'joined' : 'begun'
     if (isCounted) this.started += started.length
     // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
-    if (now < group.peers.fence.leasedFrom) rightAfter(() => { for (const flight of started) flight.isDetached = true })
+    if (now < group.peers.fence.leasedFrom || group.isOwnerless) {
+      rightAfter(() => { for (const flight of started) flight.isDetached = true })
+    }
     const due = started.filter(flight => !flight.isHeldBack)
     if (resyncing === undefined) this.reader.fetch(due)
     else void resyncing.then(() => { this.reader.fetchMissing(due) })

@@ -157,6 +157,8 @@ export class BackOff<V> {
     if (count === 0) this.succeeded(key)
     else for (const each of [kind, 'failover'] as const) this.count(each, key, error, now + OPEN_AFTER)
     this.streak.loads++
+    // the removal of the key would end its back-off and its `errorTtl`
+    if (this.group.isUnnotified) return
     const since = before?.since ?? now
     const backoff = count <= FREE_TRIES ? 0 : Math.min(MAX_BACKOFF, MIN_BACKOFF * 2 ** (count - FREE_TRIES - 1))
     putLast(this.failures, key, {

@@ -1,11 +1,15 @@
 // Fetches an owner's stale value for the member that renews it.
 
+import { inNextRound } from '../../util/clock.js'
 import type { Value } from '../../rpc/wire/ask.js'
 import type { Flight, FlightResult } from '../flights.js'
 import type { GroupState } from '../group-state.js'
 import type { LoadTask } from '../loads/load-calls.js'
 
-/** Fetches a loader's `previous`. It is withheld if the value is removed while the load waits for a slot. */
+/**
+ * Fetches a loader's `previous`. It is withheld if the value is removed while the load waits for a slot, and after any
+ * such wait if this member would not hear of that.
+ */
 export async function fetchPrevious<V> (
   group: GroupState<V>, owner: string, flight: Flight
 ): Promise<LoadTask['previous']> {
@@ -13,7 +17,10 @@ export async function fetchPrevious<V> (
   const found = await fetchOutdated(group, owner, flight)
   if (found === undefined) return undefined
   const since = clock.now() - found.ttl
-  return () => flight.fateOf(found.tags) === 'removed' ? undefined : { ...found, age: clock.now() - since }
+  let mayBeRemoved = false
+  if (group.isUnnotified) inNextRound(clock, () => { mayBeRemoved = true })
+  return () =>
+    mayBeRemoved || flight.fateOf(found.tags) === 'removed' ? undefined : { ...found, age: clock.now() - since }
 }
 
 /** Fetches the value that `staleIfError` allows in place of an error. @param owner - undefined = this member */

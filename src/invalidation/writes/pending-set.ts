@@ -30,6 +30,8 @@ export class PendingSet {
   newValue: NewValue | undefined
   /** Another member's write of the value has arrived since the call, and may be the later one. */
   isOvertaken = false
+  /** {@link Clock.now} when its last caller has given the value. */
+  calledAt = 0
   subjects: readonly Subject[] = []
   /** The last caller has given the value. The values of the earlier callers were replaced while they waited. */
   readonly callers: Caller[] = []

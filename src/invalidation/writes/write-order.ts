@@ -8,10 +8,17 @@
 // docs/internals/removals.md has the argument.
 
 import { isExpiry, type Announced, type NewValue, type Removal } from '../../base/removal.js'
+import { TICK } from '../../util/patience.js'
 import { PendingSet, type WriteParts } from './pending-set.js'
 import { SubjectIndex, subjectsOf, wideSubjectsOf, type Subject } from './subjects.js'
 import type { Ports } from '../ports.js'
 import type { Caller } from './write-calls.js'
+
+/**
+ * A client without a lease hears of no other writes, so its set counts as overtaken after this many milliseconds. A
+ * write may take as long to reach the members that do hear of it.
+ */
+const UNHEARD_FOR = TICK / 2
 
 export class WriteOrder {
   readonly #ports: Ports
@@ -42,7 +49,11 @@ export class WriteOrder {
   unstoredSet (group: string, key: string): PendingSet | undefined {
     const sets = this.#sets.ofKey(group, key)
     const last = sets && [...sets].at(-1)
-    return last?.state === 'waiting' || last?.state === 'storing' ? last : undefined
+    if (last?.state !== 'waiting' && last?.state !== 'storing') return undefined
+    const { view, clock, lacksLease } = this.#ports
+    const isUnnotified = view.isClient(view.self) && lacksLease(view.self)
+    if (isUnnotified && clock.now() > last.calledAt + UNHEARD_FOR) last.isOvertaken = true
+    return last
   }
 
   /** Marks the sets whose values another member's write names; see group/gets/own-writes.ts. */
@@ -104,6 +115,7 @@ export class WriteOrder {
     if (set?.state === 'waiting') this.#unlist(set)
     else set = this.#enqueue(newValue, this.#before(newValue, ofKey))
     set.replace(newValue, wait, caller)
+    set.calledAt = this.#ports.clock.now()
     set.subjects = [subject]
     this.#sets.add(subject, set)
     this.#listedByKey.set(set, tags)

@@ -140,7 +140,7 @@ describe('a process that resumes after a freeze', () => {
     }
     const sayGoodbye = (network: FakeNetwork, coherence: Coherence): void => {
       network.ring = ['me']
-      coherence.onLost('b')
+      coherence.onLost('b', false)
     }
 
     it('drops all its values, because members that it never met may have removed them', async () => {

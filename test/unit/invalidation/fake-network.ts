@@ -14,7 +14,7 @@ export const PEER_ID = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJch
 type RemovalPeer = Pick<
   Peer,
   'id' | 'peerId' | 'lease' | 'lastContact' | 'isGone' | 'notifiedUntil' | 'call' | 'reached' | 'avoid' | 'endStreams' |
-  'isAsked' | 'openSince' | 'post'
+  'isAsked' | 'openSince' | 'post' | 'speaks'
 > & { stalls: Pick<Peer['stalls'], 'whenStalled'> }
 
 export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endLeases'> {
@@ -79,6 +79,7 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
       isAsked: true,
       openSince: Infinity,
       stalls: { whenStalled: () => () => {} },
+      speaks: () => true,
       post: () => {},
       call: async <Q, A>({ name }: Message<Q, A>, question: Q) => await this.#answer(id, name, question) as A,
       reached: () => { this.done.push(`retry ${id}`) },

@@ -84,7 +84,7 @@ describe('a removal', () => {
     await clock.advance(2 * LEASE)
     network.done.length = 0
     network.ring = ['me', 'c']
-    coherence.onLost('b')
+    coherence.onLost('b', false)
     await finish(removal)
     expect(verbs()).to.not.include('notify c')
   })
