@@ -32,6 +32,7 @@ export class Faults {
   readonly #endings = new Set<() => void>()
   /** All have stopped, or are about to, and will start again. */
   isOut = false
+  #hasEnded = false
 
   constructor (init: FaultsInit) {
     this.#init = init
@@ -52,8 +53,22 @@ export class Faults {
     }
   }
 
+  /** Lets a client run only for moments, as a serverless function does, until the faults end. */
+  keepFreezing (node: SimNode): void {
+    const { random, network, trace } = this.#init
+    if (this.#hasEnded || !node.isUp) return
+    trace.add(node.name, 'is idle')
+    node.freeze()
+    this.#lasts(300 + random() ** 2 * 8_000, () => {
+      trace.add(node.name, 'wakes')
+      node.thaw(this.#pick(ORDERS) as WakeOrder)
+      network.scheduler.after(10 + random() ** 2 * 600, () => { this.keepFreezing(node) })
+    })
+  }
+
   /** Ends all that lasts. */
   end (): void {
+    this.#hasEnded = true
     for (const end of [...this.#endings]) end()
   }
 

@@ -13,6 +13,8 @@ interface Snapshot {
   readonly at: number
   /** The processes that knew it as a member with a lease. Empty if it had not joined yet. */
   readonly knownTo: readonly SimNode[]
+  /** It kept no values then, so it need not hear of the removals even if it has a lease by their end. */
+  readonly hadNoLease: boolean
 }
 
 /** @param all - the processes of the run, including those that have ended */
@@ -37,22 +39,24 @@ export function assertInvariants (node: SimNode, all: readonly SimNode[], fail: 
 }
 
 function snapshotOf (process: SimNode): Snapshot {
-  const { id, core: { view, lease }, membership, network, clock } = process
+  const { id, core: { view, lease, coherence }, membership, network, clock } = process
   const hasJoined = view.size > 1 && lease.joining === undefined && membership.self.lease !== 'none'
   const knows = (other: SimNode): boolean => other.core.view.has(id) && other.membership.get(id)?.lease !== 'none'
-  return { process, at: clock.now(), knownTo: hasJoined ? [...network.processes.values()].filter(knows) : [] }
+  const knownTo = hasJoined ? [...network.processes.values()].filter(knows) : []
+  const hadNoLease = lease.joining !== undefined || coherence.fence.isUnnotified
+  return { process, at: clock.now(), knownTo, hadNoLease }
 }
 
 function breachAt (
-  { process, at, knownTo }: Snapshot, leader: SimNode, all: readonly SimNode[], { removals }: Submission,
-  { acknowledged }: BroadcastEnd
+  { process, at, knownTo, hadNoLease }: Snapshot, leader: SimNode, all: readonly SimNode[],
+  { removals }: Submission, { acknowledged }: BroadcastEnd
 ): string | undefined {
   const { coherence: { log, fence }, network, lease: own } = process.core
   // such a client keeps no values until the owners have confirmed its lease
   const isTakingLease = process.isClient && fence.leasedFrom === Infinity
   const mayServe = process.isUp && fence.mayServe(process.clock.now()) && own.joining === undefined &&
     process.membership.self.lease !== 'none' && !isTakingLease
-  if (!mayServe || removals.every(({ ticket }) => log.has(ticket))) return undefined
+  if (hadNoLease || !mayServe || removals.every(({ ticket }) => log.has(ticket))) return undefined
   // in a partition, the leader may take a process for dead, or for a newcomer. That is an exception to the guarantee
   const isMistaken = leader.core.network.peer(process.id).isGone || leader.membership.get(process.id)?.lease === 'none'
   const since = process.network.scheduler.now - LEASE

@@ -13,6 +13,8 @@ export interface Plan {
   nodes: number
   /** The client-only members that start with them. Then every other later process is one too. */
   clients?: number
+  /** Every other client has `hot: false`, and those of the start are frozen most of the time. */
+  hasIdleClients?: boolean
   /** The option of all members. Fewer than twice as many processes run at a time. */
   quorum?: number
   /** The option of every other process. The writes of the rest show whether an overdue set comes back. */
@@ -150,7 +152,8 @@ export function withClients (plan: Plan, random: () => number): Plan {
   const clients = 2 + Math.floor(random() * 2)
   // a firewall often leaves a client with only one of its owners
   const firewalls = Math.max(plan.firewalls, Number(random() < 0.5))
-  return { ...plan, nodes: owners, clients, firewalls, ...plan.quorum !== undefined && { quorum: 2 } }
+  const hasIdleClients = random() < 0.5
+  return { ...plan, nodes: owners, clients, hasIdleClients, firewalls, ...plan.quorum !== undefined && { quorum: 2 } }
 }
 
 /**

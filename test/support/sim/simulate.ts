@@ -236,6 +236,7 @@ class Run {
     await this.#runFor(WARM_UP)
     this.#workload.begin()
     this.#faults.begin()
+    for (const node of this.#nodes.filter((_, index) => this.#isIdle(index))) this.#faults.keepFreezing(node)
     for (let at = 0; at < this.#plan.duration; at += 3_000) this.#pages?.writeAfter(at)
     await this.#runFor(this.#plan.duration)
     this.#faults.end()
@@ -301,7 +302,7 @@ class Run {
       origin: this.#origin,
       quorum,
       maxWriteWait: index % 2 === 0 ? this.#plan.maxWriteWait : undefined,
-      options,
+      options: this.#isIdle(index) ? { ...options, hot: false } : options,
       makers: this.#makers,
       ...this.#isClient(index) && { isClient, hasPort: (this.#seed + index) % 3 === 0 },
       isUnnamed: (this.#seed >> 2) % 2 === 1,
@@ -325,6 +326,10 @@ class Run {
   #isClient (index: number): boolean {
     const { nodes, clients } = this.#plan
     return clients !== undefined && index >= nodes && (index < nodes + clients || index % 2 === 0)
+  }
+
+  #isIdle (index: number): boolean {
+    return this.#plan.hasIdleClients === true && this.#isClient(index) && index % 2 === 0
   }
 
   /** Where processes keep values in a folder. */

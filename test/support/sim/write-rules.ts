@@ -62,7 +62,10 @@ export class WriteRules {
       if (healthy.every(({ isClient }) => isClient)) continue
       const wasCut = processes.some(a => processes.some(b => a !== b && network.wasCut(a, b, calledAt - calmAfter)))
       if (wasCut || network.upsetAt > calledAt - LEASE) continue
-      const late = healthy.find(process => keys.some(key => process.invalidatedAt(key) < calledAt))
+      // a client without a lease is sent no broadcast
+      const notified = healthy.filter(({ isClient, membership, core: { lease, coherence } }) =>
+        !isClient || (membership.self.lease !== 'none' && lease.joining === undefined && !coherence.fence.isUnnotified))
+      const late = notified.find(process => keys.some(key => process.invalidatedAt(key) < calledAt))
       if (late === undefined) continue
       fail(`a removal is held up: ${late.name} has not applied ${what} of ${keys.join()} at ${node.name}, ` +
         `called at ${calledAt.toFixed(2)}`)
