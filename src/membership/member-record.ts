@@ -49,6 +49,8 @@ export interface MemberRecord {
    * counts when another member passes it on.
    */
   readonly role?: string | undefined
+  /** 'false' = the user has turned caching off, so the member never has a value, and its weight stays 0. */
+  readonly enabled?: string
   /** The id of the worker thread that the member runs in; absent = it runs in a main thread. */
   readonly thread?: string
   /** The newest version of the request protocol that the member speaks; see rpc/wire/versions.ts. */
@@ -66,6 +68,7 @@ const METADATA = {
   label: MAX_NAME_BYTES,
   lease: MAX_NAME_BYTES,
   role: MAX_NAME_BYTES,
+  enabled: MAX_NAME_BYTES,
   thread: MAX_NAME_BYTES,
   protocol: MAX_NAME_BYTES
 } as const
@@ -92,6 +95,10 @@ export function supersedes (received: MemberRecord, known: MemberRecord): boolea
  */
 export function isClient (record: MemberRecord | undefined): boolean {
   return record?.weight === 0 && record.role === 'client'
+}
+
+export function isEnabled (record: MemberRecord | undefined): boolean {
+  return record?.enabled !== 'false'
 }
 
 /** Whether a record has the metadata that its member has set. */

@@ -38,6 +38,11 @@ export interface Member {
   /** Whether it is alive. */
   readonly state: MemberState
   /**
+   * False if it has caching turned off, with the option `enabled`. Its `weight` is then 0. Set on every member that the
+   * cache returns.
+   */
+  readonly enabled?: boolean
+  /**
    * Its share of the keys, relative to the others'. With 0 it owns no keys: it is client-only, waits for a ring
    * position, or is handing over its values before it leaves.
    */

@@ -68,13 +68,19 @@ export const members = query(
   async client => (await client.get<{ members: MemberView[] }>('v1/members')).members,
   all => [table(['name', 'state', 'keys', 'for', 'weight', 'address'], all.map(member => [
     nameOf(member) + (member.self ? ' *' : ''),
-    member.state === 'alive' && member.pendingWeight !== undefined ? 'waiting for keys' : member.state,
+    stateOf(member),
     percent(member.share),
     duration(member.since),
     member.pendingWeight ?? member.weight,
     member.multiaddrs[0]?.replace(/\/p2p\/\w+$/, '') ?? NONE
   ]))]
 )
+
+/** A server of version 0.6 does not report `enabled`. */
+function stateOf ({ state, enabled = true, pendingWeight }: MemberView): string {
+  if (state !== 'alive') return state
+  return !enabled ? 'caching off' : pendingWeight === undefined ? state : 'waiting for keys'
+}
 
 export const owner = query(
   {

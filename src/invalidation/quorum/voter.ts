@@ -37,10 +37,10 @@ export class Voter {
 
   /**
    * Whether this member counts towards quorums. A member that waits to replace another one counts, although it owns no
-   * keys.
+   * keys. So does one that has caching turned off, or the writes of a cluster would fail once most members have.
    */
   get counts (): boolean {
-    return !this.#ports.ownsNothing(this.#ports.view.self)
+    return !this.#ports.view.isClient(this.#ports.view.self)
   }
 
   /** Gives a peer a vote for `duration` milliseconds. @returns its series, or NO_VOTE */

@@ -247,6 +247,7 @@ function unseenMember ({ name, id, at }: Timeline['missing'][number]): MemberVie
     peerId: id,
     self: false,
     state: 'dead',
+    enabled: true,
     weight: 1,
     incarnation: 0,
     multiaddrs: [],

@@ -97,7 +97,7 @@ export class LocalStatus {
     const present = this.#cache.members.map(member =>
       ({ member, at: this.#joinedAt.get(member.peerId.toString()) ?? this.#startedAt }))
     return [...present, ...[...this.#gone.values()].filter(({ at }) => now - at < goneFor)].map(({ member, at }) => {
-      const { name, displayName = name, self, state, weight, incarnation } = member
+      const { name, displayName = name, self, state, enabled = true, weight, incarnation } = member
       const peerId = member.peerId.toString()
       return {
         name,
@@ -105,6 +105,7 @@ export class LocalStatus {
         peerId,
         self,
         state,
+        enabled,
         weight,
         pendingWeight: this.#cache.monitor?.pendingWeightOf?.(peerId),
         incarnation,
