@@ -179,7 +179,8 @@ export function nodeMetrics (
     const { view } = cluster()
     return view.ring.shares().get(view.self) ?? 0
   })
-  gauge('groupcache_weight', 'Weight of this node on the ring; 0 = client-only.', () => settings.weight)
+  gauge('groupcache_weight', 'Weight of this node on the ring; 0 = it owns no keys.', () =>
+    cluster().core.context.self.weight)
   const ownerLoads = histograms(
     'groupcache_owner_load_duration_seconds',
     'Loads of keys that this node owns.',

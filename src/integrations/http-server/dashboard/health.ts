@@ -37,7 +37,7 @@ export interface MemberMeasurements {
   errors: number
 }
 
-export interface MemberFacts extends Pick<Member, 'state' | 'weight'> {
+export interface MemberFacts extends Pick<Member, 'state' | 'enabled' | 'weight'> {
   pendingWeight?: number | undefined
   /** The member died, and is expected back. */
   isMissing: boolean
@@ -138,13 +138,14 @@ export function memberFindings (members: readonly MemberFacts[]): (member: Membe
   }
 
   function * ofPresence (member: MemberFacts): Generator<Finding> {
-    const { state, weight, pendingWeight, share, since, silentFor, measured } = member
+    const { state, enabled, weight, pendingWeight, share, since, silentFor, measured } = member
     const silence = `has not answered for ${duration(silentFor)}`
     // a client-only member may be a serverless function, which is frozen between its calls
     const isClient = weight === 0 && pendingWeight === undefined
     if (silentFor > SILENT_AFTER) yield isClient ? note(silence) : warning(silence, HELP.silent)
     // only a note: the member still answers here, and one lost probe is harmless
     else if (state === 'suspect') yield note('did not answer another member in time')
+    if (enabled === false) yield note('has caching turned off')
     if (pendingWeight !== undefined) yield note('waits for its keys, for up to a minute')
     if (since < SETTLED_AFTER) return
     if (share === 0 && weight > 0 && present.some(other => other.share > 0)) {

@@ -9,7 +9,7 @@ import type { Member } from '../../../base/types/group.js'
 export interface ClusterFacts {
   /** The member that serves the page is stopped: its gets fail, and it knows of no others. */
   isStopped?: boolean
-  members: Array<Pick<Member, 'displayName' | 'state'> & { findings: Finding[] }>
+  members: Array<Pick<Member, 'displayName' | 'state' | 'enabled'> & { findings: Finding[] }>
   groups: Array<Pick<GroupTotal, 'name' | 'failure'> & { findings: Finding[] }>
   /** The names of members that died and are expected back. */
   missing: string[]
@@ -76,6 +76,7 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
     found.push(warning(`${percent(Math.min(1, slow / gets))} of the gets take longer than a second`, HELP.gets))
   }
   const shown = found.sort(worstFirst).slice(0, MAX_REASONS)
+  const off = present.filter(({ enabled }) => enabled === false).length
   const level = (shown[0]?.level ?? 'well') as Verdict['level']
   const reasons = shown.map(({ text }) => text)
   if (found.length > MAX_REASONS) reasons.push(`and ${found.length - MAX_REASONS} more`)
@@ -84,7 +85,7 @@ export function verdictOf (facts: ClusterFacts, previous?: Verdict): Verdict {
     title: TITLES[level],
     reasons,
     help: shown.map(({ advice, manual = '' }) => advice === undefined ? null : { advice, manual }),
-    story: `${size}. ${activityOf(rates)}`
+    story: `${size}${off === 0 ? '' : `, ${off} with caching turned off`}. ${activityOf(rates)}`
   }
 }
 

@@ -84,7 +84,7 @@ const showMembers = table('members', [
 /** @param {Member} rendered the member as it was when its button was rendered */
 function showMember (rendered) {
   const member = latest.snapshot?.members.find(({ peerId }) => peerId === rendered.peerId) ?? rendered
-  const { displayName, peerId, multiaddrs, weight, pendingWeight, figures, self } = member
+  const { displayName, peerId, multiaddrs, enabled, weight, pendingWeight, figures, self } = member
   render('member-title', displayName)
   render('member-details', definitions([
     ['addresses', multiline(multiaddrs.join('\n') || NONE)],
@@ -92,7 +92,7 @@ function showMember (rendered) {
     ['live page', self ? 'this one' : pageLink(member) ?? 'none that is reachable from here'],
     ['weight', pendingWeight !== undefined
       ? `${pendingWeight}, once it has its keys`
-      : weight === 0 ? '0: client-only, owns no keys' : String(weight)],
+      : weight === 0 ? `0: ${enabled ? 'client-only' : 'caching is turned off'}, owns no keys` : String(weight)],
     ['version', figures && `groupcache ${figures.version}, ${figures.runtime}`],
     ['memory', figures && `${size(figures.cached)} cached; the limit for all groups is ${size(figures.maxBytes)}`],
     ['round trip', figures && duration(figures.took)]
