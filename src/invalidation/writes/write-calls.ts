@@ -180,10 +180,12 @@ export class WriteCalls {
   /**
    * False in a client-only member that reaches no member that keeps values. Its removals are not complete, since a
    * store may be running behind a proxy or a firewall. They are still logged, and the store asks for them on contact.
+   * With caching turned off, a cluster without owners is normal, so only clients that still cache need one.
    */
   #reachesOwner (): boolean {
     const { view, network, ownsNothing } = this.#ports
-    return !ownsNothing(view.self) || view.peers().some(id => !ownsNothing(id) && !network.peer(id).isGone)
+    return !ownsNothing(view.self) || view.peers().some(id => !ownsNothing(id) && !network.peer(id).isGone) ||
+      (!view.isEnabled(view.self) && view.others().every(id => view.isPeer(id) || !view.isEnabled(id)))
   }
 }
 

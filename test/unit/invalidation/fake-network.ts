@@ -53,6 +53,8 @@ export class FakeNetwork implements ClusterView, Pick<Network, 'holders' | 'endL
   peers (): string[] { return this.ring.filter(id => id !== this.self) }
   notifiedPeers (): string[] { return this.peers() }
   isPeer (): boolean { return true }
+  isEnabled (): boolean { return true }
+  others (): readonly string[] { return this.peers() }
   isClient (): boolean { return false }
   ringOf (): this { return this }
   owner (_key: string): string | undefined { return this.ring[0] }
