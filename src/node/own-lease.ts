@@ -1,5 +1,6 @@
 // Decides whether this member holds a lease, and so whether removals wait for it. It holds none while it keeps no
-// values: as a newcomer that is still connecting to the cluster, or as a client-only member without local copies.
+// values: as a newcomer that is still connecting to the cluster, as a client-only member without local copies, or with
+// caching turned off.
 
 import { pause } from '../util/clock.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
@@ -163,7 +164,9 @@ export class OwnLease {
 
   /** Whether each group has `hot: false`, and its values are either at another member or nowhere. */
   get #keepsNothing (): boolean {
-    const { self, view, groups } = this.#context
+    const { self, view, groups, quorum } = this.#context
+    // the others ask a member of weight 0 for its vote only if it has a lease
+    if (!view.isEnabled(self.id)) return quorum === undefined || view.isClient(self.id)
     return self.weight === 0 && groups.size > 0 && [...groups.values()].every(group =>
       group.settings.hot === false && (view.ownerCount === 0 || !group.isOwner('')))
   }
