@@ -3,6 +3,7 @@
 
 import { oncePerTick, rightAfter } from '../util/clock.js'
 import { MAX_MEMBERS } from '../util/constants.js'
+import { isEnabled } from '../membership/member-record.js'
 import { View } from './view.js'
 import { dropOldest } from '../util/limits.js'
 import type { MemberChange } from '../membership/member-states.js'
@@ -25,7 +26,7 @@ export class Roster {
     const { self, mayReplace } = this.#node = node
     this.view = new View(self.id, {
       ...node,
-      mayBeOffRing: self.weight === 0 || mayReplace,
+      mayBeOffRing: (self.weight === 0 && isEnabled(self)) || mayReplace,
       onGroupsChanged: this.#ringChanged
     })
     this.view.put(self)
