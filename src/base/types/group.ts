@@ -352,7 +352,7 @@ export interface GroupOptions<V> {
   /**
    * How long the error of a failed load is cached. Calls that would load the key again fail at once with the same
    * error, also those of `getOrSet`. Removing the key ends that, and so does removing any tag, unless the database
-   * seems to be down.
+   * seems to be down. A client-only member whose groups all have `hot: false` caches no errors.
    *
    * @default 0
    * @example
