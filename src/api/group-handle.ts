@@ -17,6 +17,7 @@ import { within } from '../util/clock.js'
 import { detached } from '../util/strings.js'
 import { contextOption, inferenceOfClosure, warnOfInference } from '../base/context-option.js'
 import { show } from '../base/errors.js'
+import { removalOf, type Removal } from '../base/removal.js'
 import {
   checkKey, durationOption, lifetime, lifetimeOption, oneOf, optionsObject, refuseKey, signalOption,
   tagOption, tagsOption
@@ -29,7 +30,6 @@ import type { Maker } from '../group/turns/offer.js'
 import type { MemoizedFunction } from '../group/settings.js'
 import type { Bulk } from '../invalidation/writes/bulk-sets.js'
 import type { Turn } from '../rpc/turns.js'
-import type { Removal } from '../base/removal.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
 } from '../base/types/group.js'
@@ -381,6 +381,7 @@ export class GroupHandle<V> implements Group<V> {
     this.#host.onMake()
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
     noteWritten(this.#group.reads, tags)
+    if (!peers.isEnabled) return this.#remove([removalOf(newValue)], { signal: options.signal })
     this.#host.writes.recordSet(group, newValue.key, tags)
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it

@@ -75,7 +75,8 @@ function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefine
 
 /** Asks for {@link findAge}, which a copy does not tell: the owner, or else the member that finds the replica. */
 export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
-  const { name, ring, peers: { self, network, removals } } = group
+  const { name, ring, peers: { self, isEnabled, network, removals } } = group
+  if (!isEnabled) return undefined
   const unstored = unstoredValue(group, key)
   if (typeof unstored === 'object') return toAge(unstored)
   if (unstored === 'overtaken' && await removals.untilDecided(name, key, group.hedgeDelay) === false) return undefined

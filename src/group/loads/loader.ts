@@ -132,7 +132,8 @@ export class Loader<V> {
 
   /** Fails a task whose key failed a moment ago, or whose database has failed so often that it must wait. */
   private admit ({ flight: { key }, reason, done }: LoadTask): boolean {
-    const failure = reason.isAdmitted === true ? undefined : this.backOff.refusal(key, reason)
+    const isExempt = reason.isAdmitted === true || !this.group.peers.isEnabled
+    const failure = isExempt ? undefined : this.backOff.refusal(key, reason)
     if (failure === undefined) return true
     const isOfOtherKey = failure instanceof LoadError && failure.key !== key
     done(undefined, isOfOtherKey ? new LoadError({ ...this.group.subject(key), cause: failure.cause }) : failure)
