@@ -86,7 +86,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
 
   /** Forgets the removals so far. Call this only while the flight has read nothing. */
   restart (): void {
-    this.isDetached = this.table.rules.lacksQuorum
+    this.isDetached = this.table.rules.isBypassed
     this.isExpired = false
     this.serial = ++this.table.serial
     this.log = this.table.log = this.table.log.seal()
@@ -189,7 +189,7 @@ interface FlightRules {
   /** The raised bars that may concern the value of a key. Their removals count as arriving right after its start. */
   barsOver (key: string, table: object, kind: string): readonly Bar[]
   /** While this is true, flights start detached, and nobody joins the earlier ones. */
-  readonly lacksQuorum: boolean
+  readonly isBypassed: boolean
   /** Whether a get may join a flight that has a {@link Flight.divertedAt}. */
   mayJoinDiverted (key: string, divertedAt: number): boolean
 }
@@ -224,7 +224,7 @@ export class Flights<F extends Flight = Flight> {
    */
   joinable<Kind extends F['kind']> (key: string, kind: Kind): F & { kind: Kind } | undefined {
     const flight = this.newest(key, kind)
-    if (flight === undefined || flight.isDetached || flight.isExpired || this.rules.lacksQuorum) return undefined
+    if (flight === undefined || flight.isDetached || flight.isExpired || this.rules.isBypassed) return undefined
     if (flight.serial <= this.sharedAfter) return undefined
     if (flight.divertedAt === undefined || this.rules.mayJoinDiverted(key, flight.divertedAt)) return flight
     flight.isDetached = true

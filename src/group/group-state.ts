@@ -151,9 +151,12 @@ export class GroupState<V> {
     return this.settings.hot === false && members.ownerCount === 0 && members.isClient(self)
   }
 
-  /** This member may be missing removals. So each get runs the loader here, and shares and keeps nothing. */
-  get lacksQuorum (): boolean {
-    return this.peers.fence.lacksQuorum
+  /**
+   * This member has caching turned off, or lacks its quorum and so may be missing removals. Each get then runs the
+   * loader here, and shares and keeps nothing.
+   */
+  get isBypassed (): boolean {
+    return !this.peers.isEnabled || this.peers.fence.lacksQuorum
   }
 
   get hasLoader (): boolean {
@@ -242,10 +245,10 @@ export class GroupState<V> {
     return member
   }
 
-  /** The owner of a key, unless that is this member or nobody. Without its quorum, this member asks no owner. */
+  /** The owner of a key, unless that is this member or nobody. While it {@link isBypassed}, it asks no owner. */
   remoteOwner (key: string): string | undefined {
     const owner = this.ring.owner(key)
-    return owner === this.peers.self || this.lacksQuorum ? undefined : owner
+    return owner === this.peers.self || this.isBypassed ? undefined : owner
   }
 
   isOwner (key: string): boolean {
@@ -298,7 +301,8 @@ export class GroupState<V> {
    * @returns undefined if there is nothing to wait for
    */
   resync (now: number): Promise<void> | undefined {
-    return this.peers.fence.holdsUp(now) ? this.peers.fence.resync() : undefined
+    const { fence, isEnabled } = this.peers
+    return isEnabled && fence.holdsUp(now) ? fence.resync() : undefined
   }
 
   /** Completes a flight if its value has come into memory meanwhile. @returns whether the flight still needs a value */

@@ -450,7 +450,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       return
     }
     try {
-      for (const member of ring.mayLoad().slice(0, MAX_ASKED)) {
+      for (const member of peers.isEnabled ? ring.mayLoad().slice(0, MAX_ASKED) : []) {
         const value = await peers.network
           .peer(member)
           .fetch(name, key, 'get', { caller: flight })

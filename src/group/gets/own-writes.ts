@@ -19,7 +19,7 @@ export function unstoredValue<V> (group: GroupState<V>, key: string): Content | 
   const newValue = group.peers.removals.unstoredValue(group.name, key)
   if (newValue === undefined) return undefined
   // without a quorum the set is refused. After a freeze it waits for new votes instead, and a get must not overtake it
-  if (group.lacksQuorum && !group.peers.fence.holdsUp(group.clock.now())) return undefined
+  if (group.isBypassed && !group.peers.fence.holdsUp(group.clock.now())) return undefined
   if (newValue === 'overtaken') return newValue
   // a copy, because a reader of raw bytes could otherwise change what is about to be sent
   return { bytes: new Uint8Array(newValue.bytes), ttl: newValue.ttl, tags: newValue.tags }

@@ -135,7 +135,7 @@ export class Loads<V> {
     const newest = group.loads.newest(key, 'load')
     // a load that has not begun is new enough for any caller. Otherwise each removal of a popular key would queue a
     // load
-    if (newest?.queued !== undefined && group.lacksQuorum) return newest
+    if (newest?.queued !== undefined && group.isBypassed) return newest
     if (newest?.queued !== undefined && newest.divertedAt === undefined && group.isOwner(key)) newest.restart()
     return newest && group.loads.joinable(key, 'load')
   }
@@ -371,7 +371,7 @@ export class Loads<V> {
       }
       load.contact = owner === undefined ? undefined : contacts.get(owner)
     }
-    const isSettled = group.lacksQuorum || (contacts.size === 0 && group.transfer.isSettled())
+    const isSettled = group.isBypassed || (contacts.size === 0 && group.transfer.isSettled())
     const fetching = isSettled ? undefined : group.transfer.fetch(keys, now, stalled)
     if (fetching === undefined) for (const load of loads) this.run(load)
     else void fetching.then(values => { this.fetched(loads, values) })
