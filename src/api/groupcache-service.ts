@@ -429,7 +429,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
    */
   #warnIfNoOwners (): void {
     systemClock.clearTimeout(this.#noOwnersTimer)
-    if (this.#settings.weight > 0 || this.#cluster.view.ownerCount > 0 || this.#isLeaving) return
+    const { weight, enabled } = this.#settings
+    if (weight > 0 || !enabled || this.#cluster.view.ownerCount > 0 || this.#isLeaving) return
     this.#noOwnersTimer = systemClock.setTimeout(() => {
       if (!this.#readiness.search.isOver) {
         this.#warnIfNoOwners()

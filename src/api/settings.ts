@@ -37,6 +37,7 @@ const OPTIONS = {
   cluster: value => value === undefined ? DEFAULT_CLUSTER : untrimmed('cluster', nameOption('cluster', value)),
   /** undefined = the peer id */
   name: value => value === undefined ? undefined : nameOption('name', value),
+  enabled: value => booleanOption('enabled', value, true),
   weight: weightOption,
   zone: zoneOption,
   store: value => booleanOption('store', value, false),

@@ -132,7 +132,7 @@ export class Cluster {
   }
 
   #createCore (host: ClusterHost & Pick<ClusterContext, 'awake'>, dialler: Dialler, prefix: string): RingCore {
-    const { name, weight, store, membership, rpc, quorum } = host.settings
+    const { name, enabled, weight, store, membership, rpc, quorum } = host.settings
     const { displayName, warn } = host
     return new RingCore({
       ...host,
@@ -140,7 +140,7 @@ export class Cluster {
       isStore: store,
       isManual: membership === 'manual',
       quorum,
-      mayReplace: membership !== 'manual' && name === undefined && weight > 0 && !store,
+      mayReplace: membership !== 'manual' && name === undefined && enabled && weight > 0 && !store,
       isOther: (id, group) => this.#localCaches?.isOther(id, group) === true,
       membership: () => this.#membership
     }, {
@@ -308,24 +308,26 @@ export class Cluster {
 }
 
 function firstRecordOf ({ components, settings, application, displayName }: ClusterHost): MemberRecord {
-  const { name, weight, zone, store, membership } = settings
+  const { name, enabled, weight, zone, store, membership } = settings
   const id = components.peerId.toString()
   return {
     id,
     name: name ?? id,
-    weight,
+    weight: enabled ? weight : 0,
     state: 'alive',
     incarnation: 0,
     since: Date.now(),
     addresses: [],
     machine: thisMachine(),
     lease: 'held',
+    // a member that only has caching turned off stays connected to all others, and so hears of the first that has it on
     role: weight === 0 ? 'client' : 'owner',
     protocol: VERSION,
     ...defined({
       groups: membership === 'manual' || store ? undefined : '',
       // a peer that the user names becomes a member, whatever it runs
       app: membership === 'manual' ? undefined : application,
+      enabled: enabled ? undefined : 'false',
       zone,
       thread: isMainThread ? undefined : String(threadId),
       label: name === undefined ? displayName : undefined

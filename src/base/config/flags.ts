@@ -22,6 +22,7 @@ export const SERVE_FLAGS: Readonly<Record<string, Flag>> = {
   cluster: { value: 'NAME', help: 'members join only a cluster of the same name; default "default"' },
   name: { value: 'NAME', help: "decides this member's ring position; default its peer id, shown as host and pid" },
   zone: { value: 'NAME', help: 'where it runs, such as eu-1a: replicas go to another zone' },
+  enabled: { value: 'BOOL', help: 'false turns caching off: it keeps no values, and only passes writes on' },
   quorum: { value: 'N', help: 'serves cached values only while it reaches this many members, itself included' },
   'max-write-wait': { value: 'TIME', help: 'a removal or set is answered after this time, such as 50ms, and goes on' },
   listen: {

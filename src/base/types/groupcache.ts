@@ -257,6 +257,17 @@ export interface GroupcacheInit {
    */
   name?: string | undefined
   /**
+   * With false, this process caches nothing. Every call runs its function or loader, and a get without one misses. The
+   * member owns no keys, but its removals still reach the others, and its `set` removes the key. So a rolling deploy
+   * can turn caching off, and on again.
+   *
+   * @default true
+   * @see docs/operating.md#turning-caching-off
+   * @example
+   * await createGroupcache({ enabled: process.env.NODE_ENV !== 'development' })
+   */
+  enabled?: boolean | undefined
+  /**
    * This member's share of the keys, relative to the others': from 0.1 to 10, or 0. With 0 it is a client-only member,
    * which owns no keys and keeps only local copies. Its loaders run for keys whose owners have no loader.
    *

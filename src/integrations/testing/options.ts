@@ -18,7 +18,7 @@ export type PartitionKind = 'refused' | 'silent'
 export interface TestMemberOptions extends Pick<
   GroupcacheOptions,
   'name' | 'weight' | 'store' | 'handOver' | 'rpc' | 'metrics' | 'privateKey' | 'maxBytes' | 'log' | 'quorum' |
-  'maxWriteWait'
+  'maxWriteWait' | 'enabled'
 > {
   /**
    * Overrides the short timings that members have in tests. With a `preset`, it overrides that preset instead. It
@@ -79,7 +79,7 @@ export interface SettledOptions extends SignalOptions {
   timeout?: Duration | undefined
 }
 
-const SHARED_OPTIONS = ['membership', 'quorum', 'maxWriteWait', 'rpc', 'handOver', 'maxBytes', 'log'] as const
+const SHARED_OPTIONS = ['enabled', 'membership', 'quorum', 'maxWriteWait', 'rpc', 'handOver', 'maxBytes', 'log'] as const
 export const MEMBER_OPTIONS = ['name', 'weight', 'store', 'metrics', 'privateKey', ...SHARED_OPTIONS] as const
 /**
  * The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see
