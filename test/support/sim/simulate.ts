@@ -384,12 +384,10 @@ class Run {
     const [victim] = owners
     if (victim === undefined || this.#network.processes.size <= 2 || owners.length <= (this.#plan.quorum ?? 1)) return
     const had = this.#plan.keys.filter(key => {
-      // there is none where all others still wait for a place
-      const [owner, second] = placement(victim.core.view.ringOf(victim.cacheGroup.name).current, hash32(key), 2)
+      const [owner, second = ''] = placement(victim.core.view.ringOf(victim.cacheGroup.name).current, hash32(key), 2)
       const age = ageOfOwned(victim.cacheGroup, key)?.age
       return (
         owner === victim.id &&
-        second !== undefined &&
         age !== undefined &&
         (this.#network.processes.get(second)?.invalidatedAt(key) ?? -Infinity) <
           this.#scheduler.now - age + REPLICA_DELAY
