@@ -47,7 +47,7 @@ const DEATH_DELAY = { silent: { perMember: 5, max: 500 }, ended: { perMember: 20
 export class MemberStates {
   readonly #init: MemberStatesInit
   readonly #suspicions: Suspicions
-  /** By peer id: reports that a member has died or left, while it is present here. This node probes each such member. */
+  /** By peer id: reports that a member that is present here has died or left. This node probes each such member. */
   readonly #reported = new Map<string, MemberRecord>()
   /** Suspected members whose time is up, and that are probed one last time. */
   readonly #lastProbed = new Set<string>()

@@ -54,7 +54,7 @@ export class OwnLease {
   }
 
   async #join (sponsor: string): Promise<void> {
-    const { view, clock, awake, membership } = this.#context
+    const { view, awake, membership } = this.#context
     const hasTable = (): boolean => membership().records().length > 1 || membership().isMeeting?.(sponsor) === false
     await waitUntil(awake, HANDSHAKE_TIMEOUT, () => hasTable() || !view.isOpen)
     // if most members are slow to meet, the cluster lacks CPU time, and one more lease holder would add to its load
@@ -65,7 +65,7 @@ export class OwnLease {
     // a member that has not heard of the lease may still complete a removal without this one. It sends a client no BAR
     // at all, so `update` asks again
     if (view.isClient(view.self)) this.#goWithoutLease()
-    else if (view.isOpen) await pause(clock, LEASE)
+    else if (view.isOpen) await membership().repeatLease?.(LEASE)
   }
 
   /**

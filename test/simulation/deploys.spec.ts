@@ -2,6 +2,7 @@
 // graceful stop is no death and delays no join, however the two overlap.
 
 import { expect } from 'chai'
+import { LEASE } from '../../src/util/time-windows.js'
 import { seeded } from '../support/seeds.js'
 import { CalmCluster, KEYS, SETTLED } from '../support/sim/calm-cluster.js'
 import type { SimNode } from '../support/sim/sim-node.js'
@@ -61,6 +62,8 @@ describe('after a deploy of members without names, a crash loses no value:', () 
       const any = (): SimNode => deploy.serving[Math.floor(random() * deploy.serving.length)] as SimNode
       await deploy.run(SETTLED)
       await deploy.done(any().group.setMany(SOME_KEYS.map(key => [key, valueOf(key)])))
+      const positions = (): string[] => any().core.view.ring.peers.map(({ name }) => name).sort()
+      const before = positions()
       const nodes: SimNode[] = [...deploy.nodes]
       for (const step of steps) {
         const old = step.map(i => nodes[i] as SimNode)
@@ -78,7 +81,8 @@ describe('after a deploy of members without names, a crash loses no value:', () 
         }
       }
       await deploy.run(COPIED)
-      expect([any().core.view.ownerCount, deploy.deaths]).to.deep.equal([zones.length, 0])
+      expect([positions().length, deploy.deaths]).to.deep.equal([zones.length, 0])
+      if (!stopsFirst) expect(positions(), 'the replacements have taken over').to.deep.equal(before)
 
       const victims = (steps[Math.floor(random() * steps.length)] as number[]).map(i => nodes[i] as SimNode)
       for (const victim of victims) victim.crash()
@@ -87,4 +91,24 @@ describe('after a deploy of members without names, a crash loses no value:', () 
       expect(await deploy.done(any().group.getMany(SOME_KEYS))).to.deep.equal(SOME_KEYS.map(valueOf))
     })
   }
+})
+
+describe('a member that stops while another one joins', () => {
+  it('is not declared dead, and does not delay the join', async () => {
+    const complaints: string[] = []
+    for (let offset = 0; offset < 30; offset += 2) {
+      const deploy = new Deploy(offset, ['a', 'a', 'a'])
+      const [seed, old] = deploy.nodes
+      await deploy.run(SETTLED)
+      const begin = deploy.now
+      const joined = deploy.join(deploy.withNewId(old), seed).then(() => deploy.now - begin)
+      await deploy.run(offset)
+      await deploy.done(deploy.leave(old))
+      const took = await deploy.done(joined)
+      await deploy.run(2 * LEASE)
+      if (deploy.deaths > 0) complaints.push(`after ${offset} ms: a death`)
+      if (took > LEASE / 2) complaints.push(`after ${offset} ms: the join took ${Math.round(took)} ms`)
+    }
+    expect(complaints).to.deep.equal([])
+  })
 })
