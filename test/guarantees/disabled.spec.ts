@@ -1,12 +1,12 @@
 // A member with `enabled: false` caches nothing, and its writes still reach the others.
 
 import { expect } from 'chai'
+import { optionsFromEnv } from '../../src/index.js'
 import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime, type MemberOptions } from '../support/virtual-cluster.js'
 import { duration, eventually, sleep } from '../support/virtual-time.js'
 import { TAG, WAYS } from '../support/ways.js'
 
-const OFF = { enabled: false }
 /** The members whose names begin with "off" have caching turned off. */
 const byName = (options: MemberOptions = {}) => (name: string): MemberOptions =>
   ({ ...options, enabled: !name.startsWith('off') })
@@ -23,9 +23,7 @@ describe('a member with caching turned off', () => {
       const [on, off] = [open('on'), open('off')]
       await sleep(500)
       expect([await on.get('k'), await off.get('k'), await off.get('k'), await on.get('k')]).to.deep.equal([1, 2, 3, 1])
-      const early = off.get('k')
-      await sleep(1)
-      expect(await Promise.all([early, off.get('k')])).to.deep.equal([4, 5])
+      expect(await Promise.all([off.get('k'), off.get('k')])).to.deep.equal([4, 5])
       expect(off.group.stats()).to.include({ items: 0, hotItems: 0, peerGets: 0 })
       await cluster.member('off').removeByTag(TAG)
       expect(await on.get('k')).to.equal(6)
@@ -40,10 +38,15 @@ describe('a member with caching turned off', () => {
     expect(await off.getOrSet('k', () => 'own')).to.equal('own')
   })
 
+  it('is what GROUPCACHE_ENABLED=false gives', () => {
+    expect(optionsFromEnv({ GROUPCACHE_ENABLED: 'false' })).to.deep.equal({ enabled: false })
+    expect(() => optionsFromEnv({ GROUPCACHE_ENABLED: 'no' })).to.throw('GROUPCACHE_ENABLED: expected true or false')
+  })
+
   it('caches no error', async () => {
     let queries = 0
     const load = (): never => { throw new Error(`failure ${++queries}`) }
-    const { off } = await (await startCluster(['off'], OFF)).group({ load, errorTtl: '1m' })
+    const { off } = await (await startCluster(['off'], byName())).group({ load, errorTtl: '1m' })
     for (let i = 0; i < 10; i++) await rejection(off.get('k'))
     expect(queries).to.equal(10)
   })

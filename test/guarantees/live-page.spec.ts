@@ -51,6 +51,14 @@ describe('the live page', () => {
     }, 200)
   }
 
+  it('says which members have caching turned off', async () => {
+    await open((await startCluster(['a', 'b'], name => ({ enabled: name === 'a' }))).member('a'))
+    const { members, whole: { verdict } } = page.look
+    expect(members.map(({ enabled, findings }) => [enabled, findings[0]?.text]))
+      .to.have.deep.members([[true, undefined], [false, 'has caching turned off']])
+    expect(verdict.story).to.include('2 members, 1 with caching turned off.')
+  })
+
   it('says that a member lacks its quorum', async () => {
     await open((await startCluster(['a'], { quorum: 2 })).member('a'))
     await eventually(() => reasons() !== '')

@@ -51,7 +51,7 @@ export class Makers<V> {
 
   /** Ends a get that has a maker with the outcome of its turn. */
   take (get: GetFlight, turn: Turn): void {
-    const { gets, counts, clock, hasLoader } = this.group
+    const { gets, counts, clock, peers, hasLoader } = this.group
     const offer = get.offer as MakeOffer
     const { maker } = offer.candidate
     if (get.isOver) {
@@ -67,7 +67,7 @@ export class Makers<V> {
     // no request is open while the value is made, so this member may lose contact with the owner unnoticed
     get.divertedAt ??= clock.now()
     // A run that has begun after this get is new enough for it. After a failure, all gets of a key have a turn at once
-    const newest = gets.newest(get.key, 'run')
+    const newest = peers.isEnabled ? gets.newest(get.key, 'run') : undefined
     const running = newest !== undefined && newest.serial > get.serial ? newest : undefined
     const run = running ?? new RunFlight(gets, get.key, 'run')
     run.join((result, err) => {
