@@ -5,9 +5,9 @@
 // 3. The previous owner is scanned.
 // So each member counts the values that have arrived, and is scanned again if that count has changed.
 
-import { NotStartedError, TimeoutError } from '@libp2p/interface'
+import { TimeoutError } from '@libp2p/interface'
 import { isDeepStrictEqual } from 'node:util'
-import { GroupNotFoundError, OverloadedError, PeerUnreachableError, messageOf } from '../../base/errors.js'
+import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../../base/errors.js'
 import { KEYS, LIST, type ListQuestion, type ListedKeys } from '../../rpc/messages/read.js'
 import { pause, untilNextRound } from '../../util/clock.js'
 import { TICK } from '../../util/patience.js'
@@ -124,8 +124,7 @@ export class KeyListing<V> {
       return peer.speaks(LIST) ? await peer.call(LIST, question) : { ...await peer.call(KEYS, question), arrivals: 0 }
     } catch (err) {
       if (err instanceof GroupNotFoundError || this.#hasEnded(id)) return undefined
-      if (err instanceof OverloadedError || err instanceof NotStartedError) throw err
-      throw new PeerUnreachableError(id, `it did not list its keys of group ${name}: ${messageOf(err)}`, err)
+      throw err instanceof ConnectionLostError ? new PeerUnreachableError(id, err.message, err) : err
     }
   }
 }
