@@ -1,5 +1,5 @@
-// The services in the documents, for Express, Fastify and Hono: two processes of each, and a change that both see at
-// once.
+// The services in the documents, for Express, Fastify, Hono and CommonJS: two processes of each, and a change that both
+// see at once.
 
 import { expect } from 'chai'
 import { spawn } from 'node:child_process'
@@ -13,7 +13,7 @@ import { until } from '../../support/until.js'
 const PROGRAMS = ['getting-started.md', 'with-your-framework.md']
   .flatMap(page => codeBlocks(readDocument(`docs/${page}`)))
   .flatMap(({ code }) => ({
-    name: /^\/\/ (\w+\.js)/.exec(code)?.[1] ?? '',
+    name: /^\/\/ (\w+\.c?js)/.exec(code)?.[1] ?? '',
     code: code.replace("cluster: 'shop'", `cluster: 'shop ${process.pid}'`)
   }))
 
@@ -27,7 +27,7 @@ describe('the service in the documents', function () {
   })
   after(() => { rmSync(folder, { recursive: true }) })
 
-  for (const name of ['express.js', 'fastify.js', 'hono.js']) {
+  for (const name of ['express.js', 'fastify.js', 'hono.js', 'server.cjs']) {
     it(`answers with a new price at both processes: ${name}`, async () => {
       const ports = [await freePort(), await freePort()]
       const children = ports.map(port =>
