@@ -22,8 +22,8 @@ export class Deleter {
     const wereThere = ids.map(() => true)
     const asked = ids.slice(0, MAX_QUESTIONS - this.#questions)
     this.#questions += asked.length
-    const asking = Promise.allSettled(asked.map(async (id, i) => { wereThere[i] = await (group.steps ?? group).has(id) }))
-      .then(() => { this.#questions -= asked.length })
+    const ask = async (id: string, i: number): Promise<void> => { wereThere[i] = await (group.steps ?? group).has(id) }
+    const asking = Promise.allSettled(asked.map(ask)).then(() => { this.#questions -= asked.length })
     // the removal starts in this tick, because the caller may go on without awaiting it
     await group.removeMany(ids)
     // an owner answers before it acknowledges the removal, but its answer may be read later in this round

@@ -79,7 +79,8 @@ export interface SettledOptions extends SignalOptions {
   timeout?: Duration | undefined
 }
 
-const SHARED_OPTIONS = ['enabled', 'membership', 'quorum', 'maxWriteWait', 'rpc', 'handOver', 'maxBytes', 'log'] as const
+const SHARED_OPTIONS =
+  ['enabled', 'membership', 'quorum', 'maxWriteWait', 'rpc', 'handOver', 'maxBytes', 'log'] as const
 export const MEMBER_OPTIONS = ['name', 'weight', 'store', 'metrics', 'privateKey', ...SHARED_OPTIONS] as const
 /**
  * The shortest times that members may have: 2 · probeTimeout + suspicionMin has a lower bound; see

@@ -28,7 +28,8 @@ const SITE = {
       yield 'begun '
       await stopping
       await cache.handOver()
-      yield await new Promise(resolve => setTimeout(resolve, 500)).then(() => cache.group('late').getOrSet('k', () => 'ended'))
+      await new Promise(resolve => setTimeout(resolve, 500))
+      yield await cache.group('late').getOrSet('k', () => 'ended')
     })()).pipeThrough(new TextEncoderStream()))`
 }
 
@@ -51,9 +52,10 @@ describe('the recipe for SvelteKit', function () {
       cwd: folder?.path, env: { ...process.env, HOST: '127.0.0.1', PORT: `${port}` }, stdio: 'inherit'
     }))
     const exits = children.map(child => once(child, 'exit'))
-    const ask = (process: number, path: string): Promise<Response> => fetch(`http://127.0.0.1:${ports[process]}${path}`, {
-      redirect: 'manual', headers: { connection: 'close' }, signal: AbortSignal.timeout(40_000)
-    })
+    const ask = (process: number, path: string): Promise<Response> =>
+      fetch(`http://127.0.0.1:${ports[process]}${path}`, {
+        redirect: 'manual', headers: { connection: 'close' }, signal: AbortSignal.timeout(40_000)
+      })
     const price = async (process: number, id: number): Promise<unknown> => (await ask(process, `/prices/${id}`)).json()
     try {
       for (const process of [0, 1]) {
