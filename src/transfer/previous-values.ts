@@ -4,7 +4,7 @@
 
 import { within } from '../util/clock.js'
 import { MAX_BATCH_KEYS } from '../util/constants.js'
-import { ANSWER_TIME, TICK } from '../util/patience.js'
+import { ANSWER_TIME, STALL_TIME, TICK } from '../util/patience.js'
 import { CATCH_UP_TIMEOUT, LEASE, MISSED_MARGIN } from '../util/time-windows.js'
 import { addTo } from '../util/limits.js'
 import { singleFlight } from '../util/single-flight.js'
@@ -122,7 +122,8 @@ export class PreviousValues {
     const { promise, resolve } = Promise.withResolvers<void>()
     for (const [id, wanted] of bySource) {
       const waits = cannotLoad ? undefined : copies === 2 && this.#wasHeardLately(id) ? 'long' : 'briefly'
-      void this.#take(id, [...wanted], mode, waits, values).then(() => {
+      const taking = this.#take(id, [...wanted], mode, waits, values)
+      void (cannotLoad && mode === 'moved' ? this.#unlessStalled(id, taking) : taking).then(() => {
         for (const key of wanted) {
           const left = (open.get(key) ?? 0) - 1
           if (left <= 0 || values.has(key)) open.delete(key)
@@ -142,6 +143,19 @@ export class PreviousValues {
       if (found === undefined || found.ttl < waited || isRemoved(name, key, found.tags)) return undefined
       this.#group.takenOver++
       return { ...found, ttl: found.ttl - waited, age: (found.age ?? 0) + waited, isHeld: found === held[i] }
+    })
+  }
+
+  /**
+   * With the option `hedge`, a get misses instead of waiting for a frozen member. A previous owner is busy with its
+   * hand-over, so it gets at least STALL_TIME.
+   */
+  #unlessStalled (id: string, taking: Promise<void>): Promise<void> {
+    const { hedge } = this.#group.settings
+    if (typeof hedge !== 'number') return taking
+    return new Promise(resolve => {
+      const endWatch = this.#context.network.peer(id).stalls.watch(Math.max(hedge, STALL_TIME), resolve)
+      void taking.then(resolve).then(endWatch)
     })
   }
 

@@ -30,7 +30,7 @@ async function timeOf (work: Promise<unknown>): Promise<number> {
 
 describe('the driver for unstorage', () => {
   useVirtualTime()
-  let cluster: VirtualCluster<Name>
+  let cluster: VirtualCluster<Name | 'd'>
   let runs: number
 
   async function drivers (options: object = {}): Promise<Record<Name, UnstorageDriver>> {
@@ -53,7 +53,7 @@ describe('the driver for unstorage', () => {
     Promise.all(NAMES.map(name => call(all[name], key, took)))
 
   beforeEach(async () => {
-    cluster = await startCluster([...NAMES], { maxWriteWait: 250 })
+    cluster = await startCluster<Name | 'd'>([...NAMES], { maxWriteWait: 250 })
     runs = 0
   })
 
@@ -77,11 +77,20 @@ describe('the driver for unstorage', () => {
     cluster.isolate('c')
     expect(await timeOf(Promise.all(blog.flatMap(key => [a.getItem(key), a.hasItem(key)])))).to.be.below(500)
     const later = groupcacheDriver({ cache: cluster.member('a'), group: 'later' })
-    expect(await timeOf(later.getItem('first'))).to.be.below(500)
+    expect(await timeOf(later.getInstance())).to.be.below(500)
     expect(await timeOf(a.clear('pages:blog:'))).to.be.below(500)
     cluster.heal()
     await sleep(10_000)
     expect(await c.getKeys('pages')).to.have.members(others)
+  })
+
+  it('does not wait for a previous owner that falls silent while a member joins', async () => {
+    const { a } = await drivers()
+    await cluster.add('d')
+    groupcacheDriver({ cache: cluster.member('d') })
+    cluster.isolate('c')
+    await sleep(100)
+    expect(await timeOf(Promise.all(Array.from({ length: 24 }, (_, i) => a.getItem(`${i}`))))).to.be.below(1_000)
   })
 
   it('leaves a cache that it was given running, and refuses calls after `dispose`', async () => {
