@@ -8,6 +8,7 @@ describe('optionsFromEnv', () => {
       GROUPCACHE_CLUSTER: 'shop',
       GROUPCACHE_SECRET: 'a long secret',
       GROUPCACHE_LISTEN: '0.0.0.0:4001, [::]:4001',
+      GROUPCACHE_ENABLED: 'false',
       GROUPCACHE_WEIGHT: '0',
       GROUPCACHE_MAX_BYTES: '64MB',
       GROUPCACHE_MAX_WRITE_WAIT: '1s'
@@ -15,6 +16,7 @@ describe('optionsFromEnv', () => {
       cluster: 'shop',
       secret: 'a long secret',
       listen: ['0.0.0.0:4001', '[::]:4001'],
+      enabled: false,
       weight: 0,
       maxBytes: 64e6,
       maxWriteWait: 1_000
