@@ -12,7 +12,7 @@ import { repetitionOf } from '../broadcast/machine.js'
 import type { Applier } from '../applier.js'
 import type { Completer } from './completer.js'
 import type { OwnRemovals } from './own-removals.js'
-import type { Outcome, Setter } from './setter.js'
+import type { StoreOutcome, Setter } from './setter.js'
 import type { Subject } from './subjects.js'
 import type { Caller, WriteCalls } from './write-calls.js'
 
@@ -46,7 +46,7 @@ export class PendingSet {
   /** Made only if a get waits for it. */
   #discarded: PromiseWithResolvers<void> | undefined
   /** Ends the wait for the replica. */
-  #onLeft: ((outcome: Outcome) => void) | undefined
+  #onLeft: ((outcome: StoreOutcome) => void) | undefined
   #wait: 'all' | 'owner' = 'owner'
   #sent: Announced | undefined
   #mayRepeat = true
@@ -173,8 +173,10 @@ export class PendingSet {
     }
   }
 
-  #untilReplicated (replicating: Promise<Outcome>, { ticket, removal }: Announced, owner: string): Promise<Outcome> {
-    const outcome = new Promise<Outcome>(resolve => {
+  #untilReplicated (
+    replicating: Promise<StoreOutcome>, { ticket, removal }: Announced, owner: string
+  ): Promise<StoreOutcome> {
+    const outcome = new Promise<StoreOutcome>(resolve => {
       this.#onLeft = resolve
       void replicating.then(resolve)
     })

@@ -37,7 +37,7 @@ interface SentSet {
 }
 
 /** A set that has arrived here, and is not stored yet. */
-interface Arrival {
+interface ArrivedSet {
   readonly sender: RequestOrigin
   readonly setting: Setting
   readonly at: number
@@ -62,7 +62,7 @@ export class SetGate {
   /** The sets that this member has called, or may have forwarded. */
   readonly #open = new Map<Ticket, SentSet>()
   /** The sets of each key that wait here, in the order of their arrival. */
-  readonly #waiting = new SubjectIndex<Arrival>()
+  readonly #waiting = new SubjectIndex<ArrivedSet>()
 
   constructor (ports: Ports, parts: SetParts) {
     this.#ports = ports
@@ -95,7 +95,7 @@ export class SetGate {
   readonly store = (sender: RequestOrigin, setting: Setting): Promise<boolean> => {
     const outcome = Promise.withResolvers<boolean>()
     const at = this.#ports.clock.now()
-    const arrival: Arrival = { sender, setting, outcome, at, hasWaited: false, isStored: false }
+    const arrival: ArrivedSet = { sender, setting, outcome, at, hasWaited: false, isStored: false }
     const subject = subjectOf(setting.newValue)
     const admitting = this.#admit(arrival)
     admitting.catch((err: unknown) => { if (!arrival.isStored) outcome.reject(err) })
@@ -105,7 +105,7 @@ export class SetGate {
     return outcome.promise
   }
 
-  async #admit (arrival: Arrival): Promise<void> {
+  async #admit (arrival: ArrivedSet): Promise<void> {
     const { view, network, clock, groups } = this.#ports
     const { log, own, catchUp, fence } = this.#parts
     const { sender: { peer: from }, setting: { ticket, hop, newValue }, at: arrivedAt, hasWaited } = arrival
@@ -149,7 +149,7 @@ export class SetGate {
    * their values at once. They must not be stored after it, because their callers may have left before it was called.
    * Nor can it wait for them, because their senders may be frozen.
    */
-  #storeEarlier (later: Arrival): void {
+  #storeEarlier (later: ArrivedSet): void {
     const { ticket, newValue } = later.setting
     const { log } = this.#parts
     // a set that is repeated may not be stored at all
@@ -165,12 +165,12 @@ export class SetGate {
     return view.ringOf(group).owner(key) === view.self
   }
 
-  #isDiscarded ({ sender, setting: { ticket, newValue } }: Arrival): boolean {
+  #isDiscarded ({ sender, setting: { ticket, newValue } }: ArrivedSet): boolean {
     return this.#parts.log.has(repetitionOf({ ticket, removal: removalOf(newValue) }).ticket) ||
       (sender.peer === this.#ports.view.self && this.isAwaited(ticket) === false)
   }
 
-  #store (arrival: Arrival, newValue: NewValue, isOwner: boolean): void {
+  #store (arrival: ArrivedSet, newValue: NewValue, isOwner: boolean): void {
     const { view, network } = this.#ports
     const { sender, setting: { ticket, hop }, outcome } = arrival
     const onReplicating = (): void => {

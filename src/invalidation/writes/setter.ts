@@ -17,13 +17,13 @@ import type { Completer } from './completer.js'
  * How the first step of a set has ended. 'fill' = the set is complete, and needs no broadcast. 'lost' = the owner had
  * stored the value, but has not said that its replica is stored, and may have ended.
  */
-export type Outcome = 'fill' | 'stored' | 'lost'
+export type StoreOutcome = 'fill' | 'stored' | 'lost'
 
 export interface Stored {
   /** The member that has taken the value. */
   readonly owner: string
   /** A promise while the owner waits for the replica. It never rejects. */
-  readonly outcome: Outcome | Promise<Outcome>
+  readonly outcome: StoreOutcome | Promise<StoreOutcome>
 }
 
 interface SetterParts {

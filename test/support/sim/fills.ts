@@ -65,6 +65,7 @@ export class FillsRun {
   readonly #reads: Array<() => void> = []
   readonly #counts = { sets: 0, fills: 0, losses: 0 }
   #ids = 0
+  #keys = KEYS.length
   #failure: string | undefined
 
   constructor (seed: number, isTraced: boolean) {
@@ -79,7 +80,7 @@ export class FillsRun {
       ttl: this.#pick([undefined, undefined, 1_000, 20_000]),
       hedge: this.#pick([undefined, undefined, 100]),
       /** A process that makes values with `getOrSet`, but only while its messages are held up. */
-      hasMaker: this.#random() < 0.2,
+      hasMaker: this.#random() < 0.3,
       weather: {
         latency: this.#pick([0.05, 0.5, 3]),
         jitter: this.#pick([0.5, 5]),
@@ -171,8 +172,10 @@ export class FillsRun {
     this.#trace.add(from.name, `does not reach ${to.name}`)
     for (const node of [from, to]) this.#troubles.push({ node, begin: this.#now, end: this.#now + ms })
     this.#network.cut(from.id, to.id)
-    const keys = KEYS.filter(key => this.#plan.hasMaker && from.group.owner(key).peerId.toString() === to.id)
-    for (const key of keys.slice(0, 6)) void this.#makeThenSet(from, key)
+    for (let left = 3; left > 0; left--) {
+      void this.#setDuringRead(to, from, false)
+      if (this.#plan.hasMaker) void this.#setDuringRead(from, to, true)
+    }
     await this.#keepBusy(ms)
     this.#network.heal(from.id, to.id)
   }
@@ -301,13 +304,20 @@ export class FillsRun {
     }
   }
 
-  async #makeThenSet (maker: SimNode, key: string): Promise<void> {
-    await this.#get(maker, key, async () => {
+  /** A reader wants a new key of an owner. While their messages are held up, a third process sets it. */
+  async #setDuringRead (reader: SimNode, owner: SimNode, makes: boolean): Promise<void> {
+    let key: string
+    do key = `k${this.#keys++}`
+    while (reader.group.owner(key).peerId.toString() !== owner.id && this.#keys % 100 !== 0)
+    const make = async (): Promise<Versioned> => {
       const source = this.#sources.push({ key, begin: this.#now, born: this.#now, complete: Infinity }) - 1
-      await pause(maker.clock, 5)
+      await pause(reader.clock, 5)
       return { key, version: 0, source }
-    })
-    this.#atAny(node => this.#set(node, key))
+    }
+    const getting = this.#get(reader, key, makes ? make : undefined)
+    await (makes ? getting : this.#wait(20))
+    await this.#set(this.#pick(this.#awake.filter(other => other !== reader)), key)
+    await this.#get(reader, key)
   }
 
   async #set (node: SimNode, key: string): Promise<void> {
@@ -331,6 +341,8 @@ export class FillsRun {
       kind === 'removal' && keys.includes(key) && end >= entry.begin)
     const mayBeRemoval = outcome === 'late' && (isTroubled || followsRemoval)
     if (mayBeRemoval) Object.assign(entry, { kind: 'removal', end: this.#now + IN_BACKGROUND })
+    // the checks order calls by their times
+    await this.#wait(0.01)
     for (const other of this.#awake) if (this.#random() < 0.5) void this.#get(other, key)
   }
 
