@@ -24,6 +24,7 @@ const SMALL = 2_048
 const PADDING = 'x'.repeat(350)
 /** Milliseconds for which a removal may go on after its deadline. */
 const IN_BACKGROUND = 15_000
+const LONGEST_STALL = 1_900
 const TIME_LIMIT = 400_000
 
 /** In a 'stall', the messages from one process to another are held up. An 'absence' is a freeze of 40 seconds. */
@@ -168,7 +169,7 @@ export class FillsRun {
 
   /** It ends before anybody is declared dead. */
   async #stall (from: SimNode, to: SimNode): Promise<void> {
-    const ms = 700 + this.#random() * 1_200
+    const ms = LONGEST_STALL * (1 - 0.6 * this.#random())
     this.#trace.add(from.name, `does not reach ${to.name}`)
     for (const node of [from, to]) this.#troubles.push({ node, begin: this.#now, end: this.#now + ms })
     this.#network.cut(from.id, to.id)
@@ -341,6 +342,8 @@ export class FillsRun {
       kind === 'removal' && keys.includes(key) && end >= entry.begin)
     const mayBeRemoval = outcome === 'late' && (isTroubled || followsRemoval)
     if (mayBeRemoval) Object.assign(entry, { kind: 'removal', end: this.#now + IN_BACKGROUND })
+    // until the broadcast has reached it, a process may still share an earlier miss
+    else if (outcome === 'late' || wait === 'owner') entry.end += LONGEST_STALL
     // the checks order calls by their times
     await this.#wait(0.01)
     for (const other of this.#awake) if (this.#random() < 0.5) void this.#get(other, key)
@@ -435,5 +438,5 @@ export class FillsRun {
 }
 
 function tagOf (key: string): string {
-  return `t${Number(key.slice(1)) % 8}`
+  return KEYS.includes(key) ? `t${KEYS.indexOf(key) % 8}` : key
 }
