@@ -157,6 +157,26 @@ describe('members of the last release and of today', function () {
     })
   }
 
+  for (const [owner, client] of [['released', 'new'], ['new', 'released']] as const) {
+    it(`leave no error or value in a ${client} client without a lease, next to a ${owner} owner`, async () => {
+      const { node } = await join(owner, 'owner')
+      const discovery = [bootstrap(node.multiaddrs.map(String))]
+      await using fn = await create[client]({ cluster, weight: 0, listen: [], discovery })
+      const [here, there] = [node.group<string>('rows'), fn.group<string>('rows', { hot: false, errorTtl: '1m' })]
+      const read = (): Promise<string> =>
+        there.getOrSet('k', () => origin.get('k') ?? Promise.reject(new Error('there is no such row')))
+      await fn.ready({ members: 2, signal: AbortSignal.timeout(60_000) })
+      await rejection(read())
+      for (const version of ['first', 'second']) {
+        origin.set('k', version)
+        await here.remove('k')
+        // no removal waits for this client, but a later request on the same stream is answered after its BAR
+        await here.locate('k')
+        expect(await read()).to.equal(version)
+      }
+    })
+  }
+
   it('lose the values of every group when a new member clears the cache', async () => {
     const old = [await join('released', 'a'), await join('released', 'b')]
     const { node } = await join('new', 'c')
