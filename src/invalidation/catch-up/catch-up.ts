@@ -37,7 +37,7 @@ export interface CaughtUp extends Pick<Report, 'isResyncing'> {
 export class CatchUp {
   /** When this node last dropped everything. It may have missed removals before. */
   emptiedAt = -Infinity
-  /** When it last did so because a peer's log was too short, or took a lease. No catch-up reaches further back. */
+  /** When it last did so because a peer's log was too short. No later catch-up reaches further back. */
   #droppedAt = -Infinity
   readonly #ports: Ports
   readonly #removals: RemovalLog
@@ -104,8 +104,7 @@ export class CatchUp {
    * @param elapsed - milliseconds since it has asked for the lease
    */
   async onLease (elapsed: number): Promise<void> {
-    const { view, clock, log } = this.#ports
-    this.#droppedAt = clock.now() - elapsed
+    const { view, log } = this.#ports
     await Promise.all(view.peers().map(id => this.syncLastOrDrop(id, elapsed).catch((err: unknown) => {
       log('%s did not say what was removed - %e', id, err)
     })))

@@ -55,7 +55,7 @@ class IdleFleet {
     const weather = { latency: 0.5, jitter: 2, spikes: 0, spike: 0, loss: 0 }
     this.#network = new SimNetwork(this.scheduler, this.#random, weather)
     this.#storeCount = 1 + seed % 2
-    this.#isUnnamed = fault !== 'kill' && seed % 4 < 2
+    this.#isUnnamed = seed % 4 < 2
   }
 
   readonly onError = (err: unknown): void => { this.failures.push(String(err)) }
