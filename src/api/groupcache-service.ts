@@ -244,7 +244,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   #remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {
     for (const { reader } of this.#groups.values()) reader.sendAll()
-    return tracedRemoval(removals, () => this.#cluster.core.coherence.remover.remove(removals, signal))
+    return tracedRemoval(removals, () => this.#cluster.core.coherence.writer.remove(removals, signal))
   }
 
   /** Counts a call as pending until it settles; see {@link isCalled}. */

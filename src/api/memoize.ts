@@ -11,7 +11,7 @@ import { noteRead } from '../group/tags/dependencies.js'
 import { GROUP_OPTIONS, type MemoizedFunction } from '../group/settings.js'
 import { abortReason, firstOf } from '../util/abort-signal.js'
 import { resultOutside } from '../util/outside.js'
-import { isPlainList, sourceOf } from '../util/source-text.js'
+import { onlyReturnsArray, sourceOf } from '../util/source-text.js'
 import { warnOnce } from '../util/warnings.js'
 import { GroupHandle } from './group-handle.js'
 import { copyOf, isPlain, signalsOf } from './memoize-arguments.js'
@@ -233,7 +233,7 @@ function signalOf (args: unknown[]): AbortSignal | undefined {
  */
 function tagsWithoutResult (tags: (value: never, ...args: unknown[]) => unknown, key: string): readonly string[] {
   try {
-    return isPlainList(sourceOf(tags)) ? tags(undefined as never, ...decodeArguments(key) ?? []) as string[] : []
+    return onlyReturnsArray(sourceOf(tags)) ? tags(undefined as never, ...decodeArguments(key) ?? []) as string[] : []
   } catch {
     return []
   }

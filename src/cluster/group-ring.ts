@@ -1,6 +1,6 @@
 // The ring of one group: only members that have the group own its keys, and if some of them load it, only those.
 
-import { tagOf } from './group-terms.js'
+import { digestOf } from './group-terms.js'
 import { HashRing, hash32, type RingPeer } from '../ring/hash-ring.js'
 import type { GroupTerms } from '../group/peers.js'
 import type { MemberGroups } from './member-groups.js'
@@ -40,7 +40,7 @@ export type LastTerms = Omit<GroupTerms, 'format'> & Partial<Pick<GroupTerms, 'f
 export class GroupRing {
   private readonly view: RingSource
   private readonly group: string
-  private readonly tag: string
+  private readonly digest: string
   /** The version of the view for which the next three fields hold. */
   private version = -1
   private ring = new HashRing()
@@ -55,7 +55,7 @@ export class GroupRing {
   constructor (view: RingSource, group: string) {
     this.view = view
     this.group = group
-    this.tag = tagOf(group)
+    this.digest = digestOf(group)
   }
 
   /** The present ring. It stays the same object until the peers on it change. */
@@ -124,7 +124,7 @@ export class GroupRing {
   isAt (member: string): boolean {
     const { self, own } = this.view
     if (member === self) return own.groups?.has(this.group) !== false
-    return this.view.groupsOf(member)?.has(this.group, this.tag) !== false &&
+    return this.view.groupsOf(member)?.has(this.group, this.digest) !== false &&
       own.isOther?.(member, this.group) !== true
   }
 
@@ -134,7 +134,7 @@ export class GroupRing {
    */
   termsOf (member: string): GroupTerms | undefined {
     const { self, own } = this.view
-    if (member !== self) return this.view.groupsOf(member)?.announced?.get(this.tag)
+    if (member !== self) return this.view.groupsOf(member)?.announced?.get(this.digest)
     return own.isStore === true ? undefined : own.groups?.get(this.group)?.terms
   }
 
@@ -197,7 +197,7 @@ export class GroupRing {
     const groups = this.view.groupsOf(member)
     if (groups?.assumed.get(this.group) !== 'expected') return
     groups.assumed.set(this.group, 'denied')
-    if (!groups.has(this.group, this.tag)) this.view.groupsChanged()
+    if (!groups.has(this.group, this.digest)) this.view.groupsChanged()
   }
 
   /**
@@ -210,7 +210,7 @@ export class GroupRing {
     if (groups?.announced === undefined) return false
     // if no other member on the ring may load the group, this one goes on keeping its values
     if (this.view.ring.ids.some(id => id !== member && this.termsOf(id)?.hasLoader !== false)) {
-      if (groups.has(this.group, this.tag)) this.view.groupsChanged()
+      if (groups.has(this.group, this.digest)) this.view.groupsChanged()
       groups.assumed.set(this.group, 'no loader')
     }
     return true
@@ -230,14 +230,14 @@ export class GroupRing {
     const all = [view.self, ...view.others()].map(id => this.termsOf(id))
     // a member with options of its own does not adopt those of an earlier application
     const adopted = all[0] === undefined || all[0].isOnlyNamed === true
-      ? view.others().flatMap(id => view.groupsOf(id)?.adopted?.get(this.tag) ?? [])
+      ? view.others().flatMap(id => view.groupsOf(id)?.adopted?.get(this.digest) ?? [])
       : []
     this.wasPrivate ||= [...all, ...adopted].some(terms => terms?.privateKeys)
     this.wasPreviousRead ||= [...all, ...adopted].some(terms => terms?.readsPrevious)
     if (view.own.isStore === true) this.last = this.termsElsewhere() ?? this.last ?? withoutFormat(adopted[0])
     // a member with too many groups announces them without their terms
     this.othersAllowFills = view.others().every((id, i) =>
-      allowFills(all[i + 1]) && (all[i + 1] !== undefined || view.groupsOf(id)?.announced?.has(this.tag) !== true))
+      allowFills(all[i + 1]) && (all[i + 1] !== undefined || view.groupsOf(id)?.announced?.has(this.digest) !== true))
     const loaders = all.filter(terms => terms?.hasLoader)
     if (loaders.length > 0) this.lastMemoized = loaders.find(terms => terms?.memoized)?.memoized
     else this.lastMemoized ??= adopted[0]?.memoized

@@ -1,5 +1,5 @@
-// How a member announces its groups in its record: a tag for each name, then their terms, which are whether the member
-// loads the values, and the settings on which results depend.
+// How a member announces its groups in its record: a digest for each name, then their terms, which are whether the
+// member loads the values, and the settings on which results depend.
 
 import { uint32Bytes } from '../util/bytes.js'
 import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT, MAX_RECORD_BYTES, MAX_TIMEOUT } from '../util/constants.js'
@@ -9,16 +9,16 @@ import { packTable, unpackTable } from './packed-table.js'
 import type { GroupTerms } from '../group/peers.js'
 
 /**
- * Characters of a tag: 24 bits of the name's hash. A member that is taken to have a group by mistake says so when it is
- * asked.
+ * Characters of a digest: 24 bits of the name's hash. A member that is taken to have a group by mistake says so when it
+ * is asked.
  */
-const TAG_LENGTH = 4
+const DIGEST_LENGTH = 4
 /** Up to this length, the terms are written out instead of compressed. */
 const MAX_PLAIN_LENGTH = 4_000
 /** Leaves room in the largest record for its other fields, including all its addresses. */
 const MAX_LENGTH = MAX_RECORD_BYTES - 1_700
 
-/** Separators that occur in no tag. */
+/** Separators that occur in no digest. */
 const BEGIN = '!'
 const BEGIN_PACKED = '~'
 const BETWEEN = ','
@@ -34,34 +34,35 @@ const FORBIDS_FILLS = 'b'
 /** The terms of most groups. They are not written out. */
 const DEFAULT_TERMS = decodeTerms('')
 
-/** Shortens the name of a group or a format to TAG_LENGTH characters. */
-export function tagOf (name: string): string {
+/** Shortens the name of a group or a format to DIGEST_LENGTH characters. */
+export function digestOf (name: string): string {
   return uint32Bytes(hash32(name)).subarray(1).toString('base64url')
 }
 
 /** A format's name as it is in the terms of other members. */
 export function announcedFormat (format: string): string {
-  return format === DEFAULT_FORMAT ? format : tagOf(format)
+  return format === DEFAULT_FORMAT ? format : digestOf(format)
 }
 
 /**
  * Encodes groups for a member's record, whatever their order. If they are too many, it leaves out their terms.
- * @returns undefined if even their tags are too many. The member is then taken to have every group
+ * @returns undefined if even their digests are too many. The member is then taken to have every group
  */
 export function encodeGroups (groups: Iterable<readonly [string, { readonly terms: GroupTerms }]>): string | undefined {
-  const byTag = new Map(Array.from(groups, ([name, { terms }]) => [tagOf(name), encodeTerms(terms)]))
-  const tags = [...byTag.keys()].sort()
-  const entries = tags.map(tag => byTag.get(tag) === '' ? '' : `${tag}${byTag.get(tag)}${END}`)
-  const plain = [...tags, BEGIN, ...entries].join('')
+  const byDigest = new Map(Array.from(groups, ([name, { terms }]) => [digestOf(name), encodeTerms(terms)]))
+  const digests = [...byDigest.keys()].sort()
+  const entries = digests.map(digest => byDigest.get(digest) === '' ? '' : `${digest}${byDigest.get(digest)}${END}`)
+  const plain = [...digests, BEGIN, ...entries].join('')
   if (plain.length <= MAX_PLAIN_LENGTH) return plain
-  return [encodePacked(byTag), tags.join('')].find(text => text.length <= MAX_LENGTH)
+  return [encodePacked(byDigest), digests.join('')].find(text => text.length <= MAX_LENGTH)
 }
 
-/** Writes the tags in the order of their terms, and then the terms as a compressed table. */
-function encodePacked (byTag: ReadonlyMap<string, string>): string {
-  const entries = Array.from(byTag, ([tag, terms]) => `${terms}${END}${tag}`).sort().map(entry => entry.split(END))
+/** Writes the digests in the order of their terms, and then the terms as a compressed table. */
+function encodePacked (byDigest: ReadonlyMap<string, string>): string {
+  const entries = Array.from(byDigest, ([digest, terms]) => `${terms}${END}${digest}`).sort()
+    .map(entry => entry.split(END))
   const table = packTable(entries.map(([terms = '']) => terms.split(BETWEEN)))
-  return [...entries.map(([, tag]) => tag), BEGIN_PACKED, table].join('')
+  return [...entries.map(([, digest]) => digest), BEGIN_PACKED, table].join('')
 }
 
 /** Whether the result of {@link encodeGroups} includes the terms. */
@@ -69,24 +70,24 @@ export function hasTerms (text = ''): boolean {
   return text.includes(BEGIN) || text.includes(BEGIN_PACKED)
 }
 
-/** Returns the terms of each announced group, by its tag. They are undefined if the announcement has none. */
+/** Returns the terms of each announced group, by its digest. They are undefined if the announcement has none. */
 export function decodeGroups (text: string): Map<string, GroupTerms | undefined> {
   const [plain = '', packed] = text.split(BEGIN_PACKED)
-  const [tags = '', entries] = plain.split(BEGIN)
+  const [digests = '', entries] = plain.split(BEGIN)
   const groups = new Map<string, GroupTerms | undefined>()
-  for (let end = TAG_LENGTH; end <= tags.length; end += TAG_LENGTH) {
-    groups.set(tags.slice(end - TAG_LENGTH, end), entries === undefined ? undefined : DEFAULT_TERMS)
+  for (let end = DIGEST_LENGTH; end <= digests.length; end += DIGEST_LENGTH) {
+    groups.set(digests.slice(end - DIGEST_LENGTH, end), entries === undefined ? undefined : DEFAULT_TERMS)
   }
   for (const entry of entries?.split(END) ?? []) {
-    const tag = entry.slice(0, TAG_LENGTH)
-    if (groups.has(tag)) groups.set(tag, decodeTerms(entry.slice(TAG_LENGTH)))
+    const digest = entry.slice(0, DIGEST_LENGTH)
+    if (groups.has(digest)) groups.set(digest, decodeTerms(entry.slice(DIGEST_LENGTH)))
   }
   const rows = packed === undefined ? undefined : unpackTable(packed, groups.size)
   // most groups share their terms, and so can share one object
   const decoded = new Map<string, GroupTerms>()
-  for (const [i, tag] of [...groups.keys()].entries()) {
+  for (const [i, digest] of [...groups.keys()].entries()) {
     const fields = rows?.[i]?.join(BETWEEN)
-    if (fields !== undefined) groups.set(tag, getOrInsert(decoded, fields, () => decodeTerms(fields)))
+    if (fields !== undefined) groups.set(digest, getOrInsert(decoded, fields, () => decodeTerms(fields)))
   }
   return groups
 }
@@ -98,7 +99,7 @@ function encodeTerms (terms: GroupTerms): string {
     terms.ttl === Infinity ? '' : terms.ttl,
     encodeTime(terms.staleWhileRevalidate),
     encodeTime(terms.staleIfError),
-    terms.format === DEFAULT_FORMAT ? '' : tagOf(terms.format),
+    terms.format === DEFAULT_FORMAT ? '' : digestOf(terms.format),
     terms.copies === 1 ? '' : terms.copies,
     terms.loadTimeout === DEFAULT_LOAD_TIMEOUT ? '' : terms.loadTimeout ?? '',
     terms.isOnlyNamed !== true ? '' : terms.makesValues === true ? NAMED_AND_MAKING : ONLY_NAMED,

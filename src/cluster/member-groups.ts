@@ -1,6 +1,6 @@
 // Which groups another member has: what it announces, corrected by what it answers when it is asked.
 
-import { decodeGroups, tagOf } from './group-terms.js'
+import { decodeGroups, digestOf } from './group-terms.js'
 import type { GroupTerms } from '../group/peers.js'
 import type { MemberRecord } from '../membership/member-record.js'
 
@@ -19,16 +19,16 @@ export class MemberGroups {
   readonly assumed = new Map<string, Assumption>()
   /** See {@link decodeGroups}; undefined = the member announces nothing, and is taken to have every group. */
   announced: ReadonlyMap<string, GroupTerms | undefined> | undefined
-  /** The terms that a store has adopted, by tag; see {@link GroupRing.lastTerms}. */
+  /** The terms that a store has adopted, by digest; see {@link GroupRing.lastTerms}. */
   adopted: ReadonlyMap<string, GroupTerms | undefined> | undefined
   #text: string | undefined
   #adoptedText: string | undefined
 
-  /** Whether the member has a group, which has this tag in announcements. */
-  has (group: string, tag: string): boolean {
+  /** Whether the member has a group, which has this digest in announcements. */
+  has (group: string, digest: string): boolean {
     const assumed = this.assumed.get(group)
     if (assumed === 'no loader') return false
-    return assumed === 'expected' || (this.announced?.has(tag) ?? assumed !== 'denied')
+    return assumed === 'expected' || (this.announced?.has(digest) ?? assumed !== 'denied')
   }
 
   /**
@@ -48,7 +48,7 @@ export class MemberGroups {
     this.#text = text
     this.announced = text === undefined ? undefined : decodeGroups(text)
     for (const [group, assumed] of this.assumed) {
-      if (assumed !== 'expected' || this.announced?.has(tagOf(group)) === true) this.assumed.delete(group)
+      if (assumed !== 'expected' || this.announced?.has(digestOf(group)) === true) this.assumed.delete(group)
     }
     return true
   }

@@ -20,7 +20,7 @@ export interface HandOverLimits {
 }
 
 /** Milliseconds for which values are offered to a new owner that takes none: it may not have the group yet. */
-const PATIENCE = 15_000
+const OFFER_TIMEOUT = 15_000
 /** The most rounds in which a replacement is sent the values that were stored during the round before. */
 const MAX_ROUNDS = 3
 
@@ -163,7 +163,7 @@ export class HandOver {
           role,
           snapshot,
           // a stop has its own time limit, all of which a slow receiver may use
-          patience: hasGroup => run.reason !== 'stop' ? PATIENCE : hasGroup ? Infinity : NEWS_TIME,
+          patience: hasGroup => run.reason !== 'stop' ? OFFER_TIMEOUT : hasGroup ? Infinity : NEWS_TIME,
           isCancelled,
           onStored: (batch, refused) => {
             const { count, bytes } = snapshot.markSent(batch, refused)

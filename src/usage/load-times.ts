@@ -14,9 +14,9 @@ const MAX_SLOW = 3
 const MAX_REASON = 200
 /** The weight of the latest load in the typical load time. */
 const LATEST_WEIGHT = 0.1
-/** A load is overdue after this many typical loads, and never within MIN_PATIENCE milliseconds. */
-const PATIENCE = 3
-const MIN_PATIENCE = 100
+/** A load is overdue after this many typical loads, and never within MIN_OVERDUE_TIME milliseconds. */
+const OVERDUE_FACTOR = 3
+const MIN_OVERDUE_TIME = 100
 /** Milliseconds for which the loader's own error is a better reason than a caller's timeout. */
 const ERROR_PREFERRED_FOR = 5_000
 
@@ -47,7 +47,7 @@ export class LoadTimes {
 
   /** Milliseconds after which a load is overdue. */
   get patience (): number {
-    return Math.max(MIN_PATIENCE, PATIENCE * this.typical)
+    return Math.max(MIN_OVERDUE_TIME, OVERDUE_FACTOR * this.typical)
   }
 
   begun (keys: readonly string[], now: number): void {

@@ -10,7 +10,7 @@ export function isArrow (text: string): boolean {
 }
 
 /** Whether this is an arrow function that returns an array literal and calls nothing, and so has no side effect. */
-export function isPlainList (text: string): boolean {
+export function onlyReturnsArray (text: string): boolean {
   return /^(?:\([^()]*\)|[\w$]+)\s*=>\s*\[[^()]*\]$/.test(text)
 }
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { isPlainList, mayReadPrevious } from '../../src/util/source-text.js'
+import { onlyReturnsArray, mayReadPrevious } from '../../src/util/source-text.js'
 
 describe('the source text of a function', () => {
   for (const [text, position, expected] of [
@@ -23,6 +23,6 @@ describe('the source text of a function', () => {
 
   it('shows that a list of tags has no side effect only if it calls nothing', () => {
     const texts = ["(row, { id }) => ['row:' + id]", 'row => [log(row)]', "row => { log(row); return ['rows'] }"]
-    expect(texts.map(isPlainList)).to.deep.equal([true, false, false])
+    expect(texts.map(onlyReturnsArray)).to.deep.equal([true, false, false])
   })
 })

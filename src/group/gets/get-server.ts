@@ -67,7 +67,7 @@ export class GetServer<V> {
         })
         void loadForOwner(group, this.loads.loader, peer, run, ask === 'reload')
       }
-    } else if (ask === 'look' || ask === 'outdated') {
+    } else if (ask === 'look' || ask === 'stale') {
       for (const [i, key] of keys.entries()) {
         request.answer(i, ask === 'look' ? locationOf(group, key, now) : this.expired(key, now))
       }
@@ -167,7 +167,7 @@ export class GetServer<V> {
     return 'load'
   }
 
-  /** Answers the mode 'outdated'; see {@link Ask}. */
+  /** Answers the mode 'stale'; see {@link Ask}. */
   private expired (key: string, now: number): Value | undefined {
     const { memory } = this.group
     const entry = memory.peek(key, now, 'expired')

@@ -12,11 +12,11 @@ import { OverloadedError } from '../../base/errors.js'
 import type { Clock, Timer } from '../../util/clock.js'
 
 /** The queue counts as overloaded when it has grown for twice this time, or has refused loads for this time. */
-const OVERLOAD_PATIENCE = 1_000
+const OVERLOAD_WINDOW = 1_000
 
 /** The weight of the latest load in the average duration: some twenty loads later an old pace is forgotten. */
 const WEIGHT = 1 / 8
-/** A queue counts as growing if it gains this share of its length in OVERLOAD_PATIENCE. Mere fluctuation is less. */
+/** A queue counts as growing if it gains this share of its length in OVERLOAD_WINDOW. Mere fluctuation is less. */
 const GROWTH = 0.1
 /** The queue is overloaded after it has grown in this many such spans in a row. A burst accounts for only one span. */
 const SPANS = 2
@@ -106,7 +106,7 @@ export class LoadQueue {
     const now = this.clock.now()
     const { size } = this.waiting
     // an empty queue ends an overload only if nothing was refused for a while: a short queue also empties now and then
-    if (size === 0 && now - this.refusedAt >= OVERLOAD_PATIENCE) {
+    if (size === 0 && now - this.refusedAt >= OVERLOAD_WINDOW) {
       this.isOverloaded = false
       this.span = this.refusesSince = undefined
     }
@@ -114,13 +114,13 @@ export class LoadQueue {
     if (size >= MAX_QUEUED_LOADS || (size > 0 && wait > (this.isOverloaded ? OVERLOADED_WAIT : MAX_LOAD_WAIT))) {
       this.refusedAt = now
       load.refuse(this.error())
-      if (now - (this.refusesSince ??= now) >= OVERLOAD_PATIENCE) this.shorten()
+      if (now - (this.refusesSince ??= now) >= OVERLOAD_WINDOW) this.shorten()
       return
     }
     this.waiting.set(load, now)
     this.timer ??= this.clock.setTimeout(this.refuseLate, MAX_LOAD_WAIT)
     const span = this.span ??= { since: now, size: 0, grown: 0 }
-    if (now - span.since < OVERLOAD_PATIENCE) return
+    if (now - span.since < OVERLOAD_WINDOW) return
     const grown = wait > 2 * OVERLOADED_WAIT && size + 1 >= span.size * (1 + GROWTH) ? span.grown + 1 : 0
     this.span = { since: now, size: size + 1, grown }
     if (grown >= SPANS) this.shorten()

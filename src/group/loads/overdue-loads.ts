@@ -13,9 +13,9 @@ import type { BackOff } from './back-off.js'
 import type { GroupState } from '../group-state.js'
 import type { LoadFlight } from './load-flight.js'
 
-/** A load is overdue after max(MIN_PATIENCE, PATIENCE · the typical load time) milliseconds. */
-const MIN_PATIENCE = 1_500
-const PATIENCE = 10
+/** A load is overdue after max(MIN_OVERDUE_TIME, OVERDUE_FACTOR · the typical load time) milliseconds. */
+const MIN_OVERDUE_TIME = 1_500
+const OVERDUE_FACTOR = 10
 /** Milliseconds between two checks, while the group has loads. */
 const CHECK_INTERVAL = 200
 
@@ -52,7 +52,7 @@ export class OverdueLoads<V> {
     const { isOver, isUntouched, wasAborted, source, queued, since, key } = load
     const isRunning = !isOver && (source === 'loader' || source === 'turn') && queued === undefined
     if (!isRunning || (isUntouched && !wasAborted)) return false
-    if (clock.now() - since < Math.max(MIN_PATIENCE, PATIENCE * typical)) return false
+    if (clock.now() - since < Math.max(MIN_OVERDUE_TIME, OVERDUE_FACTOR * typical)) return false
     return typical > 0 || !load.mayKeep(settings.memoized?.knownTags(key) ?? [])
   }
 

@@ -35,7 +35,7 @@ export async function fetchStale<V> (
 /** @returns undefined if the owner has no stale value, cannot be asked, or writes another format */
 async function fetchOutdated<V> (group: GroupState<V>, owner: string, flight: Flight): Promise<Value | undefined> {
   const { name, encoder, peers } = group
-  const asking = peers.network.peer(owner).fetch(name, flight.key, 'outdated', { caller: flight })
+  const asking = peers.network.peer(owner).fetch(name, flight.key, 'stale', { caller: flight })
   const found = await group.unlessStalled(owner, asking.catch(() => undefined))
   return typeof found === 'object' && encoder.isReadable(found.format, found.bytes) ? found : undefined
 }

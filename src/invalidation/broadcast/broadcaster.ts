@@ -31,7 +31,7 @@ const RECOVERY_INTERVAL = STALL_TIME / 2
 /** The most owners that a client asks to lead a removal, one after the other. */
 const MAX_LEADERS = 2
 /** Milliseconds for which a client asks them again, once both have failed. Only then does it lead itself. */
-const CLIENT_PATIENCE = LEASE
+const CLIENT_RETRY_TIME = LEASE
 
 interface BroadcasterParts {
   readonly log: RemovalLog
@@ -189,7 +189,7 @@ export class Broadcaster {
     const isClient = view.isClient(view.self)
     const failures: unknown[] = []
     let until: number | undefined
-    const mayRetry = (): boolean => isClient && view.isOpen && awake.now() < (until ??= awake.now() + CLIENT_PATIENCE)
+    const mayRetry = (): boolean => isClient && view.isOpen && awake.now() < (until ??= awake.now() + CLIENT_RETRY_TIME)
     const ask = (): Promise<BroadcastEnd | undefined> => this.#askLeaders(submission, failures)
     // the errors are logged, and this member leads instead
     let outcome = await retry(this.#ports, RETRY, ask, mayRetry).catch(() => undefined)

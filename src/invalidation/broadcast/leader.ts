@@ -19,7 +19,7 @@ import type { Ports } from '../ports.js'
  * them. Each unanswered request adds a millisecond. Each further check waits twice as long, and the last one waits for
  * `max`.
  */
-const PATIENCE = { first: TICK / 5, max: MAX_STANDSTILL }
+const CHECK_DELAYS = { first: TICK / 5, max: MAX_STANDSTILL }
 
 /** Has a broadcast confirmed for the option `quorum`, and says whether enough members have done so. */
 export type Confirm = (confirmation: Confirmation) => Promise<boolean>
@@ -98,7 +98,7 @@ export class Leader {
     for (const submissions of byKind.values()) this.#lead(submissions)
     this.#isDue = this.#last.size === 0 && this.#queue.length > 0
     if (this.#isDue) inNextRound(clock, this.#startBatch)
-    else if (this.#last.size > 0) this.#checkAfter(PATIENCE.first + unanswered)
+    else if (this.#last.size > 0) this.#checkAfter(CHECK_DELAYS.first + unanswered)
   }
 
   #lead (submissions: readonly Queued[]): void {
@@ -138,7 +138,7 @@ export class Leader {
    */
   #checkAfter (ms: number): void {
     const { network, lacksLease } = this.#ports
-    this.#timers.after(Math.min(ms, PATIENCE.max), () => {
+    this.#timers.after(Math.min(ms, CHECK_DELAYS.max), () => {
       const batch = Array.from(this.#last, ([broadcast, { mayCancel }]) => {
         const { notified, acknowledged } = broadcast
         const awaited = [...notified.keys()].filter(peer => !lacksLease(peer))
@@ -146,7 +146,7 @@ export class Leader {
         const lost = late.filter(peer => !network.peer(peer).isAsked).length
         return { broadcast, mayCancel, late, isSlow: 2 * (late.length - lost) > awaited.length - lost + 1 }
       })
-      if (ms < PATIENCE.max && batch.some(({ isSlow }) => isSlow)) return this.#checkAfter(2 * ms)
+      if (ms < CHECK_DELAYS.max && batch.some(({ isSlow }) => isSlow)) return this.#checkAfter(2 * ms)
       for (const { broadcast, mayCancel, late } of batch) if (mayCancel) this.#cancelAtStall(broadcast, late)
       this.#startBatch()
     }, this)

@@ -15,7 +15,7 @@ import type { ReadFence } from '../catch-up/read-fence.js'
 import type { Ports } from '../ports.js'
 
 /** Milliseconds for which an owner is asked. After a pause of the whole machine, all are slow. */
-const PATIENCE = 2 * LEASE
+const ASK_TIMEOUT = 2 * LEASE
 
 /**
  * Keeps the fence closed while it asks all owners. Unless all answer, and no other owner has joined, it drops the
@@ -42,7 +42,7 @@ export function checkLongFreeze (ports: Ports, fence: ReadFence, elapsed: number
 function knowsNoNewOwner (ports: Ports, id: string, since: number): Promise<boolean> {
   const { view, network, clock, awake, log } = ports
   const peer = network.peer(id)
-  const deadline = awake.now() + PATIENCE
+  const deadline = awake.now() + ASK_TIMEOUT
   const ask = async (): Promise<boolean> => {
     const joined = await peer.call(NEW_OWNERS, Math.ceil(clock.now() - since), { timeout: CATCH_UP_TIMEOUT })
     return joined.every(hash => hash === hash32(view.self))
@@ -51,5 +51,5 @@ function knowsNoNewOwner (ports: Ports, id: string, since: number): Promise<bool
     log('%s did not say which owners have joined - %e', id, err)
     return view.isOpen && view.has(id) && !peer.isGone && awake.now() < deadline
   })
-  return within(awake, PATIENCE, asking, () => false).catch(() => false)
+  return within(awake, ASK_TIMEOUT, asking, () => false).catch(() => false)
 }

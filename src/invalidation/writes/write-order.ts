@@ -82,7 +82,8 @@ export class WriteOrder {
     const removed = new Set(this.#sets.find(subjectsOf(removals.filter(removal => !isExpiry(removal)))))
     for (const set of sets) {
       set.neverRepeat()
-      const staysStale = !removed.has(set) && this.#ports.groups.get(set.removal.group)?.servesStale === true
+      const staysStale = !removed.has(set) &&
+        this.#ports.groups.get(set.removal.group)?.servesWhileRevalidating === true
       if (staysStale) set.newValue &&= { ...set.newValue, ttl: 0 }
       else this.#discard(set)
     }

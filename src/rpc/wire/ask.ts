@@ -11,14 +11,14 @@ import type { Lease } from '../../store/lease.js'
  *   means "ask again".
  * - 'moved': the value if it is in memory because the member owned the key before. Never loads.
  * - 'look': where the value is in memory; see group/gets/locate.ts. Never loads, and is counted nowhere.
- * - 'outdated': despite the name, the stale value, however old, for the member that renews it; its `ttl` is its age,
+ * - 'stale': the stale value, however old, for the member that renews it; its `ttl` is its age,
  *   and `mayKeep` says that it may be served in place of an error.
  * - 'load': the result of that member's loader, usually for an owner that has no loader; see
  *   group/turns/remote-loaders.ts.
  *   'reload': the same, if the owner has a stale value.
  * - 'second': the value if it is in memory and may be served, even from a replica. Never loads.
  */
-export type Ask = GetRoute | `${GetMode} ${GetRoute}` | 'moved' | 'look' | 'outdated' | 'load' | 'reload' | 'second'
+export type Ask = GetRoute | `${GetMode} ${GetRoute}` | 'moved' | 'look' | 'stale' | 'load' | 'reload' | 'second'
 
 export const ROUTES = ['get', 'forwarded', 'hedged'] as const
 export type GetRoute = typeof ROUTES[number]

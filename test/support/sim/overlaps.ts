@@ -252,7 +252,7 @@ export class OverlapsRun {
 
   /** Does what `cache.removeByTag` does. */
   #removeByTag ({ node }: Process, tag: string): Promise<void> {
-    return node.core.coherence.remover.remove([{ kind: 'tag', group: EVERY_GROUP, tag }])
+    return node.core.coherence.writer.remove([{ kind: 'tag', group: EVERY_GROUP, tag }])
   }
 
   #set (process: Process, group: GroupName, key: string): Promise<void> {

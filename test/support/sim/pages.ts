@@ -114,7 +114,7 @@ export class Pages {
     const coversAll = watch(node)
     trace.add(node.name, `removes the pages before v${version}`)
     try {
-      await node.core.coherence.remover.remove([{ kind: 'tag', group: EVERY_GROUP, tag: TAG }])
+      await node.core.coherence.writer.remove([{ kind: 'tag', group: EVERY_GROUP, tag: TAG }])
     } catch (err) {
       // the checks of the main group say when a removal may fail
       if ((err as Error).name === 'InvalidationIncompleteError') return

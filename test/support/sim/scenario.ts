@@ -414,7 +414,7 @@ export class Process {
   /** Does what `cache.removeByTag` does. */
   removeByTagEverywhere (): Promise<void> {
     const removal = { kind: 'tag', group: EVERY_GROUP, tag: TAG } as const
-    return this.#write('cache.removeByTag', this.#world.keys, () => this.#node.core.coherence.remover.remove([removal]))
+    return this.#write('cache.removeByTag', this.#world.keys, () => this.#node.core.coherence.writer.remove([removal]))
   }
 
   clear (): Promise<void> {

@@ -213,7 +213,7 @@ export class Workload {
       const isEverywhere = !expires && this.#init.origin.version(key) % 2 === 0
       const how = expires ? 'expireByTag' : 'removeByTag'
       this.#remove(node, how, keys.filter(each => tagOf(each) === tag), signal => isEverywhere
-        ? node.core.coherence.remover.remove([{ kind: 'tag', group: EVERY_GROUP, tag }], signal)
+        ? node.core.coherence.writer.remove([{ kind: 'tag', group: EVERY_GROUP, tag }], signal)
         : group[how](tag, { signal }))
     } else this.#remove(node, 'clear', keys, signal => node.group.clear({ signal }))
   }

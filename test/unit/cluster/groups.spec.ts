@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { applicationOf } from '../../../src/cluster/applications.js'
-import { encodeGroups, tagOf } from '../../../src/cluster/group-terms.js'
+import { encodeGroups, digestOf } from '../../../src/cluster/group-terms.js'
 import { hash32 } from '../../../src/ring/hash-ring.js'
 import { View } from '../../../src/cluster/view.js'
 import { MAX_RECORD_BYTES } from '../../../src/util/constants.js'
@@ -15,7 +15,7 @@ const KEYS = Array.from({ length: 300 }, (_, i) => `k${i}`)
 const ownersIn = (view: View, group?: string): string[] =>
   [...new Set(KEYS.map(key => (group === undefined ? view : view.ringOf(group)).owner(key) ?? 'nobody'))].sort()
 const announcing = (id: string, ...groups: string[]): ReturnType<typeof record> =>
-  record(id, { groups: groups.map(tagOf).join('') })
+  record(id, { groups: groups.map(digestOf).join('') })
 const terms = (hasLoader: boolean, ttl = Infinity): GroupTerms => ({
   hasLoader,
   ttl,
@@ -240,7 +240,7 @@ describe('the keys of a group that some members load', () => {
     const text = encodeGroups(
       ['pages', 'jobs'].map(name => [name, { terms: terms(name === 'jobs', 90_000.5) }])
     ) as string
-    expect(text.startsWith(['pages', 'jobs'].map(tagOf).sort().join(''))).to.equal(true)
+    expect(text.startsWith(['pages', 'jobs'].map(digestOf).sort().join(''))).to.equal(true)
     expect(text).to.match(/!(.{4}n?,90000.5;){2}$/)
   })
 })

@@ -207,15 +207,15 @@ describe('a removal', () => {
     const { network, coherence } = fixture(['b', 'me'])
     network.onNotify = () => new Promise(() => {})
     coherence.start()
-    const { remover } = coherence
-    const removals = [remover.remove([keys('k')]), remover.remove([{ kind: 'all', group: 'g' }])].map(
+    const { writer } = coherence
+    const removals = [writer.remove([keys('k')]), writer.remove([{ kind: 'all', group: 'g' }])].map(
       rejection
     )
     network.ring = ['me']
     network.isOpen = false
     coherence.stop()
     expect((await Promise.all(removals)).map(({ name }) => name)).to.deep.equal(['NotStartedError', 'NotStartedError'])
-    expect((await rejection(coherence.remover.remove([keys('k')]))).name).to.equal('NotStartedError')
+    expect((await rejection(coherence.writer.remove([keys('k')]))).name).to.equal('NotStartedError')
   })
 
   it('that is being passed on leaves no bar when the node stops, which may start again', () => {
@@ -234,7 +234,7 @@ describe('a removal', () => {
     coherence.start()
     const remove = async (count: number): Promise<void> => {
       for (let i = 0; i < count; i++) {
-        await coherence.remover.remove([{ kind: 'all', group: 'g' }])
+        await coherence.writer.remove([{ kind: 'all', group: 'g' }])
         await clock.advance(10)
       }
     }

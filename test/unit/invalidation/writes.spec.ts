@@ -16,7 +16,7 @@ const tooLarge = async (id: string): Promise<never> => { throw new LargePacketsL
 /** A node that has started, and has caught up with its members. @param ring - the owner first */
 async function start (...ring: string[]) {
   const node = fixture(ring)
-  const { coherence, clock, network, remover } = node
+  const { coherence, clock, network, writer } = node
   coherence.start()
   await coherence.catchUp.syncAllOrDrop()
   network.done.length = 0
@@ -27,8 +27,8 @@ async function start (...ring: string[]) {
   return {
     ...node,
     finish,
-    set: () => finish(remover.set(newValue, 'all')),
-    remove: (removal: Removal) => finish(remover.remove([removal])),
+    set: () => finish(writer.set(newValue, 'all')),
+    remove: (removal: Removal) => finish(writer.remove([removal])),
     /** What the node has sent, without tickets. */
     verbs: () => network.done.map(line => line.replace(/ [\d,]+$/, ''))
   }
@@ -61,9 +61,9 @@ describe('a removal', () => {
   }
 
   it('is sent in its tick after a restart, although one from before the stop has never ended', async () => {
-    const { remover, coherence, network, clock, finish, verbs } = await start('me', 'b')
+    const { writer, coherence, network, clock, finish, verbs } = await start('me', 'b')
     network.onNotify = () => new Promise(() => {})
-    const earlier = rejection(remover.remove([keys('earlier')]))
+    const earlier = rejection(writer.remove([keys('earlier')]))
     await clock.advance(1)
     coherence.stop()
     await earlier
@@ -71,16 +71,16 @@ describe('a removal', () => {
     await coherence.catchUp.syncAllOrDrop()
     network.onNotify = async () => {}
     network.done.length = 0
-    const removal = remover.remove([keys('k')])
+    const removal = writer.remove([keys('k')])
     await new Promise(resolve => { process.nextTick(resolve) })
     expect(verbs()).to.deep.equal(['notify b'])
     await finish(removal)
   })
 
   it('is not broadcast again when its silent owner is declared dead', async () => {
-    const { remover, coherence, network, clock, finish, verbs } = await start('b', 'me', 'c')
+    const { writer, coherence, network, clock, finish, verbs } = await start('b', 'me', 'c')
     network.onNotify = network.onPing = async id => id === 'b' ? fail() : undefined
-    const removal = remover.remove([keys('k')])
+    const removal = writer.remove([keys('k')])
     await clock.advance(2 * LEASE)
     network.done.length = 0
     network.ring = ['me', 'c']
@@ -141,10 +141,10 @@ describe('a set', () => {
   })
 
   it('does not wait for a removal that was in progress when the node stopped', async () => {
-    const { set, remover, coherence, network, clock, verbs } = await start('b', 'me')
+    const { set, writer, coherence, network, clock, verbs } = await start('b', 'me')
     const { onNotify } = network
     network.onNotify = () => new Promise(() => {})
-    const removal = rejection(remover.remove([keys('k')]))
+    const removal = rejection(writer.remove([keys('k')]))
     await clock.advance(1)
     coherence.stop()
     await removal
@@ -157,9 +157,9 @@ describe('a set', () => {
 
 describe('a leader', () => {
   it('raises no bar for a removal that was called just before its node stopped', async () => {
-    const { remover, coherence, network, clock } = await start('me', 'b')
+    const { writer, coherence, network, clock } = await start('me', 'b')
     network.onNotify = () => new Promise(() => {})
-    const removal = rejection(remover.remove([{ kind: 'all', group: 'g' }]))
+    const removal = rejection(writer.remove([{ kind: 'all', group: 'g' }]))
     network.isOpen = false
     coherence.stop()
     await Promise.all([removal, clock.advance(1)])

@@ -12,7 +12,7 @@ import type { Announced, Removal, NewValue } from '../../../../src/base/removal.
 import type { Random } from '../random.js'
 import * as messages from '../../../../src/rpc/messages/all.js'
 
-const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'look', 'outdated', 'make get']
+const ASKS: readonly Ask[] = ['get', 'get', 'get', 'forwarded', 'moved', 'look', 'stale', 'make get']
 const HOPS: readonly Hop[] = ['owner', 'forwarded']
 const PROBE_RESULTS = ['gone', 'answers', 'silent', 'unheard'] as const
 const GROUPS = ['g', 'users', 'ü', 'nowhere']

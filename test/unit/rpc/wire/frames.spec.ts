@@ -22,7 +22,7 @@ import * as fc from 'fast-check'
 const NUMBERED = done<number>(code => code, code => code)
 
 const id = fc.nat({ max: 0xffffffff })
-const ask = fc.constantFrom<Ask>('get', 'forwarded', 'moved', 'look', 'outdated', 'load', 'reload')
+const ask = fc.constantFrom<Ask>('get', 'forwarded', 'moved', 'look', 'stale', 'load', 'reload')
 const name = fc.string({ unit: 'binary', minLength: 1, maxLength: 40 })
 const key = fc.string({ unit: 'binary', maxLength: 60 })
 const value: fc.Arbitrary<Value> = fc.record({

@@ -21,22 +21,22 @@ interface MergedRemovals {
   sharedCall?: Promise<void>
 }
 
-interface RemoverParts {
+interface WriterParts {
   readonly applier: Applier
   readonly calls: WriteCalls
   readonly order: WriteOrder
   readonly own: OwnRemovals
 }
 
-export class Remover {
+export class Writer {
   readonly #ports: Ports
-  readonly #parts: RemoverParts
+  readonly #parts: WriterParts
   readonly #order: WriteOrder
   readonly #bulks = new BulkSets()
   /** The removals that start at the end of this tick. Undefined until the first removal of a tick. */
   #merged: Map<string, MergedRemovals> | undefined
 
-  constructor (ports: Ports, parts: RemoverParts) {
+  constructor (ports: Ports, parts: WriterParts) {
     this.#ports = ports
     this.#parts = parts
     this.#order = parts.order
