@@ -1,6 +1,6 @@
 // Finds the messages in the bytes that a Noise connection receives: length u16 · message. Noise's own decoder detects
 // the end of its input by an exception, one for each read, and splits lists even if they have one part. The exceptions
-// alone take 6 % of the time of an owner that answers many small requests.
+// are a noticeable part of the CPU time of an owner that answers many small requests.
 
 export class NoiseMessages {
   /** The first byte of a length whose second one has not come. */
