@@ -16,5 +16,6 @@ jobs:
       - uses: actions/setup-node@v7
         with: { node-version: 20, cache: npm }
       - run: npm ci
+      - run: npm run http-cache-tests
       # as root, which network namespaces need
       - run: sudo env "PATH=$PATH" npm run test:all
