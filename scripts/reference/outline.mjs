@@ -130,6 +130,11 @@ export function outline (project, pages, leftOut) {
     }
   }
 
+  for (const { name, everyday = [], entries } of outlined.flatMap(page => page.sections)) {
+    const names = [...entries.keys()].map(member => member.name)
+    for (const each of everyday) if (!names.includes(each)) faults.push(`${name} has no everyday member ${each}`)
+  }
+
   for (const [name, declaration] of exported) {
     const isDeprecated = tagsOf(commentsOf(declaration, declaration.signatures ?? []), '@deprecated').length > 0
     if (leftOut[name] !== undefined) {

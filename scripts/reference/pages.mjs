@@ -12,6 +12,10 @@ const object = (name, title, prefix) => ({ kind: 'object', name, title, prefix }
 /** Data, or an interface that only the cache calls. Its members are the rows of a table. */
 const type = (name, title) => ({ kind: 'type', name, title })
 const types = (...names) => names.map(name => type(name))
+/** Lists these members of a section first, in this order, and its other members under "Rarely needed". */
+const everyday = (section, names) => ({ ...section, everyday: names.split(' ') })
+/** Sections that stand under "Rarely needed" as a whole. They come last on their page. */
+const rare = (...sections) => sections.map(section => ({ ...section, isRare: true }))
 
 export const PAGES = [
   {
@@ -20,87 +24,111 @@ export const PAGES = [
     sections: [
       call('createGroupcache'),
       call('optionsFromEnv'),
-      options('GroupcacheOptions', 'Options'),
-      options('HandOverInit', 'Hand-over limits', { prefix: 'handOver.' }),
-      options('RpcInit', 'Request limits', { prefix: 'rpc.' }),
-      options('MembershipInit', 'Membership timing', { prefix: 'membership.', commentsOf: 'Timing' }),
-      type('Secret', 'The type `Secret`'),
-      ...types('TimingPreset', 'GroupcacheLog', 'Duration', 'Size')
+      everyday(options('GroupcacheOptions', 'Options'), 'cluster discovery listen secret maxBytes log metrics enabled'),
+      ...types('Duration', 'Size'),
+      ...rare(
+        options('HandOverInit', 'Hand-over limits', { prefix: 'handOver.' }),
+        options('RpcInit', 'Request limits', { prefix: 'rpc.' }),
+        options('MembershipInit', 'Membership timing', { prefix: 'membership.', commentsOf: 'Timing' }),
+        type('Secret', 'The type `Secret`'),
+        ...types('TimingPreset', 'GroupcacheLog')
+      )
     ]
   },
   {
     file: 'cache.md',
     title: 'Methods of a cache',
     sections: [
-      object('StandaloneGroupcache', 'The cache', 'cache.'),
+      everyday(
+        object('StandaloneGroupcache', 'The cache', 'cache.'), 'memoize write removeByTag group ready members stop'
+      ),
       options('WriteOptions', 'Options of `write`', { prefix: 'write: ' }),
-      type('GroupcacheEvents', 'Events'),
-      ...types('Member', 'MemberState', 'GroupcacheStats', 'HandOverProgress', 'OldValues', 'Mismatch')
+      ...rare(
+        type('GroupcacheEvents', 'Events'),
+        ...types('Member', 'MemberState', 'GroupcacheStats', 'HandOverProgress', 'OldValues', 'Mismatch')
+      )
     ]
   },
   {
     file: 'group-options.md',
     title: 'Options of a group',
     sections: [
-      options('GroupOptions', 'Options'),
-      options('HotOptions', 'Local copies', { prefix: 'hot.' }),
-      object('LoadContext', 'The context of `load`', 'load: '),
+      everyday(
+        options('GroupOptions', 'Options'),
+        'ttl staleWhileRevalidate staleIfError maxBytes loadMany load classes verify'
+      ),
       object('ManyContext', 'The context of `loadMany`', 'loadMany: '),
-      ...types('Many', 'ManyKey', 'StaleFor')
+      everyday(object('LoadContext', 'The context of `load`', 'load: '), 'signal setTtl setTags'),
+      ...rare(options('HotOptions', 'Local copies', { prefix: 'hot.' }), ...types('Many', 'ManyKey', 'StaleFor'))
     ]
   },
   {
     file: 'group.md',
     title: 'Methods of a group',
     sections: [
-      object('Group', 'The group', 'group.'),
+      everyday(object('Group', 'The group', 'group.'), 'get getMany set remove removeByTag clear'),
       options('SignalOptions', 'Aborting a call'),
       options('GetOptions', 'Options of reads'),
-      options('SetOptions', 'Options of `set`', { prefix: 'set: ' }),
-      options('GetOrSetOptions', 'Options of `getOrSet`', { prefix: 'getOrSet: ' }),
-      object('Claim', 'A claim', 'claim.'),
-      type('Located', 'The result of `locate`'),
-      type('GroupStats', 'The result of `stats`')
+      everyday(options('SetOptions', 'Options of `set`', { prefix: 'set: ' }), 'ttl tags'),
+      ...rare(
+        options('GetOrSetOptions', 'Options of `getOrSet`', { prefix: 'getOrSet: ' }),
+        object('Claim', 'A claim', 'claim.'),
+        type('Located', 'The result of `locate`'),
+        type('GroupStats', 'The result of `stats`')
+      )
     ]
   },
   {
     file: 'memoize.md',
     title: 'Memoized functions',
-    sections: [options('MemoizeOptions', 'Options'), object('Memoized', 'The function', 'memoized.')]
+    sections: [
+      everyday(options('MemoizeOptions', 'Options'), 'ttl tags errors key'),
+      everyday(object('Memoized', 'The function', 'memoized.'), 'remove clear')
+    ]
   },
-  { file: 'codecs.md', title: 'Codecs', sections: [call('messagePack'), call('json'), call('bytes'), type('Codec')] },
+  {
+    file: 'codecs.md',
+    title: 'Codecs',
+    sections: [call('messagePack'), call('json'), call('bytes'), ...rare(type('Codec'))]
+  },
   {
     file: 'discovery.md',
     title: 'Discovery methods',
     sections: [
       call('mdns'),
-      options('MdnsInit', 'Options of `mdns`', { prefix: 'mdns: ' }),
       call('host'),
-      options('HostInit', 'Options of `host`', { prefix: 'host: ' }),
       call('dns'),
-      options('DnsInit', 'Options of `dns`', { prefix: 'dns: ' }),
+      everyday(options('DnsInit', 'Options of `dns`', { prefix: 'dns: ' }), 'hostname port'),
       call('bootstrap'),
       call('pull'),
-      options('PullInit', 'Options of `pull`', { prefix: 'pull: ' }),
-      ...types('PullFunction', 'NameResolver', 'Discovery', 'DiscoverySource', 'DiscoveryContext')
+      ...rare(
+        options('MdnsInit', 'Options of `mdns`', { prefix: 'mdns: ' }),
+        options('HostInit', 'Options of `host`', { prefix: 'host: ' }),
+        options('PullInit', 'Options of `pull`', { prefix: 'pull: ' }),
+        ...types('PullFunction', 'NameResolver', 'Discovery', 'DiscoverySource', 'DiscoveryContext')
+      )
     ]
   },
   {
     file: 'shutdown.md',
     title: 'Shutdown',
     sections: [
-      call('stopOnSignals'), options('StopOptions', 'Options of `stopOnSignals`'), call('endServer'), type('Stoppable')
+      call('stopOnSignals'),
+      everyday(options('StopOptions', 'Options of `stopOnSignals`'), 'server drain timeout'),
+      ...rare(call('endServer'), type('Stoppable'))
     ]
   },
   {
     file: 'errors.md',
     title: 'Errors',
-    sections: types(
-      'LoadError', 'LoadCircleError', 'CodecError', 'ValueTooLargeError', 'OverloadedError',
-      'InvalidationIncompleteError', 'OwnerUnreachableError', 'DuplicateGroupError', 'GroupNotFoundError',
-      'ListenError', 'NameTakenError', 'PeerUnreachableError', 'HandshakeRefusedError', 'ConnectionLostError',
-      'ProtocolViolationError'
-    )
+    sections: [
+      ...types('LoadError', 'InvalidationIncompleteError', 'OverloadedError', 'CodecError', 'ValueTooLargeError'),
+      ...rare(...types(
+        'LoadCircleError', 'OwnerUnreachableError', 'DuplicateGroupError', 'GroupNotFoundError', 'ListenError',
+        'NameTakenError', 'PeerUnreachableError', 'HandshakeRefusedError', 'ConnectionLostError',
+        'ProtocolViolationError'
+      ))
+    ]
   },
   {
     file: 'libp2p.md',
@@ -119,9 +147,11 @@ export const PAGES = [
     title: '`groupcache/http`',
     sections: [
       call('createHttpServer'),
-      options('HttpServerOptions', 'Options of the server'),
+      everyday(
+        options('HttpServerOptions', 'Options of the server'), 'cache groups host port token showValues metrics'
+      ),
       options('HttpServerGroup', 'Options of an HTTP group', { prefix: 'group: ' }),
-      object('HttpServer', 'The server', 'server.')
+      everyday(object('HttpServer', 'The server', 'server.'), 'url close')
     ]
   },
   {
@@ -139,15 +169,14 @@ export const PAGES = [
     title: '`groupcache/nestjs`',
     sections: [
       object('GroupcacheModule', 'The module', 'GroupcacheModule.'),
-      options('GroupcacheModuleOptions', 'Options of `forRoot`'),
-      options('GroupcacheModuleAsyncOptions', 'Options of `forRootAsync`'),
+      everyday(options('GroupcacheModuleOptions', 'Options of `forRoot`'), 'defaults http'),
+      everyday(options('GroupcacheModuleAsyncOptions', 'Options of `forRootAsync`'), 'imports inject useFactory'),
       call('Cached'),
       options('CachedOptions', 'Options of `@Cached`'),
       call('RemovesTags'),
       options('RemovesTagsOptions', 'Options of `@RemovesTags`'),
       call('InjectGroupcache'),
-      call('GROUPCACHE'),
-      type('GroupcacheOptionsFactory')
+      ...rare(call('GROUPCACHE'), type('GroupcacheOptionsFactory'))
     ]
   },
   {
@@ -171,14 +200,16 @@ export const PAGES = [
     sections: [
       call('createTestCluster'),
       options('TestClusterOptions', 'Options of the cluster'),
-      options('TestMemberOptions', 'Options of one member'),
-      object('TestCluster', 'The cluster', 'cluster.'),
-      options('AddOptions', 'Options of `add`'),
-      options('SettledOptions', 'Options of `settled`'),
+      everyday(object('TestCluster', 'The cluster', 'cluster.'), 'nodes group clock kill stop settled'),
       call('createFakeOrigin'),
       options('FakeOriginOptions', 'Options of the fake origin'),
-      object('FakeOrigin', 'The fake origin', 'origin.'),
-      ...types('HeldLoads', 'PartitionKind')
+      everyday(object('FakeOrigin', 'The fake origin', 'origin.'), 'load loadMany calls set fail recover hold'),
+      ...rare(
+        options('TestMemberOptions', 'Options of one member'),
+        options('AddOptions', 'Options of `add`'),
+        options('SettledOptions', 'Options of `settled`'),
+        ...types('HeldLoads', 'PartitionKind')
+      )
     ]
   }
 ]

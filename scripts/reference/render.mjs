@@ -14,6 +14,8 @@ const LITERAL = /^(?:[\d_]+|'[^']*'|true|false|Infinity|\w+\(\)|\[.*\]|\{.*\})(?
 const SPECIAL = /`[^`]*`|\[[^\]]*\]\([^)]*\)|\bdocs\/([\w/-]+\.md)(#[\w-]+)?|\b[A-Z]\w+Error\b/g
 
 const blocks = (...parts) => parts.flat(Infinity).filter(Boolean).join('\n\n')
+/** Overloads repeat what their comments have in common. */
+const unique = texts => [...new Set(texts)]
 const fenced = (language, code) => `\`\`\`${language}\n${code}\n\`\`\``
 const capitalized = text => text.replace(/^[a-z]/, letter => letter.toUpperCase())
 const table = (head, rows) => [head, head.map(() => '---'), ...rows]
@@ -106,8 +108,8 @@ export function render (page, targetOf) {
       })
   }
 
-  const descriptionOf = comments => blocks([...new Set(comments.map(({ summary }) => textOf(summary)))])
-  const textsOf = (comments, tag) => tagsOf(comments, tag).map(({ content }) => textOf(content))
+  const descriptionOf = comments => blocks(unique(comments.map(({ summary }) => textOf(summary))))
+  const textsOf = (comments, tag) => unique(tagsOf(comments, tag).map(({ content }) => textOf(content)))
   const labelled = (label, items) => items.length > 0 && `**${label}**\n\n${items.map(item => `- ${item}`).join('\n')}`
 
   function defaultOf (option, comments) {
@@ -117,7 +119,7 @@ export function render (page, targetOf) {
 
   // Signatures are `typescript` and examples are `ts`, because only the latter are compiled by the tests.
   function examplesOf (comments) {
-    return tagsOf(comments, '@example').map(({ content }) => content.map(({ text }) => text).join('').trim())
+    return unique(tagsOf(comments, '@example').map(({ content }) => content.map(({ text }) => text).join('').trim()))
   }
 
   function seeAlso (comments, types) {
@@ -137,11 +139,11 @@ export function render (page, targetOf) {
       ...inlineOptionsOf(signature).map(option =>
         `\`options.${option.name}\`: ${textOf(option.comment.summary)} ${defaultOf(option, [option.comment])}`)
     ])
-    const code = [...new Set(signatures.map(signature => signatureOf(name, signature)))].join('\n')
+    const code = unique(signatures.map(signature => signatureOf(name, signature))).join('\n')
     return [
       code && fenced('typescript', code),
       descriptionOf(comments),
-      labelled('Parameters', parameters),
+      labelled('Parameters', unique(parameters)),
       textsOf(comments, '@returns').map(text => `**Returns** ${text}.`),
       labelled('Errors', textsOf(comments, '@throws').map(text => `${capitalized(text)}.`)),
       examplesOf(comments),
@@ -180,31 +182,64 @@ export function render (page, targetOf) {
     ]
   }
 
-  function renderMembers ({ kind, declaration, comments, members, entries }) {
-    const own = [declaration, ...members].flatMap(member => entries.get(member) ?? [])
-    const shared = members.filter(member => !entries.has(member)).map(member => link(targetOf(member)))
+  /** A section's entries: those for every day in the order of their list, and the others in that of the source. */
+  function entriesOf ({ declaration, members, entries, everyday }) {
+    const all = [declaration, ...members].flatMap(member => entries.get(member) ?? [])
+    if (everyday === undefined) return { common: all, rare: [] }
+    // the call of the object itself comes first
+    const common = [declaration.name, ...everyday].flatMap(name => all.filter(each => each.declaration.name === name))
+    return { common, rare: all.filter(entry => !common.includes(entry)) }
+  }
+
+  function overviewOf (entries) {
     const firstSentence = ({ comments }) => /^.*?(?:\.(?= |$)|$)/m.exec(descriptionOf(comments))[0]
-    const listed = own.map(entry => [`[${entry.label}](#${entry.anchor})`, firstSentence(entry)])
+    const rows = entries.map(entry => [`[${entry.label}](#${entry.anchor})`, firstSentence(entry)])
+    return rows.length > MAX_UNLISTED && table(['Name', 'Purpose'], rows)
+  }
+
+  const renderEntries = (entries, kind, level) => entries.map(entry => [
+    `${level} ${entry.heading}`,
+    entry.signatures.length > 0 ? renderCall(entry) : renderProperty(entry, kind === 'options')
+  ])
+
+  function renderMembers (section) {
+    const { kind, declaration, comments, members, entries, isRare } = section
+    const { common, rare } = entriesOf(section)
+    const shared = members.filter(member => !entries.has(member)).map(member => link(targetOf(member)))
     return [
       `**Type:** \`${declaration.name}${typeParametersOf(declaration)}\``,
       descriptionOf(comments),
       seeAlso(comments, []),
-      own.length > MAX_UNLISTED && table(['Name', 'Purpose'], listed),
+      overviewOf(common),
       shared.length > 0 && `These are accepted too: ${shared.join(', ')}.`,
-      own.map(entry => [
-        `### ${entry.heading}`,
-        entry.signatures.length > 0 ? renderCall(entry) : renderProperty(entry, kind === 'options')
-      ])
+      rare.length > 0 && 'The others are [rarely needed](#rarely-needed).',
+      renderEntries(common, kind, isRare ? '####' : '###')
     ]
   }
 
+  // ---- the page ----
+
   const renderers = { call: renderCall, type: renderType, options: renderMembers, object: renderMembers }
-  const contents = page.sections.map(({ heading, anchor }) => `[${heading}](#${anchor})`)
+  const renderSection = section =>
+    [`${section.isRare ? '###' : '##'} ${section.heading}`, renderers[section.kind](section)]
+
+  function renderRare (section) {
+    if (section.isRare) return [renderSection(section)]
+    const { rare } = entriesOf(section)
+    if (rare.length === 0) return []
+    return [[`### ${section.heading}, continued`, overviewOf(rare), renderEntries(rare, section.kind, '####')]]
+  }
+
+  const common = page.sections.filter(({ isRare }) => !isRare)
+  const rare = page.sections.flatMap(renderRare)
+  const contents = common.map(({ heading, anchor }) => `[${heading}](#${anchor})`)
+  if (rare.length > 0) contents.push('[Rarely needed](#rarely-needed)')
   return blocks(
     NOTICE,
     `# ${page.title}`,
     'Part of the [reference](README.md).',
-    contents.length > MAX_UNLISTED && `On this page: ${contents.join(', ')}.`,
-    page.sections.map(section => [`## ${section.heading}`, renderers[section.kind](section)])
+    page.sections.length > MAX_UNLISTED && `On this page: ${contents.join(', ')}.`,
+    common.map(renderSection),
+    rare.length > 0 && ['## Rarely needed', rare]
   ) + '\n'
 }

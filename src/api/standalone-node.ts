@@ -19,7 +19,7 @@ import { secureCluster } from '../transport/cluster-security.js'
 import { settingsOf, INIT_OPTIONS } from './settings.js'
 import { StandaloneService } from './standalone-service.js'
 import { functionOption, optionsObject, refuse } from '../base/validation.js'
-import { listenByDefault, parseAddress } from '../transport/addresses.js'
+import { listenByDefault, parseAddress, readableAddress } from '../transport/addresses.js'
 import { isLoopback } from '../transport/ip-ranges.js'
 import { warnOnce } from '../util/warnings.js'
 import { isForRequests } from '../rpc/wire/versions.js'
@@ -59,8 +59,8 @@ export async function createGroupcache (options: GroupcacheOptions = {}): Promis
   if (exposed.length > 0) {
     warnOnce(
       'GROUPCACHE_NO_SECRET',
-      `anybody who can reach ${exposed.join(', ')} can join this cache, read it and change it: ` +
-        'give all nodes the same `secret`'
+      `anybody who can reach ${exposed.map(readableAddress).join(', ')} can join this cache, read it and ` +
+        'change it: give all nodes the same `secret`'
     )
   }
   return cache

@@ -3,6 +3,7 @@
 
 import { serviceCapabilities, serviceDependencies, type Libp2p, type PeerId, type Startable } from '@libp2p/interface'
 import { nextRound, setRealTimeout, systemClock } from '../util/clock.js'
+import { hostAndPort } from '../transport/addresses.js'
 import { listenErrorOf } from '../transport/error-texts.js'
 import { GonePeers, clearLeftoverTimer, EventLoopHold } from '../transport/patches/index.js'
 import { warnOnce } from '../util/warnings.js'
@@ -73,8 +74,9 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
     if (listening.length === 0 || this.multiaddrs.length > 0) return
     warnOnce(
       'GROUPCACHE_NO_ADDRESS',
-      `this member listens on ${listening.join(', ')}, but finds no address of its own, so others cannot connect to ` +
-        'it. Name an address in `listen` or `announce`, or start Deno with --allow-sys=networkInterfaces'
+      `this member listens on ${listening.map(hostAndPort).join(', ')}, but finds no address of its own, so others ` +
+        'cannot connect to it. Name an address in `listen` or `announce`, or start Deno with ' +
+        '--allow-sys=networkInterfaces'
     )
   }
 

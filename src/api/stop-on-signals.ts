@@ -37,7 +37,7 @@ export interface Stoppable {
  * @param options - the options, or just the list of signals
  * @returns a function that removes the signal listeners
  * @throws InvalidParametersError for a wrong option, or when `node` is not a cache, such as a promise of one
- * @see docs/deploying.md#graceful-shutdown
+ * @see docs/graceful-shutdown.md
  * @example
  * import { stopOnSignals } from 'groupcache'
  *

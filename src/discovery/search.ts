@@ -2,6 +2,7 @@
 // need not wait for members that are not there.
 
 import { HandshakeRefusedError } from '../base/errors.js'
+import { readableAddress } from '../transport/addresses.js'
 import { nextRound, type Clock, type Timer } from '../util/clock.js'
 import { warnOnce } from '../util/warnings.js'
 
@@ -61,7 +62,7 @@ export class Search {
       if (refusal !== undefined) {
         this.refusal = refusal
         // a node with a wrong secret would otherwise stay alone silently
-        warnOnce('GROUPCACHE_HANDSHAKE_REFUSED', refusal.message)
+        warnOnce('GROUPCACHE_HANDSHAKE_REFUSED', refusal.message.replace(refusal.peer, readableAddress))
       }
       end()
     })

@@ -8,6 +8,7 @@ import { show } from '../base/errors.js'
 import { AddressList, type Whose } from './address-list.js'
 import { readList } from './read-list.js'
 import { FailureFilter } from '../base/failure-filter.js'
+import { readableAddress } from '../transport/addresses.js'
 import { warn } from '../util/warnings.js'
 import { within, type Clock, type Timer } from '../util/clock.js'
 import type { Discovery, DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
@@ -153,9 +154,9 @@ export class Sources {
     this.#versionCheck = clock.setTimeout(() => {
       if (context.components.connectionManager.getConnections().length > 0) return
       const [theirs, own] = versions
-      const message = `discovery lists only IPv${theirs} addresses, such as ${String(listed[0])}, but this member ` +
-        `listens only on IPv${own} and has found no other: ` +
-        `set \`listen\` to /ip${theirs}/${theirs === '6' ? '::' : '0.0.0.0'}/tcp/PORT`
+      const message = `discovery lists only IPv${theirs} addresses, such as ${readableAddress(String(listed[0]))}, ` +
+        `but this member listens only on IPv${own} and has found no other: ` +
+        `set \`listen\` to ${theirs === '6' ? '[::]' : '0.0.0.0'}:PORT`
       warn('GROUPCACHE_IP_VERSION', message)
     }, ALONE_AFTER)
   }

@@ -69,6 +69,11 @@ export function hostAndPort (address: Multiaddr): string {
   return `${host.value.includes(':') ? `[${host.value}]` : host.value}:${transport.value}`
 }
 
+/** Turns the text of a valid multiaddr into `host:port`. Any other text, such as a peer id, stays as it is. */
+export function readableAddress (text: string): string {
+  return text.startsWith('/') ? hostAndPort(multiaddr(text)) : text
+}
+
 /** Whether an address contains a DNS name, which may lead to a different peer each time. */
 export function isName (address: Multiaddr): boolean {
   return address.getComponents().some(({ code }) => NAMES.has(code))

@@ -1,5 +1,5 @@
-// Emits Node.js warnings: problems that an operator must see even without a log. docs/troubleshooting.md lists their
-// codes, and `node --disable-warning=<code>` silences one.
+// Emits Node.js warnings: problems that an operator must see even without a log. docs/troubleshooting.md has a
+// section for each code, and `node --disable-warning=<code>` silences one.
 
 import { addTo } from './limits.js'
 import { escaped } from './text.js'
@@ -9,7 +9,8 @@ export type Warn = (code: string, message: string, subject?: string) => void
 
 /** The labels of a Node.js warning. Node.js prints `detail` below the message: the manual is in the package. */
 export function warningOf (code: string): { type: string, code: string, detail: string } {
-  return { type: 'GroupcacheWarning', code, detail: 'What to do: node_modules/groupcache/docs/troubleshooting.md' }
+  const detail = `What to do: node_modules/groupcache/docs/troubleshooting.md#${code.toLowerCase()}`
+  return { type: 'GroupcacheWarning', code, detail }
 }
 
 export function warn (code: string, message: string): void {

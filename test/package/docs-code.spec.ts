@@ -16,7 +16,10 @@ import { sleep } from '../support/virtual-time.js'
 import type { Groupcache } from '../../src/index.js'
 
 const FOLDER = `${ROOT}test/package/`
-const GUIDES = ['how-it-works', 'coherence', 'caching', 'loaders', 'with-your-database']
+const GUIDES = [
+  'how-it-works', 'coherence', 'freshness', 'tags', 'outages', 'memory', 'values', 'loaders', 'advanced-loading',
+  'with-your-database'
+]
 
 interface Snippet { name: string, code: string }
 
@@ -48,7 +51,7 @@ describe('the code in the documents', function () {
   this.timeout(300_000)
 
   it('compiles', () => {
-    expect(snippets.filter(({ name }) => name.startsWith('docs/caching.md'))).to.not.have.length(0)
+    expect(snippets.filter(({ name }) => name.startsWith('docs/loaders.md'))).to.not.have.length(0)
     expect(errorsIn(snippets)).to.deep.equal([])
   })
 
@@ -164,7 +167,7 @@ describe('the table of the calls that are cached', () => {
     memoized({ key: (key: string) => key }),
     memoized({})
   ]
-  const rows = readDocument('docs/tenants-and-transactions.md').split('\n')
+  const rows = readDocument('docs/advanced-loading.md').split('\n')
     .filter(line => /^\|.*\| (?:Yes|No) \|$/.test(line))
     .map(line => line.slice(2, -2).split(' | '))
 

@@ -5,6 +5,8 @@ import { expect } from 'chai'
 import { readFileSync, readdirSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { Registry } from 'prom-client'
+import { warningOf } from '../../src/util/warnings.js'
+import { anchors } from '../support/documents.js'
 import { startNode, stopNodes } from '../support/nodes.js'
 
 const SRC = fileURLToPath(new URL('../../src/', import.meta.url))
@@ -37,7 +39,7 @@ describe('the documents', () => {
     }
   })
 
-  it('quote warnings and errors correctly, and list every warning code', () => {
+  it('quote warnings and errors correctly, and have the section that each warning links to', () => {
     const sources = readdirSync(SRC, { recursive: true, encoding: 'utf8' })
       .filter(file => file.endsWith('.ts'))
       .map(file => readFileSync(`${SRC}${file}`, 'utf8'))
@@ -46,13 +48,9 @@ describe('the documents', () => {
       // a long message is written as several strings
       .replaceAll(/[`'] \+\s+[`']/g, '')
     const manual = read('troubleshooting.md')
-    const rows = manual
-      .slice(manual.indexOf('## Warnings'))
-      .split('\n')
-      .filter(line => line.startsWith('| `'))
-      .map(line => line.split(' | '))
-    expect(rows.length).to.be.greaterThan(30)
-    for (const [name = '', says = ''] of rows) {
+    const quotes = [...manual.matchAll(/^#### (.*)\n\n(`.*)/gm), ...manual.matchAll(/^\| (`.*?) \| (.*?) \|/gm)]
+    expect(quotes.length).to.be.greaterThan(50)
+    for (const [, name = '', says = ''] of quotes) {
       // the fixed text between the placeholders
       const parts = [...says.matchAll(/`([^`]+)`/g)]
         .flatMap(([, text = '']) => text.split('…'))
@@ -64,7 +62,12 @@ describe('the documents', () => {
     // an environment variable
     codes.delete('GROUPCACHE_ZONE')
     expect(codes.size).to.be.greaterThan(20)
-    expect([...codes].filter(code => !manual.includes(`\`${code}\``))).to.deep.equal([])
+    // these need no action, so they are printed without a link
+    const [notices = ''] = /^Five codes need no action.*/m.exec(manual) ?? []
+    const sections = anchors(manual)
+      .map(anchor => `What to do: node_modules/groupcache/docs/troubleshooting.md#${anchor}`)
+    const linked = [...codes].filter(code => !notices.includes(`\`${code}\``))
+    expect(linked.filter(code => !sections.includes(warningOf(code).detail))).to.deep.equal([])
   })
 
   it('quote in the README only figures of the performance page', () => {

@@ -55,7 +55,7 @@ describe('a process', function () {
     )
     expect(said).to.have.length(1)
     expect(said[0]).to.match(
-      /^GROUPCACHE_HANDSHAKE_REFUSED cannot reach .*: the handshake failed: check that `secret` and `cluster` are the same/
+      /^GROUPCACHE_HANDSHAKE_REFUSED cannot reach 127\.0\.0\.1:\d+: the handshake failed: check that `secret` and `cluster`/
     )
     expect(member.members).to.have.length(1)
   })
@@ -78,7 +78,7 @@ describe('a process', function () {
     it('without a secret is warned once, however many nodes it has', async () => {
       const said = await warningsOf('{ discovery: [] }', { expected: 1, prefix })
       expect(said).to.have.length(1)
-      expect(said[0]).to.match(/^GROUPCACHE_NO_SECRET anybody who can reach \/ip4\/0\.0\.0\.0\/tcp\/0 can join/)
+      expect(said[0]).to.match(/^GROUPCACHE_NO_SECRET anybody who can reach 0\.0\.0\.0:0 can join/)
     })
 
     it('is not warned if it has a secret or an allow list, or has turned the warning off', async () => {

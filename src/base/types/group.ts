@@ -293,7 +293,7 @@ export interface GroupOptions<V> {
    * groups together.
    *
    * @default 64 MiB
-   * @see docs/caching.md#memory
+   * @see docs/memory.md
    * @example
    * cache.group('users', { load, maxBytes: '200MB' })
    */
@@ -318,7 +318,7 @@ export interface GroupOptions<V> {
    * - `null` or a negative number: `cache.group` throws an InvalidParametersError.
    *
    * @default Infinity
-   * @see docs/caching.md#freshness
+   * @see docs/freshness.md
    * @example
    * cache.group('users', { load, ttl: '5m' })
    */
@@ -335,7 +335,7 @@ export interface GroupOptions<V> {
    * The option may be a function that returns the time for each value. It runs at the value's owner.
    *
    * @default 0
-   * @see docs/caching.md#freshness
+   * @see docs/freshness.md
    * @example
    * cache.group('users', { load, ttl: '1m', staleWhileRevalidate: '10m' })
    */
@@ -362,9 +362,9 @@ export interface GroupOptions<V> {
   /**
    * Controls the local copies of values that other members own. `false` turns them off.
    * @default `{ ttl: '10m', promote: 'always' }`
-   * @see docs/caching.md#local-copies
+   * @see docs/memory.md#local-copies
    * @example
-   * cache.group('sessions', { hot: false })
+   * cache.group('exports', { hot: false })
    */
   hot?: false | HotOptions | undefined
   /**
@@ -372,7 +372,7 @@ export interface GroupOptions<V> {
    * wraps the default codec: it receives that codec with the group's `classes`, and returns one that has a `format`.
    *
    * @default messagePack()
-   * @see docs/caching.md#compressing-values
+   * @see docs/values.md#compressing-values
    * @example
    * import { json } from 'groupcache'
    *
@@ -387,7 +387,7 @@ export interface GroupOptions<V> {
    * names.
    *
    * @default none
-   * @see docs/caching.md#class-instances
+   * @see docs/values.md#class-instances
    * @example
    * class Money { cents = 0 }
    *
@@ -404,7 +404,7 @@ export interface GroupOptions<V> {
    *
    * @default `'top'` for lists of up to 10,000 values and objects of up to 100 properties, `false` for larger ones.
    * With `classes`, `true`
-   * @see docs/caching.md#what-a-caller-may-change
+   * @see docs/values.md#what-a-caller-may-change
    * @example
    * cache.group('users', { load, clone: true })
    */
@@ -467,7 +467,7 @@ export interface GroupOptions<V> {
    * @default 1
    * @see docs/hand-over.md#two-copies
    * @example
-   * cache.group('sessions', { copies: 2 })
+   * cache.group('reports', { copies: 2 })
    */
   copies?: 1 | 2 | undefined
   /**
@@ -476,7 +476,7 @@ export interface GroupOptions<V> {
    * every `await` in the process is slower while such a loader runs.
    *
    * @default `true` for a memoized function, `false` for other groups
-   * @see docs/caching.md#inherited-tags
+   * @see docs/tags.md#inherited-tags
    * @example
    * cache.group('greetings', { load: async id => `Hello, ${(await users.get(id)).name}`, inheritTags: true })
    */
@@ -493,12 +493,12 @@ export interface GroupOptions<V> {
    */
   verify?: number | undefined
   /**
-   * Keeps the keys out of errors and the log, for example if they are session tokens. The live page and the command
+   * Keeps the keys out of errors and the log, for example if they are email addresses. The live page and the command
    * line of every member then list them only with `showValues`. Tags are not private.
    *
    * @default false; the keys of a memoized function are always private
    * @example
-   * cache.group('sessions', { privateKeys: true })
+   * cache.group('users-by-email', { privateKeys: true })
    */
   privateKeys?: boolean | undefined
 }
@@ -702,7 +702,7 @@ export interface Group<V, Absent = never> {
    * the value that it sets.
    *
    * @throws as {@link get}
-   * @see docs/loaders.md#claim
+   * @see docs/advanced-loading.md#claim
    * @example
    * const found = await pages.claim(path)
    * if ('value' in found) response.end(found.value)
@@ -746,7 +746,7 @@ export interface Group<V, Absent = never> {
    * @throws PeerUnreachableError when a member that may have values stays silent
    * @throws TimeoutError when values keep moving between members for 30 seconds
    * @throws NotStartedError when the cache is not running, or the group is closed
-   * @see docs/caching.md#purging-many-values
+   * @see docs/tags.md#purging-many-values
    * @example
    * for await (const key of users.keys({ prefix: '4' })) console.log(key)
    */
@@ -806,7 +806,7 @@ export interface Group<V, Absent = never> {
    * `previous`.
    *
    * @throws as {@link remove}
-   * @see docs/loaders.md#expire
+   * @see docs/freshness.md#expire
    * @example
    * await pages.expire('/news')
    */

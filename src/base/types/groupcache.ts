@@ -272,7 +272,7 @@ export interface GroupcacheInit {
    * which owns no keys and keeps only local copies. Its loaders run for keys whose owners have no loader.
    *
    * @default 1
-   * @see docs/deploying.md#stores
+   * @see docs/stores.md
    * @example
    * await createGroupcache({ weight: 0 })
    */
@@ -283,7 +283,7 @@ export interface GroupcacheInit {
    *
    * @default the environment variable `GROUPCACHE_ZONE`. Without either, only machines count; members detect by
    * themselves which of them share a machine
-   * @see docs/deploying.md#machines-and-zones
+   * @see docs/hand-over.md#machines-and-zones
    * @example
    * await createGroupcache({ zone: 'eu-1a' })
    */
@@ -318,7 +318,7 @@ export interface GroupcacheInit {
    * cannot be 0.
    *
    * @default false
-   * @see docs/deploying.md#stores
+   * @see docs/stores.md
    * @example
    * await createGroupcache({ cluster: 'shop', store: true })
    */
@@ -363,7 +363,7 @@ export interface GroupcacheInit {
    * @default a quarter of the memory that the process may take, or half of V8's heap limit if that is less; never less
    * than the sum of the groups' explicit `maxBytes`. With `store`: half of that memory, or V8's heap limit if that is
    * less
-   * @see docs/caching.md#memory
+   * @see docs/memory.md
    * @example
    * await createGroupcache({ maxBytes: '512Mi' })
    */
@@ -422,7 +422,7 @@ export interface GroupcacheOptions extends GroupcacheInit {
    * is any free port. With a range such as `'0.0.0.0:4001-4016'`, the member takes one free port of the range.
    *
    * @default `['0.0.0.0:0']`, or `['[::]:0']` on a host that has only IPv6
-   * @see docs/deploying.md#several-workers-on-several-machines
+   * @see docs/platforms.md#several-workers-on-several-machines
    * @example
    * await createGroupcache({ listen: ['0.0.0.0:4001'] })
    */
@@ -707,7 +707,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * to 10 seconds for the writes in progress. Then it leaves, rejects pending calls and closes everything.
    * {@link stopOnSignals} calls it when the process is told to end.
    *
-   * @see docs/deploying.md#graceful-shutdown
+   * @see docs/graceful-shutdown.md
    * @example
    * await cache.stop()
    */

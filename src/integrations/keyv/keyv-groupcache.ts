@@ -47,7 +47,7 @@ export interface KeyvGroupcacheOptions extends Pick<
    * @example
    * import { KeyvGroupcache } from 'groupcache/keyv'
    *
-   * const store = new KeyvGroupcache(cache, { group: 'sessions', copies: 2, privateKeys: true })
+   * const store = new KeyvGroupcache(cache, { group: 'profiles', copies: 2, privateKeys: true })
    */
   group?: string | undefined
 }

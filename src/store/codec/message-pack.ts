@@ -21,7 +21,7 @@ const MAX_KEPT_BUFFER = 64 * 1024
  *
  * @privateRemarks Records are off: they would make a value depend on the ones before it. So are msgpackr's references:
  * a few hostile bytes could make a value that takes ages to walk.
- * @see docs/caching.md#values
+ * @see docs/values.md
  * @example
  * import { messagePack } from 'groupcache'
  *

@@ -332,11 +332,11 @@ describe('a list of addresses of another IP version', () => {
 
   it('is warned of once, with the address to listen on', async () => {
     expect(await warningsFor([A], [V6])).to.deep.equal([
-      `discovery lists only IPv6 addresses, such as ${V6}, ` +
-        'but this member listens only on IPv4 and has found no other: set `listen` to /ip6/::/tcp/PORT'
+      'discovery lists only IPv6 addresses, such as [fdaa::2]:1, ' +
+        'but this member listens only on IPv4 and has found no other: set `listen` to [::]:PORT'
     ])
     expect(await warningsFor([V6], [A, B]))
-      .to.have.length(1).and.have.nested.property('0').that.includes('/ip4/0.0.0.0/tcp/PORT')
+      .to.have.length(1).and.have.nested.property('0').that.includes('0.0.0.0:PORT')
   })
 
   it('is not warned of by a member that is connected, listens on both or on nothing, ' +
