@@ -8,64 +8,56 @@ import { parseArgs } from 'node:util'
 import { FLAGS, compile } from './compile.mjs'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-/** Tests with this in their title run only in `all`. */
-const WITHOUT_LONG = ['--fgrep', '[long]', '--invert']
 /**
- * Of the tests with real processes, only those with this in their title run in `gate`: one for each guarantee in the
- * README.
+ * The folders of test/, and the first set that runs each. The longest come first, so that all cores are busy to the
+ * end.
  */
-const ONLY_GATE = ['--fgrep', '[gate]']
-/**
- * The specs in virtual time, the unit tests, and one with real processes. The longest come first, so that all cores
- * are busy to the end.
- */
-const QUICK = ['cluster/smoke', 'simulation', 'guarantees', 'unit']
-/** The simulations of whole fleets in deploys, crashes and overload. `quick` leaves them to `gate`. */
-const FLEETS = [
-  'change-costs', 'clients', 'containers', 'machines', 'moving', 'replicas', 'ring-change-costs', 'starvation',
-  'unnoticed', 'write-costs'
-].map(name => `simulation/${name}.spec.js`)
-/** Clusters of processes that measure time: one file at a time. */
-const PROCESSES = 'processes'
+const FOLDERS = {
+  smoke: 'quick',
+  simulation: 'quick',
+  guarantees: 'quick',
+  unit: 'quick',
+  package: 'gate',
+  cluster: 'gate',
+  stress: 'all',
+  processes: 'all'
+}
+/** A subfolder with one of these names puts its specs into another set. */
+const SUBFOLDERS = { gate: 'gate', long: 'all', examples: 'all', frameworks: 'all' }
 /** .mocharc.json is for single specs, with tsx. Next to other work, what takes seconds may take a minute. */
 const MOCHA = [
   '--timeout', '120000', '--forbid-only', '--require', './scripts/watchdog.mjs', '--require',
   './scripts/test-setup.mjs', '--reporter', 'scripts/short-reporter.cjs'
 ]
 const INTERRUPTED = 130
-const folders = [...new Set(readdirSync(`${ROOT}test`, { recursive: true, encoding: 'utf8' })
-  .filter(file => file.endsWith('.spec.ts')).map(file => file.slice(0, file.indexOf('/'))))]
 
 const SETS = {
   quick: () => {
     // the number of runs of each random simulation, and of each scripted scenario
     process.env.SEEDS ??= '5'
     process.env.SCENARIO_SEEDS ??= '1'
-    const withoutFleets = FLEETS.flatMap(file => ['--ignore', `${compiled}/test/${file}`])
     // These specs hardly wait, and each further process has to load and compile the code again.
-    mocha(QUICK, [...WITHOUT_LONG, ...withoutFleets], Number(values.jobs ?? Math.min(availableParallelism(), 4)))
+    run(specs.filter(file => setOf(file) === 'quick'), Math.min(availableParallelism(), 4))
   },
   gate: () => {
     process.env.SEEDS ??= '60'
-    const specs = ['simulation/coherence', 'simulation/membership.', ...FLEETS, 'package', 'cluster']
-    mocha(specs, [...WITHOUT_LONG, '--ignore', `${compiled}/test/package/*/*`])
-    processes(ONLY_GATE)
+    run(specs.filter(file => setOf(file) === 'gate' || file.startsWith('simulation/random/')))
   },
   all: () => {
     process.env.SEEDS ??= '60'
     process.env.FLEET_SIZES ??= '16,64'
     // The package's frameworks come last: their servers wait for each other only as long as a page usually takes.
-    mocha(['simulation', ...folders].filter(name => name !== PROCESSES && name !== 'package').concat('package'))
-    processes()
+    run(specs.toSorted((a, b) => a.startsWith('package/') - b.startsWith('package/')))
   }
 }
+const foldersOf = set => Object.keys(FOLDERS).filter(name => FOLDERS[name] === set).join(', ')
 const USAGE = `node scripts/test.mjs [--jobs N] [--short] [what]
-  quick       ${QUICK.join(', ')}, without fleets and the tests marked [long]; npm test runs this
-  gate        what .ci/run adds: more seeds, fleets, cluster, package, documents, and the processes marked [gate]
+  quick       ${foldersOf('quick')}, without their subfolders gate and long; npm test runs this
+  gate        what .ci/run adds: ${foldersOf('gate')}, every subfolder gate, and more seeds for simulation/random
   all         every spec; npm run test:all begins with this
-  FOLDER...   some of ${folders.join(' ')}
+  FOLDER...   some of ${Object.keys(FOLDERS).join(' ')}
   --jobs N    files at a time; with 1 the tests run in one process, and a leaked handle fails the run
-  --short     of folders: without the tests marked [long]`
+  --short     of folders: without the subfolders long`
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -81,27 +73,47 @@ if (values.help) {
   console.log(USAGE)
   process.exit()
 }
-if (!isSet && !positionals.every(name => folders.includes(name))) {
+if (!isSet && !positionals.every(name => Object.hasOwn(FOLDERS, name))) {
   console.error(`cannot run ${process.argv.slice(2).join(' ')}\n${USAGE}`)
   process.exit(2)
 }
 // so that the compiled files are deleted
 process.on('SIGINT', () => process.exit(INTERRUPTED))
 const compiled = process.env.COMPILED = await compile()
+const specs = findSpecs()
 if (isSet) SETS[what]()
-else mocha(positionals, values.short ? WITHOUT_LONG : [])
+else run(specs.filter(file => positionals.includes(folderOf(file)) && !(values.short && file.includes('/long/'))))
 
-function processes (options = []) {
-  // These specs start hundreds of processes and download nothing. Reading extra certificates would double each start.
-  delete process.env.NODE_EXTRA_CA_CERTS
-  mocha([PROCESSES], options, 1)
+function folderOf (file) {
+  return file.split('/')[0]
 }
 
-/** Runs the specs whose paths begin with one of `names`. A failure does not keep the next call from running. */
-function mocha (names, options = [], jobs = Number(values.jobs ?? 3)) {
-  const all = readdirSync(`${ROOT}${compiled}/test`, { recursive: true, encoding: 'utf8' })
+/** The first set that runs a spec. */
+function setOf (file) {
+  const subfolder = file.split('/').slice(1).findLast(name => Object.hasOwn(SUBFOLDERS, name))
+  return subfolder === undefined ? FOLDERS[folderOf(file)] : SUBFOLDERS[subfolder]
+}
+
+/** The paths of all specs below test/, in the order of FOLDERS. */
+function findSpecs () {
+  const files = readdirSync(`${ROOT}${compiled}/test`, { recursive: true, encoding: 'utf8' })
     .filter(file => file.endsWith('.spec.js')).sort()
-  const specs = new Set(names.flatMap(name => all.filter(file => file.startsWith(name))))
+  const unknown = files.find(file => !Object.hasOwn(FOLDERS, folderOf(file)))
+  if (unknown !== undefined) throw new Error(`expected each spec in one of FOLDERS, but found test/${unknown}`)
+  return Object.keys(FOLDERS).flatMap(name => files.filter(file => folderOf(file) === name))
+}
+
+/** Clusters of processes measure time, so their specs run last, one file at a time. */
+function run (files, jobs = 3) {
+  mocha(files.filter(file => folderOf(file) !== 'processes'), Number(values.jobs ?? jobs))
+  // These specs start hundreds of processes and download nothing. Reading extra certificates would double each start.
+  delete process.env.NODE_EXTRA_CA_CERTS
+  mocha(files.filter(file => folderOf(file) === 'processes'), 1)
+}
+
+/** A failure does not keep the next call from running. */
+function mocha (files, jobs) {
+  if (files.length === 0) return
   const parallel = jobs === 1 ? [] : ['--parallel', '--jobs', String(jobs)]
   const { status, signal } = spawnSync(
     process.execPath,
@@ -112,8 +124,7 @@ function mocha (names, options = [], jobs = Number(values.jobs ?? 3)) {
       '--no-config',
       ...MOCHA,
       ...parallel,
-      ...options,
-      ...[...specs].map(file => `${compiled}/test/${file}`)
+      ...files.map(file => `${compiled}/test/${file}`)
     ],
     { cwd: ROOT, stdio: 'inherit' }
   )

@@ -75,7 +75,7 @@ describe('a member without a name', () => {
     expect(out).to.include(`owner      ${owner?.displayName} `)
   })
 
-  it('is shown by its display name on the live page, also when it has died, and can be dismissed [long]', async () => {
+  it('is shown by its display name on the live page, also when it has died, and can be dismissed', async () => {
     const [a, b, c] = await unnamed({ log: false })
     await c.kill()
     await until(() => a.members.length === 2 && b.members.length === 2)

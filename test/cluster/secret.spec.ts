@@ -92,7 +92,7 @@ describe('a cluster with a secret', () => {
     expect(await outcomeWith(plain)).to.equal('EncryptionFailedError')
   })
 
-  it('[long] keeps serving through 200 refused joins, and silent or malformed connections', async function () {
+  it('keeps serving through 200 refused joins, and silent or malformed connections', async function () {
     this.timeout(300_000)
     const nodes = await startCluster(3, { secret: SECRET })
     const gets = new SteadyGets(nodes)
@@ -190,7 +190,7 @@ describe('a busy cluster with a secret refuses a peer', () => {
   ]
   for (const [who, options] of strangers) {
     for (const membership of ['gossip', 'manual'] as const) {
-      it(`${membership === 'gossip' ? '' : '[long] '}${who}, in ${membership} mode, with a clear error`, async () => {
+      it(`${who}, in ${membership} mode, with a clear error`, async () => {
         const other = stranger = await startNode({ name: 'stranger', membership, ...options })
         const [a] = nodes as [StandaloneGroupcache]
         for (const address of [addressOf(a), addressOf(a).replace(/\/p2p\/.*/, '')]) {
@@ -219,7 +219,7 @@ describe('a busy cluster with a secret refuses a peer', () => {
 describe('secret rotation', () => {
   afterEach(stopNodes)
 
-  it('[long] lets two nodes connect exactly if they have a secret in common', async () => {
+  it('lets two nodes connect exactly if they have a secret in common', async () => {
     const lists = [
       ['the old secret'],
       ['the new secret', 'the old secret'],
@@ -241,7 +241,7 @@ describe('secret rotation', () => {
     }
   })
 
-  it('[long] fails no get if it follows the steps in docs/security.md', async function () {
+  it('fails no get if it follows the steps in docs/security.md', async function () {
     this.timeout(300_000)
     let secret: string | string[] = 'the old secret'
     const nodes = await startCluster(3, { secret })

@@ -258,7 +258,7 @@ describe('a test cluster', () => {
     expect(cluster.nodes.slice(1)).to.deep.equal(added)
   })
 
-  it('[long] starts many members without a warning', async () => {
+  it('starts many members without a warning', async () => {
     const warnings: Error[] = []
     const onWarning = (warning: Error): void => { warnings.push(warning) }
     process.on('warning', onWarning)

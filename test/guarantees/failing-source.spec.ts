@@ -1,102 +1,16 @@
 // A source that fails: how often it is asked, when values are fresh again, and what the log says.
 
 import { expect } from 'chai'
-import { seeded } from '../support/seeds.js'
+import {
+  Database, STALE_IF_ERROR, STALE_WHILE_REVALIDATE, keysOf, randomOf, traffic
+} from '../support/failing-source.js'
 import { rejection } from '../support/thrown.js'
 import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { abortedAfter, duration, eventually, sleep } from '../support/virtual-time.js'
 import type { Group, GroupOptions } from '../../src/index.js'
 
-const keysOf = (count: number): string[] => Array.from({ length: count }, (_, i) => `k${i}`)
-const STALE_WHILE_REVALIDATE = { ttl: 1_000, staleWhileRevalidate: 600_000 }
-const STALE_IF_ERROR = { ttl: 1_000, staleIfError: 600_000 }
-
-/** Has rows whose keys begin with k, and throws for others, as findUniqueOrThrow does. */
-class Database {
-  queries = 0
-  state: 'up' | 'down' | 'hanging' = 'up'
-  version = 1
-  readonly deleted = new Set<string>()
-
-  readonly load = async (key: string): Promise<string> => {
-    this.queries++
-    if (this.state === 'hanging') await new Promise(() => {})
-    if (this.state === 'down') throw new Error('the database is down')
-    if (!key.startsWith('k') || this.deleted.has(key)) throw new Error(`no row ${key}`)
-    return `${key}, version ${this.version}`
-  }
-}
-
-/** Gets a key at each group every `interval` ms for `ms`, and ignores the outcomes. @returns the number of gets */
-async function traffic (
-  groups: Array<Group<string>>,
-  nextKey: () => string,
-  ms: number,
-  interval: number
-): Promise<number> {
-  let gets = 0
-  for (let time = 0; time < ms; time += interval) {
-    void Promise.allSettled(groups.map(group => group.get(nextKey())))
-    gets += groups.length
-    await sleep(interval)
-  }
-  return gets
-}
-
-function randomOf (keys: string[]): () => string {
-  const random = seeded(7)
-  return () => keys[Math.floor(random() * keys.length)] as string
-}
-
 describe('a source that is down', () => {
   useVirtualTime()
-
-  const cases: Array<[string, GroupOptions<string>]> = [
-    ['without old values', {}],
-    ['with staleWhileRevalidate', STALE_WHILE_REVALIDATE],
-    ['with staleIfError', STALE_IF_ERROR]
-  ]
-  for (const [what, options] of cases) {
-    it('[long] gets at most a tenth of the queries, ' +
-      `and values are fresh a second after its return, ${what}`, async () => {
-      const [database, keys] = [new Database(), keysOf(1_000)]
-      const { a, b, c } = await (await startCluster(['a', 'b', 'c'])).group({ load: database.load, ...options })
-      if (options.ttl !== undefined) await a.getMany(keys)
-      await sleep(1_000)
-      Object.assign(database, { state: 'down', version: 2, queries: 0 })
-      const nextKey = randomOf(keys)
-      const gets = await traffic([a, b, c], nextKey, 60_000, 10)
-      expect(database.queries).to.be.within(1, gets / 10)
-      database.state = 'up'
-      await traffic([a, b, c], nextKey, 1_000, 10)
-      expect(await b.getMany(keys)).to.deep.equal(keys.map(key => `${key}, version 2`))
-    })
-  }
-
-  it('[long] gets at most a tenth of the queries when it never answers', async () => {
-    const database = Object.assign(new Database(), { state: 'hanging' })
-    const { a, b, c } = await (await startCluster(['a', 'b', 'c'])).group({ load: database.load })
-    const gets = await traffic([a, b, c], randomOf(keysOf(1_000)), 60_000, 10)
-    expect(database.queries).to.be.within(1, gets / 10)
-  })
-
-  for (const [what, options] of [...cases, ['with errorTtl', { errorTtl: '10s' }] as const]) {
-    it(`[long] gets at most twice the queries while 20 tags a second are removed, ${what}`, async () => {
-      const queries = []
-      for (const hasRemovals of [false, true]) {
-        const [database, keys] = [new Database(), keysOf(50)]
-        const { a, b, c } = await (await startCluster(['a', 'b', 'c'])).group({ load: database.load, ...options })
-        if ('ttl' in options) await a.getMany(keys)
-        await sleep(1_000)
-        Object.assign(database, { state: 'down', queries: 0 })
-        const writes = setInterval(() => { if (hasRemovals) void a.removeByTag('other') }, 50)
-        await traffic([a, b, c], randomOf(keys), 20_000, 10)
-        clearInterval(writes)
-        queries.push(database.queries)
-      }
-      expect(queries[1]).to.be.at.most(2 * (queries[0] as number))
-    })
-  }
 
   it('gets one probe for a burst of keys, once many have failed', async () => {
     const [database, keys] = [new Database(), keysOf(60)]
@@ -155,22 +69,6 @@ describe('a source that is down', () => {
 
 describe('a source that is slow', () => {
   useVirtualTime()
-
-  it('[long] does not make the gets of other groups wait while tags are removed', async () => {
-    const cluster = await startCluster(['a', 'b'])
-    const lock = Promise.withResolvers<void>()
-    const { a: locked } = await cluster.group({ loadMany: keys => lock.promise.then(() => keys) })
-    const { a: other } = await cluster.group({ hot: false })
-    const keys = cluster.keys(1_000, 'b')
-    const lists = []
-    for (let request = 0; request < 30; request++) {
-      lists.push(locked.getMany(keys))
-      await Promise.all([locked.removeByTag('other'), sleep(20)])
-      expect(await duration(other.get(cluster.key('b')))).to.equal(0)
-    }
-    lock.resolve()
-    expect(await Promise.all(lists)).to.deep.equal(Array(30).fill(keys))
-  })
 
   it('gets one more query at a time for all its overdue loads, and the first value serves all', async () => {
     let queries = 0

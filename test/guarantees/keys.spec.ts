@@ -18,17 +18,6 @@ async function list (group: Group<string>, meanwhile?: () => Promise<unknown>): 
 describe('a listing of keys', () => {
   useVirtualTime()
 
-  it('[long] has thousands of keys of all members, or those with a prefix', async () => {
-    const { a } = await (await sharedCluster('a', 'b')).group()
-    const keys = Array.from({ length: 10_000 }, (_, i) => `${i}`).sort()
-    await a.getMany(keys)
-    for (const prefix of ['', '49']) {
-      const found: string[] = []
-      for await (const key of a.keys({ prefix })) found.push(key)
-      expect(found.sort()).to.deep.equal(keys.filter(key => key.startsWith(prefix)))
-    }
-  })
-
   it('has the values that are on their way to a new owner', async () => {
     const cluster = await startCluster<'a' | 'b' | 'c'>(['a', 'b'])
     const { a } = await cluster.group()

@@ -1,7 +1,7 @@
 // The limits on loads, waiting callers and memory hold, and what exceeds them fails fast.
 
 import { expect } from 'chai'
-import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, MAX_SERVED_REQUESTS, MAX_WAITING_GETS } from '../../src/util/constants.js'
+import { MAX_LOAD_WAIT } from '../../src/util/constants.js'
 import { OverloadedError, bytes } from '../../src/index.js'
 import { CountingOrigin } from '../support/counting-origin.js'
 import { rejection } from '../support/thrown.js'
@@ -103,65 +103,6 @@ describe('limits:', () => {
     })
   })
 
-  it(`[long] at most ${MAX_WAITING_GETS} gets of a group wait, and they make room when they end, ` +
-    'leave or fail', async () => {
-    const origin = new CountingOrigin({ isSlow: true })
-    const [group, other] = [await alone({ load: origin.load, loadTimeout: 100 }), await alone({})]
-    const caller = new AbortController()
-    const keys = numbers(64)
-    for (const end of [async () => { caller.abort() }, () => sleep(100), () => origin.finish()]) {
-      const options = caller.signal.aborted ? {} : caller
-      const waiting = [
-        ...Array.from({ length: MAX_WAITING_GETS / 64 - 1 }, () => group.getManySettled(keys, options)),
-        Promise.allSettled(keys.map(key => group.get(key, options)))
-      ]
-      await sleep()
-      for (const get of [group.get('0'), group.get('new'), group.getMany(['0'])]) {
-        expect(await rejection(get)).to.be.instanceOf(OverloadedError)
-      }
-      expect(await other.get('k')).to.equal('k from a')
-      await end()
-      const reasons = (await Promise.all(waiting))
-        .flat()
-        .map(outcome => outcome.status === 'rejected' && (outcome.reason as Error).name)
-      expect([...new Set(reasons)]).to.have.length(1).and.not.include('OverloadedError')
-    }
-  })
-
-  it('[long] lists that are aborted or time out while other members load count as waiting no longer', async () => {
-    const cluster = await sharedCluster('a', 'b')
-    const origin = new CountingOrigin({ isSlow: true })
-    // with `clone`, a key that occurs twice waits twice
-    const { a } = await cluster.group({ load: origin.load, clone: true })
-    const [keys, caller] = [numbers(64), new AbortController()]
-    const lists = [caller, { timeout: 10 }].flatMap(options => [
-      rejection(a.getMany([...keys, ...keys], options)),
-      a.getManySettled(keys, options)
-    ])
-    await sleep()
-    caller.abort()
-    await Promise.all(lists)
-    // the late values must not count a second time
-    await origin.finish()
-    await a.clear()
-    const waiting = Promise.all(Array.from({ length: MAX_WAITING_GETS / 64 }, () => a.getMany(keys)))
-    expect(await rejection(a.get('one too many'))).to.be.instanceOf(OverloadedError)
-    await Promise.all([waiting, origin.finish()])
-  })
-
-  it(`[long] lists with more than ${MAX_SERVED_REQUESTS} keys of one owner between them are not refused, ` +
-    'be the keys missing or in its memory', async () => {
-    const cluster = await sharedCluster('a', 'b')
-    const { a } = await cluster.group({ loadMany: keys => sleep(10).then(() => keys), hot: false })
-    const keys = cluster.keys(17_000, 'b')
-    for (const length of [1_000, 50]) {
-      const lists = Array.from({ length: keys.length / length }, (_, i) =>
-        a.getMany(keys.slice(i * length, (i + 1) * length))
-      )
-      expect((await Promise.all(lists)).flat()).to.deep.equal(keys)
-    }
-  })
-
   it('tags count towards maxBytes', async () => {
     const group = await alone({})
     await group.set('k', 'v')
@@ -203,24 +144,6 @@ describe('limits:', () => {
       expect(origin.keys.slice(1)).to.have.members([stale, own, cluster.key('a'), own])
       await origin.finish()
       await Promise.all([gets, origin.finish(6)])
-    })
-
-    it('[long] a full queue fails gets and batches with an OverloadedError, ' +
-      'and no other member loads instead', async () => {
-      const cluster = await sharedCluster('a', 'b')
-      const { a, b } = await cluster.group({ maxConcurrentLoads: 1, load: () => new Promise<string>(() => {}) })
-      const keys = cluster.keys(MAX_QUEUED_LOADS + 5, 'b')
-      const extra = keys.splice(-4) as [string, ...string[]]
-      const waiting = Promise.allSettled(keys.map(key => b.get(key)))
-      await sleep()
-      for (const group of [a, b]) {
-        expect(await rejection(group.get(extra[0]))).to.be.instanceOf(OverloadedError)
-        for (const outcome of await group.getManySettled(extra)) {
-          expect(outcome).to.have.property('reason').that.is.instanceOf(OverloadedError)
-        }
-      }
-      expect([a.stats().loads, b.stats().loads]).to.deep.equal([0, 1])
-      await Promise.all([waiting, b.close()])
     })
 
     it('maxBytes bounds owned values and copies together, ' +

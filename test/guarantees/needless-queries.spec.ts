@@ -6,7 +6,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { ROW_WAYS, Visit, type RowWay } from '../support/bystander.js'
 import { SEED } from '../support/seeds.js'
-import { sharedCluster, startCluster, useVirtualTime } from '../support/virtual-cluster.js'
+import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
 import { warningsOf } from '../support/warnings.js'
 
@@ -16,13 +16,13 @@ describe('no query runs without a reason, whatever other requests do:', () => {
   for (const [i, [name, way]] of Object.entries(ROW_WAYS).entries()) {
     for (const hasContext of [false, true]) {
       const seed = 100 * SEED + 2 * i + Number(hasContext)
-      const isQuick = hasContext === (i % 2 === 1) || name === 'getOrSet'
-      const title = `${name}, ${hasContext ? 'with' : 'without'} an async context (seed ${seed})`
-      it(isQuick ? title : `${title} [long]`, async () => {
+      // long/ has all combinations
+      if (hasContext !== (i % 2 === 1) && name !== 'getOrSet') continue
+      it(`${name}, ${hasContext ? 'with' : 'without'} an async context (seed ${seed})`, async () => {
         const cluster = await sharedCluster<string>('a', 'b')
         const visit = new Visit(cluster, cluster.names, way, hasContext, seed)
         await sleep()
-        expect(await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => visit.run(isQuick ? 40 : 200))).to.deep.equal([])
+        expect(await warningsOf('GROUPCACHE_FOREIGN_CONTEXT', () => visit.run(40))).to.deep.equal([])
       })
     }
   }
@@ -45,14 +45,4 @@ describe('no query runs without a reason, whatever other requests do:', () => {
     await sleep(100)
     expect(heap() - before, 'MiB').to.be.below(3)
   })
-
-  for (const name of ['load', 'memoize', 'getOrSet']) {
-    it(`${name} in the clients of a store (seed ${SEED}) [long]`, async () => {
-      const cluster = await startCluster<string>(['a', 'b', 'x'], at => at === 'x' ? { store: true } : { weight: 0 })
-      const way = { ...ROW_WAYS[name] as RowWay, cancelsAborted: name === 'load' }
-      const visit = new Visit(cluster, ['a', 'b'], way, true, SEED)
-      await sleep(1_000)
-      await visit.run(200)
-    })
-  }
 })

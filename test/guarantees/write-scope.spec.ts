@@ -2,7 +2,6 @@
 
 import { expect } from 'chai'
 import { AsyncResource } from 'node:async_hooks'
-import { channel } from 'node:diagnostics_channel'
 import { ROW_TAGS, Table, memoizeAll } from '../support/memoized.js'
 import { createQueue } from '../support/shared-work.js'
 import { rejection } from '../support/thrown.js'
@@ -337,22 +336,6 @@ describe('a write scope', () => {
         })]))
       })
     }
-
-    it('repeats a number of removals that grows linearly with the queue [long]', async () => {
-      const { a, b } = await cluster.group({ load: table.select })
-      const add = createQueue(1)
-      const traces = channel('tracing:groupcache:remove:start')
-      let removed = 0
-      const count = (trace: unknown): void => { removed += (trace as { keys: string[] }).keys.length }
-      const ids = Array.from({ length: 300 }, (_, i) => String(i))
-      traces.subscribe(count)
-      const rows = await Promise.all(ids.map(id => cache.write(() => add(async () => {
-        await sleep(1).then(() => a.remove(id)).then(() => b.get(id))
-        table.update(id)
-      })).then(() => b.get(id)))).finally(() => traces.unsubscribe(count))
-      expect([...new Set(rows)]).to.deep.equal(['new'])
-      expect(removed / ids.length).to.be.within(2, 102)
-    })
 
     it('causes one warning, unless its job is bound as the warning says', async () => {
       const alone = (await startCluster(['a'])).member('a')

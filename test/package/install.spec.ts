@@ -1,145 +1,15 @@
 // The package as users install it, into an empty folder: the README's first program runs, and so does the command.
 // Needs the npm registry.
 
-import { expect } from 'chai'
-import { execFile, spawn } from 'node:child_process'
-import { existsSync, readFileSync, readdirSync, statSync } from 'node:fs'
-import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { createInterface } from 'node:readline'
-import { fileURLToPath, pathToFileURL } from 'node:url'
-import { promisify } from 'node:util'
-import { hasRegistry } from '../support/installed.js'
-import { leaveOut } from '../support/leave-out.js'
-
-const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const start = promisify(execFile)
-const DEFAULTS = 'createGroupcache()'
-const PROGRAM = /```js\n(.*?making report.*?)```/s.exec(readFileSync(join(ROOT, 'README.md'), 'utf8'))?.[1]
-const { version, exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
-  version: string
-  exports: object
-}
-const TARBALL = `./groupcache-${version}.tgz`
-// where `npx -p … -c …` runs the tests, an inner npx would take those options for its own
-const env = { ...process.env, npm_config_call: undefined, npm_config_package: undefined }
+import { TARBALL, expectSmall, npm, pack, useEmptyFolder, works } from './install.js'
 
 describe('the package works when it is installed into an empty folder', function () {
-  // npm installs all tools of a clone to build it
-  this.timeout(900_000)
-  let folder: string
-  before(async function () {
-    if (!await hasRegistry()) leaveOut(this, 'there is no npm registry here')
-  })
-  beforeEach(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'groupcache in a folder '))
-    await writeFile(join(folder, 'package.json'), '{ "private": true, "type": "module" }')
-  })
-  afterEach(() => rm(folder, { recursive: true }))
-
-  const pack = (): Promise<unknown> => start('npm', ['pack', '--pack-destination', folder], { cwd: ROOT })
-
-  /** Runs a package manager, which must not warn. */
-  async function quietly (command: string, ...args: string[]): Promise<void> {
-    const { stdout, stderr } = await start(command, args, { cwd: folder, env })
-    expect(stdout + stderr).to.not.match(/warn/i)
-  }
-
-  const npm = (...args: string[]): Promise<void> =>
-    quietly('npm', ...args, '--no-audit', '--no-fund', '--prefer-offline')
-
-  /** Checks the declarations of all dependencies, too. */
-  async function compiles (file: string): Promise<void> {
-    const options = ['--noEmit', '--strict', '--target', 'es2022', '--lib', 'esnext', '--module', 'nodenext']
-    const types = ['--types', 'node', '--typeRoots', join(ROOT, 'node_modules/@types')]
-    const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
-    const { stdout } = await start(process.execPath, [compiler, ...options, ...types, file], { cwd: folder }).catch(
-      (err: unknown) => {
-        throw new Error(`tsc failed:\n${(err as { stdout: string }).stdout}`, { cause: err })
-      }
-    )
-    expect(stdout).to.equal('')
-  }
-
-  function expectSmall (): void {
-    const modules = join(folder, 'node_modules')
-    const { packages } = JSON.parse(readFileSync(join(modules, '.package-lock.json'), 'utf8')) as { packages: object }
-    const files = readdirSync(modules, { recursive: true, encoding: 'utf8' })
-    expect(Object.keys(packages)).to.have.length.at.most(25)
-    expect(files.reduce((sum, file) => sum + statSync(join(modules, file)).size, 0)).to.be.at.most(20e6)
-  }
-
-  async function works (): Promise<void> {
-    if (PROGRAM?.includes(DEFAULTS) !== true) throw new Error(`README.md has no first program with ${DEFAULTS}`)
-    // with the defaults, the program would look for members on the LAN
-    await writeFile(
-      join(folder, 'report.mjs'),
-      PROGRAM.replace(DEFAULTS, "createGroupcache({ discovery: [], listen: ['127.0.0.1:0'] })")
-    )
-    const child = spawn(process.execPath, ['report.mjs'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
-    const lines: string[] = []
-    for await (const line of createInterface({ input: child.stdout })) {
-      lines.push(line)
-      if (line.startsWith('{')) child.kill('SIGINT')
-    }
-    expect(lines).to.deep.equal(['making report 7', `{ id: '7', madeBy: ${child.pid} }`])
-    const { stdout } = await start(join(folder, 'node_modules/.bin/groupcache'), ['--help'])
-    expect(stdout).to.match(/serve/)
-    const door = await start(process.execPath, ['--print', "typeof require('groupcache/http').createHttpServer"], {
-      cwd: folder
-    })
-    expect(door.stdout.trim()).to.equal('function')
-    const entries = Object.keys(exports).filter(entry => entry !== './package.json')
-    await writeFile(
-      join(folder, 'app.ts'),
-      entries.map((entry, i) => `export * as entry${i} from 'groupcache${entry.slice(1)}'\n`).join('')
-    )
-    await compiles('app.ts')
-  }
+  useEmptyFolder(this)
 
   it('from a tarball, by npm install and then by npm ci', async () => {
     await pack()
     await npm('install', '--engine-strict', TARBALL)
     await npm('ci')
-    expectSmall()
-    await works()
-  })
-
-  it('[long] from a tarball, by pnpm, which fails where a dependency has an install script', async () => {
-    await pack()
-    await quietly('npx', '--yes', 'pnpm@12', 'add', TARBALL, '--store-dir', join(folder, 'store'))
-    await works()
-  })
-
-  it('[long] from a tarball, by yarn, which fails where a dependency needs a newer Node.js', async () => {
-    await pack()
-    const registry = (await start('npm', ['config', 'get', 'registry'])).stdout.trim()
-    await start(
-      'npx',
-      ['--yes', 'yarn@1', 'add', TARBALL, '--registry', registry, '--cache-folder', join(folder, 'cache')],
-      { cwd: folder, env }
-    )
-    await works()
-  })
-
-  it('[long] as a service of the newest libp2p', async () => {
-    await pack()
-    const own = ['libp2p@3', '@libp2p/gossipsub', '@libp2p/identify', '@libp2p/tcp', '@libp2p/yamux']
-    await start('npm', ['install', '--no-audit', '--no-fund', TARBALL, ...own], { cwd: folder })
-    await copyFile(join(ROOT, 'examples/libp2p-service/main.ts'), join(folder, 'main.ts'))
-    await compiles('main.ts')
-    const { stdout, stderr } = await start(process.execPath, [join(ROOT, 'node_modules/tsx/dist/cli.mjs'), 'main.ts'], {
-      cwd: folder
-    })
-    expect(stdout).to.include('cannot connect')
-    expect(stderr).to.not.include('GROUPCACHE_DEPENDENCY_CHANGED')
-  })
-
-  it('[long] from a git address', async function () {
-    if (!existsSync(join(ROOT, '.git'))) leaveOut(this, 'there is no git history here')
-    const { stdout } = await start('git', ['rev-parse', 'HEAD'], { cwd: ROOT })
-    await npm('install', `git+${pathToFileURL(ROOT).href}#${stdout.trim()}`)
     expectSmall()
     await works()
   })

@@ -67,7 +67,7 @@ for (const [version, commit] of RELEASES) {
     })
 
     for (const example of ['three-nodes', 'libp2p-service']) {
-      it(`[long] run its example ${example} to the end`, async () => {
+      it(`run its example ${example} to the end`, async () => {
         expect(await node('--import', 'tsx', join(folder, 'examples', example, 'main.ts'))).to.not.equal('')
       })
     }

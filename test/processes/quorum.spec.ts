@@ -15,7 +15,7 @@ const READS_PER_SECOND = 100
 /** A phase lasts until so many of the writes that began in it have ended as expected. */
 const WRITES = 20
 
-describe(`[long] five hosts with a quorum of three, seed ${SEED}`, function () {
+describe(`five hosts with a quorum of three, seed ${SEED}`, function () {
   this.timeout(150_000)
   const lan = new Lan('10.231.19')
   const updates = new Updates(seeded(SEED))

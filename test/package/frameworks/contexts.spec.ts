@@ -12,7 +12,7 @@ const [OLD, NEW] = [100, 200]
 const [INFERRED, FOREIGN] = ['GROUPCACHE_CALLER_CONTEXT', 'GROUPCACHE_FOREIGN_CONTEXT']
 const LOST = [INFERRED, FOREIGN]
 
-describe('the async context in real libraries [long]', function () {
+describe('the async context in real libraries', function () {
   this.timeout(120_000)
   let postgres: PrivatePostgres | undefined
 

@@ -4,7 +4,7 @@ import { usePackages } from '../../support/installed.js'
 import { describeKeyv } from '../../support/keyv-suite.js'
 import type { Keyv } from 'keyv'
 
-describe('[long] installed from the registry,', () => {
+describe('installed from the registry,', () => {
   const installed = usePackages('keyv@6')
   describeKeyv(6, () => installed.require<{ Keyv: typeof Keyv }>('keyv').Keyv)
 })

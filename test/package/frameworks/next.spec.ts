@@ -181,7 +181,7 @@ for (const [version, isCached] of SITES) {
         }
       })
 
-      it('never revert to a stale page if one fails to re-render it after the other succeeded [long]', async () => {
+      it('never revert to a stale page if one fails to re-render it after the other succeeded', async () => {
         const old = await seen(a, 'hanging')
         await site?.mark(`hangs for ${a.pid}`, true)
         await until(async () => await seen(a, 'hanging') === old && await site?.runs('hanging') === 1, {

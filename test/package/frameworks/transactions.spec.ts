@@ -23,7 +23,7 @@ const OUTCOMES = {
   'an error after the commit': NEW
 }
 
-describe('cache.write with PostgreSQL [long]', function () {
+describe('cache.write with PostgreSQL', function () {
   this.timeout(120_000)
   let postgres: PrivatePostgres | undefined
   let db: pg.Client | undefined

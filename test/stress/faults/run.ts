@@ -43,11 +43,11 @@ const [UNIT_ENV, GUARANTEES_ENV, WIDER_ENV] = [{ SEED: '4' }, {}, { SEEDS: '60' 
 
 /** Specs beside test/unit/FOLDER that cover a folder and take seconds. */
 const WIDER: Record<string, RegExp> = {
-  store: /^simulation\/coherence\./,
-  invalidation: /^simulation\/coherence\./,
-  transfer: /^simulation\/coherence\./,
-  group: /^simulation\/(coherence|frozen-owner)\./,
-  membership: /^simulation\/membership\./,
+  store: /^simulation\/random\/coherence\./,
+  invalidation: /^simulation\/random\/coherence\./,
+  transfer: /^simulation\/random\/coherence\./,
+  group: /^simulation\/(random\/coherence|frozen-owner)\./,
+  membership: /^simulation\/random\/membership\./,
   'integrations/http-server': /^cluster\/http-server/,
   'integrations/testing': /^cluster\/testing\./
 }

@@ -25,15 +25,16 @@ const MOST_TIME = 1_200_000
 
 const NAMESPACE = [...process.getuid?.() === 0 ? [] : ['--map-root-user'], '--net']
 
-/** Spec files whose path from `test/` on matches. */
+/** Spec files whose path from `test/` on matches, except those in a folder `long`. */
 export function specsOf (copy: string, pattern: RegExp): string[] {
   const files = readdirSync(join(copy, 'test'), { recursive: true, encoding: 'utf8' })
-  return files.filter(file => file.endsWith('.spec.js') && pattern.test(file)).sort().map(file => join('test', file))
+  return files.filter(file => file.endsWith('.spec.js') && !file.includes('/long/') && pattern.test(file))
+    .sort().map(file => join('test', file))
 }
 
-/** Runs the specs' short tests, which have to pass, and returns which of them reach which probe. */
+/** Runs the specs, which have to pass, and returns which of them reach which probe. */
 export async function findReach (copy: string, specs: readonly string[], env: Record<string, string>): Promise<Reach> {
-  const failure = await run(copy, ['--fgrep', '[long]', '--invert', ...specs], env, MOST_TIME / 1_000)
+  const failure = await run(copy, specs, env, MOST_TIME / 1_000)
   if (failure !== undefined) {
     throw new Error(`expected the specs to pass without a fault, but this failed: ${failure.title}`)
   }

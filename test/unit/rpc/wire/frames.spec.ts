@@ -166,7 +166,7 @@ describe('frames', () => {
       .to.equal('00000008' + '84' + '00000002' + '05' + '6e6f')
   })
 
-  it('[long] carry the longest key and the largest value', () => {
+  it('carry the longest key and the largest value', () => {
     const longest = 'k'.repeat(MAX_KEY_BYTES)
     const [request] = framesIn(written(frames => { frames.get(1, 'get', 'g', [longest]) }))
     expect(request?.rest.length).to.equal(7 + MAX_KEY_BYTES)

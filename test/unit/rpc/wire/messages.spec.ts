@@ -210,7 +210,7 @@ describe('frames of removals', () => {
     }
   })
 
-  it('[long] carry the largest value under the longest names', () => {
+  it('carry the largest value under the longest names', () => {
     const largest: NewValue = {
       group: 'g'.repeat(MAX_NAME_BYTES),
       key: 'k'.repeat(MAX_KEY_BYTES),

@@ -1,0 +1,53 @@
+// The package as other package managers install it, next to libp2p, and from git. Needs the npm registry.
+
+import { expect } from 'chai'
+import { existsSync } from 'node:fs'
+import { copyFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { leaveOut } from '../../support/leave-out.js'
+import {
+  ROOT, TARBALL, compiles, env, expectSmall, folder, npm, pack, quietly, start, useEmptyFolder, works
+} from '../install.js'
+
+describe('the package works when it is installed into an empty folder', function () {
+  useEmptyFolder(this)
+
+  it('from a tarball, by pnpm, which fails where a dependency has an install script', async () => {
+    await pack()
+    await quietly('npx', '--yes', 'pnpm@12', 'add', TARBALL, '--store-dir', join(folder, 'store'))
+    await works()
+  })
+
+  it('from a tarball, by yarn, which fails where a dependency needs a newer Node.js', async () => {
+    await pack()
+    const registry = (await start('npm', ['config', 'get', 'registry'])).stdout.trim()
+    await start(
+      'npx',
+      ['--yes', 'yarn@1', 'add', TARBALL, '--registry', registry, '--cache-folder', join(folder, 'cache')],
+      { cwd: folder, env }
+    )
+    await works()
+  })
+
+  it('as a service of the newest libp2p', async () => {
+    await pack()
+    const own = ['libp2p@3', '@libp2p/gossipsub', '@libp2p/identify', '@libp2p/tcp', '@libp2p/yamux']
+    await start('npm', ['install', '--no-audit', '--no-fund', TARBALL, ...own], { cwd: folder })
+    await copyFile(join(ROOT, 'examples/libp2p-service/main.ts'), join(folder, 'main.ts'))
+    await compiles('main.ts')
+    const { stdout, stderr } = await start(process.execPath, [join(ROOT, 'node_modules/tsx/dist/cli.mjs'), 'main.ts'], {
+      cwd: folder
+    })
+    expect(stdout).to.include('cannot connect')
+    expect(stderr).to.not.include('GROUPCACHE_DEPENDENCY_CHANGED')
+  })
+
+  it('from a git address', async function () {
+    if (!existsSync(join(ROOT, '.git'))) leaveOut(this, 'there is no git history here')
+    const { stdout } = await start('git', ['rev-parse', 'HEAD'], { cwd: ROOT })
+    await npm('install', `git+${pathToFileURL(ROOT).href}#${stdout.trim()}`)
+    expectSmall()
+    await works()
+  })
+})

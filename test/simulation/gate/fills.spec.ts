@@ -1,0 +1,37 @@
+// The random runs with fills find each way in which an owner's empty entry proves too little.
+
+import { expect } from 'chai'
+import { FILL_MUTATIONS } from '../../support/sim/mutations/fills.js'
+import { simulate } from '../../support/sim/simulate.js'
+
+/** Each mutation usually fails one of the first twenty runs. */
+const MOST_RUNS = 100
+
+describe('simulated clusters that are used through get, set and remove', () => {
+  it('store many sets as fills', async () => {
+    const counts = { sets: 0, fills: 0 }
+    for (let seed = 0; seed < 5; seed++) {
+      const { failure, counts: { sets = 0, fills = 0 } } = await simulate(seed, { kind: 'fills' })
+      expect(failure, `SEED=${seed}`).to.equal(undefined)
+      counts.sets += sets
+      counts.fills += fills
+    }
+    expect(counts.fills).to.be.above(counts.sets / 10)
+  })
+
+  for (const [name, expected, apply] of FILL_MUTATIONS) {
+    it(`find a ${expected} if ${name}`, async function () {
+      this.timeout(0)
+      const undo = apply()
+      let failure: string | undefined
+      try {
+        for (let seed = 0; seed < MOST_RUNS && failure === undefined; seed++) {
+          ({ failure } = await simulate(seed, { kind: 'fills' }))
+        }
+      } finally {
+        undo()
+      }
+      expect(failure).to.match(new RegExp(`^${expected}`))
+    })
+  }
+})

@@ -1,0 +1,3 @@
+import { testWriteCosts } from '../write-costs.js'
+
+describe('the requests for a write grow in proportion to the members', () => { testWriteCosts(16, false) })

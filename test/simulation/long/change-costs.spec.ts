@@ -1,0 +1,5 @@
+import { testChangeCosts } from '../change-costs.js'
+
+describe('a join, a leave and a kill', () => {
+  for (const isUnnamed of [true, false]) testChangeCosts(64, isUnnamed)
+})

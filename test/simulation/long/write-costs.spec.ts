@@ -1,0 +1,5 @@
+import { testWriteCosts } from '../write-costs.js'
+
+describe('the requests for a write grow in proportion to the members', () => {
+  for (const isOneFrozen of [false, true]) testWriteCosts(64, isOneFrozen)
+})
