@@ -8,13 +8,13 @@ import type { Part, RemovalLog } from './removal-log.js'
 
 export class Applier {
   readonly #ports: Ports
-  readonly #log: RemovalLog
+  readonly #removalLog: RemovalLog
   readonly #onNew: (announced: Announced) => void
 
   /** @param onNew - is called for each removal that drops this member's own values */
-  constructor (ports: Ports, log: RemovalLog, onNew: (announced: Announced) => void) {
+  constructor (ports: Ports, removalLog: RemovalLog, onNew: (announced: Announced) => void) {
     this.#ports = ports
-    this.#log = log
+    this.#removalLog = removalLog
     this.#onNew = onNew
   }
 
@@ -25,7 +25,7 @@ export class Applier {
    * 2. It builds a page from the outdated row of a member that the removal has not reached yet.
    */
   isNew ({ ticket, removal }: Announced): boolean {
-    const part = this.#log.partOf(ticket)
+    const part = this.#removalLog.partOf(ticket)
     return part === 'unheard' || part === 'forgotten' || (part === 'missed' && removal.kind !== 'keys')
   }
 
@@ -40,11 +40,11 @@ export class Applier {
     for (const announced of removals) {
       const { ticket, removal } = announced
       if (part !== undefined || this.isNew(announced)) {
-        this.#log.add(announced, part)
+        this.#removalLog.add(announced, part)
         this.invalidate(removal)
         this.#onNew(announced)
         // the value of a set may be a fallback value here, and has been under a bar since it was stored
-      } else if (this.#log.partOf(ticket) !== 'stored') this.invalidateCopies(removal)
+      } else if (this.#removalLog.partOf(ticket) !== 'stored') this.invalidateCopies(removal)
     }
   }
 

@@ -42,7 +42,7 @@ export function valuesOfMember (core: RingCore, { hasSearched, ...folder }: Memb
       const group = core.transfers.group(name)
       const now = clock.now()
       const current = values.filter(({ key, tags }) => coherence.catchUp.emptiedAt < since &&
-        coherence.log.isCurrent(name, key, tags, since, ticket => heard.has(ticket)))
+        coherence.removalLog.isCurrent(name, key, tags, since, ticket => heard.has(ticket)))
       // a codec without a format counts as the right one if it can decode a value
       const readable = current.filter(({ bytes }) => group?.encoder.isReadable(format, bytes))
       for (const value of readable) {

@@ -169,7 +169,7 @@ export class Monitor {
 
   /** The removals of a tag or of a whole group that this node has heard of, the latest first. */
   wideRemovals (): WideRemoval[] {
-    return this.#node.cluster().core.coherence.log.wide(Infinity)
+    return this.#node.cluster().core.coherence.removalLog.wide(Infinity)
   }
 
   /** Records where this member's HTTP server listens, so that the pages of other members can show it. */

@@ -91,13 +91,13 @@ export class PreviousValues {
   }
 
   async #fetch (keys: readonly string[], stalled: ReadonlySet<string>): Promise<FetchedValues> {
-    const { clock, awake, coherence: { own, log } } = this.#context
+    const { clock, awake, coherence: { own, removalLog } } = this.#context
     const { name, memory, settings, copies } = this.#group
     // The log does not show a removal of this process before its leader's BAR. Without this check a read is outdated:
     // 1. This process removes a key, and drops its replica. Another replica of the old value is on its way.
     // 2. That replica arrives, and the owner stalls.
     // 3. The next get of this process takes the replica.
-    const isRemoved = own.unlogged(log)
+    const isRemoved = own.unlogged(removalLog)
     // a stalled member would not answer its probe
     if (stalled.size === 0) await this.#group.sources.firstProbes
     // this member may be asking the others right now whether the replicas of a member that has gone are safe
@@ -218,7 +218,7 @@ export class PreviousValues {
     waits: GetReceiver['waits'],
     values: Map<string, Fetched>
   ): Promise<void> {
-    const { clock, awake, coherence: { catchUp, log } } = this.#context
+    const { clock, awake, coherence: { catchUp, removalLog } } = this.#context
     const { name, encoder, history, copies } = this.#group
     // an owner may set a key without pause, so a get that has failed over loads instead of waiting, if it can
     const deadline = awake.now() + (mode === 'moved' || waits === undefined ? ANSWER_TIME : 0)
@@ -248,7 +248,7 @@ export class PreviousValues {
       await this.#probe(id)
       // each notification of a set makes the values of its key fail the check again, even if the member holds the value
       // of that very set
-      const isWritten = keys.some(key => !log.isCurrent(name, key, [], askedAt, () => false))
+      const isWritten = keys.some(key => !removalLog.isCurrent(name, key, [], askedAt, () => false))
       const startsOver = isWritten && awake.now() < deadline
       attemptsLeft = (startsOver ? MAX_ATTEMPTS : attemptsLeft) - 1
     }

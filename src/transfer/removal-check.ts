@@ -50,14 +50,14 @@ export interface Question {
 
 /** Checks the values of one sender. */
 export class RemovalCheck {
-  readonly #log: RemovalLog
+  readonly #removalLog: RemovalLog
   readonly #clock: Clock
   /** The sender has caught up with this member on the removals before it joined, and they are not compared. */
   readonly #joinedAt: number
   #confirmed: Confirmed = { position: 0, unheard: new Map() }
 
-  constructor (log: RemovalLog, clock: Clock) {
-    this.#log = log
+  constructor (removalLog: RemovalLog, clock: Clock) {
+    this.#removalLog = removalLog
     this.#clock = clock
     this.#joinedAt = clock.now()
   }
@@ -70,10 +70,10 @@ export class RemovalCheck {
   /** Lists the removals that the sender has not confirmed. */
   question (): Question {
     const since = this.#since()
-    const added = [...this.#log.ticketsSince(since, this.#confirmed.position)]
+    const added = [...this.#removalLog.ticketsSince(since, this.#confirmed.position)]
     const repeated = [...this.#confirmed.unheard].filter(([, at]) => at >= since)
     const tickets = added.concat(repeated.map(([ticket]) => ticket))
-    return { position: this.#log.position, at: this.#clock.now(), added, repeated, tickets }
+    return { position: this.#removalLog.position, at: this.#clock.now(), added, repeated, tickets }
   }
 
   /** Records the sender's answer, for later requests only. Answers may come in any order. */
@@ -101,22 +101,22 @@ export class RemovalCheck {
     const isPossibleAt = new Map<number, boolean>()
     return ({ key, tags }, movedAt) => {
       const since = this.#since(movedAt)
-      return getOrInsert(isPossibleAt, movedAt, () => this.#log.areForgottenOlder(since, has)) &&
-        this.#log.isCurrent(group, key, tags, since, has)
+      return getOrInsert(isPossibleAt, movedAt, () => this.#removalLog.areForgottenOlder(since, has)) &&
+        this.#removalLog.isCurrent(group, key, tags, since, has)
     }
   }
 
   /** Whether all removals that were not confirmed are among `named`. */
   #isAllAmong (named: ReadonlySet<Ticket>, { position, unheard }: Confirmed): boolean {
     const since = this.#since()
-    for (const ticket of this.#log.ticketsSince(since, position)) if (!named.has(ticket)) return false
+    for (const ticket of this.#removalLog.ticketsSince(since, position)) if (!named.has(ticket)) return false
     for (const [ticket, at] of unheard) if (at >= since && !named.has(ticket)) return false
     return true
   }
 
   /** False if this member has missed removals that nobody could report, or its log has overflowed: no value passes. */
   isPossible (movedAt?: number): boolean {
-    return this.#log.isCompleteSince(this.#since(movedAt))
+    return this.#removalLog.isCompleteSince(this.#since(movedAt))
   }
 
   /**

@@ -100,7 +100,7 @@ export class Sender {
 
   /** Answers a PULL. The values are read in the same step as the removals that they have outlived. */
   async serve (asker: string, { id, group, mark, tickets }: Pull): Promise<Pulled> {
-    const { groupNamed, clock, coherence: { fence, log, bars, notices } } = this.#context
+    const { groupNamed, clock, coherence: { fence, removalLog, bars, notices } } = this.#context
     // this process was frozen, so its values may be old
     await untilFenceOpen(this.#context)
     if (!fence.isOpenNow) throw new Error('this member has stopped, or is catching up')
@@ -118,7 +118,7 @@ export class Sender {
     }
     const inProgress = (): Ticket[] => [...bars.all().map(({ ticket }) => ticket), ...notices.tickets]
     return {
-      unheard: tickets.filter(ticket => !log.has(ticket)),
+      unheard: tickets.filter(ticket => !removalLog.has(ticket)),
       inProgress: batch === undefined && mark === 0 ? [] : inProgress(),
       holding: mark === 0 ? 'unknown' : groupNamed(group)?.holding(asker, mark) ?? 'none',
       format: offer?.transfer.group.encoder.format ?? '',

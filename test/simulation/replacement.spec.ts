@@ -58,9 +58,9 @@ describe('a process that starts', () => {
       hasJustJoined: { value: true },
       isComplete: { value: false }
     })
-    const before = fresh.core.coherence.log.position
+    const before = fresh.core.coherence.removalLog.position
     void leaving.group.set(key, { ...value, version: 7 })
-    await cluster.run(SETTLED, () => fresh.core.coherence.log.position > before)
+    await cluster.run(SETTLED, () => fresh.core.coherence.removalLog.position > before)
     leaving.crash()
     expect(await cluster.done(fresh.group.get(key))).to.include({ version: 7 })
   })

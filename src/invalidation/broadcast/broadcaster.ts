@@ -34,7 +34,7 @@ const MAX_LEADERS = 2
 const CLIENT_RETRY_TIME = LEASE
 
 interface BroadcasterParts {
-  readonly log: RemovalLog
+  readonly removalLog: RemovalLog
   readonly applier: Applier
   readonly bars: Bars
   readonly confirm: Confirm
@@ -168,7 +168,8 @@ export class Broadcaster {
    */
   #onSubmit (submission: Submission): Promise<BroadcastEnd> {
     const { removals, isRecovery } = submission
-    const isRepeated = !isRecovery && !isOfKeys(removals) && removals.some(({ ticket }) => this.#parts.log.has(ticket))
+    const isRepeated = !isRecovery && !isOfKeys(removals) &&
+      removals.some(({ ticket }) => this.#parts.removalLog.has(ticket))
     const outcome = this.#lead(submission)
     return isRepeated ? outcome.then(end => ({ ...end, isCancelled: true })) : outcome
   }
@@ -215,14 +216,14 @@ export class Broadcaster {
    */
   async #askLeaders (submission: Submission, failures: unknown[]): Promise<BroadcastEnd | undefined> {
     const { view, log, quorum = 0 } = this.#ports
-    const { applier, log: heard } = this.#parts
+    const { applier, removalLog } = this.#parts
     const leaders = this.#chooseLeaders(submission)
     const before = failures.length
     for (const leader of leaders) {
       try {
         const hasAlternative = leader !== leaders.at(-1) || !view.isClient(view.self)
         const outcome = await this.#submitter.submit(leader, submission, hasAlternative)
-        applier.hear(submission.removals.filter(({ ticket }) => !heard.has(ticket)))
+        applier.hear(submission.removals.filter(({ ticket }) => !removalLog.has(ticket)))
         if (outcome.isCancelled || outcome.quorum >= quorum) return outcome
       } catch (err) {
         log('%s did not lead a removal - %e', leader, err)

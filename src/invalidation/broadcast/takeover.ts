@@ -20,7 +20,7 @@ interface TakeoverParts extends Pick<Host, 'peers'> {
   readonly machine: Machine
   /** @param appliedBy - a stalled leader, which need not be asked */
   readonly recover: (removals: readonly Announced[], appliedBy?: string) => Promise<unknown>
-  readonly log: RemovalLog
+  readonly removalLog: RemovalLog
   /** False while this member is still finding out what it has missed. */
   readonly isCurrent: () => boolean
 }
@@ -59,7 +59,7 @@ export class Takeover {
   }
 
   #check (): void {
-    const { machine: { broadcasts }, recover, log } = this.#parts
+    const { machine: { broadcasts }, recover, removalLog } = this.#parts
     const { view, awake } = this.#ports
     const now = awake.now()
     const slowLeaders = new Set<string>()
@@ -71,7 +71,7 @@ export class Takeover {
       this.#seenAt.set(broadcast, seenAt)
       const isAbandoned = source?.stream.isClosed === true || now > seenAt + INVALIDATION_TIMEOUT
       if (state === 'cancelled') {
-        const due = removals.map(repetitionOf).filter(({ ticket }) => !log.has(ticket))
+        const due = removals.map(repetitionOf).filter(({ ticket }) => !removalLog.has(ticket))
         if (due.length > 0 && isAbandoned) void recover(due)
         if (due.length === 0 || isAbandoned) broadcasts.delete(id)
       } else if (source !== undefined && isAbandoned) this.#take(broadcast)

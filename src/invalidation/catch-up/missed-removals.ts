@@ -9,7 +9,7 @@ import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
 
 interface MissedRemovalsParts {
-  readonly log: RemovalLog
+  readonly removalLog: RemovalLog
   readonly applier: Applier
   readonly broadcaster: Broadcaster
   /** Whether this member has answered nobody since it could have missed a peer's removal: it is new, or was frozen. */
@@ -40,8 +40,8 @@ export class MissedRemovals {
    * @param missed - a part of the log of member `from`, in its order
    */
   apply (missed: readonly Announced[], from: string): void {
-    const { log, applier, broadcaster, wasAbsentFrom } = this.#parts
-    const removals = missed.filter(({ ticket }) => !log.isApplied(ticket))
+    const { removalLog, applier, broadcaster, wasAbsentFrom } = this.#parts
+    const removals = missed.filter(({ ticket }) => !removalLog.isApplied(ticket))
     if (removals.length === 0 || wasAbsentFrom(from)) return applier.hear(removals, 'missed')
     const done = broadcaster.passOn(removals, { part: 'missed' })
     this.#broadcasts.add(done)

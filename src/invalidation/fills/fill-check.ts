@@ -12,7 +12,7 @@ import type { RemovalLog } from '../removal-log.js'
 import type { OwnRemovals } from '../writes/own-removals.js'
 
 interface FillCheckParts {
-  readonly log: RemovalLog
+  readonly removalLog: RemovalLog
   readonly bars: Bars
   readonly own: OwnRemovals
   /** Starts the removals that this process has called in this tick. They have dropped its values already. */
@@ -49,10 +49,10 @@ export class FillCheck {
    * of that value any more, so the removal of any tag counts.
    */
   mayBeRemoving (newValue: NewValue, now: number): boolean {
-    const { log, bars, own, startRemovals, cancelled, caughtUpAt } = this.#parts
+    const { removalLog, bars, own, startRemovals, cancelled, caughtUpAt } = this.#parts
     const { group, key } = newValue
     startRemovals()
-    return bars.over(group, key).length > 0 || own.isUnlogged({ ...newValue, tags: [ANY_TAG] }, log) ||
+    return bars.over(group, key).length > 0 || own.isUnlogged({ ...newValue, tags: [ANY_TAG] }, removalLog) ||
       cancelled().some(({ removal }) => [group, EVERY_GROUP].includes(removal.group)) || now < caughtUpAt() + LEASE
   }
 

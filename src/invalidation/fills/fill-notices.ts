@@ -21,7 +21,7 @@ import type { RemovalLog } from '../removal-log.js'
 const GATHERING = { own: STALL_TIME, all: STALL_TIME / 2 }
 
 interface FillNoticesParts {
-  readonly log: RemovalLog
+  readonly removalLog: RemovalLog
   readonly applier: Applier
   readonly missed: MissedRemovals
 }
@@ -94,12 +94,12 @@ export class FillNotices {
    */
   #hear (from: string, notices: readonly FillNotice[]): void {
     const { view } = this.#ports
-    const { log, applier, missed } = this.#parts
+    const { removalLog, applier, missed } = this.#parts
     const shared = [this.#steadyMark, this.#ring.previous]
     const ofOtherRings: Announced[] = []
     for (const { announced, mark } of notices) {
-      if (log.has(announced.ticket)) continue
-      if (mark !== 0 && shared.includes(mark)) log.add(announced, 'missed')
+      if (removalLog.has(announced.ticket)) continue
+      if (mark !== 0 && shared.includes(mark)) removalLog.add(announced, 'missed')
       else ofOtherRings.push(announced)
     }
     // no other member has a value from a client

@@ -104,18 +104,20 @@ export class OwnRemovals {
    *
    * @param after - a {@link position}; earlier removals do not count
    */
-  isUnlogged ({ group, key, tags }: NewValue, log: Pick<RemovalLog, 'has'>, after = 0): boolean {
+  isUnlogged ({ group, key, tags }: NewValue, removalLog: Pick<RemovalLog, 'has'>, after = 0): boolean {
     return this.#covering(group, key, tags)
-      .some(own => own.beganAt > after && !own.tickets.every(ticket => log.has(ticket)))
+      .some(own => own.beganAt > after && !own.tickets.every(ticket => removalLog.has(ticket)))
   }
 
   /** Returns {@link isUnlogged} as of now, for values that are yet to arrive. */
-  unlogged (log: Pick<RemovalLog, 'hadHeard'>): (group: string, key: string, tags: readonly string[]) => boolean {
+  unlogged (
+    removalLog: Pick<RemovalLog, 'hadHeard'>
+  ): (group: string, key: string, tags: readonly string[]) => boolean {
     if (this.#open.size === 0) return () => false
     const { clock } = this.#ports
     const [position, since, now] = [this.#serial, this.#lastEnded, clock.now()]
     // the clock may not have moved between this call and a BAR that follows it
-    const wasLogged = (ticket: Ticket): boolean => log.hadHeard(ticket, clock.now() - now + 1)
+    const wasLogged = (ticket: Ticket): boolean => removalLog.hadHeard(ticket, clock.now() - now + 1)
     return (group, key, tags) => this.#covering(group, key, tags, position, since)
       .some(own => own.appliedBy === undefined && !own.tickets.every(wasLogged))
   }

@@ -22,7 +22,7 @@ import type { SetOwner } from './set-owner.js'
 
 /** The parts of the removal protocol that a set passes through. */
 interface SetParts {
-  readonly log: RemovalLog
+  readonly removalLog: RemovalLog
   readonly own: OwnRemovals
   readonly owner: SetOwner
   readonly catchUp: CatchUp
@@ -107,7 +107,7 @@ export class SetGate {
 
   async #admit (arrival: ArrivedSet): Promise<void> {
     const { view, network, clock, groups } = this.#ports
-    const { log, own, catchUp, fence } = this.#parts
+    const { removalLog, own, catchUp, fence } = this.#parts
     const { sender: { peer: from }, setting: { ticket, hop, newValue }, at: arrivedAt, hasWaited } = arrival
     const { group, key, tags } = newValue
     arrival.hasWaited = true
@@ -118,20 +118,20 @@ export class SetGate {
     if (catchingUp !== undefined) await catchingUp
     const mayLeave = ticket % 2 === 1 && from !== view.self
     // a sender does not give up on this member within MAX_STANDSTILL of having answered it, so its caller still waits
-    const isPrompt = !mayLeave && catchingUp === undefined && !hasWaited && !log.has(ticket) &&
+    const isPrompt = !mayLeave && catchingUp === undefined && !hasWaited && !removalLog.has(ticket) &&
       (from === view.self || arrivedAt < (network.peer(from).lease?.knownUntil ?? -Infinity) + MAX_STANDSTILL)
     const since = arrivedAt - 2 * INVALIDATION_TIMEOUT
-    const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since || !log.isCurrent(group, key, tags, since, () => false) ||
-      own.isUnlogged(newValue, log))
+    const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since ||
+      !removalLog.isCurrent(group, key, tags, since, () => false) || own.isUnlogged(newValue, removalLog))
     if (mayBeOld && from !== view.self && !arrival.isStored) {
-      const [askedAt, position, ownPosition] = [clock.now(), log.position, own.position]
+      const [askedAt, position, ownPosition] = [clock.now(), removalLog.position, own.position]
       if (!await this.#ask(from, ticket)) throw notAwaited()
       // The caller may have left since it answered, so a removal that has arrived meanwhile may be later than the set.
       // A set that was stored here meanwhile had arrived before this one, or has taken it along
       const isOlder = (other: Ticket, at: number): boolean => at <= position ||
-        (log.partOf(other) === 'stored' && this.#owns(newValue))
+        (removalLog.partOf(other) === 'stored' && this.#owns(newValue))
       const isOvertaken = mayLeave &&
-        (own.isUnlogged(newValue, log, ownPosition) || !log.isCurrent(group, key, tags, askedAt, isOlder))
+        (own.isUnlogged(newValue, removalLog, ownPosition) || !removalLog.isCurrent(group, key, tags, askedAt, isOlder))
       if (isOvertaken) return this.#admit(arrival)
     }
     if (arrival.isStored) return
@@ -151,9 +151,9 @@ export class SetGate {
    */
   #storeEarlier (later: ArrivedSet): void {
     const { ticket, newValue } = later.setting
-    const { log } = this.#parts
+    const { removalLog } = this.#parts
     // a set that is repeated may not be stored at all
-    if (log.partOf(ticket) === 'stored' || log.isSuperseded(ticket, newValue)) return
+    if (removalLog.partOf(ticket) === 'stored' || removalLog.isSuperseded(ticket, newValue)) return
     for (const earlier of this.#waiting.get(subjectOf(newValue)) ?? []) {
       if (earlier === later) return
       if (!earlier.isStored && !this.#isDiscarded(earlier)) this.#store(earlier, newValue, true)
@@ -166,7 +166,7 @@ export class SetGate {
   }
 
   #isDiscarded ({ sender, setting: { ticket, newValue } }: ArrivedSet): boolean {
-    return this.#parts.log.has(repetitionOf({ ticket, removal: removalOf(newValue) }).ticket) ||
+    return this.#parts.removalLog.has(repetitionOf({ ticket, removal: removalOf(newValue) }).ticket) ||
       (sender.peer === this.#ports.view.self && this.isAwaited(ticket) === false)
   }
 

@@ -24,7 +24,7 @@ export const PATIENTLY = { timeout: INVALIDATION_TIMEOUT }
 const MAX_REPLACED_BYTES = 48 * 1024
 
 interface SetOwnerParts {
-  readonly log: RemovalLog
+  readonly removalLog: RemovalLog
   readonly applier: Applier
   readonly bars: Bars
   readonly broadcaster: Broadcaster
@@ -50,11 +50,11 @@ export class SetOwner {
    */
   async store (from: RequestOrigin, { ticket, newValue, hop }: Setting, onReplicating: () => void): Promise<boolean> {
     const { view, network, groups, ownedLately } = this.#ports
-    const { log, applier, broadcaster, fills, notices } = this.#parts
+    const { removalLog, applier, broadcaster, fills, notices } = this.#parts
     const { group: name, key } = newValue
     const announced = { ticket, removal: removalOf(newValue) }
     // a set that is repeated, because its owner or its stream was lost, keeps its position among the writes of its key
-    if (log.partOf(ticket) === 'stored' || log.isSuperseded(ticket, newValue)) return false
+    if (removalLog.partOf(ticket) === 'stored' || removalLog.isSuperseded(ticket, newValue)) return false
     const owner = view.ringOf(name).owner(key) ?? view.self
     if (hop === 'owner' && owner !== view.self) {
       return network.peer(owner).call(STORE, { ticket, newValue, hop: 'forwarded' }, PATIENTLY)
@@ -66,18 +66,18 @@ export class SetOwner {
       group.checkOwner(key)
       throw new Error('the key has just got another owner')
     }
-    const isFill = owner === view.self && !log.has(ticket) && fills.replacesNothing(group, newValue)
-    if (log.has(ticket)) {
+    const isFill = owner === view.self && !removalLog.has(ticket) && fills.replacesNothing(group, newValue)
+    if (removalLog.has(ticket)) {
       // 1. The owner sends this member the value, and dies.
       // 2. This member begins to load the key.
       // 3. It stores the value in place of the owner, and the load would overwrite it.
-      log.touch(announced)
+      removalLog.touch(announced)
       group.invalidate(announced.removal)
     }
     if (isFill) applier.hear([announced])
     else broadcaster.expect(announced, from)
     group.store(newValue)
-    log.setPart(ticket, 'stored')
+    removalLog.setPart(ticket, 'stored')
     const backingUp = this.#backUp(group, announced, newValue, isFill)
     if (group.transfer.holderOf(key) !== undefined) onReplicating()
     if (!await backingUp) return false
@@ -142,20 +142,20 @@ export class SetOwner {
 
   /** Answers a REPLACE. @returns whether the value is kept */
   onReplace (from: string, { ticket, newValue }: Setting): boolean {
-    const { log, applier, bars } = this.#parts
+    const { removalLog, applier, bars } = this.#parts
     const { group, key } = newValue
     applier.hear([{ ticket, removal: removalOf(newValue) }])
-    if (!['invalidated', 'replaced'].includes(log.partOf(ticket))) return false
-    log.setPart(ticket, 'replaced')
+    if (!['invalidated', 'replaced'].includes(removalLog.partOf(ticket))) return false
+    removalLog.setPart(ticket, 'replaced')
     // the owner may hear of such a removal after the set, and then the value must not survive here
     const isContested = bars.all(key).some(({ ticket, removal }) =>
-      concerns(removal, newValue) && log.partOf(ticket) !== 'replaced')
+      concerns(removal, newValue) && removalLog.partOf(ticket) !== 'replaced')
     // Missed writes count too. Otherwise a read is outdated:
     // 1. This member is frozen, and the value waits at its sender for a stream.
     // 2. The set resolves, and the key is removed.
     // 3. This member wakes, hears of the set from a third member, and catches up on the removal.
     // 4. The value arrives, and is back.
-    return !isContested && log.isLatest(ticket, newValue) &&
+    return !isContested && removalLog.isLatest(ticket, newValue) &&
       this.#ports.groups.get(group)?.transfer.keep(from, newValue) === true
   }
 }

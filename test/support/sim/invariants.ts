@@ -51,12 +51,12 @@ function breachAt (
   { process, at, knownTo, hadNoLease }: Snapshot, leader: SimNode, all: readonly SimNode[],
   { removals }: Submission, { acknowledged }: BroadcastEnd
 ): string | undefined {
-  const { coherence: { log, fence }, network, lease: own } = process.core
+  const { coherence: { removalLog, fence }, network, lease: own } = process.core
   // such a client keeps no values until the owners have confirmed its lease
   const isTakingLease = process.isClient && fence.leasedFrom === Infinity
   const mayServe = process.isUp && fence.mayServe(process.clock.now()) && own.joining === undefined &&
     process.membership.self.lease !== 'none' && !isTakingLease
-  if (hadNoLease || !mayServe || removals.every(({ ticket }) => log.has(ticket))) return undefined
+  if (hadNoLease || !mayServe || removals.every(({ ticket }) => removalLog.has(ticket))) return undefined
   // in a partition, the leader may take a process for dead, or for a newcomer. That is an exception to the guarantee
   const isMistaken = leader.core.network.peer(process.id).isGone || leader.membership.get(process.id)?.lease === 'none'
   const since = process.network.scheduler.now - LEASE

@@ -12,13 +12,13 @@ function start (): Pick<Fixture, 'clock' | 'network' | 'catchUp'> & {
   groups: { g: FakeGroup, other: FakeGroup }
   learnt: string[]
 } {
-  const { clock, network, group, groups, ports, log } = fixture(['me', 'b'])
+  const { clock, network, group, groups, ports, removalLog } = fixture(['me', 'b'])
   const other = new FakeGroup()
   groups.set('other', other)
   network.named = ['c']
   const learnt: string[] = []
   const apply = (missed: readonly Announced[]): void => { learnt.push(...missed.map(({ removal }) => textOf(removal))) }
-  return { clock, network, groups: { g: group, other }, learnt, catchUp: new CatchUp(ports, log, { apply }) }
+  return { clock, network, groups: { g: group, other }, learnt, catchUp: new CatchUp(ports, removalLog, { apply }) }
 }
 
 describe('a node that catches up on missed removals', () => {

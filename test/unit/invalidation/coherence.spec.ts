@@ -94,11 +94,11 @@ describe('a process that resumes after a freeze', () => {
   it('can still report the removals from before a freeze of an hour', async () => {
     const { clock, coherence } = await wake(0)
     const [hour, before] = [3_600_000, announced(keys('before'))]
-    coherence.log.add(before)
+    coherence.removalLog.add(before)
     await clock.sleep(hour)
     await clock.advance(LEASE)
-    coherence.log.add(announced(keys('after')))
-    expect(coherence.log.missedIn(hour + LEASE).missed).to.include(before)
+    coherence.removalLog.add(announced(keys('after')))
+    expect(coherence.removalLog.missedIn(hour + LEASE).missed).to.include(before)
     coherence.stop()
   })
 

@@ -10,7 +10,7 @@ import { FakeGroup, FakeNetwork } from './fake-network.js'
 import type { Ports } from '../../../src/invalidation/ports.js'
 import type { Message } from '../../../src/rpc/messages/message.js'
 
-export interface Fixture extends Pick<Coherence, 'log' | 'broadcaster' | 'catchUp' | 'writer'> {
+export interface Fixture extends Pick<Coherence, 'removalLog' | 'broadcaster' | 'catchUp' | 'writer'> {
   clock: FakeClock
   network: FakeNetwork
   /** The group 'g'. */
