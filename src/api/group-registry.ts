@@ -1,7 +1,7 @@
 // Creates, reconfigures and closes the groups of a node.
 
 import { warnOfDifferences } from '../cluster/terms-watch.js'
-import { storeSettings, type Groups } from '../cluster/store-groups.js'
+import { ADOPTED, storeSettings, type Groups } from '../cluster/store-groups.js'
 import { AnyCodec } from '../store/codec/index.js'
 import { Usage } from '../usage/index.js'
 import { CacheGroup } from '../group/cache-group.js'
@@ -20,9 +20,6 @@ import type { Settings } from './settings.js'
 import type { WriteScopes } from './write-scope.js'
 import type { GroupOptions } from '../base/types/group.js'
 import type { NodeContext } from '../cluster/node-context.js'
-
-/** The settings that a store copies from the members that load a group. */
-const ADOPTED = ['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'hedge', 'codec'] as const
 
 /** The parts of a node that its groups use. */
 interface NodeParts extends Pick<NodeContext, 'events' | 'clock' | 'random' | 'log'> {

@@ -1,18 +1,11 @@
-// How a member announces its groups in its record: a digest for each name, then their terms, which are whether the
-// member loads the values, and the settings on which results depend.
+// How a member announces its groups in its record: a digest for each name, then their terms (term-fields.ts).
 
-import { uint32Bytes } from '../util/bytes.js'
-import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT, MAX_RECORD_BYTES, MAX_TIMEOUT } from '../util/constants.js'
+import { MAX_RECORD_BYTES } from '../util/constants.js'
 import { getOrInsert } from '../util/limits.js'
-import { hash32 } from '../ring/hash-ring.js'
 import { packTable, unpackTable } from './packed-table.js'
+import { BETWEEN, DIGEST_LENGTH, decodeTerms, digestOf, encodeTerms } from './term-fields.js'
 import type { GroupTerms } from '../group/peers.js'
 
-/**
- * Characters of a digest: 24 bits of the name's hash. A member that is taken to have a group by mistake says so when it
- * is asked.
- */
-const DIGEST_LENGTH = 4
 /** Up to this length, the terms are written out instead of compressed. */
 const MAX_PLAIN_LENGTH = 4_000
 /** Leaves room in the largest record for its other fields, including all its addresses. */
@@ -21,28 +14,10 @@ const MAX_LENGTH = MAX_RECORD_BYTES - 1_700
 /** Separators that occur in no digest. */
 const BEGIN = '!'
 const BEGIN_PACKED = '~'
-const BETWEEN = ','
 const END = ';'
 
-/** Stands for a time that a function computes for each value. */
-const BY_VALUE = 'f'
-const ONLY_NAMED = 'o'
-const NAMED_AND_MAKING = 'm'
-const PRIVATE_KEYS = 'p'
-const READS_PREVIOUS = 'r'
-const FORBIDS_FILLS = 'b'
 /** The terms of most groups. They are not written out. */
 const DEFAULT_TERMS = decodeTerms('')
-
-/** Shortens the name of a group or a format to DIGEST_LENGTH characters. */
-export function digestOf (name: string): string {
-  return uint32Bytes(hash32(name)).subarray(1).toString('base64url')
-}
-
-/** A format's name as it is in the terms of other members. */
-export function announcedFormat (format: string): string {
-  return format === DEFAULT_FORMAT ? format : digestOf(format)
-}
 
 /**
  * Encodes groups for a member's record, whatever their order. If they are too many, it leaves out their terms.
@@ -90,66 +65,4 @@ export function decodeGroups (text: string): Map<string, GroupTerms | undefined>
     if (fields !== undefined) groups.set(digest, getOrInsert(decoded, fields, () => decodeTerms(fields)))
   }
   return groups
-}
-
-/** A default is an empty field. @returns '' if all fields are defaults */
-function encodeTerms (terms: GroupTerms): string {
-  const fields = [
-    terms.hasLoader ? terms.memoized?.[0] ?? '' : 'n',
-    terms.ttl === Infinity ? '' : terms.ttl,
-    encodeTime(terms.staleWhileRevalidate),
-    encodeTime(terms.staleIfError),
-    terms.format === DEFAULT_FORMAT ? '' : digestOf(terms.format),
-    terms.copies === 1 ? '' : terms.copies,
-    terms.loadTimeout === DEFAULT_LOAD_TIMEOUT ? '' : terms.loadTimeout ?? '',
-    terms.isOnlyNamed !== true ? '' : terms.makesValues === true ? NAMED_AND_MAKING : ONLY_NAMED,
-    terms.hedge ?? '',
-    terms.privateKeys === true && terms.memoized === undefined ? PRIVATE_KEYS : '',
-    terms.readsPrevious === true ? READS_PREVIOUS : '',
-    terms.forbidsFills === true ? FORBIDS_FILLS : ''
-  ]
-  const count = fields.findLastIndex(field => field !== '') + 1
-  return fields.slice(0, count).join(BETWEEN)
-}
-
-function decodeTerms (fields: string): GroupTerms {
-  const [
-    loader, ttl, staleWhileRevalidate, staleIfError, format = '', copies, timeout, named, hedge, privacy, previous,
-    fills
-  ] = fields.split(BETWEEN)
-  const memoized = (['arguments', 'custom'] as const).find(keys => keys[0] === loader)
-  return {
-    hasLoader: loader !== 'n',
-    ...memoized && { memoized },
-    ttl: decodeNumber(ttl, Infinity),
-    staleWhileRevalidate: decodeTime(staleWhileRevalidate),
-    staleIfError: decodeTime(staleIfError),
-    format: format === '' ? DEFAULT_FORMAT : format,
-    copies: copies === '2' ? 2 : 1,
-    ...isDelay(timeout) && { loadTimeout: Number(timeout) },
-    ...isDelay(hedge) && { hedge: Number(hedge) },
-    ...hedge === 'false' && { hedge: false },
-    ...(privacy === PRIVATE_KEYS || memoized !== undefined) && { privateKeys: true },
-    ...previous === READS_PREVIOUS && { readsPrevious: true },
-    ...fills === FORBIDS_FILLS && { forbidsFills: true },
-    ...named === ONLY_NAMED && { isOnlyNamed: true },
-    ...named === NAMED_AND_MAKING && { isOnlyNamed: true, makesValues: true }
-  }
-}
-
-function isDelay (text: string | undefined): boolean {
-  return Number(text) >= 1 && Number(text) <= MAX_TIMEOUT
-}
-
-function encodeTime (time: GroupTerms['staleIfError']): string | number {
-  return time === 'by value' ? BY_VALUE : time === 0 ? '' : time
-}
-
-function decodeTime (text: string | undefined): GroupTerms['staleIfError'] {
-  return text === BY_VALUE ? 'by value' : decodeNumber(text, 0)
-}
-
-/** Newer members may write more than is understood here. */
-function decodeNumber (text: string | undefined, fallback: number): number {
-  return text !== '' && Number(text) >= 0 ? Number(text) : fallback
 }

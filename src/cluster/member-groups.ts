@@ -1,6 +1,7 @@
 // Which groups another member has: what it announces, corrected by what it answers when it is asked.
 
-import { decodeGroups, digestOf } from './group-terms.js'
+import { decodeGroups } from './group-terms.js'
+import { digestOf } from './term-fields.js'
 import type { GroupTerms } from '../group/peers.js'
 import type { MemberRecord } from '../membership/member-record.js'
 

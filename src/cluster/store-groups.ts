@@ -4,13 +4,18 @@
 import { AnyCodec } from '../store/codec/index.js'
 import { groupSettings, type GroupSettings } from '../group/settings.js'
 import { DEFAULT_FORMAT } from '../util/constants.js'
-import { announcedFormat, encodeGroups } from './group-terms.js'
+import { encodeGroups } from './group-terms.js'
+import { announcedFormat } from './term-fields.js'
 import type { LastTerms } from './group-ring.js'
 import type { View } from './view.js'
 
 /** More groups than a service has. Beyond this, the store answers that it lacks the group. */
 const MAX_GROUPS = 10_000
 const NO_TERMS: LastTerms = { hasLoader: false, ttl: Infinity, staleWhileRevalidate: 0, staleIfError: 0, copies: 1 }
+
+/** The settings that a store copies from the members that load a group. */
+export const ADOPTED =
+  ['ttl', 'staleWhileRevalidate', 'staleIfError', 'copies', 'loadTimeout', 'hedge', 'codec'] as const
 
 /** A node's groups by name. In a store, `get` creates a missing group. */
 export class Groups<G> extends Map<string, G> {

@@ -1,7 +1,7 @@
 // Warns once for each group whose settings differ between members.
 
 import { show } from '../base/errors.js'
-import { announcedFormat } from './group-terms.js'
+import { announcedFormat } from './term-fields.js'
 import type { GroupTerms } from '../group/peers.js'
 import type { View } from './view.js'
 import type { Warn } from '../util/warnings.js'
