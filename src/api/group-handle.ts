@@ -1,44 +1,35 @@
 // A group as its users see it: checks their arguments, and passes the work to the read path or the cluster.
 
-import { AsyncResource } from 'node:async_hooks'
 import { inspect } from 'node:util'
 import { GET, GET_MANY, traced, tracedRemoval, type GetTrace } from '../base/tracing.js'
 import { Batch, getOne, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/gets/batch.js'
-import { currentDependencies, noteRead, noteWritten } from '../group/tags/dependencies.js'
-import { jittered } from '../group/loads/load-run.js'
-import { limitedTags } from '../group/tags/limit.js'
+import { currentDependencies, noteWritten } from '../group/tags/dependencies.js'
 import { KeyListing } from '../group/gets/list-keys.js'
 import { ageOf, locate } from '../group/gets/locate.js'
-import { unstoredValue, untilOwnerIsCurrent } from '../group/gets/own-writes.js'
+import { peek } from '../group/gets/peek.js'
 import { MISS } from '../store/group-store.js'
-import { abortReason, untilAborted } from '../util/abort-signal.js'
-import { MakerCaller } from '../util/caller.js'
-import { within } from '../util/clock.js'
+import { untilAborted } from '../util/abort-signal.js'
 import { detached } from '../util/strings.js'
 import { contextOption, inferenceOfClosure, warnOfInference } from '../base/context-option.js'
 import { show } from '../base/errors.js'
 import { removalOf, type Removal } from '../base/removal.js'
-import {
-  checkKey, durationOption, lifetime, lifetimeOption, oneOf, optionsObject, refuseKey, signalOption,
-  tagOption, tagsOption
-} from '../base/validation.js'
+import { checkKey, lifetime, oneOf, optionsObject, refuseKey, tagOption, tagsOption } from '../base/validation.js'
 import { finishCall } from './call.js'
+import { SET_OPTIONS, checkKeys, checkOptions, valueOptions, waitOptions } from './call-options.js'
+import { claim } from './claims.js'
+import { getEntry, has } from './freshness.js'
 import { checkCallKey, isCallKey, spellingsOf } from './memoize-key.js'
+import { setMany } from './set-many.js'
 import { getUnshared } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker } from '../group/turns/offer.js'
 import type { MemoizedFunction } from '../group/settings.js'
 import type { Bulk } from '../invalidation/writes/bulk-sets.js'
-import type { Turn } from '../rpc/turns.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
 } from '../base/types/group.js'
 import type { Verifier } from './verifier.js'
 import type { WriteScopes } from './write-scope.js'
-
-/** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
-const AGE_PATIENCE = 1_000
-const SET_OPTIONS = ['ttl', 'tags', 'wait', 'signal'] as const
 
 type MakerOf<V> = () => Maker<V> | Promise<Maker<V>>
 
@@ -82,11 +73,11 @@ export class GroupHandle<V> implements Group<V> {
       const { reader, clock } = this.#group
       return this.peek(key) ?? await new Batch(reader, [key], 'value', { counted }).run(undefined, clock.now()) as V
     },
-    claim: (key: string, options?: GetOptions) => this.#claim(key, options, { counted: 'nothing' }),
+    claim: (key: string, options?: GetOptions) => claim(this.#group, this.#host, key, options, { counted: 'nothing' }),
     /** Asks in this tick, so it may not see the removals of this process that are in progress. */
     has: async (key: string): Promise<boolean> => ((await ageOf(this.#group, key))?.ttl ?? 0) > 0,
     setMany: (entries: ReadonlyMap<string, V>, options: SetOptions, ttlOf: (key: string) => number | undefined) =>
-      this.#setMany(entries, options, ttlOf),
+      setMany(this.#group, this.#set.bind(this), entries, options, ttlOf),
     countMiss: (): void => { this.#group.times.emptyGets++ }
   }
 
@@ -177,44 +168,12 @@ export class GroupHandle<V> implements Group<V> {
     }, { group: this.name, keys })
   }
 
-  async getEntry (key: string, options?: GetOptions): Promise<{ value: V, age: number, ttl: number | undefined }> {
-    checkKey(key, this.#group)
-    const group = this.#group
-    const { clock } = group
-    const begunAt = clock.now()
-    // Ask for the age first. Otherwise:
-    // 1. The get returns a stale value.
-    // 2. The owner reloads it.
-    // 3. The owner reports the age of the new value, so the stale one seems young.
-    const before = group.mayAnswerStale ? ageOf(group, key) : undefined
-    const report: GetReport = {}
-    const value = await this.#getReported(key, options, report)
-    const foundAt = clock.now()
-    const isFresh = report.found !== 'stale'
-    // the value has arrived, so wait only briefly for an owner that hangs
-    const left = begunAt + durationOption('timeout', options?.timeout, Infinity, 0) - foundAt
-    const asking = isFresh ? ageOf(group, key) : Promise.resolve(before)
-    const patience = Math.max(0, Math.min(AGE_PATIENCE, left))
-    const known = await untilAborted(options?.signal, within(clock, patience, asking, () => undefined))
-    // a value of unknown age counts as stale
-    const ttl = isFresh ? known?.ttl ?? 0 : 0
-    return { value, age: Math.max(known?.age ?? 0, clock.now() - foundAt), ttl: ttl === Infinity ? undefined : ttl }
+  getEntry (key: string, options?: GetOptions): Promise<{ value: V, age: number, ttl: number | undefined }> {
+    return getEntry(this.#group, key, options, report => this.#getReported(key, options, report))
   }
 
-  async has (key: string): Promise<boolean> {
-    checkKey(key, this.#group)
-    const group = this.#group
-    group.checkOpen()
-    const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined
-    if (current !== undefined && !await current) return false
-    const known = await ageOf(group, key)
-    if (known !== undefined) return known.ttl > 0
-    // a get also finds a value whose owner cannot be asked. But it would run a loader, even one whose announcement has
-    // not arrived yet
-    if (group.hasLoader || group.ring.mayLoad().length > 0) return false
-    const report: GetReport = {}
-    await this.#getReported(key, undefined, report)
-    return report.found === 'fresh'
+  has (key: string): Promise<boolean> {
+    return has(this.#group, key, report => this.#getReported(key, undefined, report))
   }
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {
@@ -289,79 +248,12 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   claim (key: string, options?: GetOptions): Promise<{ value: V } | Claim<V>> {
-    return this.#claim(key, options)
-  }
-
-  async #claim (key: string, options?: GetOptions, report?: GetReport): Promise<{ value: V } | Claim<V>> {
-    checkKey(key, this.#group)
-    const wait = waitOptions(options)
-    const group = this.#group
-    group.checkOpen()
-    this.#host.onMake()
-    const now = group.clock.now()
-    const isCounted = report?.counted !== 'nothing'
-    const held = unstoredValue(group, key) ?? group.memory.describe(key, now, 'fresh')
-    if (typeof held === 'object' && held.ttl > 0) {
-      return { value: (isCounted ? group.reader.lookUp(key, now, currentDependencies()) : this.peek(key)) as V }
-    }
-    if (isCounted) group.counts.gets++
-    let claim: Claim<V> | undefined
-    const { isInWrite } = this
-    const caller = new MakerCaller()
-    const hold = (turn: Turn): void => { claim = this.#claimOf(key, turn, isInWrite, caller) }
-    const batch = new Batch(group.reader, [key], 'value', report, { purpose: 'lock', hold })
-    const value = await batch.run(wait, now) as V
-    return claim ?? { value }
-  }
-
-  #claimOf (key: string, turn: Turn, isOfWrite: boolean, caller: MakerCaller): Claim<V> {
-    const { encoder, clock, settings, reads } = this.#group
-    let isOver = false
-    /** @returns whether the claim was still open */
-    const end = (): boolean => {
-      const wasOpen = !isOver
-      isOver = true
-      clock.clearTimeout(timer)
-      return wasOpen
-    }
-    const release = (): void => { if (end()) turn.release() }
-    // another member times its turns itself
-    const timer = turn.grantor === undefined ? clock.setTimeout(release, settings.loadTimeout) : undefined
-    return {
-      set: async (value, options = {}) => {
-        checkOptions(options, SET_OPTIONS)
-        const made = { bytes: encoder.encode(key, value), ...this.#valueOptions(key, options), format: encoder.format }
-        noteWritten(reads, made.tags)
-        // the value may have been made from uncommitted rows, or through another request's connection
-        if (isOfWrite || this.isInWrite || caller.isInLateCall || new MakerCaller().isInLateCall) release()
-        return end() && await untilAborted(options.signal, Promise.resolve(turn.settle(made))) !== 'no'
-      },
-      release
-    }
+    return claim(this.#group, this.#host, key, options)
   }
 
   peek (key: string): V | undefined {
     checkKey(key, this.#group)
-    const group = this.#group
-    const { memory } = group
-    const now = group.clock.now()
-    const unstored = unstoredValue(group, key)
-    const dependencies = currentDependencies()
-    if (dependencies !== undefined) {
-      const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
-      noteRead(group.reads, dependencies, held === 'overtaken' ? undefined : held)
-    }
-    if (unstored === 'overtaken') return undefined
-    if (unstored !== undefined) return group.decode(key, unstored)
-    const value = memory.peekDecoded(key, now)
-    if (value !== MISS) return value
-    const entry = memory.peek(key, now, 'servable')
-    if (entry !== undefined) return group.decode(key, entry)
-    // a replica counts while the owner cannot have finished a removal without this member
-    const replica = memory.peek(key, now, 'replica')
-    const { lease } = replica ?? {}
-    const isValid = lease !== undefined && now < lease.notifiedUntil && lease.peer === group.ring.owner(key)
-    return replica !== undefined && isValid ? group.decode(key, replica) : undefined
+    return peek(this.#group, key)
   }
 
   // ---- changing ----
@@ -375,7 +267,7 @@ export class GroupHandle<V> implements Group<V> {
     checkKey(key, this.#group)
     checkOptions(options, SET_OPTIONS)
     const { name: group, encoder, peers } = this.#group
-    const { ttl, tags } = this.#valueOptions(key, options)
+    const { ttl, tags } = valueOptions(this.#group, key, options)
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
     this.#group.checkOpen()
     this.#host.onMake()
@@ -390,52 +282,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
-    return this.#setMany(entries, options)
-  }
-
-  /** @param ttlOf - gives each value a ttl of its own, when its set begins */
-  async #setMany (
-    entries: Iterable<readonly [string, V]>, options: SetOptions = {}, ttlOf?: (key: string) => number | undefined
-  ): Promise<void> {
-    if (
-      typeof (entries as Partial<Iterable<unknown>> | null | undefined)?.[Symbol.iterator] !== 'function' ||
-      typeof entries === 'string'
-    ) {
-      refuseKey('entries', 'pairs of key and value, such as a Map', entries, this.#group)
-    }
-    // if a key occurs twice, its last value counts
-    const all = new Map<string, V>()
-    for (const entry of entries) {
-      const isPair = Array.isArray(entry) && entry.length === 2
-      if (!isPair) refuseKey('entries', 'pairs of key and value', entry, this.#group)
-      checkKey(entry[0], this.#group)
-      all.set(entry[0], entry[1])
-    }
-    const failures = new Map<string, unknown>()
-    const { name: group, peers, round, clock } = this.#group
-    checkOptions(options, SET_OPTIONS)
-    const shared = { ...options, tags: limitedTags(group, tagsOption('tags', options.tags)) }
-    const optionsOf = (key: string): SetOptions => ttlOf === undefined ? shared : { ...shared, ttl: ttlOf(key) }
-    const bulk: Bulk = {
-      group,
-      tags: shared.tags,
-      keys: new Set(all.keys()),
-      calledAt: clock.now(),
-      set: key =>
-        this.#set(key, all.get(key) as V, optionsOf(key), bulk).catch((err: unknown) => failures.set(key, err)),
-      setEarly: AsyncResource.bind((key: string) => bulk.set(key)),
-      giveWay: () => round.giveWay(clock.now())
-    }
-    await peers.removals.setMany(bulk)
-    for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
-  }
-
-  /** Takes the ttl and tags of a value that is set from the options. */
-  #valueOptions (key: string, { ttl, tags }: SetOptions): { ttl: number; tags: string[] } {
-    return {
-      ttl: jittered(lifetimeOption('ttl', ttl, this.#group.defaultTtl(key)), this.#group.host.random()),
-      tags: limitedTags(this.name, tagsOption('tags', tags))
-    }
+    return setMany(this.#group, this.#set.bind(this), entries, options)
   }
 
   async remove (key: string, options?: SignalOptions): Promise<void> {
@@ -533,22 +380,4 @@ export class GroupHandle<V> implements Group<V> {
   [inspect.custom] (): string {
     return `Group { name: ${show(this.name)}, items: ${this.stats().items} }`
   }
-}
-
-/** @throws the reason of a signal that is aborted already */
-export function checkOptions<T extends SignalOptions> (options: T, known: ReadonlyArray<keyof T & string>): void {
-  const signal = signalOption(optionsObject('options', options, known).signal)
-  if (signal?.aborted === true) throw abortReason(signal)
-}
-
-/** Checks the options of a get, and converts its timeout to milliseconds. @param more - other options of the call */
-function waitOptions (options?: GetOptions, more?: ReadonlyArray<keyof GetOrSetOptions>): WaitOptions | undefined {
-  if (options === undefined) return undefined
-  checkOptions<GetOrSetOptions>(options, ['signal', 'timeout', ...more ?? []])
-  const { signal, timeout } = options
-  return { signal, timeout: timeout === undefined ? undefined : durationOption('timeout', timeout, 0, 0) }
-}
-
-function checkKeys<V> (keys: unknown, group: CacheGroup<V>): asserts keys is readonly unknown[] {
-  if (!Array.isArray(keys)) refuseKey('keys', 'an array of strings', keys, group)
 }

@@ -1,0 +1,43 @@
+// Checks the options and the lists of keys that a group's methods are called with.
+
+import { jittered } from '../group/loads/load-run.js'
+import { limitedTags } from '../group/tags/limit.js'
+import { abortReason } from '../util/abort-signal.js'
+import {
+  durationOption, lifetimeOption, optionsObject, refuseKey, signalOption, tagsOption
+} from '../base/validation.js'
+import type { CacheGroup } from '../group/cache-group.js'
+import type { WaitOptions } from '../group/gets/batch.js'
+import type { GetOptions, GetOrSetOptions, SetOptions, SignalOptions } from '../base/types/group.js'
+
+export const SET_OPTIONS = ['ttl', 'tags', 'wait', 'signal'] as const
+
+/** @throws the reason of a signal that is aborted already */
+export function checkOptions<T extends SignalOptions> (options: T, known: ReadonlyArray<keyof T & string>): void {
+  const signal = signalOption(optionsObject('options', options, known).signal)
+  if (signal?.aborted === true) throw abortReason(signal)
+}
+
+/** Checks the options of a get, and converts its timeout to milliseconds. @param more - other options of the call */
+export function waitOptions (
+  options?: GetOptions, more?: ReadonlyArray<keyof GetOrSetOptions>
+): WaitOptions | undefined {
+  if (options === undefined) return undefined
+  checkOptions<GetOrSetOptions>(options, ['signal', 'timeout', ...more ?? []])
+  const { signal, timeout } = options
+  return { signal, timeout: timeout === undefined ? undefined : durationOption('timeout', timeout, 0, 0) }
+}
+
+/** Takes the ttl and tags of a value that is set from the options. */
+export function valueOptions<V> (
+  group: CacheGroup<V>, key: string, { ttl, tags }: SetOptions
+): { ttl: number, tags: string[] } {
+  return {
+    ttl: jittered(lifetimeOption('ttl', ttl, group.defaultTtl(key)), group.host.random()),
+    tags: limitedTags(group.name, tagsOption('tags', tags))
+  }
+}
+
+export function checkKeys<V> (keys: unknown, group: CacheGroup<V>): asserts keys is readonly unknown[] {
+  if (!Array.isArray(keys)) refuseKey('keys', 'an array of strings', keys, group)
+}

@@ -1,0 +1,75 @@
+// A claim is a turn that the application holds: it ends with a value, with a release, or after `loadTimeout`.
+
+import { Batch, type GetReport } from '../group/gets/batch.js'
+import { unstoredValue } from '../group/gets/own-writes.js'
+import { peek } from '../group/gets/peek.js'
+import { currentDependencies, noteWritten } from '../group/tags/dependencies.js'
+import { untilAborted } from '../util/abort-signal.js'
+import { MakerCaller } from '../util/caller.js'
+import { checkKey } from '../base/validation.js'
+import { SET_OPTIONS, checkOptions, valueOptions, waitOptions } from './call-options.js'
+import type { CacheGroup } from '../group/cache-group.js'
+import type { Turn } from '../rpc/turns.js'
+import type { Claim, GetOptions } from '../base/types/group.js'
+import type { WriteScopes } from './write-scope.js'
+
+interface ClaimHost {
+  writes: Pick<WriteScopes, 'position'>
+  onMake: () => void
+}
+
+/** See {@link Group.claim}. */
+export async function claim<V> (
+  group: CacheGroup<V>, host: ClaimHost, key: string, options?: GetOptions, report?: GetReport
+): Promise<{ value: V } | Claim<V>> {
+  checkKey(key, group)
+  const wait = waitOptions(options)
+  group.checkOpen()
+  host.onMake()
+  const now = group.clock.now()
+  const isCounted = report?.counted !== 'nothing'
+  const held = unstoredValue(group, key) ?? group.memory.describe(key, now, 'fresh')
+  if (typeof held === 'object' && held.ttl > 0) {
+    return { value: (isCounted ? group.reader.lookUp(key, now, currentDependencies()) : peek(group, key)) as V }
+  }
+  if (isCounted) group.counts.gets++
+  let granted: Claim<V> | undefined
+  const isOfWrite = isInWrite(host)
+  const caller = new MakerCaller()
+  const hold = (turn: Turn): void => { granted = claimOf(group, host, key, turn, isOfWrite, caller) }
+  const batch = new Batch(group.reader, [key], 'value', report, { purpose: 'lock', hold })
+  const value = await batch.run(wait, now) as V
+  return granted ?? { value }
+}
+
+function claimOf<V> (
+  group: CacheGroup<V>, host: ClaimHost, key: string, turn: Turn, isOfWrite: boolean, caller: MakerCaller
+): Claim<V> {
+  const { encoder, clock, settings, reads } = group
+  let isOver = false
+  /** @returns whether the claim was still open */
+  const end = (): boolean => {
+    const wasOpen = !isOver
+    isOver = true
+    clock.clearTimeout(timer)
+    return wasOpen
+  }
+  const release = (): void => { if (end()) turn.release() }
+  // another member times its turns itself
+  const timer = turn.grantor === undefined ? clock.setTimeout(release, settings.loadTimeout) : undefined
+  return {
+    set: async (value, options = {}) => {
+      checkOptions(options, SET_OPTIONS)
+      const made = { bytes: encoder.encode(key, value), ...valueOptions(group, key, options), format: encoder.format }
+      noteWritten(reads, made.tags)
+      // the value may have been made from uncommitted rows, or through another request's connection
+      if (isOfWrite || isInWrite(host) || caller.isInLateCall || new MakerCaller().isInLateCall) release()
+      return end() && await untilAborted(options.signal, Promise.resolve(turn.settle(made))) !== 'no'
+    },
+    release
+  }
+}
+
+function isInWrite ({ writes }: ClaimHost): boolean {
+  return writes.position !== undefined
+}

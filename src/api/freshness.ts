@@ -1,0 +1,58 @@
+// The calls that need to know how fresh a value is, which only its owner can say: `getEntry` and `has`.
+
+import { ageOf } from '../group/gets/locate.js'
+import { unstoredValue, untilOwnerIsCurrent } from '../group/gets/own-writes.js'
+import { untilAborted } from '../util/abort-signal.js'
+import { within } from '../util/clock.js'
+import { checkKey, durationOption } from '../base/validation.js'
+import type { GetReport } from '../group/gets/batch.js'
+import type { GroupState } from '../group/group-state.js'
+import type { GetOptions } from '../base/types/group.js'
+
+/** Milliseconds that `getEntry` waits for the owner to say how old a value is. */
+const AGE_TIMEOUT = 1_000
+
+/** Gets the key, and fills in `report`. */
+type Get<V> = (report: GetReport) => Promise<V>
+
+/** See {@link Group.getEntry}. */
+export async function getEntry<V> (
+  group: GroupState<V>, key: string, options: GetOptions | undefined, get: Get<V>
+): Promise<{ value: V, age: number, ttl: number | undefined }> {
+  checkKey(key, group)
+  const { clock } = group
+  const begunAt = clock.now()
+  // Ask for the age first. Otherwise:
+  // 1. The get returns a stale value.
+  // 2. The owner reloads it.
+  // 3. The owner reports the age of the new value, so the stale one seems young.
+  const before = group.mayAnswerStale ? ageOf(group, key) : undefined
+  const report: GetReport = {}
+  const value = await get(report)
+  const foundAt = clock.now()
+  const isFresh = report.found !== 'stale'
+  // the value has arrived, so wait only briefly for an owner that hangs
+  const left = begunAt + durationOption('timeout', options?.timeout, Infinity, 0) - foundAt
+  const asking = isFresh ? ageOf(group, key) : Promise.resolve(before)
+  const patience = Math.max(0, Math.min(AGE_TIMEOUT, left))
+  const known = await untilAborted(options?.signal, within(clock, patience, asking, () => undefined))
+  // a value of unknown age counts as stale
+  const ttl = isFresh ? known?.ttl ?? 0 : 0
+  return { value, age: Math.max(known?.age ?? 0, clock.now() - foundAt), ttl: ttl === Infinity ? undefined : ttl }
+}
+
+/** See {@link Group.has}. */
+export async function has<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
+  checkKey(key, group)
+  group.checkOpen()
+  const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined
+  if (current !== undefined && !await current) return false
+  const known = await ageOf(group, key)
+  if (known !== undefined) return known.ttl > 0
+  // a get also finds a value whose owner cannot be asked. But it would run a loader, even one whose announcement has
+  // not arrived yet
+  if (group.hasLoader || group.ring.mayLoad().length > 0) return false
+  const report: GetReport = {}
+  await get(report)
+  return report.found === 'fresh'
+}

@@ -1,0 +1,29 @@
+// Reads a value from this member's memory alone, without counting a get.
+
+import { MISS } from '../../store/group-store.js'
+import { currentDependencies, noteRead } from '../tags/dependencies.js'
+import { unstoredValue } from './own-writes.js'
+import type { GroupState } from '../group-state.js'
+
+/** See {@link Group.peek}. */
+export function peek<V> (group: GroupState<V>, key: string): V | undefined {
+  const { memory } = group
+  const now = group.clock.now()
+  const unstored = unstoredValue(group, key)
+  const dependencies = currentDependencies()
+  if (dependencies !== undefined) {
+    const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
+    noteRead(group.reads, dependencies, held === 'overtaken' ? undefined : held)
+  }
+  if (unstored === 'overtaken') return undefined
+  if (unstored !== undefined) return group.decode(key, unstored)
+  const value = memory.peekDecoded(key, now)
+  if (value !== MISS) return value
+  const entry = memory.peek(key, now, 'servable')
+  if (entry !== undefined) return group.decode(key, entry)
+  // a replica counts while the owner cannot have finished a removal without this member
+  const replica = memory.peek(key, now, 'replica')
+  const { lease } = replica ?? {}
+  const isValid = lease !== undefined && now < lease.notifiedUntil && lease.peer === group.ring.owner(key)
+  return replica !== undefined && isValid ? group.decode(key, replica) : undefined
+}
