@@ -203,7 +203,7 @@ export class GroupHandle<V> implements Group<V> {
     const makerOf = (): Maker<V> => {
       const make: Maker<V>['make'] = loadContext => load(loadContext)
       this.#host.onMake()
-      this.#group.noteClosure(load)
+      this.#group.previousReaders.noteClosure(load)
       return {
         ttl: options?.ttl === undefined ? this.#group.defaultTtl(key) : lifetime('ttl', options.ttl),
         tags: tagsOption('tags', options?.tags),

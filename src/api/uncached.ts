@@ -9,6 +9,7 @@ import { currentDependencies, noteRead } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { MakerCaller } from '../util/caller.js'
 import { within } from '../util/clock.js'
+import { decodeResult } from '../group/decode-result.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { WaitOptions } from '../group/gets/batch.js'
 import type { GroupState } from '../group/group-state.js'
@@ -83,7 +84,7 @@ export function getUnshared<V> (
     const cached = cachedValues === 'none' ? undefined : await findCached(group, key)
     if (cached !== undefined && (cachedValues === 'all' || cached.tags.length === 0)) {
       noteRead(group.reads, dependencies, cached)
-      return group.decode(key, cached)
+      return decodeResult(group, key, cached)
     }
     onMake?.()
     try {

@@ -1,18 +1,17 @@
 // What all parts of a group's read path share: its settings, its store, its two tables of flights and its counters.
 
 import { NotStartedError, type Logger } from '@libp2p/interface'
-import {
-  CodecError, PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit
-} from '../base/errors.js'
+import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.js'
 import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
 import { GroupStore } from '../store/group-store.js'
-import { DEFAULT_HEDGE, MAX_ASKED, UNSET_TTL } from '../util/constants.js'
+import { MAX_ASKED, UNSET_TTL } from '../util/constants.js'
 import { MOMENT } from '../util/time-windows.js'
-import { mayReadPrevious, sourceOf } from '../util/source-text.js'
 import { CycleDetector } from './loads/cycle-detector.js'
 import { Encoder } from './encoder.js'
-import { Flights, NOTHING, type Flight, type FlightResult } from './flights.js'
+import { Flights, type Flight, type FlightResult } from './flights.js'
+import { Hedging } from './hedging.js'
+import { PreviousReaders } from './previous-readers.js'
 import { Reads } from './tags/reads.js'
 import { Round } from './round.js'
 import type { Member } from '../base/types/group.js'
@@ -51,9 +50,6 @@ interface GroupHost {
   readonly onStale?: ((stale: StaleAnswers | undefined) => void) | undefined
 }
 
-/** By default, a get waits for a stalled member for at least this many typical loads, so expensive loads run once. */
-const HEDGE_LOADS = 10
-
 export class GroupState<V> {
   readonly name: string
   readonly settings: GroupSettings<V>
@@ -78,6 +74,8 @@ export class GroupState<V> {
   readonly abortedRuns = new Set<(reason: Error) => void>()
   declare readonly transfer: TransferHooks
   readonly cycles: CycleDetector
+  readonly hedging: Hedging = new Hedging(this)
+  readonly previousReaders: PreviousReaders
   readonly reads: Reads
   readonly round: Round
   /** See {@link GroupStats}. */
@@ -105,8 +103,6 @@ export class GroupState<V> {
   isEnded = false
   /** A caller of this node has offered to make a value; see {@link GroupTerms.forbidsFills}. */
   protected hasMakers = false
-  private hasSeenClosure = false
-  private hasClosureWithPrevious = false
 
   constructor (name: string, settings: GroupSettings<V>, peers: Peers, host: GroupHost) {
     this.name = name
@@ -117,6 +113,7 @@ export class GroupState<V> {
     this.clock = host.clock
     this.encoder = new Encoder(name, settings)
     this.cycles = new CycleDetector(this)
+    this.previousReaders = new PreviousReaders(settings, () => { host.onTerms?.() })
     this.reads = new Reads(name)
     this.round = new Round(host.clock)
     this.memory = new GroupStore({
@@ -124,7 +121,7 @@ export class GroupState<V> {
       clock: host.clock,
       node: host.memory,
       fence: peers.fence,
-      keepsExpired: () => this.readsPrevious || this.ring.readsPrevious,
+      keepsExpired: () => this.previousReaders.mayExist || this.ring.readsPrevious,
       onOutlived: (hash, until) => { if (!this.hasLoader) peers.evicted.add(name, hash, until, host.clock.now()) },
       onOwned: key => { this.transfer.stored(key) },
       onTooLarge: bytes => { this.times.wasTooLarge(bytes, host.clock.now()) },
@@ -177,22 +174,6 @@ export class GroupState<V> {
 
   get hasPrivateKeys (): boolean {
     return this.settings.privateKeys || this.ring.hasPrivateKeys
-  }
-
-  /** See {@link GroupTerms.readsPrevious}. */
-  get readsPrevious (): boolean {
-    return this.hasClosureWithPrevious || (!this.isMemoized && this.settings.readsPrevious)
-  }
-
-  /** Call this before a closure of `getOrSet` makes a value. */
-  noteClosure (closure: (...args: never[]) => unknown): void {
-    // Reading the closure's source text costs 3 % of a miss. A closure without named parameters takes the context only
-    // if it is a wrapper, and then the group's first closure is one too.
-    if (this.readsPrevious || (closure.length === 0 && this.hasSeenClosure)) return
-    this.hasSeenClosure = true
-    if (!mayReadPrevious(sourceOf(closure), 0)) return
-    this.hasClosureWithPrevious = true
-    this.host.onTerms?.()
   }
 
   /** Call this before a caller offers to make a value. */
@@ -255,45 +236,6 @@ export class GroupState<V> {
     return this.ring.owner(key) === this.peers.self
   }
 
-  /** The member that follows `member` in a key's order; the key's owner if `member` is not in that order. */
-  after (key: string, member: string): string | undefined {
-    const order = this.ring.owners(key, MAX_ASKED + 1)
-    return order[order.indexOf(member) + 1]
-  }
-
-  /** The member that answers when `member` cannot: its successor, or the new owner if the ring has changed. */
-  inPlaceOf (key: string, member: string): string | undefined {
-    const owner = this.ring.owner(key)
-    return owner === member ? this.after(key, member) : owner
-  }
-
-  /**
-   * Calls `onStall` once if another member shows no sign of life for as long as the option `hedge` allows.
-   * @returns a function that ends the wait, unless nothing is watched
-   */
-  whenStalled (member: string, onStall: () => void): (() => void) | undefined {
-    const delay = this.hedgeDelay
-    return delay === Infinity ? undefined : this.peers.network.peer(member).stalls.watch(delay, onStall)
-  }
-
-  /** Milliseconds; Infinity for `hedge: false`. */
-  get hedgeDelay (): number {
-    const { hedge = Math.max(DEFAULT_HEDGE, HEDGE_LOADS * this.times.typical) } = this.settings
-    return hedge === false ? Infinity : hedge
-  }
-
-  /** Whether a get ends with a miss if the key's owner has stalled, and no other member has the value. */
-  missesIfStalled (key: string): boolean {
-    return typeof this.settings.hedge === 'number' && !this.hasLoader && this.ring.loadedUnder(key) === undefined
-  }
-
-  /** Waits for a member's answer, unless the member stalls first. */
-  unlessStalled<T> (member: string, answer: Promise<T>): Promise<T | 'stalled'> {
-    return new Promise((resolve, reject) => {
-      void answer.then(resolve, reject).then(this.whenStalled(member, () => { resolve('stalled') }))
-    })
-  }
-
   /**
    * Call this after a miss. If this process was frozen until a moment ago, it first has to ask the others which
    * removals it missed. That detaches all flights at once, because no caller may join them now.
@@ -310,21 +252,6 @@ export class GroupState<V> {
     const held = this.memory.peek(flight.key, now, 'fresh')
     if (held !== undefined) flight.settle(held)
     return !flight.isOver
-  }
-
-  /** The value of a result, for one caller. @throws CodecError */
-  decode (key: string, result: FlightResult): V {
-    const { decoded } = result
-    if (decoded !== undefined) {
-      result.decoded = undefined
-      return decoded as V
-    }
-    try {
-      return result === NOTHING ? undefined as V : this.memory.decode(key, result.bytes, result.id)
-    } catch (cause) {
-      this.memory.remove(key)
-      throw new CodecError({ action: 'decode', ...this.subject(key), cause })
-    }
   }
 
   /** @throws NotStartedError */

@@ -15,6 +15,7 @@ import { NOTHING, wasCached, type FlightResult, type Waiter } from '../flights.j
 import { GetFlight } from './get-flight.js'
 import { Unshared } from '../turns/makers.js'
 import { MakeOffer, contextOf, type Candidate, type Taker } from '../turns/offer.js'
+import { decodeResult } from '../decode-result.js'
 import type { SignalOptions } from '../../base/types/group.js'
 import type { GetTrace } from '../../base/tracing.js'
 import type { Enter } from '../../util/outside.js'
@@ -288,7 +289,7 @@ export class Batch<V> {
         this.report.isRenewable = result.isRenewable
       }
       try {
-        this.values[index] = this.group.decode(this.keys[index] as string, result)
+        this.values[index] = decodeResult(this.group, this.keys[index] as string, result)
       } catch (err) {
         this.fail(index, err)
       }

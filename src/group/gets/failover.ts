@@ -5,6 +5,7 @@ import { GroupNotFoundError, OverloadedError, PeerUnreachableError, isLoadFailur
 import { MAX_ASKED } from '../../util/constants.js'
 import type { GetRoute } from '../../rpc/wire/ask.js'
 import type { GroupState } from '../group-state.js'
+import type { KeyOwners } from '../peers.js'
 
 /** One of the members that a get asks, one after the other. */
 export interface GetAttempt {
@@ -34,11 +35,23 @@ export function nextAttempt<V> (
   host.log('a get in group %s goes on elsewhere - %e', group.name, err)
   if (isLoadFailure(err) || number === MAX_ASKED) return undefined
   const next = number === 1 || !peers.members.has(member)
-    ? group.inPlaceOf(key, member)
-    : lacksGroup || isGone(err) ? group.after(key, member) : undefined
+    ? inPlaceOf(ring, key, member)
+    : lacksGroup || isGone(err) ? after(ring, key, member) : undefined
   if (next === undefined || next === peers.self) return undefined
   const route = lacksGroup && next === ring.owner(key) ? 'get' : isHedge ? 'hedged' : 'forwarded'
   return { member: next, route, number: number + 1 }
+}
+
+/** The member that follows `member` in a key's order; the key's owner if `member` is not in that order. */
+function after (ring: KeyOwners, key: string, member: string): string | undefined {
+  const order = ring.owners(key, MAX_ASKED + 1)
+  return order[order.indexOf(member) + 1]
+}
+
+/** The member that answers when `member` cannot: its successor, or the new owner if the ring has changed. */
+export function inPlaceOf (ring: KeyOwners, key: string, member: string): string | undefined {
+  const owner = ring.owner(key)
+  return owner === member ? after(ring, key, member) : owner
 }
 
 /** The error for an owner that had no value, because it has no loader and its announcement of that has not arrived. */

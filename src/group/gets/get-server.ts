@@ -104,7 +104,7 @@ export class GetServer<V> {
     const hedge = (): void => {
       // the owner may still have a better answer than a miss or an error
       const ifFound: OnResult = result => {
-        if (result !== undefined && (result !== NOTHING || group.missesIfStalled(key))) done(result)
+        if (result !== undefined && (result !== NOTHING || group.hedging.missesIfStalled(key))) done(result)
       }
       if (mode !== 'lock') this.loads.load({ ...load, done: mode === undefined ? ifFound : done, isHedge: true })
     }
@@ -113,7 +113,7 @@ export class GetServer<V> {
         const { format, loadTime } = value ?? {}
         request.answer(index, value && { ...this.valueOf(value, false, false, format), loadTime })
       } else if (request.isOpen(index)) this.loads.load(load)
-    }).catch((err: unknown) => { request.fail(index, err) }).finally(group.whenStalled(owner, hedge))
+    }).catch((err: unknown) => { request.fail(index, err) }).finally(group.hedging.whenStalled(owner, hedge))
   }
 
   /** Answers a key with a turn: this member's own, or one that it passes on from the owner. */

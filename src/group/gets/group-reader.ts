@@ -26,6 +26,7 @@ import { Makers, NO_TURN } from '../turns/makers.js'
 import { MakeOffer } from '../turns/offer.js'
 import { unstoredValue, untilCurrent } from './own-writes.js'
 import { RemoteRead, type FailedRead, type ReadHandler } from './remote-read.js'
+import { decodeResult } from '../decode-result.js'
 import type { Turn } from '../../rpc/turns.js'
 import type { Value } from '../../rpc/wire/ask.js'
 import type { Content } from '../../store/types.js'
@@ -105,7 +106,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     group.counts.hotHits++
     group.memory.hit = unstored.ttl > 0 ? 'copy' : 'stale'
     noteRead(group.reads, dependencies, unstored)
-    return group.decode(key, unstored)
+    return decodeResult(group, key, unstored)
   }
 
   /** The offer of a get with `loadAt: 'caller'`. */
@@ -172,7 +173,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     const { key } = flight
     if (flight.hasAwaitedSet || !group.peers.removals.hasSets) return false
     const canMake = flight.offer !== undefined || group.isReadThrough
-    const patience = canMake || group.missesIfStalled(key) ? group.hedgeDelay : Infinity
+    const patience = canMake || group.hedging.missesIfStalled(key) ? group.hedging.delay : Infinity
     const decided = group.peers.removals.untilDecided(group.name, key, patience)
     if (decided === undefined) return false
     flight.hasAwaitedSet = true
@@ -340,7 +341,7 @@ export class GroupReader<V> implements ReadHandler<V> {
       // 4. Another get joins that of step 2, and reads the removed value.
       flight.isDetached = hedge.isDetached = true
       counts.hedgedGets++
-      const mayMiss = this.group.missesIfStalled(flight.key)
+      const mayMiss = this.group.hedging.missesIfStalled(flight.key)
       hedge.join((result, failure) => {
         const isAnswered = result === undefined ? isAnswer(failure) : result !== NOTHING || mayMiss
         if (flight.isOver || hedge.reason !== undefined || (!isAnswered && flight.kind === 'plain')) return

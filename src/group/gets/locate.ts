@@ -2,6 +2,7 @@
 
 import { HOW_OLD, type Age } from '../../rpc/messages/read.js'
 import { UNSET_TTL } from '../../util/constants.js'
+import { inPlaceOf } from './failover.js'
 import { unstoredValue } from './own-writes.js'
 import type { Located, Member } from '../../base/types/group.js'
 import type { Value } from '../../rpc/wire/ask.js'
@@ -75,15 +76,15 @@ function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefine
 
 /** Asks for {@link findAge}, which a copy does not tell: the owner, or else the member that finds the replica. */
 export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
-  const { name, ring, peers: { self, isEnabled, network, removals } } = group
+  const { name, ring, hedging, peers: { self, isEnabled, network, removals } } = group
   if (!isEnabled) return undefined
   const unstored = unstoredValue(group, key)
   if (typeof unstored === 'object') return toAge(unstored)
-  if (unstored === 'overtaken' && await removals.untilDecided(name, key, group.hedgeDelay) === false) return undefined
+  if (unstored === 'overtaken' && await removals.untilDecided(name, key, hedging.delay) === false) return undefined
   const ask = (member = self): Promise<Age | undefined> =>
     member === self ? findAge(group, key) : network.peer(member).call(HOW_OLD, { group: name, key })
   const owner = ring.owner(key) ?? self
-  const asking = ask(owner).catch(() => ask(group.inPlaceOf(key, owner))).catch(() => undefined)
-  const age = await (owner !== self && group.missesIfStalled(key) ? group.unlessStalled(owner, asking) : asking)
+  const asking = ask(owner).catch(() => ask(inPlaceOf(ring, key, owner))).catch(() => undefined)
+  const age = await (owner !== self && hedging.missesIfStalled(key) ? hedging.unlessStalled(owner, asking) : asking)
   return age === 'stalled' ? undefined : age
 }

@@ -34,7 +34,7 @@ export function untilCurrent<V> (
 ): Promise<unknown> | undefined {
   const applied = flight.earlierRemovals?.untilApplied(member, group.name, flight.key, tags)
   // if the member stalls, ask it again at once: that request will be hedged
-  return applied && group.unlessStalled(member, applied).then(earlier => {
+  return applied && group.hedging.unlessStalled(member, applied).then(earlier => {
     if (earlier !== 'stalled') flight.earlierRemovals = earlier
   })
 }
@@ -45,5 +45,5 @@ export function untilOwnerIsCurrent<V> (group: GroupState<V>, key: string): Prom
   const owner = earlier && group.ring.owner(key)
   if (owner === undefined || owner === group.peers.self) return undefined
   const applied = earlier?.untilApplied(owner, group.name, key, [ANY_TAG])
-  return applied && group.unlessStalled(owner, applied).then(outcome => outcome !== 'stalled')
+  return applied && group.hedging.unlessStalled(owner, applied).then(outcome => outcome !== 'stalled')
 }

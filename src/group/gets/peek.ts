@@ -3,6 +3,7 @@
 import { MISS } from '../../store/group-store.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
 import { unstoredValue } from './own-writes.js'
+import { decodeResult } from '../decode-result.js'
 import type { GroupState } from '../group-state.js'
 
 /** See {@link Group.peek}. */
@@ -16,14 +17,14 @@ export function peek<V> (group: GroupState<V>, key: string): V | undefined {
     noteRead(group.reads, dependencies, held === 'overtaken' ? undefined : held)
   }
   if (unstored === 'overtaken') return undefined
-  if (unstored !== undefined) return group.decode(key, unstored)
+  if (unstored !== undefined) return decodeResult(group, key, unstored)
   const value = memory.peekDecoded(key, now)
   if (value !== MISS) return value
   const entry = memory.peek(key, now, 'servable')
-  if (entry !== undefined) return group.decode(key, entry)
+  if (entry !== undefined) return decodeResult(group, key, entry)
   // a replica counts while the owner cannot have finished a removal without this member
   const replica = memory.peek(key, now, 'replica')
   const { lease } = replica ?? {}
   const isValid = lease !== undefined && now < lease.notifiedUntil && lease.peer === group.ring.owner(key)
-  return replica !== undefined && isValid ? group.decode(key, replica) : undefined
+  return replica !== undefined && isValid ? decodeResult(group, key, replica) : undefined
 }

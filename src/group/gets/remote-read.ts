@@ -75,7 +75,7 @@ export class RemoteRead<V> implements GetReceiver {
       else if (flight !== undefined) flight.request = this
     }
     if (this.open > 0 && route !== 'hedged' && this.purpose !== 'lock') {
-      this.stopWatching = group.whenStalled(member, inThisContext(() => { this.handler.onStall(this) }))
+      this.stopWatching = group.hedging.whenStalled(member, inThisContext(() => { this.handler.onStall(this) }))
     }
     return this.sent
   }

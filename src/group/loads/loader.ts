@@ -11,6 +11,7 @@ import { BackOff } from './back-off.js'
 import { NOTHING } from '../flights.js'
 import { LoadCalls, type LoadCall, type LoadTask } from './load-calls.js'
 import { warnOfMissingReturn } from './loader-warnings.js'
+import { decodeResult } from '../decode-result.js'
 import type { LoadContext, ManyContext } from '../../base/types/group.js'
 import type { GroupState } from '../group-state.js'
 import type { LoadRun, ValueOptions } from './load-run.js'
@@ -90,7 +91,7 @@ export class Loader<V> {
           age: entry.age,
           get value () {
             run.reuse(row, entry.tags)
-            return group.decode(key, entry)
+            return decodeResult(group, key, entry)
           }
         }
         return make(Object.assign(context, { previous }))

@@ -239,7 +239,7 @@ export class Loads<V> {
     const { holder, source } = flight
     const { ring, counts } = this.group
     if (holder === undefined || holder === asker || source === 'lock' || flight.isHedge) return
-    flight.stopWatching ??= this.group.whenStalled(holder, () => {
+    flight.stopWatching ??= this.group.hedging.whenStalled(holder, () => {
       flight.stopWatching = undefined
       if (flight.isOver) return
       if (flight.holder !== holder) this.watchHolder(flight, asker)

@@ -160,7 +160,7 @@ export class Makers<V> {
     const { memory, clock, settings: { hot } } = group
     const { lease } = turn
     const madeAt = clock.now()
-    if (await group.unlessStalled(grantor, Promise.resolve(this.settle(turn, made))) !== 'here') return
+    if (await group.hedging.unlessStalled(grantor, Promise.resolve(this.settle(turn, made))) !== 'here') return
     // the lease is as old as the turn, so while it runs, every removal since then has reached the flight
     const mayCopy = run.mayKeep(made.tags) && group.ring.owner(run.key) === grantor
     if (mayCopy && group.hasLoader && hot !== false && hot.promote === 'always') {

@@ -36,6 +36,6 @@ export async function fetchStale<V> (
 async function fetchOutdated<V> (group: GroupState<V>, owner: string, flight: Flight): Promise<Value | undefined> {
   const { name, encoder, peers } = group
   const asking = peers.network.peer(owner).fetch(name, flight.key, 'stale', { caller: flight })
-  const found = await group.unlessStalled(owner, asking.catch(() => undefined))
+  const found = await group.hedging.unlessStalled(owner, asking.catch(() => undefined))
   return typeof found === 'object' && encoder.isReadable(found.format, found.bytes) ? found : undefined
 }

@@ -1,0 +1,20 @@
+// Turns the encoded result of a flight into the value that a caller gets.
+
+import { CodecError } from '../base/errors.js'
+import { NOTHING, type FlightResult } from './flights.js'
+import type { GroupState } from './group-state.js'
+
+/** The value of a result, for one caller. @throws CodecError */
+export function decodeResult<V> (group: GroupState<V>, key: string, result: FlightResult): V {
+  const { decoded } = result
+  if (decoded !== undefined) {
+    result.decoded = undefined
+    return decoded as V
+  }
+  try {
+    return result === NOTHING ? undefined as V : group.memory.decode(key, result.bytes, result.id)
+  } catch (cause) {
+    group.memory.remove(key)
+    throw new CodecError({ action: 'decode', ...group.subject(key), cause })
+  }
+}

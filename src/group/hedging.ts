@@ -1,0 +1,53 @@
+// Decides how long a group waits for a member that has stalled; see the option `hedge`.
+
+import { DEFAULT_HEDGE } from '../util/constants.js'
+import type { LoadTimes } from '../usage/index.js'
+import type { Peers } from './peers.js'
+import type { GroupSettings } from './settings.js'
+
+/** By default, a get waits for a stalled member for at least this many typical loads, so expensive loads run once. */
+const HEDGE_LOADS = 10
+
+interface HedgedGroup {
+  readonly settings: Pick<GroupSettings<unknown>, 'hedge'>
+  readonly peers: Pick<Peers, 'network' | 'ring'>
+  readonly times: Pick<LoadTimes, 'typical'>
+  readonly hasLoader: boolean
+}
+
+export class Hedging {
+  private readonly group: HedgedGroup
+
+  constructor (group: HedgedGroup) {
+    this.group = group
+  }
+
+  /**
+   * Calls `onStall` once if another member shows no sign of life for as long as the option `hedge` allows.
+   * @returns a function that ends the wait, unless nothing is watched
+   */
+  whenStalled (member: string, onStall: () => void): (() => void) | undefined {
+    const delay = this.delay
+    return delay === Infinity ? undefined : this.group.peers.network.peer(member).stalls.watch(delay, onStall)
+  }
+
+  /** Milliseconds; Infinity for `hedge: false`. */
+  get delay (): number {
+    const { settings, times } = this.group
+    const { hedge = Math.max(DEFAULT_HEDGE, HEDGE_LOADS * times.typical) } = settings
+    return hedge === false ? Infinity : hedge
+  }
+
+  /** Whether a get ends with a miss if the key's owner has stalled, and no other member has the value. */
+  missesIfStalled (key: string): boolean {
+    const { settings, hasLoader, peers } = this.group
+    return typeof settings.hedge === 'number' && !hasLoader && peers.ring.loadedUnder(key) === undefined
+  }
+
+  /** Waits for a member's answer, unless the member stalls first. */
+  unlessStalled<T> (member: string, answer: Promise<T>): Promise<T | 'stalled'> {
+    return new Promise((resolve, reject) => {
+      void answer.then(resolve, reject).then(this.whenStalled(member, () => { resolve('stalled') }))
+    })
+  }
+}
