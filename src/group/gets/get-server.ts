@@ -12,7 +12,8 @@ import { GET_ASKS, askFor, type GetAsk, type Purpose, type Value } from '../../r
 import type { Turn } from '../../rpc/turns.js'
 import type { Content } from '../../store/types.js'
 import type { GroupState } from '../group-state.js'
-import type { LoadRequest, Loads } from '../loads/loads.js'
+import type { LoadRequest } from '../loads/load-request.js'
+import type { Loads } from '../loads/loads.js'
 
 export class GetServer<V> {
   private readonly group: GroupState<V>

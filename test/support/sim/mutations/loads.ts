@@ -4,7 +4,7 @@ import { GroupStore } from '../../../../src/store/group-store.js'
 import { Flight, Flights } from '../../../../src/group/flights.js'
 import { GroupReader } from '../../../../src/group/gets/group-reader.js'
 import { StreamTurns } from '../../../../src/rpc/turns.js'
-import { Loads } from '../../../../src/group/loads/loads.js'
+import { LoadSteps } from '../../../../src/group/loads/load-steps.js'
 import { FallbackLease } from '../../../../src/store/lease.js'
 import { Loader } from '../../../../src/group/loads/loader.js'
 import { all, nothing, patch } from '../../patch.js'
@@ -98,7 +98,9 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'the value of a hedge is kept as if its owner were dead',
     scenario: loads.hedgeOfCutOffMember,
-    apply: () => patch(Loads<unknown>, 'land', original => function (this: Loads<unknown>, flight, result, role) {
+    apply: () => patch(LoadSteps<unknown>, 'land', original => function (
+      this: LoadSteps<unknown>, flight, result, role
+    ) {
       original.call(this, flight, result, role, new FallbackLease(flight.inPlaceOf ?? '', flight.divertedAt ?? 0))
     })
   },

@@ -1,0 +1,43 @@
+// The owner's side of a turn: a load whose value a request makes. The request's side is in makers.ts.
+
+import { FAILED, RELEASED, type LoadRequest } from '../loads/load-request.js'
+import type { GroupState } from '../group-state.js'
+import type { LoadSteps } from '../loads/load-steps.js'
+import type { Turn } from '../../rpc/turns.js'
+
+/** Starts a load whose value the request makes. */
+export function grant<V> (
+  group: GroupState<V>, steps: LoadSteps<V>, request: LoadRequest, onTurn: (turn: Turn) => void
+): void {
+  const { memory, encoder, clock, times } = group
+  const { key, mode, asker, isHedge = false } = request
+  const now = clock.now()
+  const held = memory.peek(key, now, 'fresh')
+  if (held !== undefined) {
+    request.done(held)
+    return
+  }
+  const flight = steps.open(key, request)
+  const contact = flight.inPlaceOf === undefined ? undefined : steps.touch(flight.inPlaceOf, isHedge)
+  flight.source = mode === 'lock' ? 'lock' : 'turn'
+  flight.holder = asker
+  flight.holderSince = request.since ?? now
+  // the load goes on when all others have left
+  flight.join(() => {})
+  flight.callers++
+  times.evicted.loaded(key, now)
+  const release: Turn['release'] = failure => {
+    if (failure === undefined || mode === 'lock') flight.settle(undefined, RELEASED)
+    else steps.finish({ flight, contact }, undefined, failure === 'private' ? FAILED : failure)
+  }
+  const settle: Turn['settle'] = made => {
+    if (asker !== undefined && !encoder.isReadable(made.format, made.bytes)) release('private')
+    const isKept = group.isOwner(key) && flight.mayKeep(made.tags)
+    if (flight.isOver) return 'no'
+    if (asker !== undefined) times.took(clock.now() - now)
+    steps.finish({ flight, contact }, made)
+    return isKept ? 'here' : 'no'
+  }
+  const hasStale = memory.describe(key, now, 'expired') !== undefined
+  onTurn({ hasStale, isRetry: mode === 'retry', settle, release, onAborted: () => { flight.onCallerLeft() } })
+}
