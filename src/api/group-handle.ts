@@ -262,7 +262,7 @@ export class GroupHandle<V> implements Group<V> {
     return this.#set(key, value, options)
   }
 
-  /** @param bulk - see {@link Writer.set} */
+  /** @param bulk - see {@link ClusterWriter.set} */
   async #set (key: string, value: V, options: SetOptions = {}, bulk?: Bulk): Promise<void> {
     checkKey(key, this.#group)
     checkOptions(options, SET_OPTIONS)

@@ -44,7 +44,7 @@ export class WriteScopes {
   readonly #log: Warn
   readonly #warnOnce = deduplicated(warn)
 
-  /** @param remove - as Writer.remove */
+  /** @param remove - as ClusterWriter.remove */
   constructor (remove: (removals: readonly Removal[]) => Promise<void>, log: Warn) {
     this.#remove = remove
     this.#log = log
@@ -158,7 +158,7 @@ function partsOf (removal: Removal): Removal[] {
   return removal.kind === 'keys' ? removal.keys.map(key => ({ ...removal, keys: [key] })) : [removal]
 }
 
-/** Joins such parts into the arguments for Writer.remove: the keys of each group, and all tags and groups. */
+/** Joins such parts into the arguments for ClusterWriter.remove: the keys of each group, and all tags and groups. */
 function merged (parts: readonly Removal[]): Removal[][] {
   const keys = new Map<string, Removal & { keys: string[] }>()
   const others: Removal[] = []

@@ -4,16 +4,16 @@
 import { mayReadPrevious, sourceOf } from '../util/source-text.js'
 import type { GroupSettings } from './settings.js'
 
-type Settings = Pick<GroupSettings<unknown>, 'readsPrevious'> & { memoized?: object | undefined }
+type ReaderSettings = Pick<GroupSettings<unknown>, 'readsPrevious'> & { memoized?: object | undefined }
 
 export class PreviousReaders {
-  private readonly settings: Settings
+  private readonly settings: ReaderSettings
   private readonly onFound: () => void
   private hasSeenClosure = false
   private hasClosureWithPrevious = false
 
   /** @param onFound - called for the first closure that may read `previous` */
-  constructor (settings: Settings, onFound: () => void) {
+  constructor (settings: ReaderSettings, onFound: () => void) {
     this.settings = settings
     this.onFound = onFound
   }

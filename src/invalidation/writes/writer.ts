@@ -21,22 +21,22 @@ interface MergedRemovals {
   sharedCall?: Promise<void>
 }
 
-interface WriterParts {
+interface ClusterWriterParts {
   readonly applier: Applier
   readonly calls: WriteCalls
   readonly order: WriteOrder
   readonly own: OwnRemovals
 }
 
-export class Writer {
+export class ClusterWriter {
   readonly #ports: Ports
-  readonly #parts: WriterParts
+  readonly #parts: ClusterWriterParts
   readonly #order: WriteOrder
   readonly #bulks = new BulkSets()
   /** The removals that start at the end of this tick. Undefined until the first removal of a tick. */
   #merged: Map<string, MergedRemovals> | undefined
 
-  constructor (ports: Ports, parts: WriterParts) {
+  constructor (ports: Ports, parts: ClusterWriterParts) {
     this.#ports = ports
     this.#parts = parts
     this.#order = parts.order

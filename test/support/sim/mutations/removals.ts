@@ -7,7 +7,7 @@ import { CatchUp } from '../../../../src/invalidation/catch-up/catch-up.js'
 import { ReadFence } from '../../../../src/invalidation/catch-up/read-fence.js'
 import { Broadcaster } from '../../../../src/invalidation/broadcast/broadcaster.js'
 import { Completer } from '../../../../src/invalidation/writes/completer.js'
-import { Writer } from '../../../../src/invalidation/writes/writer.js'
+import { ClusterWriter } from '../../../../src/invalidation/writes/writer.js'
 import { Flights } from '../../../../src/group/flights.js'
 import { Membership } from '../../../../src/membership/membership.js'
 import { hash32 } from '../../../../src/ring/hash-ring.js'
@@ -39,7 +39,7 @@ function passesNothingOn (): () => void {
 
 /** `cache.removeByTag` is a removal for each group, the last derived one first. */
 function removesGroupByGroup (): () => void {
-  return patch(Writer, 'remove', original => async function (this: Writer, removals) {
+  return patch(ClusterWriter, 'remove', original => async function (this: ClusterWriter, removals) {
     for (const group of ['derived 3', 'derived 2', 'derived 1', 'g']) {
       await original.call(this, removals.map(removal => ({ ...removal, group })))
     }

@@ -1,7 +1,7 @@
 // Mutations of the safeguards for writes that nobody awaits.
 
 import { PendingSet } from '../../../../src/invalidation/writes/pending-set.js'
-import { Writer } from '../../../../src/invalidation/writes/writer.js'
+import { ClusterWriter } from '../../../../src/invalidation/writes/writer.js'
 import { Setter } from '../../../../src/invalidation/writes/setter.js'
 import { WriteOrder } from '../../../../src/invalidation/writes/write-order.js'
 import { all, nothing, patch } from '../../patch.js'
@@ -27,7 +27,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a get ignores the removals that its process has in progress',
     scenario: writes.getOvertakesOwnRemoval,
-    apply: () => patch(Writer, 'earlierRemovals', () => () => undefined)
+    apply: () => patch(ClusterWriter, 'earlierRemovals', () => () => undefined)
   },
   {
     name: 'a removal waits for the broadcast of an earlier set',
