@@ -88,7 +88,8 @@ describe('the code in the documents', function () {
     // inside the package, where its own name leads to it
     const folder = mkdtempSync(`${ROOT}.tmp-`)
     // with the defaults, the program would look for members on the LAN
-    writeFileSync(`${folder}/report.mjs`, (codeBlocks(readDocument('README.md'))[0]?.code ?? '')
+    const program = codeBlocks(readDocument('README.md')).find(({ code }) => code.startsWith('// report.mjs'))
+    writeFileSync(`${folder}/report.mjs`, (program?.code ?? '')
       .replace('createGroupcache()', "createGroupcache({ discovery: [], listen: ['127.0.0.1:0'] })")
       .replace(', 2000)', ', 50)'))
     const child = spawn(process.execPath, ['report.mjs'], {

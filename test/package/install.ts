@@ -15,7 +15,7 @@ import { leaveOut } from '../support/leave-out.js'
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 export const start = promisify(execFile)
 const DEFAULTS = 'createGroupcache()'
-const PROGRAM = /```js\n(.*?making report.*?)```/s.exec(readFileSync(join(ROOT, 'README.md'), 'utf8'))?.[1]
+const PROGRAM = /```js\n(\/\/ report\.mjs.*?)```/s.exec(readFileSync(join(ROOT, 'README.md'), 'utf8'))?.[1]
 const { version, exports } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as {
   version: string
   exports: object
@@ -73,7 +73,7 @@ export function expectSmall (): void {
 }
 
 export async function works (): Promise<void> {
-  if (PROGRAM?.includes(DEFAULTS) !== true) throw new Error(`README.md has no first program with ${DEFAULTS}`)
+  if (PROGRAM?.includes(DEFAULTS) !== true) throw new Error(`README.md has no report.mjs with ${DEFAULTS}`)
   // with the defaults, the program would look for members on the LAN
   await writeFile(
     join(folder, 'report.mjs'),
