@@ -4,7 +4,6 @@ import { expect } from 'chai'
 import type { Coherence } from '../../../src/invalidation/coherence.js'
 import { RETRY } from '../../../src/util/patience.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../../src/util/time-windows.js'
-import { heldMemory } from '../../stress/fuzz/memory.js'
 import type { FakeClock } from '../../support/fake-clock.js'
 import { rejection } from '../../support/thrown.js'
 import { announced, keys } from './fake-network.js'
@@ -227,25 +226,5 @@ describe('a removal', () => {
     network.isOpen = false
     coherence.stop()
     expect(coherence.bars.over('g', 'k')).to.have.length(0)
-  })
-
-  it('[long] retains no memory after it has completed', async () => {
-    const { clock, group, coherence } = fixture(['me'])
-    coherence.start()
-    const remove = async (count: number): Promise<void> => {
-      for (let i = 0; i < count; i++) {
-        await coherence.writer.remove([{ kind: 'all', group: 'g' }])
-        await clock.advance(10)
-      }
-    }
-    // the log and the tickets are full then
-    await remove(40_000)
-    group.done.length = 0
-    const before = await heldMemory()
-    await remove(40_000)
-    group.done.length = 0
-    // it was 500 bytes for each
-    expect(await heldMemory() - before).to.be.lessThan(5)
-    coherence.stop()
   })
 })

@@ -1,13 +1,15 @@
 // What a process is warned of when nobody asks for a log. Needs the build.
+//
+// Guarantee: Only your processes can join
 
 import { expect } from 'chai'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
-import { Lan, obstacle } from '../support/namespaces.js'
-import { addressOf, startNode, stopNodes } from '../support/nodes.js'
-import { leaveOut } from '../support/leave-out.js'
+import { Lan, obstacle } from '../../support/namespaces.js'
+import { addressOf, startNode, stopNodes } from '../../support/nodes.js'
+import { leaveOut } from '../../support/leave-out.js'
 
-const INDEX = new URL('../../dist/index.js', import.meta.url).href
+const INDEX = new URL('../../../dist/index.js', import.meta.url).href
 
 /**
  * The codes and texts of the warnings, with flags of those that are shown, of a process that starts a node twice and
@@ -47,7 +49,7 @@ describe('a process', function () {
   this.timeout(300_000)
   afterEach(stopNodes)
 
-  it('[gate] without the secret cannot join a cluster, and is warned once', async () => {
+  it('without the secret cannot join a cluster, and is warned once', async () => {
     const member = await startNode({ secret: 'what only the members know' })
     const said = await warningsOf(
       `{ listen: ['/ip4/127.0.0.1/tcp/0'], discovery: [bootstrap([${JSON.stringify(addressOf(member))}])] }`,
