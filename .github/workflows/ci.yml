@@ -1,9 +1,10 @@
-# The gate, for every change.
+# The gate, for every change, and for publish.yml.
 name: CI
 on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 permissions:
   contents: read
 concurrency:

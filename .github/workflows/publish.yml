@@ -5,7 +5,13 @@ on:
     tags: ['v*']
 permissions: {}
 jobs:
+  # .ci/run, in a job that has no right to publish
+  gate:
+    permissions:
+      contents: read
+    uses: ./.github/workflows/ci.yml
   publish:
+    needs: gate
     runs-on: ubuntu-latest
     timeout-minutes: 30
     environment: npm
@@ -20,7 +26,6 @@ jobs:
       - name: The tag, package.json and the changelog name the same version
         run: node scripts/check-release.mjs "$GITHUB_REF_NAME"
       - run: npm ci
-      - run: npm run check:package
       - run: npm publish --provenance --access public
         env:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
