@@ -43,8 +43,10 @@ export interface Calls {
   /** Gets all of them, a hundred at a time. */
   getAll (keys: readonly string[]): Promise<void>
   getMany (keys: readonly string[]): Promise<string[]>
-  set (key: string, value: string): Promise<void>
+  /** @param timeout - milliseconds after which the call is aborted */
+  set (key: string, value: string, timeout?: number): Promise<void>
   remove (key: string): Promise<void>
+  removeByTag (tag: string): Promise<void>
   /** The different answers to that many concurrent gets. */
   getTimes (key: string, times: number): Promise<string[]>
   owner (key: string): string

@@ -97,8 +97,10 @@ const calls: Calls = {
     for (let i = 0; i < keys.length; i += 100) await started().group.getMany(keys.slice(i, i + 100))
   },
   getMany: keys => started().group.getMany(keys),
-  set: (key, value) => started().group.set(key, value),
+  set: (key, value, timeout) =>
+    started().group.set(key, value, timeout === undefined ? undefined : { signal: AbortSignal.timeout(timeout) }),
   remove: key => started().group.remove(key),
+  removeByTag: tag => started().group.removeByTag(tag),
   async getTimes (key, times) {
     const { group } = started()
     return [...new Set(await Promise.all(Array.from({ length: times }, () => group.get(key))))]

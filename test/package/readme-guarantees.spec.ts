@@ -1,0 +1,22 @@
+// The specs in test/processes/gate/ name the guarantees that they check, each on a line "// Guarantee: …".
+
+import { expect } from 'chai'
+import { readdirSync } from 'node:fs'
+import { ROOT, readDocument } from '../support/documents.js'
+
+const GATE = 'test/processes/gate/'
+
+const captures = (text: string, pattern: RegExp): string[] =>
+  Array.from(text.matchAll(pattern), ([, part = '']) => part)
+
+describe('each guarantee in the README', () => {
+  it('has a test with real processes in the gate', () => {
+    const [table = ''] = captures(readDocument('README.md'), /^\| Guarantee \|.*\n\|[-|]+\n((?:\|.*\n)+)/gm)
+    // a row begins with its guarantee in bold
+    const promised = captures(table, /^\| (?:\*\*)?(.+?)\.?(?:\*\*| \|)/gm)
+    const tested = readdirSync(ROOT + GATE)
+      .flatMap(file => captures(readDocument(GATE + file), /^\/\/ Guarantee: (.+)/gm))
+    expect(promised).to.not.have.length(0)
+    expect([...new Set(tested)]).to.have.members(promised)
+  })
+})
