@@ -3,11 +3,10 @@
 import { AwakeClock } from '../../../src/util/awake-clock.js'
 import { isPresent } from '../../../src/base/presence.js'
 import { Membership } from '../../../src/membership/membership.js'
-import { ProcessClock } from './process-clock.js'
+import { SimClock, type Cause, type Host } from '../sim/sim-clock.js'
 import { ProcessTransport } from './process-transport.js'
 import type { MemberRecord } from '../../../src/membership/member-record.js'
 import type { Timing } from '../../../src/base/types/groupcache.js'
-import type { Cause, Host } from '../sim/sim-clock.js'
 import type { End } from './connections.js'
 import type { Message } from './gossip.js'
 import type { Network } from './network.js'
@@ -41,8 +40,8 @@ export class SimProcess implements Host {
   readonly network: Network
   readonly membership: Membership
   /** For the rules; the network's own timers are the other one's. */
-  readonly clock: ProcessClock
-  readonly wire: ProcessClock
+  readonly clock: SimClock
+  readonly wire: SimClock
   /** The awake clock of the transport, whose timers outlive the membership. */
   readonly awake: AwakeClock
   readonly transport: ProcessTransport
@@ -72,8 +71,8 @@ export class SimProcess implements Host {
     this.host = host
     this.address = addressOf(host)
     const zero = Math.floor(network.random() * 1e6)
-    this.clock = new ProcessClock(network.scheduler, this, zero, skew)
-    this.wire = new ProcessClock(network.scheduler, this, zero, skew)
+    this.clock = new SimClock(network.scheduler, this, zero, skew)
+    this.wire = new SimClock(network.scheduler, this, zero, skew)
     this.awake = new AwakeClock(this.wire)
     this.transport = new ProcessTransport(this)
     this.membership = new Membership({

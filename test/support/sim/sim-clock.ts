@@ -133,19 +133,28 @@ function isBefore (a: SimEvent, b: SimEvent): boolean {
 /** Milliseconds that a round of the event loop takes. */
 const ROUND = 0.1
 
-/** The clock of one process. Its zero is its own: clocks of processes are not compared. */
+interface ProcessTimer extends Timer {
+  readonly task: () => void
+  /** By this clock. */
+  readonly due: number
+  event: SimEvent | undefined
+}
+
+/** The monotonic clock of one process. It may jump forward, or stand still while its host is suspended. */
 export class SimClock implements Clock {
   readonly #scheduler: Scheduler
   readonly #host: Host
-  readonly #zero: number
   readonly #skew: () => number
-  readonly #timers = new Set<SimEvent>()
+  readonly #timers = new Set<ProcessTimer>()
+  /** Its zero is its own: clocks of processes are not compared. */
+  #ahead: number
+  #stoppedAt: number | undefined
 
   /** @param skew - how much later than it was set for a timer fires; node's may also be up to 2 ms early */
   constructor (scheduler: Scheduler, host: Host, zero: number, skew: () => number) {
     this.#scheduler = scheduler
     this.#host = host
-    this.#zero = zero
+    this.#ahead = zero
     this.#skew = skew
   }
 
@@ -155,16 +164,14 @@ export class SimClock implements Clock {
   }
 
   now (): number {
-    return this.#scheduler.now + this.#zero
+    return this.#stoppedAt ?? this.#scheduler.now + this.#ahead
   }
 
   setTimeout (task: () => void, ms: number): Timer {
-    const timer = this.#scheduler.after(ms + this.#skew(), () => {
-      timer.task = undefined
-      this.#timers.delete(timer)
-      task()
-    }, this.#host, 'timer')
+    const delay = ms + this.#skew()
+    const timer: ProcessTimer = { task, due: this.now() + delay, event: undefined }
     this.#timers.add(timer)
+    if (this.#stoppedAt === undefined) this.#set(timer, delay)
     return timer
   }
 
@@ -173,9 +180,44 @@ export class SimClock implements Clock {
   }
 
   clearTimeout (timer: Timer | undefined): void {
-    if (timer === undefined) return
-    const event = timer as SimEvent
-    event.task = undefined
-    this.#timers.delete(event)
+    if (!this.#timers.delete(timer as ProcessTimer)) return
+    unset(timer as ProcessTimer)
   }
+
+  /** All at once it is so much later. */
+  jump (ms: number): void {
+    this.#ahead += ms
+    this.#setAll()
+  }
+
+  /** It is suspended: no time passes by this clock until {@link go}. */
+  stop (): void {
+    this.#stoppedAt ??= this.now()
+    for (const timer of this.#timers) unset(timer)
+  }
+
+  go (): void {
+    if (this.#stoppedAt === undefined) return
+    this.#ahead = this.#stoppedAt - this.#scheduler.now
+    this.#stoppedAt = undefined
+    this.#setAll()
+  }
+
+  #setAll (): void {
+    for (const timer of this.#timers) {
+      unset(timer)
+      this.#set(timer, timer.due - this.now())
+    }
+  }
+
+  #set (timer: ProcessTimer, delay: number): void {
+    timer.event = this.#scheduler.after(delay, () => {
+      this.#timers.delete(timer)
+      timer.task()
+    }, this.#host, 'timer')
+  }
+}
+
+function unset ({ event }: ProcessTimer): void {
+  if (event !== undefined) event.task = undefined
 }
