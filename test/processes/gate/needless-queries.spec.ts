@@ -26,7 +26,8 @@ describe('three processes in front of a database', function () {
       group: { hedge: false }
     })
     const [a, b, c] = workers as [WorkerProcess, WorkerProcess, WorkerProcess]
-    const removeOthers = (): Promise<unknown> => Promise.all([a.call('remove', 'other'), b.call('removeByTag', 'other')])
+    const removeOthers = (): Promise<unknown> =>
+      Promise.all([a.call('remove', 'other'), b.call('removeByTag', 'other')])
     const readAll = (): Promise<unknown> => Promise.all(workers.map(worker => worker.call('getMany', KEYS)))
     const expected: string[] = []
     async function expectNewLoads (keys: readonly string[], when: string): Promise<void> {
