@@ -46,7 +46,7 @@ const WIDER: Record<string, RegExp> = {
   store: /^simulation\/random\/coherence\./,
   invalidation: /^simulation\/random\/coherence\./,
   transfer: /^simulation\/random\/coherence\./,
-  group: /^simulation\/(random\/coherence|frozen-owner)\./,
+  group: /^simulation\/(random\/coherence|gate\/frozen-owner)\./,
   membership: /^simulation\/random\/membership\./,
   'integrations/http-server': /^cluster\/http-server/,
   'integrations/testing': /^cluster\/testing\./

@@ -1,12 +1,12 @@
 // The driver for unstorage, and what it adds in Nitro. test/package/frameworks/nitro.spec.ts has the real frameworks.
 
 import { expect } from 'chai'
-import nitroModule from '../../src/integrations/nitro/index.js'
-import groupcacheDriver from '../../src/integrations/unstorage/index.js'
-import { rejection } from '../support/thrown.js'
-import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
-import type { UnstorageDriver, UnstorageOptions } from '../../src/integrations/unstorage/index.js'
+import nitroModule from '../../../src/integrations/nitro/index.js'
+import groupcacheDriver from '../../../src/integrations/unstorage/index.js'
+import { rejection } from '../../support/thrown.js'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.js'
+import { sleep } from '../../support/virtual-time.js'
+import type { UnstorageDriver, UnstorageOptions } from '../../../src/integrations/unstorage/index.js'
 
 const NAMES = ['a', 'b', 'c'] as const
 type Name = typeof NAMES[number]

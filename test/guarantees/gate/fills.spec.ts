@@ -1,10 +1,10 @@
 // A set that replaces nothing waits only for its key's owner and replica, and no read is outdated for that.
 
 import { expect } from 'chai'
-import { FILL_DELAY, MAX_COPY_TTL } from '../../src/util/time-windows.js'
-import { startCluster, useVirtualTime, type MemberOptions, type TestGroupOptions } from '../support/virtual-cluster.js'
-import { abortedAfter, eventually, isPending, sleep } from '../support/virtual-time.js'
-import type { Group } from '../../src/index.js'
+import { FILL_DELAY, MAX_COPY_TTL } from '../../../src/util/time-windows.js'
+import { startCluster, useVirtualTime, type MemberOptions, type TestGroupOptions } from '../../support/virtual-cluster.js'
+import { abortedAfter, eventually, isPending, sleep } from '../../support/virtual-time.js'
+import type { Group } from '../../../src/index.js'
 
 type Name = 'a' | 'b' | 'c' | 'd'
 
