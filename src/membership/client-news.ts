@@ -24,6 +24,8 @@ export class ClientNews {
   readonly #versions = new Map<string, number>()
   /** The clients that have yet to answer a batch. A frozen one is sent no further batches. */
   readonly #sending = new Set<string>()
+  /** The clients that knew nobody when they sent their tables, until they are sent this node's. */
+  readonly #newClients = new Set<string>()
   readonly #sendThrottled: () => void
 
   constructor (init: ClientNewsInit) {
@@ -68,7 +70,22 @@ export class ClientNews {
     this.#versions.delete(id)
   }
 
+  /** Call this with each table that a peer sends. */
+  noteTable (from: string, records: readonly MemberRecord[]): void {
+    if (records.length === 1 && records[0]?.role === 'client') this.#newClients.add(from)
+  }
+
+  /** Whether a client knew nobody when it sent its table. Only the first call after that table returns true. */
+  takeNewClient (id: string): boolean {
+    return this.#newClients.delete(id)
+  }
+
+  disconnected (id: string): void {
+    this.#newClients.delete(id)
+  }
+
   clear (): void {
+    this.#newClients.clear()
     this.#versions.clear()
   }
 

@@ -1,0 +1,74 @@
+// What only a client-only member does: it looks for an owner while it has none, and takes its news from one. An owner's
+// side of that is in client-news.ts.
+
+import { ANSWER_TIME } from '../util/patience.js'
+import { isPresent } from '../base/presence.js'
+import { ClientList } from './client-list.js'
+import type { MembershipContext, NewsBatch } from './context.js'
+import type { MemberRecord } from './member-record.js'
+import type { MemberChange, MemberStates } from './member-states.js'
+import type { MemberTable } from './member-table.js'
+import type { TablePulls } from './table-pulls.js'
+
+/** Milliseconds between two table exchanges of a client that has no owner. */
+const PULL_INTERVAL = 2 * ANSWER_TIME
+
+interface ClientRoleInit extends MembershipContext {
+  self: string
+  table: MemberTable
+  states: MemberStates
+  pulls: Pick<TablePulls, 'pull' | 'connected'>
+  onChange: (change: MemberChange) => void
+  /** Called with a record that an owner has of this node. */
+  onOwnRecord: (record: MemberRecord) => void
+  onFirstMeeting?: (id: string) => void
+}
+
+export class ClientRole {
+  /** The other clients. */
+  readonly list: ClientList
+  readonly #init: ClientRoleInit
+
+  constructor (init: ClientRoleInit) {
+    this.#init = init
+    this.list = new ClientList(init)
+  }
+
+  start (): void {
+    const { timers, random } = this.#init
+    timers.every(PULL_INTERVAL, () => { this.#seekOwner() }, random)
+  }
+
+  /** Call this when a member that this node watches has changed. */
+  onChange ({ kind, member }: MemberChange): void {
+    const { table, pulls } = this.#init
+    // the clients that this one has met without an owner may know of none yet
+    const isFirstOwner = kind === 'join' && table.presentCount === 2
+    if (isFirstOwner) for (const id of pulls.connected(this.list.present())) pulls.pull(id)
+    if (!isPresent(member)) this.list.onOwnerLost()
+  }
+
+  /** Call this before tables are exchanged with a peer that may name an owner. */
+  beforeMeeting (id: string): void {
+    if (this.#init.table.all().length === 1) this.#init.onFirstMeeting?.(id)
+  }
+
+  /** See {@link Membership.hearNews}. */
+  hearNews (from: string, news: NewsBatch): boolean {
+    const { self, table, states, onOwnRecord } = this.#init
+    if (!table.isMember(from)) return false
+    for (const record of news.records.filter(record => !this.list.takes(record))) {
+      this.list.delete(record.id)
+      if (record.id === self) onOwnRecord(record)
+      else states.applyNews(from, record)
+    }
+    return this.list.hear(from, news)
+  }
+
+  /** A client without an owner gets no news, and may hear of one only from another client. */
+  #seekOwner (): void {
+    const { table, pulls, random } = this.#init
+    const ids = table.presentCount > 1 ? [] : pulls.connected(this.list.present())
+    if (ids.length > 0) pulls.pull(ids[Math.floor(random() * ids.length)])
+  }
+}
