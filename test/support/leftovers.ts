@@ -1,7 +1,8 @@
-// Looks inside the running members for work that has not ended.
+// Looks inside the running members for work that has not ended, and for broken invariants.
 
 import { RingCore } from '../../src/node/ring-core.js'
 import { all, patch } from './patch.js'
+import { brokenInvariants } from './state-invariants.js'
 
 const running = new Set<RingCore>()
 
@@ -17,6 +18,11 @@ export function watchMembers (): () => void {
       close.call(this)
     })
   )
+}
+
+/** The invariants of state-invariants.ts that do not hold in some member. */
+export function breaches (): string[] {
+  return [...running].flatMap(brokenInvariants)
 }
 
 /** What the members have under way, summed over all of them. Counts of 0 are left out. */

@@ -16,7 +16,7 @@ import { HashRing, hash32 } from '../../src/ring/hash-ring.js'
 import { buildStandalone } from '../../src/api/standalone-node.js'
 import { MemoryNetwork } from '../../src/integrations/testing/memory-network.js'
 import { networkTransport } from '../../src/integrations/testing/transport.js'
-import { leftovers, watchMembers } from './leftovers.js'
+import { breaches, leftovers, watchMembers } from './leftovers.js'
 import { seeded } from './seeds.js'
 import { VirtualClock, eventually, sleep } from './virtual-time.js'
 import type { Group, GroupOptions, GroupcacheInit, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
@@ -54,7 +54,7 @@ let current: VirtualCluster<string> | undefined
 
 /**
  * Call it once in a `describe`. Its tests then run in virtual time, with `Math.random` seeded. After each of them, no
- * flight, turn, bar or open request may be left.
+ * flight, turn, bar or open request may be left, and the invariants of state-invariants.ts must hold.
  */
 export function useVirtualTime (): void {
   const { random } = Math
@@ -72,9 +72,12 @@ export function useVirtualTime (): void {
   })
   afterEach(async function () {
     const hasFailed = this.currentTest?.state === 'failed'
-    const isClean = !hasFailed && await windDown()
+    const broken = hasFailed ? [] : breaches()
+    const isClean = !hasFailed && broken.length === 0 && await windDown()
     // unlike a throw, this fails only the one test
-    if (!hasFailed && !isClean) (this.test as Mocha.Hook).error(new Error(`left over: ${JSON.stringify(leftovers())}`))
+    if (!hasFailed && !isClean) {
+      (this.test as Mocha.Hook).error(new Error(broken[0] ?? `left over: ${JSON.stringify(leftovers())}`))
+    }
     if (!isClean) await endClusterAfterFailure()
     else if (current?.isReusable === true) await current.closeGroups()
     else await endCluster()

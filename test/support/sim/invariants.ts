@@ -1,8 +1,10 @@
 // Asserts invariants 1 and 3 of docs/internals/removals.md at the end of each broadcast, whether or not a read would
 // show a breach. checker.ts asserts the other two: it looks for old values in each memory, and in each answer.
+// The invariants of state-invariants.ts are asserted at the same time, in the process that has submitted the removals.
 
 import { hash32 } from '../../../src/ring/hash-ring.js'
 import { LEASE } from '../../../src/util/time-windows.js'
+import { brokenInvariants } from '../state-invariants.js'
 import type { BroadcastEnd, Submission } from '../../../src/rpc/messages/invalidation.js'
 import type { SimNode } from './sim-node.js'
 
@@ -26,6 +28,7 @@ export function assertInvariants (node: SimNode, all: readonly SimNode[], fail: 
     const outcome = submit(submission, mayDelegate)
     void outcome.then(outcome => {
       if (!node.isUp || outcome.isCancelled) return
+      for (const breach of brokenInvariants(node.core)) fail(`${node.name}, ${breach}`)
       const leader = before.find(({ process }) => hash32(process.id) === outcome.acknowledged[0])?.process
       if (leader === undefined) return
       for (const snapshot of before) {

@@ -1,0 +1,52 @@
+// What holds for a member's values and flights between any two ticks. The guarantees check it after each test, and the
+// simulation at the end of each broadcast. It only reads, so it does not change the run.
+
+import { isDeepStrictEqual } from 'node:util'
+import { FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from '../../src/store/entry-table.js'
+import type { Flight, Flights } from '../../src/group/flights.js'
+import type { GroupState } from '../../src/group/group-state.js'
+import type { RingCore } from '../../src/node/ring-core.js'
+
+/** Describes each invariant that does not hold in a member. */
+export function brokenInvariants ({ context }: RingCore): string[] {
+  return [...context.groups].flatMap(([name, group]) =>
+    [...ofEntries(group), ...ofFlights(group.gets), ...ofFlights(group.loads)].map(what => `group ${name}: ${what}`))
+}
+
+function * ofEntries (group: GroupState<unknown>): Generator<string> {
+  const [table, change] = [group.memory['table'], group.memory['change']]
+  const counted = { size: 0, bytes: 0, moving: 0, tags: 0 }
+  for (let slot = FIRST_SLOT; slot < table.end; slot++) {
+    const list = table.list[slot]
+    if (list === NONE) continue
+    const [key, role, tags] = [table.keyOf(slot), table.roleOf(slot), new Set(table.tags[slot])]
+    const isMain = list === NEW || list === PROVEN
+    // a removal finds entries only through these two indexes
+    if (table.find(table.hash[slot] as number, list === REPLICA, key) !== slot) yield `${key} is not found by its key`
+    for (const tag of tags) if (table.slotsByTag.get(tag)?.has(slot) !== true) yield `${key} is not found by tag ${tag}`
+    // an entry without a lease is served whatever happens to its owner
+    if (role === 'owned' && !isMain) yield `${key} lacks a lease`
+    const hasOtherOwner = change?.isPending !== true && role === 'owned' && group.remoteOwner(key) !== undefined
+    if (hasOtherOwner) yield `${key} is held as owned, but another member owns it`
+    counted.size++
+    counted.bytes += (table.cost[slot] as number) + (table.decoded[slot]?.cost ?? 0)
+    counted.moving += Number(isMain && role === 'moving')
+    counted.tags += tags.size
+  }
+  const { size, bytes, moving, slotsByTag } = table
+  const tags = [...slotsByTag.values()].reduce((sum, slots) => sum + slots.size, 0)
+  yield * ofSums('entries', { size, bytes, moving, tags }, counted)
+}
+
+/** The limits on waiting gets depend on these sums. */
+function * ofFlights (flights: Flights): Generator<string> {
+  const all: Flight[] = flights.all()
+  for (const { key, isOver } of all) if (isOver) yield `a flight of ${key} is over, but still in its table`
+  const counted = { size: all.length, waiting: all.reduce((sum, flight) => sum + flight['waiters'], 0) }
+  yield * ofSums('flights', { size: flights.size, waiting: flights.waiting }, counted)
+}
+
+function * ofSums (what: string, kept: object, counted: object): Generator<string> {
+  if (isDeepStrictEqual(kept, counted)) return
+  yield `the sums of its ${what} are ${JSON.stringify(kept)}, but a count gives ${JSON.stringify(counted)}`
+}
