@@ -2,7 +2,9 @@
 
 import { expect } from 'chai'
 import { FILL_DELAY, MAX_COPY_TTL } from '../../../src/util/time-windows.js'
-import { startCluster, useVirtualTime, type MemberOptions, type TestGroupOptions } from '../../support/virtual-cluster.js'
+import {
+  startCluster, useVirtualTime, type MemberOptions, type TestGroupOptions
+} from '../../support/virtual-cluster.js'
 import { abortedAfter, eventually, isPending, sleep } from '../../support/virtual-time.js'
 import type { Group } from '../../../src/index.js'
 
