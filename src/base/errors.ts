@@ -329,8 +329,8 @@ export class PeerUnreachableError extends Error {
   /** Its host answered that nothing listens there, at every address: the process is gone. */
   readonly refused: boolean
 
-  constructor (peer: string, reason: string, cause?: unknown, refused = false) {
-    super(`cannot reach ${peer}: ${reason}`, causeOf({ cause }))
+  constructor (peer: string, reason: string, cause?: unknown, refused = false, displayName = peer) {
+    super(`cannot reach ${displayName}: ${reason}`, causeOf({ cause }))
     this.peer = peer
     this.refused = refused
   }

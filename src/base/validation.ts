@@ -46,6 +46,11 @@ export function checkKey (key: unknown, group?: KeysOf): asserts key is string {
   if (typeof key !== 'string' || key.length * 3 > MAX_KEY_BYTES || !key.isWellFormed()) checkUnusualKey(key, group)
 }
 
+/** Whether {@link checkKey} accepts a string. */
+export function isValidKey (key: string): boolean {
+  return key.isWellFormed() && Buffer.byteLength(key) <= MAX_KEY_BYTES
+}
+
 function checkUnusualKey (key: unknown, group?: KeysOf): void {
   if (typeof key !== 'string') refuseKey('key', 'a string', key, group)
   if (Buffer.byteLength(key) > MAX_KEY_BYTES) refuse('key', `at most ${MAX_KEY_BYTES} bytes of UTF-8`, key)

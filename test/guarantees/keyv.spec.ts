@@ -75,6 +75,14 @@ describe('groupcache/keyv', () => {
     expect(await other.hasMany(['k1', 'k1099'])).to.deep.equal([false, true])
   })
 
+  it('setMany() stores the other values if one key is invalid', async () => {
+    const [store, other] = atBoth(store => store)
+    const entries = ['first', 'cut \ud83d', 'last'].map(key => ({ key, value: 1 }))
+    expect((await rejection(store.setMany(entries))).name).to.equal('InvalidParametersError')
+    await sleep(100)
+    expect(await other.hasMany(['first', 'last'])).to.deep.equal([true, true])
+  })
+
   it('wrap() refuses a Keyv with another store', async () => {
     expect((await rejection(wrap(new Keyv(), 'k', make))).name).to.equal('InvalidParametersError')
   })

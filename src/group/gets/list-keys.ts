@@ -120,11 +120,13 @@ export class KeyListing<V> {
     if (id === peers.self) return listedKeys(this.#group, question)
     if (!peers.members.has(id) && this.#hasEnded(id)) return undefined
     const peer = peers.network.peer(id)
+    const displayName = peers.members.get(id)?.displayName
     try {
       return peer.speaks(LIST) ? await peer.call(LIST, question) : { ...await peer.call(KEYS, question), arrivals: 0 }
     } catch (err) {
       if (err instanceof GroupNotFoundError || this.#hasEnded(id)) return undefined
-      throw err instanceof ConnectionLostError ? new PeerUnreachableError(id, err.message, err) : err
+      if (!(err instanceof ConnectionLostError || err instanceof PeerUnreachableError)) throw err
+      throw new PeerUnreachableError(id, `it has not listed its keys of group ${name}`, err, false, displayName)
     }
   }
 }

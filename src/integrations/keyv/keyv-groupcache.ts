@@ -3,6 +3,7 @@
 import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
 import { show } from '../../base/errors.js'
+import { isValidKey } from '../../base/validation.js'
 import { getOrInsert } from '../../util/limits.js'
 import { ofProcess } from '../../util/of-process.js'
 import { warn } from '../../util/warnings.js'
@@ -284,7 +285,9 @@ export class KeyvGroupcache extends EventEmitter {
     const expiries = new Map<string, number | undefined>()
     for (const { key, value, ttl, expires } of entries) {
       const id = this.#id(key)
-      if (steps?.setMany === undefined || this.#claims.has(id)) writes.push(this.set(key, value, ttl ?? expires))
+      // an invalid key fails alone, or the other keys would keep their old values
+      const isSingle = steps?.setMany === undefined || this.#claims.has(id) || !isValidKey(id)
+      if (isSingle) writes.push(this.set(key, value, ttl ?? expires))
       else {
         getOrInsert(byNamespace, this.#namespaceOf(key), () => new Map()).set(id, value)
         expiries.set(id, ttl ?? expires)
