@@ -178,7 +178,7 @@ export class GroupState<V> {
 
   /** Call this before a caller offers to make a value. */
   noteMaker (): void {
-    if (this.hasMakers || this.hasLoader) return
+    if (this.hasMakers || this.hasLoader || !this.peers.isEnabled) return
     this.hasMakers = true
     this.transfer.termsChanged()
     this.host.onTerms?.()

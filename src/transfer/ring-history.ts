@@ -12,11 +12,17 @@ export const MAX_IN_A_ROW = 8
 
 interface PastRing { readonly ring: HashRing, readonly until: number }
 
+/** The mark of a ring, and the time from which this member has had it for a lease. */
+interface Mark { readonly mark: number, readonly steadyFrom: number }
+
 export class RingHistory {
   current = new HashRing()
   readonly #self: string
   /** The latest first. */
   #past: PastRing[] = []
+  #mark: Mark = { mark: 0, steadyFrom: Infinity }
+  /** The mark of the last earlier ring that was steady. */
+  #previousMark = 0
   #joinedAt = -Infinity
   /** When this member last joined, or took another position. */
   #placedAt = -Infinity
@@ -34,6 +40,20 @@ export class RingHistory {
     if (hasJoined || ring.idsNotOn(this.current).includes(this.#self)) this.#placedAt = now
     this.#past = [{ ring: this.current, until: now }, ...this.#recent(now)].slice(0, MAX_PAST_RINGS)
     this.current = ring
+    const { mark } = ring
+    if (mark === this.#mark.mark) return
+    this.#previousMark = this.steadyMark(now)
+    this.#mark = { mark, steadyFrom: now + LEASE }
+  }
+
+  /** See {@link FillRules.steadyMark}. */
+  steadyMark (now: number): number {
+    return now >= this.#mark.steadyFrom ? this.#mark.mark : this.#previousMark
+  }
+
+  /** See {@link FillRules.hasHadRing}. */
+  hasHadRing (mark: number, now: number): boolean {
+    return mark !== 0 && (mark === this.#previousMark || mark === this.steadyMark(now))
   }
 
   /** When the ring last changed; `now` if that was too long ago for any value to be on its way. */

@@ -116,11 +116,14 @@ export class Sender {
       offer.transfer.group.hasSent = true
       batch = offer.batch = offer.transfer.snapshot.next(clock.now(), maxBytes, true)
     }
-    const inProgress = (): Ticket[] => [...bars.all().map(({ ticket }) => ticket), ...notices.tickets]
+    const asked = mark === 0 ? undefined : groupNamed(group)
+    // the asker has a ring of which this member has not heard yet, and may own some of its keys
+    if (mark !== asked?.history.current.mark) asked?.fills.postpone(clock.now())
+    const inProgress = (): Ticket[] => [...bars.all().map(({ ticket }) => ticket), ...notices.flush(group)]
     return {
       unheard: tickets.filter(ticket => !removalLog.has(ticket)),
       inProgress: batch === undefined && mark === 0 ? [] : inProgress(),
-      holding: mark === 0 ? 'unknown' : groupNamed(group)?.holding(asker, mark) ?? 'none',
+      holding: mark === 0 ? 'unknown' : asked?.holding(asker, mark) ?? 'none',
       format: offer?.transfer.group.encoder.format ?? '',
       records: batch?.bytes ?? NO_RECORDS
     }

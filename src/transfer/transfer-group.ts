@@ -93,7 +93,12 @@ export class TransferGroup {
   begin (): void {
     const { view, clock } = this.#context
     const now = clock.now()
-    this.history.record(view.ringOf(this.name).current, now, true)
+    const ring = view.ringOf(this.name)
+    // the first member with a loader takes all keys from those without, which store fills until they hear of it
+    const previous = view.ring.peers.filter(({ id }) => !ring.current.has(id) && ring.termsOf(id)?.hasLoader === false)
+    const isFirst = ring.termsOf(view.self)?.hasLoader === true && ring.termsElsewhere()?.hasLoader !== true
+    if (isFirst && previous.length > 0) this.history.record(view.subRing(previous), now, false)
+    this.history.record(ring.current, now, true)
     this.fills.onRingChange(now)
     this.fills.readTerms(now)
     this.#readTerms()

@@ -70,7 +70,11 @@ export class Transfers {
     return {
       isSettled: () => group.sources.size === 0 && group.sources.firstProbes === undefined && group.memory.isSettled,
       fetch: (keys, now, stalled) => previous.fetch(keys, now, stalled),
-      serve: (request, now) => previous.serve(request, now),
+      serve: (request, now) => {
+        // the asker takes itself for the owner of these keys
+        if (request.ask === 'moved') group.fills.postpone(now)
+        return previous.serve(request, now)
+      },
       stored: key => { this.#replication.stored(group, key) },
       beforeSetOf: key => sets.before(key),
       backupsOf: key => {
@@ -83,6 +87,8 @@ export class Transfers {
       replicated: (...args) => this.#replication.replicated(group, ...args),
       mayFill: now => this.handOver.replacement === undefined && group.fills.isOpen(now),
       mayBeFilled: now => group.fills.mayBeOpenElsewhere(now),
+      steadyMark: () => group.history.steadyMark(this.#context.clock.now()),
+      hasHadRing: mark => group.history.hasHadRing(mark, this.#context.clock.now()),
       postponeFills: now => { group.fills.postpone(now) },
       configured: () => {
         this.#replication.ringChanged(group)

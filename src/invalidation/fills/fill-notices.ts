@@ -9,7 +9,6 @@
 import { FILLED, type FillNotice } from '../../rpc/messages/invalidation.js'
 import { inFrames, weightOf } from '../../rpc/wire/removal-frames.js'
 import { ANSWER_TIME, STALL_TIME } from '../../util/patience.js'
-import { LEASE } from '../../util/time-windows.js'
 import { Timers } from '../../util/timers.js'
 import type { Announced, Ticket } from '../../base/removal.js'
 import type { Applier } from '../applier.js'
@@ -35,8 +34,6 @@ export class FillNotices {
   readonly #unsubmitted: FillNotice[] = []
   /** The batch that this member gathers as the leader. */
   #batch: { readonly notices: Map<Ticket, FillNotice>, readonly sent: Promise<void> } | undefined
-  /** The mark of the present ring, since when this member has it, and that of the last ring that it had for a lease. */
-  #ring = { mark: 0, since: Infinity, previous: 0 }
 
   constructor (ports: Ports, parts: FillNoticesParts) {
     this.#ports = ports
@@ -44,39 +41,34 @@ export class FillNotices {
     this.#timers = new Timers(ports.clock)
   }
 
-  /** The fills of which other members may not have heard yet. */
-  get tickets (): Ticket[] {
-    return Array.from(this.#open, ({ announced }) => announced.ticket)
-  }
-
   stop (): void {
     this.#timers.clear()
     this.#open.clear()
     this.#unsubmitted.length = 0
     this.#batch = undefined
-    this.#ring = { mark: 0, since: Infinity, previous: 0 }
   }
 
-  onRingChange (): void {
-    const { ringMark, clock } = this.#ports
-    const mark = ringMark()
-    if (mark === this.#ring.mark) return
-    this.#ring = { mark, since: clock.now(), previous: this.#steadyMark }
-    // values are about to move, and their receivers wait until they have heard of these fills
-    this.#submit()
-  }
-
-  add (announced: Announced): void {
-    const notice = { announced, mark: this.#steadyMark }
+  /** @param mark - see {@link FillRules.steadyMark} */
+  add (announced: Announced, mark: number): void {
+    const notice = { announced, mark }
     this.#open.add(notice)
     if (this.#unsubmitted.push(notice) === 1) this.#timers.after(GATHERING.own, this.#submit, this)
   }
 
-  /** Sends this member's notices straight to all others, because it is about to stop. */
-  flush (): void {
-    this.#sendToAll([...this.#open])
+  /**
+   * Sends this member's notices straight to all others. Call this before another member gets its log or its values.
+   * Otherwise the rest would find these fills in that member's log, and take them for missed removals.
+   *
+   * @param group - only the values of this group are wanted, so the notices can wait if none is of that group
+   * @returns the tickets of the notices
+   */
+  flush (group?: string): Ticket[] {
+    const notices = [...this.#open]
+    if (!notices.some(({ announced }) => group === undefined || announced.removal.group === group)) return []
+    this.#sendToAll(notices)
     this.#open.clear()
     this.#unsubmitted.length = 0
+    return notices.map(({ announced }) => announced.ticket)
   }
 
   /** Answers a FILLED. A submission is answered when its notices have left. */
@@ -86,31 +78,25 @@ export class FillNotices {
   }
 
   /**
-   * A member that shared the owner's ring has no older value, and only logs the fill. If it dropped the value, that
-   * would be lost:
+   * A member that shared the owner's ring of the group has no older value, and only logs the fill. If it dropped the
+   * value, that would be lost:
    * 1. The owner stores a fill, and dies.
    * 2. This member takes the value over from the holder of its replica.
    * 3. The holder's notice arrives.
    */
   #hear (from: string, notices: readonly FillNotice[]): void {
-    const { view } = this.#ports
+    const { view, groups } = this.#ports
     const { removalLog, applier, missed } = this.#parts
-    const shared = [this.#steadyMark, this.#ring.previous]
     const ofOtherRings: Announced[] = []
     for (const { announced, mark } of notices) {
       if (removalLog.has(announced.ticket)) continue
-      if (mark !== 0 && shared.includes(mark)) removalLog.add(announced, 'missed')
+      const hasNoOlder = groups.get(announced.removal.group)?.transfer.hasHadRing(mark) ?? true
+      if (hasNoOlder) removalLog.add(announced, 'missed')
       else ofOtherRings.push(announced)
     }
     // no other member has a value from a client
     if (view.isClient(view.self)) applier.hear(ofOtherRings, 'missed')
     else missed.apply(ofOtherRings, from)
-  }
-
-  /** A member that has only just got its ring may have brought values from elsewhere. */
-  get #steadyMark (): number {
-    const { mark, since, previous } = this.#ring
-    return this.#ports.clock.now() >= since + LEASE ? mark : previous
   }
 
   readonly #submit = (): void => {

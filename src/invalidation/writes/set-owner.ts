@@ -81,7 +81,7 @@ export class SetOwner {
     const backingUp = this.#backUp(group, announced, newValue, isFill)
     if (group.transfer.holderOf(key) !== undefined) onReplicating()
     if (!await backingUp) return false
-    notices.add(announced)
+    notices.add(announced, group.transfer.steadyMark())
     return true
   }
 
@@ -136,7 +136,8 @@ export class SetOwner {
   onFill (from: string, setting: Setting): boolean {
     const { ticket, newValue } = setting
     const isKept = this.onReplace(from, setting)
-    this.#parts.notices.add({ ticket, removal: removalOf(newValue) })
+    const mark = this.#ports.groups.get(newValue.group)?.transfer.steadyMark() ?? 0
+    this.#parts.notices.add({ ticket, removal: removalOf(newValue) }, mark)
     return isKept
   }
 

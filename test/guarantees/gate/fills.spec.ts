@@ -5,7 +5,7 @@ import { FILL_DELAY, MAX_COPY_TTL } from '../../../src/util/time-windows.js'
 import {
   startCluster, useVirtualTime, type MemberOptions, type TestGroupOptions
 } from '../../support/virtual-cluster.js'
-import { abortedAfter, eventually, isPending, sleep } from '../../support/virtual-time.js'
+import { abortedAfter, duration, eventually, isPending, sleep } from '../../support/virtual-time.js'
 import type { Group } from '../../../src/index.js'
 
 type Name = 'a' | 'b' | 'c' | 'd'
@@ -104,6 +104,22 @@ describe('a set that replaces nothing', () => {
     expect(c.peek(key)).to.equal('new')
   })
 
+  for (const change of ['add', 'stop', 'kill'] as const) {
+    it(`delays no call, and is not lost, if the members change: ${change}`, async () => {
+      const { cluster, a, c } = await steady({ copies: change === 'kill' ? 2 : 1 })
+      const keys = cluster.keys(60)
+      let changing: Promise<void> | undefined
+      for (const [i, key] of keys.entries()) {
+        if (i === 20) changing = change === 'add' ? cluster.add('d') : cluster[change]('b')
+        expect(await duration(a.set(key, 'new').then(() => c.get(key)))).to.be.below(150)
+        await sleep(10)
+      }
+      await changing
+      await sleep(2_000)
+      expect(await c.getMany(keys)).to.deep.equal(keys.map(() => 'new'))
+    })
+  }
+
   it('is broadcast with a quorum', async () => {
     const { cluster, waitsFor } = await steady({}, { quorum: 2 })
     expect(await waitsFor('c', cluster.key('b'))).to.equal(true)
@@ -170,6 +186,34 @@ describe('a set that replaces nothing', () => {
         expect(await get).to.equal('new')
       })
     }
+
+    for (const way of ['a loader', 'getOrSet'] as const) {
+      it(`in a member that has just opened the group, and made the value with ${way}`, async () => {
+        const cluster = await startCluster<Name>(['a', 'b', 'c'])
+        const { a, b } = await cluster.group(name => name === 'c' ? undefined : { load: undefined })
+        const key = cluster.key('c', 'b')
+        // they find out that c lacks the group
+        for (const group of [a, b]) await group.get(key)
+        await sleep(30_000)
+        let row = 'old'
+        const c = cluster.member('c').group<string>(a.name, way === 'a loader' ? { load: () => row } : {})
+        expect(await (way === 'a loader' ? c.get(key) : c.getOrSet(key, () => row))).to.equal('old')
+        await a.set(key, row = 'new')
+        expect(await c.get(key)).to.not.equal('old')
+      })
+    }
+
+    it('in a copy of a value whose owner has closed the group and opened it again', async () => {
+      const { cluster, a, b, c } = await steady()
+      const key = cluster.key('b')
+      await a.set(key, 'old')
+      await c.get(key)
+      await b.close()
+      cluster.member('b').group(b.name, {})
+      await sleep(30_000)
+      await a.set(key, 'new')
+      expect(await c.get(key)).to.equal('new')
+    })
 
     it('in a miss that is still on its way', async () => {
       const { cluster, a, c } = await steady()

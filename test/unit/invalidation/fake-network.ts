@@ -142,7 +142,9 @@ export class FakeGroup implements InvalidatedGroup {
     keep: () => false,
     replicated: async () => {},
     mayFill: () => false,
-    mayBeFilled: () => false
+    mayBeFilled: () => false,
+    steadyMark: () => 0,
+    hasHadRing: () => false
   }
 
   mayHaveValue (): boolean { return true }

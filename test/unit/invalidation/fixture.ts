@@ -36,7 +36,6 @@ export function fixture (ring: string[], clock = new FakeClock()): Fixture {
     random: seeded(1),
     log: fakeLog(),
     ownedLately: () => network.wasOwner,
-    ringMark: () => 1,
     ownsNothing: () => false,
     lacksLease: () => false,
     candidates: () => network.named,
