@@ -8,7 +8,7 @@ import type { Groupcache } from '../../base/types/groupcache.js'
  * Milliseconds after which a get misses instead of waiting for a silent owner. Rendering a page blocks a healthy owner
  * too, but usually for less.
  */
-const HEDGE = 200
+export const HEDGE = 200
 
 /** By cache and name. */
 const groups = ofProcess('unstorage groups', () => new WeakMap<object, Map<string, Group<unknown, undefined>>>())

@@ -77,7 +77,7 @@ export class NitroItems extends Items {
     const { expires } = timesOf(text)
     const entry: StoredEntry = { text, took, staleAt: typeof expires === 'number' ? expires + (took ?? 0) : undefined }
     const tags = [...prefixesOf(this.base + key), this.#tagOf(key)]
-    await this.#runs.store(id, took, this.group.set(id, entry, { ttl, tags, wait: 'owner' }))
+    await this.#runs.store(id, entry, this.group.set(id, entry, { ttl, tags, wait: 'owner' }))
   }
 
   override remove (key: string): Promise<void> {

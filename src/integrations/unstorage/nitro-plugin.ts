@@ -7,6 +7,7 @@ import { defined } from '../../base/validation.js'
 import { warningsPrinted } from '../../util/signals.js'
 import { warn } from '../../util/warnings.js'
 import { groupcacheDriver } from './driver.js'
+import { watchRequests, type NitroServer } from './requests.js'
 import type { HttpServer } from '../http-server/index.js'
 import type { UnstorageOptions } from './options.js'
 import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcache.js'
@@ -14,7 +15,7 @@ import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcac
 /** Milliseconds after which the server starts although it has not joined. Its calls of the storage go on waiting. */
 const MAX_START_DELAY = 5_000
 
-type NitroPlugin = (app: { hooks: { hook (name: 'close', listener: () => Promise<void>): unknown } }) => void
+type NitroPlugin = (app: NitroServer & { hooks: { hook (name: 'close', listener: () => Promise<void>): unknown } }) => void
 
 /**
  * Starts the members. Nitro 2 does not wait for a plugin, so the module of the plugin awaits this at its top level.
@@ -35,7 +36,10 @@ export async function startForNitro (mounts: readonly UnstorageOptions[], hasWor
     await warningsPrinted()
     process.exit(1)
   })
-  return ({ hooks }) => { hooks.hook('close', async () => { await (await starting)() }) }
+  return app => {
+    watchRequests(app)
+    app.hooks.hook('close', async () => { await (await starting)() })
+  }
 }
 
 /** @returns a function that stops everything */

@@ -1,7 +1,9 @@
 // Lets one process run the function of a missing or stale entry of Nitro. Nitro joins the calls within a process.
 //
 //   a get misses ──► it takes the turn ─┬► Nitro sets the entry: the turn ends, and the waiters read the entry
-//                                       └► Nitro sets nothing, as for an error page: after the wait, the turn leaves a
+//                                       ├► the same, but its owner has stalled: the turn hands the entry to the waiters
+//                                       ├► the request fails: the turn ends, and the waiters run the function
+//                                       └► Nitro sets nothing for another reason: after the wait, the turn leaves a
 //                                          marker, and nobody waits for this entry again until it is stored
 //
 // A turn is a closure of `getOrSet` that stays pending. Unlike a claim, it does not wait for a frozen member.
@@ -9,6 +11,8 @@
 import { LRUCache } from 'lru-cache'
 import { systemClock, type Timer } from '../../util/clock.js'
 import { waitForRun } from '../run-wait.js'
+import { HEDGE } from './groups.js'
+import { onRequestFailure } from './requests.js'
 import type { Group, LoadContext } from '../../base/types/group.js'
 
 /** Milliseconds that others wait at least. */
@@ -20,8 +24,16 @@ const RUN_TTL = 10_000
 /** The most runs that this process tracks, and the most durations that it remembers. */
 const MAX_TRACKED = 10_000
 
-/** @param isOverdue - leaves the marker */
-type EndTurn = (isOverdue: boolean) => void
+/** What the waiters of a turn get: the entry itself, or else whether the turn was overdue, which leaves the marker. */
+type Outcome = object | boolean
+type EndTurn = (outcome: Outcome) => void
+
+interface HeldTurn {
+  readonly end: EndTurn
+  readonly timer: Timer
+  /** A member had stalled when the turn was taken. An entry and its turn have the same owner. */
+  readonly wasHedged: boolean
+}
 
 interface OpenRun {
   readonly since: number
@@ -33,7 +45,7 @@ export class EntryRuns {
   readonly #turns: Group<unknown, undefined>
   /** The entries for which this process waits. Its callers share one wait. */
   readonly #waits = new Map<string, Promise<unknown>>()
-  readonly #held = new Map<string, { end: EndTurn, timer: Timer }>()
+  readonly #held = new Map<string, HeldTurn>()
   readonly #runs = new LRUCache<string, OpenRun>({ max: MAX_TRACKED, ttl: RUN_TTL })
   /** Milliseconds that the last run took, by entry and by function. */
   readonly #durations = new LRUCache<string, number>({ max: MAX_TRACKED })
@@ -75,26 +87,35 @@ export class EntryRuns {
     return run && Math.ceil(systemClock.now() - run.since)
   }
 
-  /** Ends a run whose entry is being stored. The waiting processes go on when it is there. */
-  async store (id: string, took: number | undefined, storing: Promise<void>): Promise<void> {
+  /**
+   * Ends a run whose entry is being stored. The waiting processes go on when it is there. They could not read it from
+   * a stalled owner, so then they get it from the turn. That happens only while the write is in progress, because
+   * afterwards the entry may have been removed.
+   */
+  async store (id: string, entry: { readonly took?: number | undefined }, storing: Promise<void>): Promise<void> {
     const isOverdue = this.#runs.get(id)?.isOverdue === true
-    const end = this.#take(id)
-    this.noteDuration(id, took)
+    const held = this.#take(id)
+    const timer = held && systemClock.setTimeout(() => { held.end(entry) }, held.wasHedged ? 0 : HEDGE)
+    this.noteDuration(id, entry.took)
     try {
       await Promise.all([storing, isOverdue && this.#turns.remove(id)])
     } finally {
-      end?.(false)
+      systemClock.clearTimeout(timer)
+      held?.end(false)
     }
   }
 
   /** Ends a run that stores nothing. The waiting processes run the function themselves. */
   abandon (id: string): void {
-    this.#take(id)?.(false)
+    this.#take(id)?.end(false)
   }
 
   async #wait<E> (id: string, read: () => Promise<E | undefined>): Promise<E | undefined> {
     const timeout = this.#waitOf(id)
+    const { hedgedGets } = this.#turns.stats()
     const turn = await this.#turn(id, timeout)
+    if (typeof turn === 'object') return turn as E
+    const wasHedged = this.#turns.stats().hedgedGets > hedgedGets
     const end = typeof turn === 'function' ? turn : undefined
     // even with the turn, because the previous one may have ended after the miss
     const entry = await read().catch((err: unknown) => {
@@ -111,19 +132,21 @@ export class EntryRuns {
       run.isOverdue = true
       end?.(true)
     }
-    if (end !== undefined) this.#held.set(id, { end, timer: systemClock.setTimeout(giveUp, timeout) })
-    else if (turn !== false) run.isOverdue = true
+    if (end !== undefined) {
+      this.#held.set(id, { end, wasHedged, timer: systemClock.setTimeout(giveUp, timeout) })
+      onRequestFailure(() => { if (this.#held.get(id)?.end === end) this.abandon(id) })
+    } else if (turn !== false) run.isOverdue = true
     return undefined
   }
 
-  /** @returns this caller's turn; or else whether the turn of another was overdue, undefined if it is unknown */
-  #turn (id: string, timeout: number): Promise<EndTurn | boolean | undefined> {
+  /** @returns this caller's turn; or else the outcome of another's, undefined if it is unknown */
+  #turn (id: string, timeout: number): Promise<EndTurn | Outcome | undefined> {
     return new Promise((resolve, reject) => {
       let isWaiting = true
-      const take = (context: LoadContext<boolean>): Promise<boolean> => new Promise(_resolve => {
-        const end: EndTurn = isOverdue => {
-          context.setTtl(isOverdue ? MARKER_TTL : 0)
-          _resolve(isOverdue)
+      const take = (context: LoadContext<Outcome>): Promise<Outcome> => new Promise(_resolve => {
+        const end: EndTurn = outcome => {
+          context.setTtl(outcome === true ? MARKER_TTL : 0)
+          _resolve(outcome)
         }
         if (isWaiting) resolve(end)
         else end(false)
@@ -143,12 +166,12 @@ export class EntryRuns {
     return run
   }
 
-  #take (id: string): EndTurn | undefined {
+  #take (id: string): HeldTurn | undefined {
     const held = this.#held.get(id)
     systemClock.clearTimeout(held?.timer)
     this.#held.delete(id)
     this.#runs.delete(id)
-    return held?.end
+    return held
   }
 
   #waitOf (id: string): number {

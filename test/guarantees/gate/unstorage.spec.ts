@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import nitroModule from '../../../src/integrations/nitro/index.js'
 import groupcacheDriver from '../../../src/integrations/unstorage/index.js'
+import { watchRequests } from '../../../src/integrations/unstorage/requests.js'
 import { rejection } from '../../support/thrown.js'
 import { startCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.js'
 import { sleep } from '../../support/virtual-time.js'
@@ -117,6 +118,33 @@ describe('the driver for unstorage', () => {
     expect(await timeOf(a.getItem(PAGE))).to.be.below(50)
     expect(await timeOf(b.getItem(PAGE))).to.be.within(400, 550)
     for (const driver of [a, b, c]) expect(await timeOf(driver.getItem(PAGE))).to.be.below(50)
+  })
+
+  it('in Nitro, does not wait for an entry whose request has failed', async () => {
+    const { a, b } = await drivers(newBuild())
+    const event = (statusCode: number): { node: { res: { statusCode: number } } } => ({ node: { res: { statusCode } } })
+    const keys = ['thrown', 'status', 'response'].map(name => `nitro:routes:_:${name}.json`) as [string, string, string]
+    const throwing = { handler: (_: unknown) => a.getItem(keys[0]).then(() => { throw new Error('not found') }) }
+    const answering = { handler: (_: unknown) => a.getItem(keys[1]) }
+    const nitro3 = { fetch: () => a.getItem(keys[2]).then(() => ({ status: 422 })) }
+    for (const server of [{ h3App: throwing }, { h3App: answering }, nitro3]) watchRequests(server)
+    await Promise.all([rejection(throwing.handler(event(200))), answering.handler(event(404)), nitro3.fetch()])
+    for (const key of keys) expect(await timeOf(b.getItem(key)), key).to.be.below(50)
+  })
+
+  it('in Nitro, runs an entry once although its owner is silent, and waits for that owner once', async () => {
+    const { a, b } = await drivers(newBuild())
+    const keys = Array.from({ length: 24 }, (_, i) => `nitro:routes:_:${i}.json`)
+    cluster.isolate('c')
+    const read = async (driver: UnstorageDriver, key: string): Promise<void> => {
+      if (await driver.getItem(key) !== null) return
+      runs++
+      await sleep(100)
+      void driver.setItem(key, '{}')
+    }
+    expect(await timeOf(Promise.all(keys.flatMap(key => [read(a, key), read(b, key)])))).to.be.below(450)
+    expect(runs).to.equal(keys.length)
+    await sleep(250)
   })
 
   it('in Nitro, waits longer for a function that was slow before', async () => {

@@ -1,0 +1,44 @@
+// Tells the storage that a request has failed. Nitro itself calls its storage only when a function has succeeded, and
+// does not say for which request, so each request gets an async context.
+
+import { OnDemandContext } from '../../util/on-demand-context.js'
+
+/** The entry point of all requests, including those that a server sends to itself. */
+export interface NitroServer {
+  /** Nitro 2. */
+  readonly h3App?: { handler: (event: { node: { res: { statusCode: number } } }) => unknown }
+  /** Nitro 3. */
+  fetch?: (request: unknown) => unknown
+}
+
+const FIRST_ERROR_STATUS = 400
+
+/** The listeners of the current request. */
+const requests = new OnDemandContext<Array<() => void>>()
+
+/** Calls `listener` if the current request throws, or ends with an error status. Outside a request, it does nothing. */
+export function onRequestFailure (listener: () => void): void {
+  requests.current?.push(listener)
+}
+
+export function watchRequests (server: NitroServer): void {
+  const { h3App, fetch } = server
+  requests.retain()
+  if (h3App !== undefined) h3App.handler = watched(h3App.handler, event => event.node.res.statusCode)
+  else if (fetch !== undefined) server.fetch = watched(fetch, (_, response) => (response as Response).status)
+}
+
+function watched<R> (
+  handle: (request: R) => unknown, statusOf: (request: R, result: unknown) => number
+): (request: R) => unknown {
+  // h3 keeps properties on its handlers
+  return Object.assign((request: R) => {
+    const listeners: Array<() => void> = []
+    const fail = (): void => { for (const listener of listeners.splice(0)) listener() }
+    const handling = requests.run(listeners, () => handle(request))
+    Promise.resolve(handling).then(result => {
+      if (listeners.length > 0 && statusOf(request, result) >= FIRST_ERROR_STATUS) fail()
+    }, fail)
+    return handling
+  }, handle)
+}
