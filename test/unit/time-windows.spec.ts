@@ -1,8 +1,9 @@
 import { expect } from 'chai'
 import { TIMINGS } from '../../src/membership/timings.js'
 import {
-  BROADCAST_PATIENCE, CATCH_UP_TIMEOUT, CONFIRMED_FOR, CONTACT_WINDOW, FALLBACK_TTL, INVALIDATION_TIMEOUT, JOIN_TIME,
-  LEASE, MAX_STANDSTILL, MISSED_MARGIN, MOMENT, REJOIN_TIME, REMOVALS_KEPT_FOR, TAKE_OVER_WINDOW
+  BROADCAST_PATIENCE, CATCH_UP_TIMEOUT, CONFIRMED_FOR, CONTACT_WINDOW, FALLBACK_TTL, FILL_DELAY, INVALIDATION_TIMEOUT,
+  JOIN_TIME, LEASE, LEFTOVERS_KEPT_FOR, MAX_STANDSTILL, MISSED_MARGIN, MOMENT, REJOIN_TIME, REMOVALS_KEPT_FOR,
+  TAKE_OVER_WINDOW
 } from '../../src/util/time-windows.js'
 
 /** Milliseconds that a message may be under way. */
@@ -22,7 +23,9 @@ const INEQUALITIES: Array<[string, number, number]> = [
   ['a removal outlasts the leases after a change of the ring', MAX_STANDSTILL + 2 * LEASE, INVALIDATION_TIMEOUT],
   ['a process that has woken keeps its lease while an earlier removal is retried', INVALIDATION_TIMEOUT, REJOIN_TIME],
   ['the log covers every value that waits for its new owner', TAKE_OVER_WINDOW + MISSED_MARGIN, REMOVALS_KEPT_FOR],
-  ['the log covers a set that is retried and then held up', 2 * INVALIDATION_TIMEOUT, REMOVALS_KEPT_FOR]
+  ['the log covers a set that is retried and then held up', 2 * INVALIDATION_TIMEOUT, REMOVALS_KEPT_FOR],
+  ['a member that hears of a new ring late drops its leftovers before fills', LEASE + LEFTOVERS_KEPT_FOR, FILL_DELAY],
+  ['fills begin again within 30 seconds', FILL_DELAY, 30_000]
 ]
 
 describe('the time windows', () => {
