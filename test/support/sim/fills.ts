@@ -5,7 +5,7 @@
 
 import { TIMINGS } from '../../../src/membership/timings.js'
 import { pause } from '../../../src/util/clock.js'
-import { FILL_DELAY } from '../../../src/util/time-windows.js'
+import { FILL_DELAY, INVALIDATION_TIMEOUT } from '../../../src/util/time-windows.js'
 import { seeded } from '../seeds.js'
 import { History, type Fault, type Period } from './history.js'
 import { IDS } from './ids.js'
@@ -373,7 +373,11 @@ export class FillsRun {
       if ((err as Error).name === 'AbortError') return 'late'
       // a client-only member has no owner in reach
       const isAlone = (err as { members?: unknown[] }).members?.length === 0
-      if (this.#ready.has(node) && !isAlone) this.#fail(`failed write: ${String(err)}`, what)
+      // the caller's own process was frozen for all the time in which a write is retried
+      const wasAbsent = this.#history.faults.some(fault =>
+        fault.kind === 'freeze' && fault.node === node && fault.begin >= begin &&
+        fault.end >= begin + INVALIDATION_TIMEOUT)
+      if (this.#ready.has(node) && !isAlone && !wasAbsent) this.#fail(`failed write: ${String(err)}`, what)
       return 'failed'
     })
     this.#trace.add(what, outcome)
