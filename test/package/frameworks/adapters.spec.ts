@@ -3,7 +3,6 @@
 import { expect } from 'chai'
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { mock } from 'node:test'
 import { pathToFileURL } from 'node:url'
 import { codeBlocks, readDocument } from '../../support/documents.js'
 import { usePackages } from '../../support/installed.js'
@@ -59,7 +58,6 @@ describe('the guide to adapters', function () {
   let members: Member[] = []
   let a: Member, b: Member
   after(() => Promise.all(members.map(({ cache }) => cache.stop())))
-  afterEach(() => { mock.reset() })
   const { path } = usePackages('graphql@16', 'graphql-yoga@5', '@graphql-yoga/plugin-response-cache@3')
 
   async function start (name: string): Promise<Member> {
@@ -115,10 +113,10 @@ describe('the guide to adapters', function () {
     await stored(0)
   })
 
-  it('answers a query with more entities than a value may have tags, without caching it', async () => {
-    const { mock: logged } = mock.method(console, 'error', () => {})
+  it('caches a response with more entities than a value may have tags, until any mutation', async () => {
     expect(await a.graphql('{ products(count: 1100) { id } }')).to.have.nested.property('data.products.length', 1_100)
-    await until(() => logged.callCount() === 1, { what: 'the set is refused' })
+    await stored(1)
+    await b.graphql('mutation { rename(id: 2000, name: "juice") { name } }')
     await stored(0)
   })
 })
