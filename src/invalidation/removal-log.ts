@@ -37,6 +37,9 @@ const ANY_VALUE: Removal = { kind: 'keys', group: EVERY_GROUP, keys: [''] }
 
 /** A key, a tag and a group of the same name hash differently. */
 const SEEDS = { all: 0, keys: 1, tag: 2 }
+/** Added to the hash of a tag, so that its row shows what kind of removal it is. */
+const TAG_HASHES = 2 ** 32
+const MAX_WALKED_ROWS = 1_024
 
 /** The part of the text that is kept when the log is full. */
 const KEPT_WHEN_FULL = 63 / 64
@@ -183,10 +186,22 @@ export class RemovalLog {
       }
       return true
     }
-    // the index cannot list the removals of all tags
-    if (tags.includes(ANY_TAG)) return false
+    if (tags.includes(ANY_TAG) && !this.#areTagsOlder(since, isOlder)) return false
     return this.isCompleteSince(since) && areOlder('keys', group, key) && [group, EVERY_GROUP].every(scope =>
       areOlder('all', scope, scope) && tags.every(tag => areOlder('tag', scope, tag)))
+  }
+
+  /**
+   * As {@link isCurrent}, for the removals of all tags in all groups. The index cannot find them, so this walks its
+   * newest rows, and returns false if there are too many.
+   */
+  #areTagsOlder (since: number, isOlder: IsOlder): boolean {
+    const rows = this.#byName
+    for (let row = rows.last; row >= rows.first && rows.get(row, TIME) >= since; row--) {
+      if (rows.last - row >= MAX_WALKED_ROWS) return false
+      if (rows.get(row, KEY) >= TAG_HASHES && !isOlder(rows.get(row, VALUE), row)) return false
+    }
+    return true
   }
 
   /** As {@link isCurrent}, for the removals of {@link addForgotten}, and so for all values at once. */
@@ -289,5 +304,5 @@ export class RemovalLog {
 }
 
 function hashOf (kind: Removal['kind'], group: string, name: string): number {
-  return hash32(name, hash32(group, SEEDS[kind]))
+  return hash32(name, hash32(group, SEEDS[kind])) + (kind === 'tag' ? TAG_HASHES : 0)
 }

@@ -85,6 +85,16 @@ describe('the tags of a value', () => {
     })
   }
 
+  it('may be more than 1,024 in a set with a deadline, and the value survives a stop of its owner', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const { a, c } = await cluster.group<number>({ load: undefined })
+    const [key, { signal }] = [cluster.key('b'), new AbortController()]
+    await a.removeByTag('earlier')
+    await warningsOf('GROUPCACHE_TOO_MANY_TAGS', () => a.set(key, 1, { tags: tagsOf(2_000), signal }))
+    await cluster.member('b').stop()
+    expect([await a.get(key), await c.get(key)]).to.deep.equal([1, 1])
+  })
+
   it('may be more than 1,024 in a set that nobody awaits, which a later removal of one of them undoes', async () => {
     const cluster = await sharedCluster('a', 'b', 'c')
     const { a, c } = await cluster.group<number>({ load: undefined })

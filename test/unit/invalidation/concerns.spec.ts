@@ -20,8 +20,8 @@ const NAMES = ['a', 'b', 'ab']
 
 interface Index {
   covers: (announced: readonly Announced[], value: ValueName) => boolean | Promise<boolean>
-  /** It cannot list the removals of all tags, and so takes each value with ANY_TAG for removed. */
-  refusesAnyTag?: true
+  /** It cannot list the removals of a group's tags. If this holds, it takes each value with ANY_TAG for removed. */
+  refusesAnyTag?: (announced: readonly Announced[]) => boolean
 }
 
 /** A group's memory and flights get only the removals that the applier passes to that group. */
@@ -75,7 +75,7 @@ const INDEXES: Record<string, Index> = {
     }
   },
   'the log': {
-    refusesAnyTag: true,
+    refusesAnyTag: announced => announced.some(({ removal }) => removal.kind === 'tag'),
     covers (announced, { group, key, tags }) {
       const clock = new FakeClock()
       const log = new RemovalLog(clock, () => true)
@@ -84,7 +84,7 @@ const INDEXES: Record<string, Index> = {
     }
   },
   'the removals in a folder': {
-    refusesAnyTag: true,
+    refusesAnyTag: () => true,
     covers (removals, value) {
       const at = { time: 0, uptime: 0 }
       const run: EndedRun = { id: 'a', began: 1, ended: 2, others: [], removals, completeFor: Infinity, groups: [], at }
@@ -123,13 +123,13 @@ describe('whether a removal covers a value', () => {
     expect(concerns({ kind: 'tag', group: 'g', tag: 'u' }, { ...value, tags: [ANY_TAG] })).to.equal(true)
   })
 
-  for (const [name, { covers, refusesAnyTag = false }] of Object.entries(INDEXES)) {
+  for (const [name, { covers, refusesAnyTag }] of Object.entries(INDEXES)) {
     it(`is decided in the same way by ${name} (seed ${SEED})`, async () => {
       const random = seeded(SEED)
       for (let round = 0; round < ROUNDS; round++) {
         const { announced, value } = randomCase(random)
         const expected = announced.some(({ removal }) => concerns(removal, value)) ||
-          (refusesAnyTag && value.tags.includes(ANY_TAG))
+          (refusesAnyTag?.(announced) === true && value.tags.includes(ANY_TAG))
         expect(await covers(announced, value), JSON.stringify({ announced, value })).to.equal(expected)
       }
     })
