@@ -13,14 +13,14 @@ export const MAX_IN_A_ROW = 8
 interface PastRing { readonly ring: HashRing, readonly until: number }
 
 /** The mark of a ring, and the time from which this member has had it for a lease. */
-interface Mark { readonly mark: number, readonly steadyFrom: number }
+interface SteadyMark { readonly mark: number, readonly steadyFrom: number }
 
 export class RingHistory {
   current = new HashRing()
   readonly #self: string
   /** The latest first. */
   #past: PastRing[] = []
-  #mark: Mark = { mark: 0, steadyFrom: Infinity }
+  #mark: SteadyMark = { mark: 0, steadyFrom: Infinity }
   /** The mark of the last earlier ring that was steady. */
   #previousMark = 0
   #joinedAt = -Infinity

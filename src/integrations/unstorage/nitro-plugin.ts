@@ -15,7 +15,11 @@ import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcac
 /** Milliseconds after which the server starts although it has not joined. Its calls of the storage go on waiting. */
 const MAX_START_DELAY = 5_000
 
-type NitroPlugin = (app: NitroServer & { hooks: { hook (name: 'close', listener: () => Promise<void>): unknown } }) => void
+interface NitroApp extends NitroServer {
+  readonly hooks: { hook (name: 'close', listener: () => Promise<void>): unknown }
+}
+
+type NitroPlugin = (app: NitroApp) => void
 
 /**
  * Starts the members. Nitro 2 does not wait for a plugin, so the module of the plugin awaits this at its top level.

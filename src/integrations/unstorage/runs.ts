@@ -25,8 +25,8 @@ const RUN_TTL = 10_000
 const MAX_TRACKED = 10_000
 
 /** What the waiters of a turn get: the entry itself, or else whether the turn was overdue, which leaves the marker. */
-type Outcome = object | boolean
-type EndTurn = (outcome: Outcome) => void
+type TurnOutcome = object | boolean
+type EndTurn = (outcome: TurnOutcome) => void
 
 interface HeldTurn {
   readonly end: EndTurn
@@ -140,10 +140,10 @@ export class EntryRuns {
   }
 
   /** @returns this caller's turn; or else the outcome of another's, undefined if it is unknown */
-  #turn (id: string, timeout: number): Promise<EndTurn | Outcome | undefined> {
+  #turn (id: string, timeout: number): Promise<EndTurn | TurnOutcome | undefined> {
     return new Promise((resolve, reject) => {
       let isWaiting = true
-      const take = (context: LoadContext<Outcome>): Promise<Outcome> => new Promise(_resolve => {
+      const take = (context: LoadContext<TurnOutcome>): Promise<TurnOutcome> => new Promise(_resolve => {
         const end: EndTurn = outcome => {
           context.setTtl(outcome === true ? MARKER_TTL : 0)
           _resolve(outcome)
