@@ -9,6 +9,7 @@
 import { waitUntil } from '../util/wait.js'
 import { SETTLE_PATIENCE } from '../util/constants.js'
 import { LEASE, LEFTOVERS_KEPT_FOR, TAKE_OVER_WINDOW } from '../util/time-windows.js'
+import { hash32 } from '../ring/hash-ring.js'
 import { OFFER, PULL } from '../rpc/messages/transfer.js'
 import { HandOver } from './hand-over.js'
 import { PreviousSets } from './previous-sets.js'
@@ -66,13 +67,14 @@ export class Transfers {
     const group = new TransferGroup(this.#context, parts)
     const previous = this.#previousValues(group)
     const sets = new PreviousSets(this.#context, this.#receiver, group)
+    const isOwn = (key: string): boolean => group.history.current.owner(hash32(key)) === this.#context.view.self
     this.#groups.set(parts, group)
     return {
       isSettled: () => group.sources.size === 0 && group.sources.firstProbes === undefined && group.memory.isSettled,
       fetch: (keys, now, stalled) => previous.fetch(keys, now, stalled),
       serve: (request, now) => {
-        // the asker takes itself for the owner of these keys
-        if (request.ask === 'moved') group.fills.postpone(now)
+        // the asker takes itself for the owner of these keys, so it may have a ring of which this member has not heard
+        if (request.ask === 'moved' && request.keys.some(isOwn)) group.fills.postpone(now)
         return previous.serve(request, now)
       },
       stored: key => { this.#replication.stored(group, key) },

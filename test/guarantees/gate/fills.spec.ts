@@ -73,6 +73,21 @@ describe('a set that replaces nothing', () => {
     }
   })
 
+  it('does not wait half a minute after a join, although its owner was asked for a previous value late', async () => {
+    const cluster = await startCluster<Name>(['a', 'b', 'c'])
+    const { a } = await cluster.group({ load: undefined })
+    await sleep(20_000)
+    const release = cluster.hold('a', 'b')
+    const misses = a.getMany(cluster.keys(20, 'a'))
+    await sleep(300)
+    release()
+    await misses
+    await sleep(10_000)
+    cluster.hold('a', 'c')
+    cluster.hold('b', 'c')
+    expect(await isPending(a.set(cluster.key('b'), 'new'), MOMENT)).to.equal(false)
+  })
+
   it('does not wait for new keys in a cache that evicts all the time', async () => {
     const { cluster, waitsFor, b, c } = await steady(EVICTING)
     for (const key of cluster.keys(40, 'b')) {
