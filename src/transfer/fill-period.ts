@@ -6,7 +6,10 @@
 //     last loader or maker goes     their leftovers       store fills
 //     ├─────────────────────────────┼─────────────────────┼──────────►
 //     0                             LEFTOVERS_KEPT_FOR    FILL_DELAY
+//
+// A member that goes leaves nothing behind for the keys that keep their owner and their holder, so their fills go on.
 
+import { hash32, type HashRing } from '../ring/hash-ring.js'
 import { placement } from '../ring/placement.js'
 import { FILL_DELAY, LEASE, LEFTOVERS_KEPT_FOR } from '../util/time-windows.js'
 import type { View } from '../cluster/view.js'
@@ -28,7 +31,9 @@ export class FillPeriod {
   /** An owner may store fills until then, because it has not heard yet that some member forbids them. */
   #unheardUntil = -Infinity
   #beginsAt = Infinity
-  #ringChangedAt = -Infinity
+  #ringGrewAt = -Infinity
+  /** The mark of another member's ring that this member has not had yet, and the time until which it prevents fills. */
+  #unknownRing: { readonly mark: number, readonly until: number } | undefined
 
   constructor (view: View, group: FilledGroup) {
     this.#view = view
@@ -36,9 +41,11 @@ export class FillPeriod {
   }
 
   /** See {@link FillRules.mayFill}. */
-  isOpen (now: number): boolean {
-    const { settings, copies } = this.#group
-    return this.#isAllowed && now >= this.#beginsAt && (settings.copies === 2 || (copies === 1 && !this.hasReplicated))
+  isOpen (key: string, now: number): boolean {
+    const { settings, copies, history } = this.#group
+    return this.#isAllowed && now >= Math.max(this.#beginsAt, this.#unknownRing?.until ?? -Infinity) &&
+      (settings.copies === 2 || (copies === 1 && !this.hasReplicated)) &&
+      history.hasKeptPlacement(hash32(key), copies, now - FILL_DELAY)
   }
 
   /** See {@link FillRules.mayBeFilled}. */
@@ -51,9 +58,22 @@ export class FillPeriod {
     this.#beginsAt = now + FILL_DELAY
   }
 
-  onRingChange (now: number): void {
-    this.#ringChangedAt = now
+  /** @param before - the previous ring; undefined = this member may not have seen it */
+  onRingChange (now: number, before?: HashRing): void {
+    const { current } = this.#group.history
+    if (this.#unknownRing?.mark === current.mark) this.#unknownRing = undefined
+    // a newcomer may not know all members yet, and so take itself for the owner of any key
+    if (before !== undefined && current.idsNotOn(before).length === 0) return
+    this.#ringGrewAt = now
     this.postpone(now)
+  }
+
+  /** Another member has a ring with this mark. If this member has not heard of it, the other may own any key. */
+  onRingElsewhere (mark: number, now: number): void {
+    if (this.#group.history.since(now - LEASE).some(ring => ring.mark === mark)) return
+    const other = this.#unknownRing
+    if (other !== undefined && other.mark !== mark) this.#beginsAt = Math.max(this.#beginsAt, other.until)
+    this.#unknownRing = { mark, until: now + FILL_DELAY }
   }
 
   /** Call this when any member's terms may have changed. @returns whether fills have just become possible */
@@ -66,7 +86,7 @@ export class FillPeriod {
       this.postpone(now)
       // these copies may outlive their owners' entries
       memory.invalidate({ kind: 'all' }, true)
-    } else if (!current.has(this.#view.self) || now >= this.#ringChangedAt + LEFTOVERS_KEPT_FOR) {
+    } else if (!current.has(this.#view.self) || now >= this.#ringGrewAt + LEFTOVERS_KEPT_FOR) {
       // a member that is not on the ring does not know how long the owners have had it
       this.#unheardUntil = now + LEASE
     }

@@ -107,6 +107,14 @@ export class RingHistory {
     return [this.current, ...this.#past.flatMap(({ ring, until }) => until > time ? ring : [])]
   }
 
+  /** Whether a key has had the same owner, and the same holder of its replica, on all rings after a time. */
+  hasKeptPlacement (hash: number, copies: 1 | 2, time: number): boolean {
+    if ((this.#past[0]?.until ?? -Infinity) <= time) return true
+    const rings = this.since(time)
+    // there may have been more
+    return rings.length <= MAX_PAST_RINGS && new Set(rings.map(ring => placement(ring, hash, copies).join())).size === 1
+  }
+
   /** Whether this member owned a key until less than {@link LEASE} ago. */
   ownedLately (key: string, now: number): boolean {
     const lately = this.#past.filter(({ until }) => now - until < LEASE)

@@ -117,8 +117,7 @@ export class Sender {
       batch = offer.batch = offer.transfer.snapshot.next(clock.now(), maxBytes, true)
     }
     const asked = mark === 0 ? undefined : groupNamed(group)
-    // the asker has a ring of which this member has not heard yet, and may own some of its keys
-    if (mark !== asked?.history.current.mark) asked?.fills.postpone(clock.now())
+    asked?.fills.onRingElsewhere(mark, clock.now())
     const inProgress = (): Ticket[] => [...bars.all().map(({ ticket }) => ticket), ...notices.flush(group)]
     return {
       unheard: tickets.filter(ticket => !removalLog.has(ticket)),

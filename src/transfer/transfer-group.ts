@@ -123,7 +123,7 @@ export class TransferGroup {
     const wasOnlyOwner = before.ids.every(id => id === view.self)
     const now = clock.now()
     this.history.record(ring, now, hasJoined || wasOnlyOwner)
-    this.fills.onRingChange(now)
+    this.fills.onRingChange(now, hasJoined || wasOnlyOwner ? undefined : before)
     this.receivers = undefined
     this.#group.onRingChange()
     // when other members are replaced, no value moves to or from this one, and its loads wait for nobody

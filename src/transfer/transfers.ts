@@ -87,7 +87,7 @@ export class Transfers {
       holderOf: key => this.#replication.holderOf(group, key),
       keep: (from, newValue) => this.#receiver.keep(group, from, newValue),
       replicated: (...args) => this.#replication.replicated(group, ...args),
-      mayFill: now => this.handOver.replacement === undefined && group.fills.isOpen(now),
+      mayFill: (key, now) => this.handOver.replacement === undefined && group.fills.isOpen(key, now),
       mayBeFilled: now => group.fills.mayBeOpenElsewhere(now),
       steadyMark: () => group.history.steadyMark(this.#context.clock.now()),
       hasHadRing: mark => group.history.hasHadRing(mark, this.#context.clock.now()),

@@ -39,8 +39,9 @@ export class FillCheck {
   replacesNothing (group: InvalidatedGroup, newValue: NewValue): boolean {
     const { view, clock, quorum, ownsNothing } = this.#ports
     const now = clock.now()
-    return !this.isEnded && quorum === undefined && !ownsNothing(view.self) && group.transfer.mayFill(now) &&
-      !group.mayHaveValue(newValue.key, now) && !this.evicted.mayExist(newValue.group, newValue.key, now) &&
+    const { key } = newValue
+    return !this.isEnded && quorum === undefined && !ownsNothing(view.self) && group.transfer.mayFill(key, now) &&
+      !group.mayHaveValue(key, now) && !this.evicted.mayExist(newValue.group, key, now) &&
       !this.mayBeRemoving(newValue, now) && this.#knowsAllPeers()
   }
 

@@ -121,7 +121,7 @@ export class SetOwner {
     await transfer.replicated(key, answers, announce)
     if (!isFill) return false
     const hasHeard = holder === undefined || (isLarge ? await this.#hasHeard(holder, announced) : heardBy.has(holder))
-    if (hasHeard && transfer.mayFill(clock.now())) return true
+    if (hasHeard && transfer.mayFill(key, clock.now())) return true
     // the sender may not live to broadcast it
     announce()
     return false

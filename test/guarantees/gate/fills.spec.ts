@@ -135,6 +135,21 @@ describe('a set that replaces nothing', () => {
     })
   }
 
+  for (const change of ['stop', 'kill'] as const) {
+    it(`is broadcast after a member has gone only if its key has moved: ${change}`, async () => {
+      const { cluster, a } = await steady({}, {}, ['a', 'b', 'c', 'd'])
+      const [kept, [moved]] = [cluster.key('b'), cluster.keys(1, 'd', 'b') as [string]]
+      await cluster[change]('d')
+      await sleep(1_000)
+      await a.getMany([kept, moved])
+      const releases = (['a', 'b'] as const).map(name => cluster.hold(name, 'c'))
+      const sets = [a.set(kept, 'new'), a.set(moved, 'new')]
+      expect(await Promise.all(sets.map(set => isPending(set, MOMENT)))).to.deep.equal([false, true])
+      for (const release of releases) release()
+      await Promise.all(sets)
+    })
+  }
+
   it('is broadcast with a quorum', async () => {
     const { cluster, waitsFor } = await steady({}, { quorum: 2 })
     expect(await waitsFor('c', cluster.key('b'))).to.equal(true)
