@@ -1,7 +1,7 @@
 // A set that replaces nothing waits only for its key's owner and replica, and no read is outdated for that.
 
 import { expect } from 'chai'
-import { FILL_DELAY, MAX_COPY_TTL } from '../../../src/util/time-windows.js'
+import { FILL_DELAY, MAX_COPY_TTL, TAKE_OVER_WINDOW } from '../../../src/util/time-windows.js'
 import {
   startCluster, useVirtualTime, type MemberOptions, type TestGroupOptions
 } from '../../support/virtual-cluster.js'
@@ -138,15 +138,20 @@ describe('a set that replaces nothing', () => {
   for (const change of ['stop', 'kill'] as const) {
     it(`is broadcast after a member has gone only if its key has moved: ${change}`, async () => {
       const { cluster, a } = await steady({}, {}, ['a', 'b', 'c', 'd'])
+      await sleep(TAKE_OVER_WINDOW)
       const [kept, [moved]] = [cluster.key('b'), cluster.keys(1, 'd', 'b') as [string]]
       await cluster[change]('d')
       await sleep(1_000)
       await a.getMany([kept, moved])
-      const releases = (['a', 'b'] as const).map(name => cluster.hold(name, 'c'))
-      const sets = [a.set(kept, 'new'), a.set(moved, 'new')]
-      expect(await Promise.all(sets.map(set => isPending(set, MOMENT)))).to.deep.equal([false, true])
-      for (const release of releases) release()
-      await Promise.all(sets)
+      const waits = []
+      for (const key of [kept, moved]) {
+        const releases = (['a', 'b'] as const).map(name => cluster.hold(name, 'c'))
+        const set = a.set(key, 'new')
+        waits.push(await isPending(set, MOMENT))
+        for (const release of releases) release()
+        await set
+      }
+      expect(waits).to.deep.equal([false, true])
     })
   }
 
