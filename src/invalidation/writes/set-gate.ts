@@ -10,6 +10,7 @@
 import { IS_AWAITED, REPLICATING, type Setting } from '../../rpc/messages/invalidation.js'
 import { newTicket, removalOf, type NewValue, type Ticket } from '../../base/removal.js'
 import { whenSettled } from '../../util/clock.js'
+import { TICK } from '../../util/patience.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
 import { repetitionOf, type RequestOrigin } from '../broadcast/machine.js'
 import { SubjectIndex, type Subject } from './subjects.js'
@@ -19,6 +20,9 @@ import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
 import type { OwnRemovals } from './own-removals.js'
 import type { SetOwner } from './set-owner.js'
+
+/** Milliseconds after which the sender of a set without a deadline is told that only the replica is missing. */
+const SLOW_REPLICA = TICK / 4
 
 /** The parts of the removal protocol that a set passes through. */
 interface SetParts {
@@ -171,13 +175,18 @@ export class SetGate {
   }
 
   #store (arrival: ArrivedSet, newValue: NewValue, isOwner: boolean): void {
-    const { view, network } = this.#ports
+    const { view, network, clock } = this.#ports
     const { sender, setting: { ticket, hop }, outcome } = arrival
-    const onReplicating = (): void => {
-      // only a caller that may leave needs to know, because its set would end as a removal
-      if (ticket % 2 === 0) return
+    const report = (): void => {
       if (sender.peer === view.self) this.onReplicating(view.self, ticket)
       else network.peer(sender.peer).post(REPLICATING, ticket)
+    }
+    // A caller that may leave needs to know at once, because its set would end as a removal. So would the next set of
+    // the key, which may have a deadline and waits for this one
+    const onReplicating = (): void => {
+      if (ticket % 2 === 1) return report()
+      const timer = clock.setTimeout(report, SLOW_REPLICA)
+      whenSettled(outcome.promise, () => { clock.clearTimeout(timer) })
     }
     const store = (): Promise<boolean> => this.#parts.owner.store(sender, { ticket, hop, newValue }, onReplicating)
     const isAwaited = (): Promise<boolean> => this.#ask(sender.peer, ticket)

@@ -314,6 +314,19 @@ describe('the deadline of a set destroys no value', () => {
       await sleep(2_000)
       expect(await b.get(key)).to.equal('second')
     })
+
+    it(`that follows a set without a deadline while the holder is silent, if ${owner} owns the key`, async () => {
+      const { cluster, a, b } = await steady({ copies: 2 })
+      const key = cluster.key(owner, 'c')
+      const release = cluster.hold(owner, 'c')
+      const first = a.set(key, 'first')
+      await sleep(5)
+      const second = Promise.allSettled([a.set(key, 'second', abortedAfter(200))])
+      await sleep(500)
+      release()
+      await Promise.all([first, second, sleep(2_000)])
+      expect(await b.get(key)).to.equal('second')
+    })
   }
 
   it('of a key that another process sets all the time', async () => {
