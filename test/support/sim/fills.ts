@@ -52,6 +52,7 @@ export class FillsRun {
   readonly #scheduler = new Scheduler()
   /** Only for lost sets, so a set that may have ended as a removal is entered as one. */
   readonly #history = new History()
+  readonly #ownerAtSet = new Map<object, string | undefined>()
   readonly #sources: Source[] = []
   readonly #evictions: Array<{ key: string, at: number }> = []
   /** When each process was frozen, cut off, starting or ending. */
@@ -329,6 +330,7 @@ export class FillsRun {
     const wait = this.#random() < 0.2 ? 'owner' : 'all'
     const entry = { kind: 'set' as 'set' | 'removal', group: 'g', keys: [key], begin: this.#now, end: Infinity }
     this.#history.writes.push(entry)
+    this.#ownerAtSet.set(entry, owner?.id)
     this.#counts.sets++
     const options = { tags: [tagOf(key)], wait, signal: controller?.signal } as const
     const outcome = await this.#write(node, `set ${wait}`, [key], () => node.group.set(key, value, options),
@@ -393,7 +395,7 @@ export class FillsRun {
 
   /** @returns what is wrong with the outcome of a get, if anything */
   #check (key: string, read: Period, value: Versioned | undefined): string | undefined {
-    if (value === undefined) return this.#checkMiss(key, read)
+    if (value === undefined) return this.#checkMiss(node, key, read)
     if (value.key !== key) return `a wrong value: that of ${value.key}`
     const { born } = this.#sources[value.source] as Source
     const later = this.#sources
@@ -401,7 +403,7 @@ export class FillsRun {
     return later < 0 ? undefined : `stale read: source ${value.source} is older than write ${later}`
   }
 
-  #checkMiss (key: string, read: Period): string | undefined {
+  #checkMiss (node: SimNode, key: string, read: Period): string | undefined {
     const { ttl = Infinity, evicts, hedge } = this.#plan
     const sets = this.#history.writes
       .filter(({ kind, keys, end }) => kind === 'set' && keys[0] === key && end < read.begin)
@@ -411,9 +413,11 @@ export class FillsRun {
     const since = Math.min(...sets.filter(({ end }) => end >= last.begin).map(({ begin }) => begin))
     const isTroubled = (from: number): boolean =>
       this.#troubles.some(({ begin, end }) => begin <= read.end && from <= end + 5_000)
+    // a member that has waited for its keys may take them a minute after its start
+    const hasMoved = this.#ownerAtSet.get(last) !== node.group.owner(key).peerId.toString()
     // a ttl is shortened by up to a tenth, and replicas and moving values are evicted unreported
     const isExcused = read.end > since + 0.9 * ttl - 1 || (hedge !== undefined && isTroubled(read.begin)) ||
-      (evicts && isTroubled(since)) ||
+      (evicts && (hasMoved || isTroubled(since))) ||
       this.#evictions.some(each => each.key === key && each.at >= since && each.at <= read.end)
     const loss = isExcused ? undefined : this.#history.checkMiss('g', key, read)
     if (loss !== undefined) this.#counts.losses++
