@@ -298,7 +298,7 @@ export class FillsRun {
       const value = await getting as Versioned | undefined
       const read = { begin, end: this.#now }
       this.#trace.add(what, 'finds', value?.source ?? 'nothing')
-      if (node.isUp) this.#reads.push(() => { this.#fail(this.#check(key, read, value), what) })
+      if (node.isUp) this.#reads.push(() => { this.#fail(this.#check(node, key, read, value), what) })
       return value
     } catch (err) {
       if (this.#ready.has(node)) this.#fail(`failed get: ${String(err)}`, what)
@@ -394,7 +394,7 @@ export class FillsRun {
   // ---- checks ----
 
   /** @returns what is wrong with the outcome of a get, if anything */
-  #check (key: string, read: Period, value: Versioned | undefined): string | undefined {
+  #check (node: SimNode, key: string, read: Period, value: Versioned | undefined): string | undefined {
     if (value === undefined) return this.#checkMiss(node, key, read)
     if (value.key !== key) return `a wrong value: that of ${value.key}`
     const { born } = this.#sources[value.source] as Source
