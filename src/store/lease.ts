@@ -4,10 +4,11 @@
 //   Lease             copies and fallback values: need contact with the owner
 //   TransferredLease  the same after the key got another owner: need contact with both owners
 //   FallbackLease     fallback values whose owner is dead
+//   MomentaryLease    fallback values that were loaded without contact with the owner
 //   MovingLease       this member's own until the ring changed: wait for their new owner
 //   ReplicaLease      replicas, for when their owner dies
 
-import { CONTACT_WINDOW, FALLBACK_TTL, LEASE } from '../util/time-windows.js'
+import { CONTACT_WINDOW, FALLBACK_TTL, LEASE, MOMENT } from '../util/time-windows.js'
 import type { HashRing } from '../ring/hash-ring.js'
 
 /**
@@ -131,12 +132,28 @@ export class Lease {
  * keeps the value: nobody else can have removed it.
  */
 export class FallbackLease extends Lease {
-  constructor (owner: string, now: number) {
-    super(owner, now + FALLBACK_TTL)
+  constructor (owner: string, now: number, duration = FALLBACK_TTL) {
+    super(owner, now + duration)
   }
 
   override fate (owner: string, { ring }: Change, now: number): Fate {
     return owner === ring.self && this.isRunning(now) ? 'own' : 'gone'
+  }
+}
+
+/**
+ * Lease of values that were loaded without contact with their owner. It ends before a removal could give up on this
+ * member. A get is hedged as soon as a killed owner's host refuses it, before the others have confirmed the death. So
+ * if the owner has gone within that moment, the values are inherited like those that were loaded after the verdict.
+ */
+export class MomentaryLease extends FallbackLease {
+  /** @param divertedAt - when the get was turned away from the owner */
+  constructor (owner: string, divertedAt: number) {
+    super(owner, divertedAt, MOMENT)
+  }
+
+  override fate (owner: string, change: Change, now: number): Fate {
+    return change.ring.hasLeft(this.peer) ? super.fate(owner, change, now) : 'gone'
   }
 }
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { eventually, sleep } from '../support/virtual-time.js'
 
 /** Holds back all that these members send and receive. @returns a function that ends the stall */
 function stall<Name extends string> (cluster: VirtualCluster<Name>, ...names: Name[]): () => void {
@@ -27,6 +27,19 @@ describe('hedged gets', () => {
     expect([await within(490, getting), await within(120, getting)]).to.deep.equal(['waiting', `${key} from c`])
     expect(await within(5, a.getMany(list))).to.deep.equal([`${list[0]} from c`, `${list[1]} from a`])
     expect(a.stats()).to.include({ gets: 3, hedgedGets: 3, peerHits: 2, loaded: 1 })
+  })
+
+  it('the next owner keeps what it has loaded for a killed owner before the others confirm the death', async () => {
+    const cluster = await startCluster(['a', 'b', 'c', 'd'])
+    const { a, c } = await cluster.group()
+    const key = cluster.key('b', 'c')
+    const wake = stall(cluster, 'd')
+    await cluster.kill('b')
+    expect([await a.get(key), c.owner(key).name]).to.deep.equal([`${key} from c`, 'b'])
+    wake()
+    await eventually(() => c.owner(key).self)
+    await sleep(10_000)
+    expect([await c.get(key), c.stats().loads]).to.deep.equal([`${key} from c`, 1])
   })
 
   it('with copies: 2, a hedged get takes the replica, and loads only what has none', async () => {

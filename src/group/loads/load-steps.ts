@@ -2,12 +2,11 @@
 // then stores it. The loads of one tick begin together.
 
 import { OverloadedError, isLoadFailure } from '../../base/errors.js'
-import { FallbackLease, Lease } from '../../store/lease.js'
+import { FallbackLease, MomentaryLease, type Lease } from '../../store/lease.js'
 import { rightAfter, within } from '../../util/clock.js'
 import { UNSET_TTL } from '../../util/constants.js'
 import { outsideButTraced } from '../../util/outside.js'
 import { detached } from '../../util/strings.js'
-import { MOMENT } from '../../util/time-windows.js'
 import { NOTHING, type FlightResult } from '../flights.js'
 import { watchHolder } from '../turns/holders.js'
 import { loadAt } from '../turns/remote-loaders.js'
@@ -192,7 +191,7 @@ export class LoadSteps<V> {
       void contact.then(lease => {
         const owner = flight.inPlaceOf as string
         // without contact, the value may be served for as long as its flight could be joined
-        if (lease === 'lost') lease = new Lease(owner, (flight.divertedAt as number) + MOMENT)
+        if (lease === 'lost') lease = new MomentaryLease(owner, flight.divertedAt as number)
         this.land(flight, result, 'fallback', lease === 'dead' ? new FallbackLease(owner, group.clock.now()) : lease)
       })
     }
