@@ -18,16 +18,15 @@ interface Namespace {
 /** Runs work in some async context, at once or after the present task. `work` must not throw. */
 export type Enter = (work: () => void) => void
 
-/** The symbols under which Node.js keeps the stores of AsyncLocalStorage on a resource. Other runtimes have none. */
-function storeSymbolsOf (resource: Resource): symbol[] {
-  return Object.getOwnPropertySymbols(resource)
-    .filter(({ description }) => description === 'kResourceStore' || description === 'context_frame')
+/** Whether Node.js keeps stores of AsyncLocalStorage under this symbol of a resource. Other runtimes have none. */
+function isStoreSymbol ({ description }: symbol): boolean {
+  return description === 'kResourceStore' || description === 'context_frame'
 }
 
 /** A context without any store. */
 const nowhere = new AsyncResource('groupcache') as Resource
 // if this module is loaded during a request, the resource inherits that request's stores
-for (const symbol of storeSymbolsOf(nowhere)) nowhere[symbol] = undefined
+for (const symbol of Object.getOwnPropertySymbols(nowhere).filter(isStoreSymbol)) nowhere[symbol] = undefined
 
 /** The namespaces of cls-hooked, once that has been loaded. A destroyed one is null. */
 function clsNamespaces (): Namespace[] {
@@ -125,20 +124,23 @@ export function thisContext (): Enter {
   return work => { withEmptyNamespaces(() => { resource.runInAsyncScope(work) }) }
 }
 
-/** The stores of all AsyncLocalStorages in the current context, as far as the runtime shows them. */
-function currentStores (): unknown[] {
+/** Tests the stores of all AsyncLocalStorages in the current context, as far as the runtime shows them. */
+function someStore (test: (store: unknown) => boolean): boolean {
   const resource = new AsyncResource('groupcache') as Resource
-  return storeSymbolsOf(resource)
-    .map(symbol => resource[symbol])
+  return Object.getOwnPropertySymbols(resource).some(symbol => {
+    const store = resource[symbol]
+    if (store === undefined || !isStoreSymbol(symbol)) return false
     // from Node.js 24 on, one Map holds all stores
-    .flatMap(store => isMap(store) && store.constructor.name === 'AsyncContextFrame' ? [...store.values()] : [store])
+    const isFrame = isMap(store) && store.constructor.name === 'AsyncContextFrame'
+    return isFrame ? [...store.values()].some(test) : test(store)
+  })
 }
 
 let areStoresVisible: boolean | undefined
 
 function probeStores (): boolean {
   const [storage, store] = [new AsyncLocalStorage(), new OwnStore(undefined)]
-  const isVisible = storage.run(store, currentStores).includes(store)
+  const isVisible = storage.run(store, () => someStore(found => found === store))
   storage.disable()
   return isVisible
 }
@@ -150,6 +152,6 @@ function probeStores (): boolean {
 export function hasRequestContext (): boolean {
   if (!(areStoresVisible ??= probeStores())) return true
   const trace = traceContexts()?.active()
-  return currentStores().some(store => store !== undefined && store !== trace && !(store instanceof OwnStore)) ||
+  return someStore(store => store !== undefined && store !== trace && !(store instanceof OwnStore)) ||
     clsNamespaces().some(({ active }) => Reflect.ownKeys(active ?? {}).length > 0)
 }

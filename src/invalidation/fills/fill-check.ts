@@ -42,14 +42,14 @@ export class FillCheck {
     const { key } = newValue
     return !this.isEnded && quorum === undefined && !ownsNothing(view.self) && group.transfer.mayFill(key, now) &&
       !group.mayHaveValue(key, now) && !this.evicted.mayExist(newValue.group, key, now) &&
-      !this.mayBeRemoving(newValue, now) && this.#knowsAllPeers()
+      !this.#mayBeRemoving(newValue, now) && this.#knowsAllPeers()
   }
 
   /**
    * Whether a removal in progress may have dropped the key's value here, but not yet everywhere. Nobody knows the tags
    * of that value any more, so the removal of any tag counts.
    */
-  mayBeRemoving (newValue: NewValue, now: number): boolean {
+  #mayBeRemoving (newValue: NewValue, now: number): boolean {
     const { removalLog, bars, own, startRemovals, cancelled, caughtUpAt } = this.#parts
     const { group, key } = newValue
     startRemovals()

@@ -59,6 +59,8 @@ export class OwnRemovals {
   readonly #unlisted = new Set<OwnRemoval>()
   /** For the removals of a subject, one promise for the end of all those that sets wait for, however many they are. */
   readonly #ends = new WeakMap<ReadonlySet<OwnRemoval>, Promise<void>>()
+  /** How many of the open removals can hold up a set. */
+  #awaitedBySets = 0
   #lastEnded: Ended = {}
   /** A counter that shows which came first: the request of a get, or the news that a member has applied a removal. */
   #serial = 0
@@ -77,6 +79,7 @@ export class OwnRemovals {
     const own: OwnRemoval = { removals, tickets, appliedBy, ended: done.then(end, end), beganAt }
     this.#open.add(own)
     this.#unlisted.add(own)
+    if (appliedBy === undefined) this.#awaitedBySets++
   }
 
   clear (): void {
@@ -90,7 +93,7 @@ export class OwnRemovals {
 
   /** Returns promises for the end of the removals that a set of this value has to wait for. They never reject. */
   endsBefore ({ group, key, tags }: NewValue): Array<Promise<void>> {
-    if (this.#open.size === 0) return []
+    if (this.#awaitedBySets === 0) return []
     const index = this.#listed()
     return subjectsOfValue(group, key, tags).flatMap(subject => {
       const removals = index.get(subject)
@@ -172,6 +175,7 @@ export class OwnRemovals {
 
   #end (own: OwnRemoval): void {
     if (!this.#open.delete(own)) return
+    if (own.appliedBy === undefined) this.#awaitedBySets--
     if (!this.#unlisted.delete(own)) for (const subject of subjectsOf(own.removals)) this.#index.delete(subject, own)
     const link: Ended['next'] = { own }
     this.#lastEnded.next = link

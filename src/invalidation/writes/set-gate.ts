@@ -8,11 +8,11 @@
 // The sets of a key take effect in the order of their arrival, but none waits for an earlier one.
 
 import { IS_AWAITED, REPLICATING, type Setting } from '../../rpc/messages/invalidation.js'
-import { newTicket, removalOf, type NewValue, type Ticket } from '../../base/removal.js'
+import { removalOf, type NewValue, type Ticket } from '../../base/removal.js'
 import { whenSettled } from '../../util/clock.js'
-import { TICK } from '../../util/patience.js'
 import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
 import { repetitionOf, type RequestOrigin } from '../broadcast/machine.js'
+import { mayCallerLeave } from './set-ticket.js'
 import { SubjectIndex, type Subject } from './subjects.js'
 import type { CatchUp } from '../catch-up/catch-up.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
@@ -20,9 +20,6 @@ import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
 import type { OwnRemovals } from './own-removals.js'
 import type { SetOwner } from './set-owner.js'
-
-/** Milliseconds after which the sender of a set without a deadline is told that only the replica is missing. */
-const SLOW_REPLICA = TICK / 4
 
 /** The parts of the removal protocol that a set passes through. */
 interface SetParts {
@@ -45,19 +42,12 @@ interface ArrivedSet {
   readonly sender: RequestOrigin
   readonly setting: Setting
   readonly at: number
-  readonly outcome: PromiseWithResolvers<boolean>
   /** It has had to wait for the key's previous owner, or has asked its sender already. */
   hasWaited: boolean
-  isStored: boolean
-}
-
-/**
- * The ticket of a set is odd if its call may be over before the owner has answered, because of a signal or
- * `maxWriteWait`. In a healthy cluster, the owner asks the sender whether the caller still waits only for such a set.
- */
-export function newSetTicket (random: () => number, mayLeave: boolean): Ticket {
-  const ticket = newTicket(random)
-  return ticket - ticket % 2 + Number(mayLeave)
+  /** The result of {@link SetOwner.store}, once the value is stored. */
+  stored: Promise<boolean> | undefined
+  /** Set if the value was not stored at once. */
+  onStored: ((stored: Promise<boolean>) => void) | undefined
 }
 
 export class SetGate {
@@ -97,16 +87,16 @@ export class SetGate {
    * @throws Error if the value may be outdated by now
    */
   readonly store = (sender: RequestOrigin, setting: Setting): Promise<boolean> => {
-    const outcome = Promise.withResolvers<boolean>()
     const at = this.#ports.clock.now()
-    const arrival: ArrivedSet = { sender, setting, outcome, at, hasWaited: false, isStored: false }
-    const subject = subjectOf(setting.newValue)
+    const arrival: ArrivedSet = { sender, setting, at, hasWaited: false, stored: undefined, onStored: undefined }
     const admitting = this.#admit(arrival)
-    admitting.catch((err: unknown) => { if (!arrival.isStored) outcome.reject(err) })
-    if (arrival.isStored) return outcome.promise
-    this.#waiting.add(subject, arrival)
-    whenSettled(admitting, () => { this.#waiting.delete(subject, arrival) })
-    return outcome.promise
+    return arrival.stored ?? new Promise((resolve, reject) => {
+      const subject = subjectOf(setting.newValue)
+      arrival.onStored = resolve
+      admitting.catch(reject)
+      this.#waiting.add(subject, arrival)
+      whenSettled(admitting, () => { this.#waiting.delete(subject, arrival) })
+    })
   }
 
   async #admit (arrival: ArrivedSet): Promise<void> {
@@ -120,14 +110,14 @@ export class SetGate {
       ? catchUp.beforeValuesOf(from)
       : fence.resync().then(() => catchUp.beforeValuesOf(from))
     if (catchingUp !== undefined) await catchingUp
-    const mayLeave = ticket % 2 === 1 && from !== view.self
+    const mayLeave = mayCallerLeave(ticket) && from !== view.self
     // a sender does not give up on this member within MAX_STANDSTILL of having answered it, so its caller still waits
     const isPrompt = !mayLeave && catchingUp === undefined && !hasWaited && !removalLog.has(ticket) &&
       (from === view.self || arrivedAt < (network.peer(from).lease?.knownUntil ?? -Infinity) + MAX_STANDSTILL)
     const since = arrivedAt - 2 * INVALIDATION_TIMEOUT
     const mayBeOld = !isPrompt && (catchUp.emptiedAt >= since ||
       !removalLog.isCurrent(group, key, tags, since, () => false) || own.isUnlogged(newValue, removalLog))
-    if (mayBeOld && from !== view.self && !arrival.isStored) {
+    if (mayBeOld && from !== view.self && arrival.stored === undefined) {
       const [askedAt, position, ownPosition] = [clock.now(), removalLog.position, own.position]
       if (!await this.#ask(from, ticket)) throw notAwaited()
       // The caller may have left since it answered, so a removal that has arrived meanwhile may be later than the set.
@@ -138,7 +128,7 @@ export class SetGate {
         (own.isUnlogged(newValue, removalLog, ownPosition) || !removalLog.isCurrent(group, key, tags, askedAt, isOlder))
       if (isOvertaken) return this.#admit(arrival)
     }
-    if (arrival.isStored) return
+    if (arrival.stored !== undefined) return
     if (this.#isDiscarded(arrival)) throw notAwaited()
     const isOwner = this.#owns(newValue)
     // this comes last, because the key may have moved here during any of the waits above
@@ -156,11 +146,13 @@ export class SetGate {
   #storeEarlier (later: ArrivedSet): void {
     const { ticket, newValue } = later.setting
     const { removalLog } = this.#parts
+    const waiting = this.#waiting.ofKey(newValue.group, newValue.key)
+    if (waiting === undefined) return
     // a set that is repeated may not be stored at all
     if (removalLog.partOf(ticket) === 'stored' || removalLog.isSuperseded(ticket, newValue)) return
-    for (const earlier of this.#waiting.get(subjectOf(newValue)) ?? []) {
+    for (const earlier of waiting) {
       if (earlier === later) return
-      if (!earlier.isStored && !this.#isDiscarded(earlier)) this.#store(earlier, newValue, true)
+      if (earlier.stored === undefined && !this.#isDiscarded(earlier)) this.#store(earlier, newValue, true)
     }
   }
 
@@ -175,24 +167,17 @@ export class SetGate {
   }
 
   #store (arrival: ArrivedSet, newValue: NewValue, isOwner: boolean): void {
-    const { view, network, clock } = this.#ports
-    const { sender, setting: { ticket, hop }, outcome } = arrival
-    const report = (): void => {
+    const { view, network } = this.#ports
+    const { sender, setting: { ticket, hop } } = arrival
+    const onReplicating = (): void => {
       if (sender.peer === view.self) this.onReplicating(view.self, ticket)
       else network.peer(sender.peer).post(REPLICATING, ticket)
     }
-    // A caller that may leave needs to know at once, because its set would end as a removal. So would the next set of
-    // the key, which may have a deadline and waits for this one
-    const onReplicating = (): void => {
-      if (ticket % 2 === 1) return report()
-      const timer = clock.setTimeout(report, SLOW_REPLICA)
-      whenSettled(outcome.promise, () => { clock.clearTimeout(timer) })
-    }
     const store = (): Promise<boolean> => this.#parts.owner.store(sender, { ticket, hop, newValue }, onReplicating)
     const isAwaited = (): Promise<boolean> => this.#ask(sender.peer, ticket)
-    arrival.isStored = true
     // only a member that does not own the key forwards the set, and is asked about it
-    outcome.resolve(isOwner ? store() : this.sending(ticket, { isAwaited, onReplicating }, store))
+    arrival.stored = isOwner ? store() : this.sending(ticket, { isAwaited, onReplicating }, store)
+    arrival.onStored?.(arrival.stored)
   }
 
   /**

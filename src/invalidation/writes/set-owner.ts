@@ -3,8 +3,9 @@
 import { GroupNotFoundError } from '../../base/errors.js'
 import { FILL, HEARD, REPLACE, STORE, type Setting } from '../../rpc/messages/invalidation.js'
 import { concerns, removalOf, type Announced, type NewValue } from '../../base/removal.js'
-import { ANSWER_TIME } from '../../util/patience.js'
+import { ANSWER_TIME, TICK } from '../../util/patience.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
+import { mayCallerLeave } from './set-ticket.js'
 import type { Applier } from '../applier.js'
 import type { Bars } from '../broadcast/bars.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
@@ -22,6 +23,8 @@ export const PATIENTLY = { timeout: INVALIDATION_TIMEOUT }
  * replica.
  */
 const MAX_REPLACED_BYTES = 48 * 1024
+/** Milliseconds after which the sender of a set without a deadline is told that only the replica is missing. */
+const SLOW_REPLICA = TICK / 4
 
 interface SetOwnerParts {
   readonly removalLog: RemovalLog
@@ -49,7 +52,7 @@ export class SetOwner {
    * @throws GroupNotFoundError
    */
   async store (from: RequestOrigin, { ticket, newValue, hop }: Setting, onReplicating: () => void): Promise<boolean> {
-    const { view, network, groups, ownedLately } = this.#ports
+    const { view, network, clock, groups, ownedLately } = this.#ports
     const { removalLog, applier, broadcaster, fills, notices } = this.#parts
     const { group: name, key } = newValue
     const announced = { ticket, removal: removalOf(newValue) }
@@ -66,8 +69,9 @@ export class SetOwner {
       group.checkOwner(key)
       throw new Error('the key has just got another owner')
     }
-    const isFill = owner === view.self && !removalLog.has(ticket) && fills.replacesNothing(group, newValue)
-    if (removalLog.has(ticket)) {
+    const wasHeard = removalLog.has(ticket)
+    const isFill = owner === view.self && !wasHeard && fills.replacesNothing(group, newValue)
+    if (wasHeard) {
       // 1. The owner sends this member the value, and dies.
       // 2. This member begins to load the key.
       // 3. It stores the value in place of the owner, and the load would overwrite it.
@@ -78,9 +82,16 @@ export class SetOwner {
     else broadcaster.expect(announced, from)
     group.store(newValue)
     removalLog.setPart(ticket, 'stored')
-    const backingUp = this.#backUp(group, announced, newValue, isFill)
-    if (group.transfer.holderOf(key) !== undefined) onReplicating()
-    if (!await backingUp) return false
+    const holder = group.transfer.holderOf(key)
+    const backingUp = this.#backUp(group, announced, newValue, holder, isFill)
+    // A caller that may leave needs to know at once, because its set would end as a removal. So would the next set of
+    // the key, which may have a deadline and waits for this one
+    let timer
+    if (holder !== undefined && mayCallerLeave(ticket)) onReplicating()
+    else if (holder !== undefined) timer = clock.setTimeout(onReplicating, SLOW_REPLICA)
+    const isComplete = await backingUp
+    clock.clearTimeout(timer)
+    if (!isComplete) return false
     notices.add(announced, group.transfer.steadyMark())
     return true
   }
@@ -95,12 +106,12 @@ export class SetOwner {
    * it must have heard of the set
    */
   async #backUp (
-    { transfer }: InvalidatedGroup, announced: Announced, newValue: NewValue, isFill: boolean
+    { transfer }: InvalidatedGroup, announced: Announced, newValue: NewValue, holder: string | undefined,
+    isFill: boolean
   ): Promise<boolean> {
     const { view, network, clock, log } = this.#ports
     const { key, bytes } = newValue
     const setting: Setting = { ticket: announced.ticket, newValue, hop: 'forwarded' }
-    const holder = transfer.holderOf(key)
     const isLarge = bytes.length > MAX_REPLACED_BYTES
     // a peer that is about to join may own the key already on its own ring
     const backups = [...transfer.backupsOf(key), ...network.asked(id => view.has(id)).map(({ id }) => id)]

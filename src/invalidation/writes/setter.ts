@@ -5,13 +5,14 @@ import { STORE, type Setting } from '../../rpc/messages/invalidation.js'
 import { LargePacketsLostError } from '../../rpc/peer.js'
 import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
-import { newSetTicket, type SetGate } from './set-gate.js'
 import { PATIENTLY } from './set-owner.js'
+import { newSetTicket } from './set-ticket.js'
 import { isAwaited, type Caller } from './write-calls.js'
 import type { Announced, NewValue, Ticket } from '../../base/removal.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { Ports } from '../ports.js'
 import type { Completer } from './completer.js'
+import type { SetGate } from './set-gate.js'
 
 /**
  * How the first step of a set has ended. 'fill' = the set is complete, and needs no broadcast. 'lost' = the owner had
@@ -82,13 +83,18 @@ export class Setter {
   /** Resolves with the owner's answer, or earlier if the owner reports that only the replica is missing. */
   #untilStored (setting: Setting, callers: readonly Caller[], isWanted: () => boolean): Promise<Stored> {
     return new Promise((resolve, reject) => {
+      let replicating: PromiseWithResolvers<StoreOutcome> | undefined
       const onReplicating = (owner: string): void => {
-        resolve({ owner, outcome: answer.promise.then(({ outcome }) => outcome, () => 'lost') })
+        resolve({ owner, outcome: (replicating ??= Promise.withResolvers()).promise })
       }
-      const answer = Promise.withResolvers<Stored>()
       const store = (): Promise<Stored> => this.#store(setting, callers, isWanted)
-      answer.resolve(this.#parts.gate.sending(setting.ticket, { isAwaited: isWanted, onReplicating }, store))
-      answer.promise.then(resolve, reject)
+      this.#parts.gate.sending(setting.ticket, { isAwaited: isWanted, onReplicating }, store).then(stored => {
+        if (replicating === undefined) resolve(stored)
+        else replicating.resolve(stored.outcome)
+      }, (err: OwnerUnreachableError) => {
+        if (replicating === undefined) reject(err)
+        else replicating.resolve('lost')
+      })
     })
   }
 
