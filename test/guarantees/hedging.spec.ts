@@ -112,6 +112,17 @@ describe('hedged gets', () => {
     })
   }
 
+  it('without a loader, `hedge` ends the wait for a stalled member that may be about to load the group', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'])
+    const wake = stall(cluster, 'c')
+    cluster.member('b').group('new', { hedge: '20ms' })
+    const a = cluster.member('a').group('new', { hedge: '20ms' })
+    const keys = Array.from({ length: 20 }, (_, i) => `k${i}`)
+    // it may also be the previous owner of a key, which gets half a second
+    expect(await within(1_000, a.getMany(keys))).to.deep.equal(keys.map(() => undefined))
+    wake()
+  })
+
   it('without a loader, `hedge` ends the wait for a stalled owner with the replica or a miss', async () => {
     const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
     const single = await cluster.group({ load: undefined, hedge: '20ms' })

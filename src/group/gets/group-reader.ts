@@ -444,7 +444,7 @@ export class GroupReader<V> implements ReadHandler<V> {
    * @param earlier - why the members asked before could not answer
    */
   private async askLoaders (flight: GetFlight, earlier?: Error): Promise<void> {
-    const { name, peers, ring, encoder, counts } = this.group
+    const { name, peers, ring, encoder, counts, hedging } = this.group
     const { key } = flight
     if (flight.isHedge) {
       flight.settle(NOTHING)
@@ -452,14 +452,15 @@ export class GroupReader<V> implements ReadHandler<V> {
     }
     try {
       for (const member of peers.isEnabled ? ring.mayLoad().slice(0, MAX_ASKED) : []) {
-        const value = await peers.network
+        const answer = peers.network
           .peer(member)
           .fetch(name, key, 'get', { caller: flight })
           .catch((err: unknown) => {
             if (isLoadFailure(err) || flight.isOver) throw err
             if (err instanceof GroupNotFoundError) ring.lacksGroup(member)
           })
-        if (value === undefined || !encoder.isReadable(value.format, value.bytes)) continue
+        const value = await (hedging.missesIfStalled(key) ? hedging.unlessStalled(member, answer) : answer)
+        if (value === undefined || value === 'stalled' || !encoder.isReadable(value.format, value.bytes)) continue
         const current = untilCurrent(this.group, flight, member, value.tags)
         if (current !== undefined) return await current.then(() => this.askLoaders(flight, earlier))
         if (flight.isCounted) counts.peerHits++
