@@ -7,6 +7,7 @@
 import { UNSET_TTL } from '../util/constants.js'
 import { outside } from '../util/outside.js'
 import { COPY, FALLBACK, NONE, type EntryTable } from './entry-table.js'
+import { FallbackLease } from './lease.js'
 import type { Clock, Timer } from '../util/clock.js'
 
 const BLOCK_SLOTS = 32
@@ -52,7 +53,9 @@ export class Expiry {
 
   /** The time from which nobody is served an entry. Only an owner, present or future, serves stale values. */
   deadlineOf (slot: number): number {
-    const { list, freshUntil, maxStale } = this.table
+    const { list, lease, freshUntil, maxStale } = this.table
+    // nothing renews such a lease
+    if (lease[slot] instanceof FallbackLease) return Math.min(freshUntil[slot] as number, lease[slot].until)
     return (freshUntil[slot] as number) + (list[slot] === COPY || list[slot] === FALLBACK ? 0 : maxStale)
   }
 

@@ -1,7 +1,7 @@
 // Lists and samples the values of a member, for `group.keys()` and the live page.
 
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
-import { COPY, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
+import { COPY, FALLBACK, FIRST_SLOT, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
 
 /** Slots that one page of keys scans at most. */
 const MAX_SCANNED = 65_536
@@ -35,6 +35,7 @@ export function keysPage (table: EntryTable<unknown>, from: number, prefix: stri
   for (let count = 0, units = 0; slot < end && count < MAX_BATCH_KEYS && units < MAX_BATCH_UNITS; slot++) {
     const list = table.list[slot]
     if (list === NONE || list === COPY || now >= (table.freshUntil[slot] as number)) continue
+    if (list === FALLBACK && table.lease[slot]?.isRunning(now) !== true) continue
     const key = table.keyOf(slot)
     if (!key.startsWith(prefix)) continue
     page[list === REPLICA ? 'replicas' : 'keys'].push(key)

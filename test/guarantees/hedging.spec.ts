@@ -42,6 +42,26 @@ describe('hedged gets', () => {
     expect([await c.get(key), c.stats().loads]).to.deep.equal([`${key} from c`, 1])
   })
 
+  it('what a member has loaded for a stalled owner is not listed or kept after that owner is back', async () => {
+    const cluster = await startCluster(['a', 'b', 'c'], { membership: 'manual' })
+    const { a, c } = await cluster.group(name => ({
+      load: (key, { setTtl }) => {
+        setTtl(name === 'b' ? 0 : '1h')
+        return `${key} from ${name}`
+      }
+    }))
+    const wake = stall(cluster, 'b')
+    // the successor's lease from the owner ends meanwhile
+    await sleep(6_000)
+    const key = cluster.key('b', 'c')
+    expect([await a.get(key), c.stats().hotItems]).to.deep.equal([`${key} from c`, 1])
+    wake()
+    await sleep(1_000)
+    for await (const listed of a.keys()) expect.fail(`${listed} is listed`)
+    await sleep(7_000)
+    expect(c.stats().hotItems).to.equal(0)
+  })
+
   it('with copies: 2, a hedged get takes the replica, and loads only what has none', async () => {
     const cluster = await startCluster(['a', 'b', 'c'])
     const { a, b } = await cluster.group({ copies: 2, hedge: '20ms' })
