@@ -30,7 +30,7 @@ export class Items {
   }
 
   set (key: string, value: unknown, ttl: number): Promise<void> {
-    return this.group.set(this.base + key, value, { ttl, tags: prefixesOf(this.base + key), wait: 'owner' })
+    return this.group.set(this.base + key, value, { ttl, tags: prefixesOf(this.base + key) })
   }
 
   remove (key: string): Promise<void> {

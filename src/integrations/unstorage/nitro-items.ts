@@ -77,6 +77,7 @@ export class NitroItems extends Items {
     const { expires } = timesOf(text)
     const entry: StoredEntry = { text, took, staleAt: typeof expires === 'number' ? expires + (took ?? 0) : undefined }
     const tags = [...prefixesOf(this.base + key), this.#tagOf(key)]
+    // the response need not wait until the others have dropped the stale entry, which Nitro would serve anyway
     await this.#runs.store(id, entry, this.group.set(id, entry, { ttl, tags, wait: 'owner' }))
   }
 

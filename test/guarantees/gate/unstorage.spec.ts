@@ -70,6 +70,19 @@ describe('the driver for unstorage', () => {
     expect(await whole.getKeys()).to.deep.equal(['shopping'])
   })
 
+  it('shows a replaced item in every process once `setItem` has resolved', async () => {
+    const { a, c } = await drivers()
+    const keys = Array.from({ length: 12 }, (_, i) => `item-${i}`)
+    await Promise.all(keys.map(key => a.setItem(key, 'old')))
+    await sleep(500)
+    for (const key of keys) {
+      await c.getItem(key)
+      void sleep(20).then(cluster.hold('a', 'c'))
+      await a.setItem(key, 'new')
+      expect(await c.getItem(key)).to.equal('new')
+    }
+  })
+
   it('answers at once while a member is silent, and clears a base there too', async () => {
     const { a, c } = await drivers()
     const keysOf = (base: string): string[] => Array.from({ length: 12 }, (_, i) => `${base}:${i}:index`)
