@@ -16,7 +16,7 @@ export class Deleter {
     this.#group = group
   }
 
-  /** @returns for each key, false if it is known to have had no value */
+  /** @returns for each key, false if a get would have missed */
   async delete (ids: readonly string[]): Promise<boolean[]> {
     const group = this.#group
     const wereThere = ids.map(() => true)

@@ -299,7 +299,10 @@ export class KeyvGroupcache extends EventEmitter {
     return entries.map(() => true)
   }
 
-  /** @returns false if there was no value. If the key's owner does not say so in time, the result is true */
+  /**
+   * @returns false if there was no value, or a get would have missed because of `hedge`. Otherwise the result is true,
+   * also if the key's owner does not answer in time
+   */
   async delete (key: string): Promise<boolean> {
     const [wasThere] = await this.#deleter.delete([this.#id(key)])
     return wasThere === true
