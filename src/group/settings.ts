@@ -197,6 +197,7 @@ function codecOption<V> (codec: GroupOptions<V>['codec'], classes: Classes): Cod
 function wrapped<V> (inner: Codec<V>, wrap: (inner: Codec<V>) => Codec<V>): Codec<V> {
   // `codec: json` lacks its call, and would ignore the classes
   if (([bytes, json, messagePack] as unknown[]).includes(wrap)) refuse('codec', `the result of ${wrap.name}()`, wrap)
+  if ('encode' in wrap) refuse('codec', 'an object, or a function that wraps the default codec', wrap)
   const outer = codecOption(objectOption('the result of codec', wrap(inner)), new Map())
   const format = nameOption('codec.format', `${nameOption('codec.format', outer.format)} ${formatOf(inner)}`)
   return { encode: value => outer.encode(value), decode: encoded => outer.decode(encoded), format }

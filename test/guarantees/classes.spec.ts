@@ -118,6 +118,8 @@ describe('the option classes', () => {
     expect(loads).to.equal(1)
     expect([await c.get(key), loads]).to.deep.equal([{ cents: 500 }, 2])
     expect(() => cluster.member('a').group('g', { codec: json })).to.throw('codec: expected the result of json()')
+    const withStaticMethods = Object.assign(function Codec () {}, json())
+    expect(() => cluster.member('a').group('g', { codec: withStaticMethods })).to.throw('codec: expected an object, or')
     expect(() => cluster.member('a').group('g', { codec: inner => inner })).to.throw('codec.format: expected')
   })
 
