@@ -102,6 +102,11 @@ export class Resync {
     return this.#isResyncing() && this.#ports.view.has(id) && this.#joinedAt <= this.#frozenAt
   }
 
+  /** Whether an owner has left the ring since a time, while the fence was closed. */
+  hasLostOwnerSince (time: number): boolean {
+    return this.#lostAt >= time
+  }
+
   #isResyncing (): boolean {
     // this process may have been frozen, which nothing has noticed yet
     if (this.#ports.view.isOpen && !this.fence.isOpenNow) void this.fence.resync()
