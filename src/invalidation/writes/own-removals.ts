@@ -61,7 +61,8 @@ export class OwnRemovals {
   readonly #ends = new WeakMap<ReadonlySet<OwnRemoval>, Promise<void>>()
   /** How many of the open removals can hold up a set. */
   #awaitedBySets = 0
-  #lastEnded: Ended = {}
+  /** Undefined while no request needs the list. */
+  #lastEnded: Ended | undefined
   /** A counter that shows which came first: the request of a get, or the news that a member has applied a removal. */
   #serial = 0
 
@@ -118,7 +119,7 @@ export class OwnRemovals {
   ): (group: string, key: string, tags: readonly string[]) => boolean {
     if (this.#open.size === 0) return () => false
     const { clock } = this.#ports
-    const [position, since, now] = [this.#serial, this.#lastEnded, clock.now()]
+    const [position, since, now] = [this.#serial, this.#lastEnded ??= {}, clock.now()]
     // the clock may not have moved between this call and a BAR that follows it
     const wasLogged = (ticket: Ticket): boolean => removalLog.hadHeard(ticket, clock.now() - now + 1)
     return (group, key, tags) => this.#covering(group, key, tags, position, since)
@@ -132,7 +133,7 @@ export class OwnRemovals {
 
   /** Later removals do not count, or a steady flow of them would keep a get from ending. */
   #begunBy (position: number): EarlierRemovals {
-    const [sentAt, since] = [this.#serial, this.#lastEnded]
+    const [sentAt, since] = [this.#serial, this.#lastEnded ??= {}]
     return {
       untilApplied: (member, group, key, tags) => {
         const due = this.#covering(group, key, tags, position, since).filter(own =>
@@ -177,10 +178,11 @@ export class OwnRemovals {
     if (!this.#open.delete(own)) return
     if (own.appliedBy === undefined) this.#awaitedBySets--
     if (!this.#unlisted.delete(own)) for (const subject of subjectsOf(own.removals)) this.#index.delete(subject, own)
+    if (this.#lastEnded === undefined) return
     const link: Ended['next'] = { own }
     this.#lastEnded.next = link
     // no request that has been sent so far needs a later link
-    this.#lastEnded = this.#open.size === 0 ? {} : link
+    this.#lastEnded = this.#open.size === 0 ? undefined : link
   }
 
   /**

@@ -116,11 +116,11 @@ export class SetOwner {
     // a peer that is about to join may own the key already on its own ring
     const backups = [...transfer.backupsOf(key), ...network.asked(id => view.has(id)).map(({ id }) => id)]
     const answers = new Map<string, Promise<boolean>>()
-    const heardBy = new Set<string>()
+    const holderAnswer = { hasCome: false }
     for (const id of isLarge ? [] : backups) {
       if (id === view.self || answers.has(id)) continue
       answers.set(id, network.peer(id).call(isFill && id === holder ? FILL : REPLACE, setting).then(isKept => {
-        heardBy.add(id)
+        if (id === holder) holderAnswer.hasCome = true
         return isKept
       }, (err: unknown) => {
         log('%s did not take the value of a set - %e', id, err)
@@ -131,7 +131,7 @@ export class SetOwner {
     const announce = (): void => { broadcast ??= this.#parts.broadcaster.passOn([announced], { isRecovery: false }) }
     await transfer.replicated(key, answers, announce)
     if (!isFill) return false
-    const hasHeard = holder === undefined || (isLarge ? await this.#hasHeard(holder, announced) : heardBy.has(holder))
+    const hasHeard = holder === undefined || (isLarge ? await this.#hasHeard(holder, announced) : holderAnswer.hasCome)
     if (hasHeard && transfer.mayFill(key, clock.now())) return true
     // the sender may not live to broadcast it
     announce()

@@ -31,7 +31,7 @@ export function subjectsOfValue (group: string, key: string, tags: readonly stri
 
 /** Lists items under subjects, in the order in which they were added. A lookup builds no string. */
 export class SubjectIndex<T> {
-  /** By kind, name and group, so that a name without items costs one lookup. No inner map or set is empty. */
+  /** By kind, group and name. No inner map or set is empty. */
   readonly #byKind: Record<Removal['kind'], Map<string, Map<string, Set<T>>>> =
     { keys: new Map(), tag: new Map(), all: new Map() }
 
@@ -41,12 +41,12 @@ export class SubjectIndex<T> {
 
   /** As {@link get}, for the hot path. */
   ofKey (group: string, key: string): ReadonlySet<T> | undefined {
-    return this.#byKind.keys.get(key)?.get(group)
+    return this.#byKind.keys.get(group)?.get(key)
   }
 
   /** @returns the same set for as long as the subject has items */
   get ([kind, group, name]: Subject): ReadonlySet<T> | undefined {
-    return this.#byKind[kind].get(name)?.get(group)
+    return this.#byKind[kind].get(group)?.get(name)
   }
 
   hasAny (subjects: readonly Subject[]): boolean {
@@ -65,18 +65,18 @@ export class SubjectIndex<T> {
 
   /** @returns the items of the subject; undefined if it had this one already */
   add ([kind, group, name]: Subject, item: T): ReadonlySet<T> | undefined {
-    const items = getOrInsert(getOrInsert(this.#byKind[kind], name, () => new Map()), group, () => new Set())
+    const items = getOrInsert(getOrInsert(this.#byKind[kind], group, () => new Map()), name, () => new Set())
     return items.has(item) ? undefined : items.add(item)
   }
 
   delete ([kind, group, name]: Subject, item: T): void {
-    const byGroup = this.#byKind[kind].get(name)
-    if (byGroup !== undefined) deleteFrom(byGroup, group, item)
-    if (byGroup?.size === 0) this.#byKind[kind].delete(name)
+    const byName = this.#byKind[kind].get(group)
+    if (byName !== undefined) deleteFrom(byName, name, item)
+    if (byName?.size === 0) this.#byKind[kind].delete(group)
   }
 
   clear (): void {
-    for (const byName of Object.values(this.#byKind)) byName.clear()
+    for (const byGroup of Object.values(this.#byKind)) byGroup.clear()
   }
 }
 
