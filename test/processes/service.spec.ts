@@ -1,6 +1,7 @@
 // A deploy of a whole service, as npm run bench -- service measures it: what its visitors notice.
 
 import { expect } from 'chai'
+import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { MissingError } from '../../bench/contestants/contestant.js'
 import { during, throughput } from '../../bench/service/plan.js'
 import { WORKERS, openShops } from '../../bench/service/shops.js'
@@ -31,8 +32,13 @@ describe('a web shop whose four workers are replaced while it has visitors', fun
     const [uncached, shop] = shops as [RunningShop, RunningShop]
     const swap = await uncached.replace(WORKERS) / WORKERS
     await throughput([shop], queries, { requests: 4_000, seconds: 60 })
+    // visitors that pause for over 300 ms miss their last use of a connection, and then find it closed
+    const delays = monitorEventLoopDelay()
+    delays.enable()
     const { failed, retried, stale } = await during(shop, REQUESTS_PER_SWAP / swap * 1_000, () => shop.replace(WORKERS))
+    delays.disable()
     expect(stale).to.equal(0)
-    expect(failed + retried).to.be.at.most(5)
+    expect(failed + retried, `${failed} failed; the visitors paused for ${Math.round(delays.max / 1e6)} ms`)
+      .to.be.at.most(5)
   })
 })
