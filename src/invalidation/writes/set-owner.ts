@@ -2,7 +2,7 @@
 
 import { GroupNotFoundError } from '../../base/errors.js'
 import { FILL, HEARD, REPLACE, STORE, type Setting } from '../../rpc/messages/invalidation.js'
-import { concerns, removalOf, type Announced, type NewValue } from '../../base/removal.js'
+import { concerns, removalOf, type Announced, type NewValue, type Ticket } from '../../base/removal.js'
 import { ANSWER_TIME, TICK } from '../../util/patience.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import { mayCallerLeave } from './set-ticket.js'
@@ -167,7 +167,22 @@ export class SetOwner {
     // 2. The set resolves, and the key is removed.
     // 3. This member wakes, hears of the set from a third member, and catches up on the removal.
     // 4. The value arrives, and is back.
-    return !isContested && removalLog.isLatest(ticket, newValue) &&
+    return !isContested && removalLog.isLatest(ticket, newValue) && !this.#mayBeOvertaken(ticket, newValue) &&
       this.#ports.groups.get(group)?.transfer.keep(from, newValue) === true
+  }
+
+  /**
+   * Whether a removal that this member has heard before a set may be the later write. The replica is then sent with a
+   * check of its own. Otherwise a read is outdated:
+   * 1. The owner stores a value, whose REPLACE is held up. The caller leaves.
+   * 2. The key is removed, and this member hears of that from a third one.
+   * 3. The value arrives, and seems to be the latest.
+   */
+  #mayBeOvertaken (ticket: Ticket, { group, key, tags }: NewValue): boolean {
+    const { removalLog } = this.#parts
+    const since = this.#ports.clock.now() - INVALIDATION_TIMEOUT
+    // the values of sets arrive in the owner's order
+    const isEarlierSet = (other: Ticket): boolean => removalLog.partOf(other) === 'replaced'
+    return mayCallerLeave(ticket) && !removalLog.isCurrent(group, key, tags, since, isEarlierSet)
   }
 }

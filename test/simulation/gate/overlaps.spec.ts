@@ -1,7 +1,7 @@
 // In virtual time: what is kept and what is removed when writes overlap with freezes, restarts and joins.
 
 import { expect } from 'chai'
-import { BAR, CATCH_UP, STORE } from '../../../src/rpc/messages/invalidation.js'
+import { BAR, CATCH_UP, REPLACE, STORE } from '../../../src/rpc/messages/invalidation.js'
 import { OFFER } from '../../../src/rpc/messages/transfer.js'
 import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.js'
 import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
@@ -537,5 +537,20 @@ describe('when faults overlap', () => {
     const wokenAt = scheduler.now
     await removal
     expect(scheduler.now - wokenAt).to.be.below(400)
+  })
+})
+
+describe('a set whose caller has left while its replica is held up', () => {
+  guarantee('is not brought back by that replica after a removal', async world => {
+    const [owner, holder] = await world.cluster(2)
+    const keys = owner.ownKeys.slice(0, 1)
+    owner.delay(REPLACE, holder, 3 * MOMENT)
+    owner.delay(BAR, holder, 4 * MOMENT)
+    const abort = owner.beginSet(keys[0])
+    await world.wait(1).then(abort)
+    await holder.remove(keys)
+    await world.wait(6 * MOMENT)
+    owner.crash()
+    await holder.expectCurrent(keys)
   })
 })
