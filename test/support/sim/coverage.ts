@@ -132,7 +132,7 @@ function know (a: SimNode, b: SimNode): boolean {
  */
 const BESIDE_ONE = 2 * LEASE + 2 * MAX_STANDSTILL + 500
 /** Milliseconds after which members that a firewall keeps apart go round it: until then their connection is silent. */
-const FOUND_OUT_AFTER = DEFAULT_RPC_TIMEOUT + LEASE
+export const FOUND_OUT_AFTER = DEFAULT_RPC_TIMEOUT + LEASE
 /** For each further one, one after the other: its lease, and a standstill until that begins to be waited for. */
 const EACH_FURTHER = LEASE + MAX_STANDSTILL
 

@@ -2,6 +2,7 @@
 // The third needs no check of its own: the value of a set counts as born when its call is over; see checker.ts.
 
 import { LEASE } from '../../../src/util/time-windows.js'
+import { FOUND_OUT_AFTER } from './coverage.js'
 import type { Change, Get } from './operations.js'
 import type { Source } from './origin.js'
 import type { SimNetwork } from './sim-network.js'
@@ -62,6 +63,8 @@ export class WriteRules {
       if (healthy.every(({ isClient }) => isClient)) continue
       const wasCut = processes.some(a => processes.some(b => a !== b && network.wasCut(a, b, calledAt - calmAfter)))
       if (wasCut || network.upsetAt > calledAt - LEASE) continue
+      // a connection that has gone silent behind a new firewall is given up only when its requests time out
+      if (network.hadNewFirewalls(calledAt - FOUND_OUT_AFTER)) continue
       // a client without a lease is sent no broadcast
       const notified = healthy.filter(({ isClient, membership, core: { lease, coherence } }) =>
         !isClient || (membership.self.lease !== 'none' && lease.joining === undefined && !coherence.fence.isUnnotified))
