@@ -546,7 +546,7 @@ describe('a set whose caller has left while its replica is held up', () => {
     const keys = owner.ownKeys.slice(0, 1)
     owner.delay(REPLACE, holder, 3 * MOMENT)
     owner.delay(BAR, holder, 4 * MOMENT)
-    const abort = owner.beginSet(keys[0])
+    const abort = owner.beginSet(keys[0] as string)
     await world.wait(1).then(abort)
     await holder.remove(keys)
     await world.wait(6 * MOMENT)
