@@ -19,10 +19,10 @@ export type Refusal = (record: MemberRecord) => string | undefined
  *
  * @returns why the peer is refused; undefined = it may be a member
  */
-export function refusalOf (node: RefusalContext, { id, name, app, protocol, role }: MemberRecord): string | undefined {
+export function refusalOf (node: RefusalContext, { id, name, app, protocol }: MemberRecord): string | undefined {
   const { self: { app: own }, roster, view, network, dialler, displayName, warn } = node
-  // the earliest releases announce no protocol. Release 0.5 announces the same one as 0.6, but no role
-  const isOutdated = protocol === undefined || !isAtLeast(protocol, OLDEST_VERSION) || role === undefined
+  // the earliest releases announce no protocol
+  const isOutdated = protocol === undefined || !isAtLeast(protocol, OLDEST_VERSION)
   roster.refused.delete(id)
   if (!isOutdated && (own === undefined || app === undefined || app === own)) return undefined
   dropOldest(roster.refused.add(id), MAX_MEMBERS)
@@ -30,7 +30,7 @@ export function refusalOf (node: RefusalContext, { id, name, app, protocol, role
     warn(
       'GROUPCACHE_MEMBER_TOO_OLD',
       `${displayName} refuses ${name}, whose release of groupcache is too old: ` +
-        'upgrade all members one release at a time; this version works with 0.6'
+        'upgrade all members one release at a time; this version works with 0.7'
     )
     // such a peer would take this node for a member as soon as it got a table or gossip from it
     dialler.abort(view.peerId(id), new PeerUnreachableError(id, 'its release is too old'))

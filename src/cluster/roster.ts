@@ -4,6 +4,7 @@
 import { oncePerTick, rightAfter } from '../util/clock.js'
 import { MAX_MEMBERS } from '../util/constants.js'
 import { isEnabled } from '../membership/member-record.js'
+import { PreviousRelease } from './previous-release.js'
 import { View } from './view.js'
 import { dropOldest } from '../util/limits.js'
 import type { MemberChange } from '../membership/member-states.js'
@@ -16,6 +17,7 @@ const MAX_EXCLUDED = 10 * MAX_MEMBERS
 
 export class Roster {
   readonly view: View
+  readonly previousRelease: PreviousRelease
   /** Peers of other applications or of old releases; see refusal.ts. At most MAX_MEMBERS. */
   readonly refused = new Set<string>()
   readonly #node: RosterContext
@@ -30,6 +32,7 @@ export class Roster {
       onGroupsChanged: this.#ringChanged
     })
     this.view.put(self)
+    this.previousRelease = new PreviousRelease(node.groups)
   }
 
   isExcluded (id: string): boolean {
@@ -60,6 +63,7 @@ export class Roster {
     const isNew = !this.view.has(record.id)
     const put = this.view.put(record)
     if (put === undefined) return
+    this.previousRelease.update(record.id, record)
     if (isNew) this.#node.events.emit('member', 'join', put.member, { isClient: this.view.isClient(record.id) })
     if (put.groupsChanged) this.#groupsChanged(this.view.isPeer(record.id))
     // a member of weight 0 may stay only for a moment, and owns no keys of its groups
@@ -70,11 +74,20 @@ export class Roster {
     const [isClient, isPeer] = [this.view.isClient(id), this.view.isPeer(id)]
     const removed = this.view.remove(id, kind === 'leave' ? 'left' : 'dead')
     if (removed === undefined) return
+    this.previousRelease.update(id)
     this.#node.events.emit('member', kind, removed.member, { isClient, hasEnded })
     this.#groupsChanged(isPeer)
     // a member that says goodbye may have given up its keys already
     if (removed.ringChanged) this.#ringChanged()
     rightAfter(() => { if (!this.view.has(id)) this.#node.events.emit('gone', id) })
+  }
+
+  /** Removes all members but this node, and reports nothing. */
+  clear (): void {
+    for (const id of this.view.others()) {
+      this.view.remove(id)
+      this.previousRelease.update(id)
+    }
   }
 
   #groupsChanged (isOfPeer: boolean): void {

@@ -1,6 +1,6 @@
 // Routes the requests of other members to their groups, except for gets; see get-server.ts.
 
-import { ABORTED, BLOCKERS, HOW_OLD, KEYS, LIST, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
+import { ABORTED, BLOCKERS, HOW_OLD, LIST, RELEASE, SETTLE, WAITS } from '../rpc/messages/read.js'
 import { toError } from '../rpc/wire/remote-failure.js'
 import { listedKeys } from './gets/list-keys.js'
 import { findAge } from './gets/locate.js'
@@ -31,6 +31,5 @@ export function handleReads (
       if (meeting !== undefined) await meeting
       return findAge(groupOf(group), key)
     })
-    .on(KEYS, (_peer, { group, prefix, from }) => groupOf(group).memory.keysFrom(from, prefix))
     .on(LIST, (_peer, question) => listedKeys(groupOf(question.group), question))
 }

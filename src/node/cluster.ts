@@ -274,7 +274,7 @@ export class Cluster {
     if (this.#topology !== undefined) registrar.unregister(this.#topology)
     await Promise.all([this.core.network.stop(), this.#exchange.stop(), this.#pathProbe.stop()])
     // manual members stay: it was the user who named them
-    if (this.#gossip !== undefined) this.view.clear()
+    if (this.#gossip !== undefined) this.core.roster.clear()
   }
 
   /** How many other members this node is connected to. */

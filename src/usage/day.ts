@@ -3,17 +3,14 @@
 // members.
 
 import { bufferOf } from '../util/bytes.js'
-import { NOTHING, estimateFound, type Rates } from './rates.js'
+import { NOTHING, type Rates } from './rates.js'
 
 type Columns = ReadonlyArray<keyof Rates | undefined>
 
 const MINUTES = 24 * 60
 /** The numbers in the main row of a minute, in this order. */
 const MAIN = ['gets', 'hits', 'loads', 'loadErrors', 'peerErrors', 'cached', 'median', 'p99'] as const
-/**
- * The numbers in its second row. All second rows precede the main ones, and their first number is not known. So version
- * 0.6, which has only main rows, skips them as old minutes that are not known.
- */
+/** The numbers in its second row. All second rows precede the main ones, and their first number is not known. */
 const OUTCOMES = [undefined, 'foundGets', 'failedGets'] as const
 const ADDITIVE = ['gets', 'hits', 'foundGets', 'failedGets', 'loads', 'loadErrors', 'peerErrors', 'cached'] as const
 const ROW = 2 * MAIN.length
@@ -92,9 +89,8 @@ function decode (day: Uint8Array): Rates[] {
     name === undefined ? [] : [[name, numberOf(bytes.readUInt16BE(offset + 2 * j))]]))
   const outcomes = offsets.filter(offset => !isKnown(offset) && isKnown(offset + 2))
   return offsets.filter(isKnown).map((offset, ago) => {
-    const rates = { ...NOTHING, ...read(offset, MAIN) }
     const second = outcomes[ago]
-    return { ...rates, ...second === undefined ? { foundGets: estimateFound(rates) } : read(second, OUTCOMES) }
+    return { ...NOTHING, ...read(offset, MAIN), ...second === undefined ? {} : read(second, OUTCOMES) }
   })
 }
 

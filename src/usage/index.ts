@@ -8,6 +8,6 @@ export {
 export { HotKeys, MAX_SHOWN, shownKey } from './hot-keys.js'
 export { prefixesOf } from './key-prefixes.js'
 export { LoadTimes } from './load-times.js'
-export { MAX_GROUPS, NOTHING, RateSum, atMostGets, estimateFound, totalOf, type Rates } from './rates.js'
+export { MAX_GROUPS, NOTHING, RateSum, atMostGets, totalOf, type Rates } from './rates.js'
 export { isTooSmall, loaderTrouble, type GroupFacts } from './troubles.js'
 export { Usage } from './usage.js'

@@ -57,11 +57,6 @@ export function atMostGets (counted: number, gets: number): number {
   return Math.min(counted, gets)
 }
 
-/** Estimates `foundGets` for a member of version 0.6, which does not count them. */
-export function estimateFound ({ gets, loads, misses }: Pick<Rates, 'gets' | 'loads' | 'misses'>): number {
-  return Math.max(0, gets - loads - misses)
-}
-
 /** Adds up members' rates, each computed from the member's totals at two moments. */
 export class RateSum {
   readonly rates = { ...NOTHING }

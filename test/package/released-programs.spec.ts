@@ -10,7 +10,7 @@ import { hasReleased } from '../support/released.js'
 
 const RELEASES = [
   ['0.1', '34048f29'], ['0.2', '372fcf3b'], ['0.3', '7643954b'], ['0.4', '90caded8'], ['0.5', '6cce9cf1'],
-  ['0.6', '26112f6c']
+  ['0.6', '26112f6c'], ['0.7', '53dfbd11']
 ] as const
 /** The examples that need no packages but the project's. */
 const EXAMPLES = [

@@ -8,7 +8,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../../base/errors.js'
-import { KEYS, LIST, type ListQuestion, type ListedKeys } from '../../rpc/messages/read.js'
+import { LIST, type ListQuestion, type ListedKeys } from '../../rpc/messages/read.js'
 import { pause, untilNextRound } from '../../util/clock.js'
 import { TICK } from '../../util/patience.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
@@ -122,7 +122,7 @@ export class KeyListing<V> {
     const peer = peers.network.peer(id)
     const displayName = peers.members.get(id)?.displayName
     try {
-      return peer.speaks(LIST) ? await peer.call(LIST, question) : { ...await peer.call(KEYS, question), arrivals: 0 }
+      return await peer.call(LIST, question)
     } catch (err) {
       if (err instanceof GroupNotFoundError || this.#hasEnded(id)) return undefined
       if (!(err instanceof ConnectionLostError || err instanceof PeerUnreachableError)) throw err

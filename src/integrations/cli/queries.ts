@@ -76,8 +76,7 @@ export const members = query(
   ]))]
 )
 
-/** A server of version 0.6 does not report `enabled`. */
-function stateOf ({ state, enabled = true, pendingWeight }: MemberView): string {
+function stateOf ({ state, enabled, pendingWeight }: MemberView): string {
   if (state !== 'alive') return state
   return !enabled ? 'caching off' : pendingWeight === undefined ? state : 'waiting for keys'
 }

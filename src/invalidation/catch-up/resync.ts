@@ -228,7 +228,7 @@ export class Resync {
   async #askClient (id: string, ask: AskMember, since: number, owners: readonly string[]): Promise<Contribution> {
     const { view, network, clock, lacksLease } = this.#ports
     const peer = network.peer(id)
-    if (!lacksLease(id) || !peer.speaks(NEW_OWNERS)) {
+    if (!lacksLease(id)) {
       const { witnessSince, isResyncing } = await ask(id)
       return witnessSince <= since && !isResyncing && !lacksLease(id) ? 'witness' : 'partial'
     }

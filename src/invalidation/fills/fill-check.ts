@@ -1,7 +1,6 @@
 // Decides at a key's owner whether a set is a fill: no other member can serve a value of its key, so it needs no
 // broadcast before it resolves. docs/internals/removals.md has the argument.
 
-import { FILL } from '../../rpc/messages/invalidation.js'
 import { EVERY_GROUP, type Announced, type NewValue } from '../../base/removal.js'
 import { ANY_TAG } from '../../util/reserved-tags.js'
 import { LEASE } from '../../util/time-windows.js'
@@ -57,13 +56,9 @@ export class FillCheck {
       cancelled().some(({ removal }) => [group, EVERY_GROUP].includes(removal.group)) || now < caughtUpAt() + LEASE
   }
 
-  /**
-   * A member of the previous release keeps none of the rules that fills rely on. A peer that is no member yet may take
-   * itself for the key's owner.
-   */
+  /** A peer that is no member yet may take itself for the key's owner. */
   #knowsAllPeers (): boolean {
     const { view, network, candidates } = this.#ports
-    return candidates().length === 0 && view.notifiedPeers().every(id => network.peer(id).speaks(FILL)) &&
-      network.holders(id => view.has(id)).size === 0
+    return candidates().length === 0 && network.holders(id => view.has(id)).size === 0
   }
 }

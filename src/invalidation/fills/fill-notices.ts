@@ -134,7 +134,7 @@ export class FillNotices {
   #sendToAll (all: readonly FillNotice[]): void {
     const { view, network, log } = this.#ports
     const peers = view.notifiedPeers().map(id => network.peer(id))
-      .filter(peer => peer.speaks(FILLED) && (view.isClient(peer.id) ? peer.isAsked : !peer.isGone))
+      .filter(peer => view.isClient(peer.id) ? peer.isAsked : !peer.isGone)
     for (const notices of framesOf(all)) {
       for (const peer of peers) {
         peer.call(FILLED, { notices, isSubmission: false })

@@ -38,13 +38,13 @@ export class LongFreezeCheck {
    * @param elapsed - the milliseconds for which this process was frozen
    */
   onWoken (resync: Resync, elapsed: number): void {
-    const { view, network, groups, clock, log } = this.#ports
+    const { view, groups, clock, log } = this.#ports
     const now = clock.now()
     if (now - elapsed > this.#wokenAt + MAX_STANDSTILL) this.#frozenAt = now - elapsed
     this.#wokenAt = now
     if (now - this.#frozenAt < FILL_DELAY - LEASE || view.isClient(view.self)) return
     const filled = [...groups].filter(([, group]) => group.transfer.mayBeFilled(now))
-    const owners = view.peers().filter(id => !view.isClient(id) && network.peer(id).speaks(NEW_OWNERS))
+    const owners = view.peers().filter(id => !view.isClient(id))
     if (filled.length === 0) return
     const since = Math.max(this.#frozenAt, this.#checkedUntil)
     resync.fence.suspendFor(async () => {

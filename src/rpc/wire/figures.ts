@@ -3,7 +3,7 @@
 
 import { messagePack } from '../../store/codec/index.js'
 import { ProtocolViolationError } from '../../base/errors.js'
-import { estimateFound, isFigures, type Figures } from '../../usage/index.js'
+import { isFigures, type Figures } from '../../usage/index.js'
 import type { FieldReader } from './field-reader.js'
 import type { FieldWriter } from './field-writer.js'
 import type { KeyOfGroup } from '../messages/read.js'
@@ -44,20 +44,10 @@ export function writeFigures (_fields: FieldWriter, figures: Figures): Uint8Arra
 export function readFigures (fields: FieldReader): Figures {
   const bytes = fields.rest()
   try {
-    const figures = completed(codec.decode(bytes) as Figures)
+    const figures = codec.decode(bytes)
     if (isFigures(figures)) return figures
   } catch {
     // reported below
   }
   throw new ProtocolViolationError('figures that cannot be read')
-}
-
-/** Adds the fields that a member of version 0.6 lacks. The figures are not checked yet, so this may throw. */
-function completed (figures: Figures): unknown {
-  return {
-    ...figures,
-    groups: figures.groups.map(group =>
-      Object.assign({ foundGets: estimateFound({ ...group, misses: group.emptyGets }), tooLarge: 0 }, group)),
-    past: figures.past.map(record => Object.assign({ foundGets: estimateFound(record), failedGets: 0 }, record))
-  }
 }

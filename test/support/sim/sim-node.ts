@@ -319,7 +319,7 @@ export class SimNode implements Host {
     this.endedAt = this.network.scheduler.now
     this.core.close()
     void this.core.network.stop()
-    this.core.view.clear()
+    this.core.roster.clear()
     this.transport.close()
     this.network.vanish(this)
   }

@@ -30,15 +30,6 @@ describe("the history of a cluster's last day", () => {
     }
   })
 
-  it('estimates the hits in a day of version 0.6, which has only the last of the two rows of a minute', () => {
-    const day = new Day()
-    day.add(busy)
-    const [minute] = sumOf([day.bytes.subarray(16)])
-    expect(minute?.foundGets).to.be.closeTo(busy.gets - busy.loads, 1)
-    // that version skips a row whose gets are not known
-    expect([...day.bytes.subarray(0, 2)]).to.deep.equal([0, 0])
-  })
-
   it('adds up members of any age, including those that have left', () => {
     const [old, young, gone] = [new Day(), new Day(), new Day()]
     for (let minute = 0; minute < 10; minute++) old.add({ ...busy, gets: 100, p99: 5 })

@@ -1,0 +1,40 @@
+// The one switch for all that is held back while the cluster has a member of release 0.7. The next release deletes this
+// file, and everything that reads the switch.
+
+import { VERSION, isAtLeast } from '../rpc/wire/versions.js'
+import type { MemberRecord } from '../membership/member-record.js'
+import type { NodeContext } from './node-context.js'
+
+export class PreviousRelease {
+  readonly #groups: NodeContext['groups']
+  readonly #members = new Set<string>()
+
+  constructor (groups: NodeContext['groups']) {
+    this.#groups = groups
+  }
+
+  /** Whether a member of the previous release, owner or client, is or may be present. */
+  get isPresent (): boolean {
+    return this.#members.size > 0
+  }
+
+  /** Call this before a change of a member is reported. @param record - undefined = the member has gone */
+  update (id: string, record?: MemberRecord): void {
+    const wasPresent = this.isPresent
+    if (record !== undefined && mayRunPreviousRelease(record)) this.#members.add(id)
+    else this.#members.delete(id)
+    if (this.isPresent === wasPresent) return
+    for (const { peers } of this.#groups.values()) {
+      peers.hasPreviousRelease = this.isPresent
+      for (const listener of peers.onPreviousRelease) listener()
+    }
+  }
+}
+
+/**
+ * A member that is known only through others has not named its version yet. It counts unless it owns and keeps nothing,
+ * or every newcomer would turn the switch on for a moment.
+ */
+function mayRunPreviousRelease ({ protocol, weight, lease }: MemberRecord): boolean {
+  return protocol === undefined ? weight > 0 || lease !== 'none' : !isAtLeast(protocol, VERSION)
+}
