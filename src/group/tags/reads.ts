@@ -1,5 +1,5 @@
 // What this process knows about the reads of one group: whether its values have tags, and which groups its loads read.
-// A writer needs that to decide whether it may use a cached value; see callInWrite() in api/memoize.ts.
+// A writer needs that to decide whether it may use a cached value; see api/memoize-in-write.ts.
 
 export class Reads {
   readonly group: string

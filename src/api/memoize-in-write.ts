@@ -1,0 +1,54 @@
+// Memoized calls in the async context of `cache.write`, whose functions may see a transaction.
+
+import { warnOfInference } from '../base/context-option.js'
+import { show } from '../base/errors.js'
+import { noteRead } from '../group/tags/dependencies.js'
+import { GroupHandle } from './group-handle.js'
+import { getUnshared } from './uncached.js'
+import type { Call, CallMakers } from './memoize-maker.js'
+
+/**
+ * Only a function without tags that cannot see the transaction, through its context, its `this` or an argument
+ * that `key` ignores, takes the cached route in a write scope. Inherited tags show only when it runs, so the writer
+ * stops waiting at their first sign: the load may be waiting for the writer's connection or locks.
+ */
+export async function callInWrite<V> (
+  group: GroupHandle<V>, makers: CallMakers<V>, call: Call, signal?: AbortSignal
+): Promise<V> {
+  const { key, self } = call
+  const { name, keys, context: declared } = makers.definition
+  const state = GroupHandle.stateOf(group)
+  const { reads } = state
+  const maker = makers.declared(call)
+  const hasThis = makers.usesThis && self !== undefined && self !== null
+  const mayHoldTransaction = declared !== 'none' && (keys === 'custom' || hasThis)
+  noteRead(reads, undefined, state.memory.describe(key, state.clock.now(), 'servable'))
+  if (reads.hasTags || mayHoldTransaction || maker.makeInBackground === undefined) {
+    if (reads.hasTags) return getUnshared(state, key, maker, 'none', { signal })
+    const inference = hasThis && declared === undefined ? { subject: show(name), through: 'its `this`' } : undefined
+    return getUnshared(state, key, maker, 'untagged', { signal }, () => { warnOfInference(inference, 'in write') })
+  }
+  const { promise, resolve } = Promise.withResolvers<{ value: V } | void>()
+  reads.onTags.add(resolve)
+  // a failure may be for lack of an uncommitted row
+  GroupHandle.getOrMake(group, key, signal, () => maker).then(value => { resolve({ value }) }, () => { resolve() })
+  const cached = await promise
+  reads.onTags.delete(resolve)
+  return cached === undefined ? getUnshared(state, key, maker, 'none', { signal }) : cached.value
+}
+
+/**
+ * Handles a call in the async context of a write that has ended. It is cached as usual, unless it could see the
+ * transaction of another write, which a queue may run in that context.
+ */
+export async function callAfterWrite<V> (
+  group: GroupHandle<V>, makers: CallMakers<V>, call: Call, signal?: AbortSignal
+): Promise<V> {
+  const { key } = call
+  const state = GroupHandle.stateOf(group)
+  const maker = await makers.shared(call)
+  if (maker.makeInBackground !== undefined) return GroupHandle.getOrMake(group, key, signal, () => maker)
+  const forWriter = state.reads.hasTags ? 'none' : 'untagged'
+  const warn = (): void => { warnOfInference(maker.inference?.(), 'after write') }
+  return getUnshared(state, key, maker, maker.keepsContext === true ? forWriter : 'all', { signal }, warn)
+}

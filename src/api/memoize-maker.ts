@@ -1,0 +1,111 @@
+// Makes the maker of a memoized call, and decides whether it may use its caller's request; see call.ts.
+
+import { show } from '../base/errors.js'
+import { resultOutside } from '../util/outside.js'
+import { warnOnce } from '../util/warnings.js'
+import { copyOf, isPlain, signalsOf } from './memoize-arguments.js'
+import { mayUseThis } from './memoize-this.js'
+import type { LoadContext } from '../base/types/group.js'
+import type { MemoizedFunction } from '../group/settings.js'
+import type { Maker } from '../group/turns/offer.js'
+import type { KeyOf } from './memoize-call-keys.js'
+import type { Definition } from './memoize-run.js'
+
+export interface Call {
+  readonly key: string
+  /** The `this` of the call. */
+  readonly self: unknown
+  readonly args: unknown[]
+}
+
+export class CallMakers<V> {
+  readonly definition: Definition<V>
+  readonly usesThis: boolean
+  readonly #keyOf: KeyOf
+  readonly #runner: () => MemoizedFunction<V>
+  /** The first object that a call had as its `this`, until one has another. Then each may belong to a request. */
+  #onlyThis: unknown
+  #hasManyThis = false
+
+  /** @param runner - returns the function as it is when a run begins, since `replace` may have changed it */
+  constructor (definition: Definition<V>, keyOf: KeyOf, runner: () => MemoizedFunction<V>) {
+    this.definition = definition
+    this.usesThis = mayUseThis(definition.fn)
+    this.#keyOf = keyOf
+    this.#runner = runner
+  }
+
+  noteThis (self: unknown): void {
+    if (!this.usesThis || self === this.#onlyThis || self === undefined || self === null) return
+    this.#hasManyThis ||= this.#onlyThis !== undefined
+    this.#onlyThis = this.#hasManyThis ? undefined : self
+  }
+
+  /** The maker of a call whose result may be cached. */
+  shared (call: Call): Maker<V> | Promise<Maker<V>> {
+    const { keys, context } = this.definition
+    return keys === 'custom' && context === undefined ? this.#inferContext(call) : this.declared(call)
+  }
+
+  /** The maker of a call, with the async context that the option `context` gives it. */
+  declared (call: Call): Maker<V> {
+    return this.#makerOf({ ...call, args: copyOf(call.args) }, this.definition.context === 'caller')
+  }
+
+  /** Gives the function its caller's context if `key` needs that. */
+  async #inferContext (call: Call): Promise<Maker<V>> {
+    const args = copyOf(call.args)
+    // `key` may throw, as `storage.getStore().tenant` does without a store
+    const isSame = await resultOutside(() => this.#keyOf(call.args) === call.key || this.#keyOf(args) === call.key)
+      .catch(() => false)
+    if (!isSame) {
+      const subject = show(this.definition.name)
+      const message = `the \`key\` of ${subject} depends on the caller's async context, so the function runs in ` +
+        "that context, and sees an open transaction too. Set `context: 'caller'` to confirm that, or `context: 'none'`"
+      warnOnce('GROUPCACHE_CALLER_CONTEXT', message, subject)
+    }
+    return this.#makerOf({ ...call, args }, !isSame)
+  }
+
+  /** @param call - with a copy of the arguments, because the caller may change its own while the call waits */
+  #makerOf ({ key, self, args }: Call, keepsContext: boolean): Maker<V> {
+    const { name, keys, errors, context: declared } = this.definition
+    const signals = signalsOf(args)
+    const withSignal = (signal?: AbortSignal): unknown[] => copyOf(args, new Map(signals.map(each => [each, signal])))
+    const makeWith = (args: unknown[], context: LoadContext<V>, unshare: () => void): Promise<V> => {
+      // instances are not copied, so the caller may have changed one while the call waited
+      if (keys === 'arguments' && this.#keyOf(args) !== key) unshare()
+      return this.#runner().run(self, args, context)
+    }
+    const through = keepsContext
+      ? 'the async context'
+      : this.#requestIn(self, signals.length === 0 ? args : withSignal())
+    return {
+      isCall: true,
+      inference: through === undefined || declared === 'caller' ? undefined : () => ({ subject: show(name), through }),
+      keepsContext,
+      errors,
+      async make (context, unshare) {
+        try {
+          for (const signal of signals) signal.throwIfAborted()
+          return await makeWith(args, context, unshare)
+        } catch (err) {
+          if (signals.some(({ aborted }) => aborted)) unshare()
+          throw err
+        }
+      },
+      makeInBackground: through === undefined
+        ? (context, unshare) => makeWith(withSignal(context.signal), context, unshare)
+        : undefined
+    }
+  }
+
+  /** Names what may hold the connection of a call's request, if anything. @param args - without their signals */
+  #requestIn (self: unknown, args: unknown[]): string | undefined {
+    const { keys, context } = this.definition
+    if (context === 'none') return undefined
+    if (this.#hasManyThis && self !== undefined) return 'its `this`'
+    // `key` may ignore a connection. The default key covers all data of its arguments, apart from their signals
+    return (keys === 'arguments' ? signalsOf(args).length > 0 : !isPlain(args)) ? 'an argument' : undefined
+  }
+}
