@@ -3,9 +3,7 @@
 import { jittered } from '../group/loads/load-run.js'
 import { limitedTags } from '../group/tags/limit.js'
 import { abortReason } from '../util/abort-signal.js'
-import {
-  durationOption, lifetimeOption, optionsObject, refuseKey, signalOption, tagsOption
-} from '../base/validation.js'
+import { durationOption, lifetime, optionsObject, refuseKey, signalOption, tagsOption } from '../base/validation.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { WaitOptions } from '../group/gets/batch.js'
 import type { GetOptions, GetOrSetOptions, SetOptions, SignalOptions } from '../base/types/group.js'
@@ -28,12 +26,17 @@ export function waitOptions (
   return { signal, timeout: timeout === undefined ? undefined : durationOption('timeout', timeout, 0, 0) }
 }
 
-/** Takes the ttl and tags of a value that is set from the options. */
+/** The ttl that a caller gives a value. A negative one means that its time is over: the key is to be removed. */
+export function givenTtl (ttl: unknown): number {
+  return typeof ttl === 'number' && ttl < 0 ? ttl : lifetime('ttl', ttl)
+}
+
+/** Takes the ttl and tags of a value that is set from the options. Only the group's ttl is spread. */
 export function valueOptions<V> (
   group: CacheGroup<V>, key: string, { ttl, tags }: SetOptions
 ): { ttl: number, tags: string[] } {
   return {
-    ttl: jittered(lifetimeOption('ttl', ttl, group.defaultTtl(key)), group.host.random()),
+    ttl: ttl === undefined ? jittered(group.defaultTtl(key), group.host.random()) : givenTtl(ttl),
     tags: limitedTags(group.name, tagsOption('tags', tags))
   }
 }

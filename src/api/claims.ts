@@ -6,7 +6,7 @@ import { peek } from '../group/gets/peek.js'
 import { currentDependencies, noteWritten } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { MakerCaller } from '../util/caller.js'
-import { checkKey } from '../base/validation.js'
+import { storedKey } from '../base/long-keys.js'
 import { SET_OPTIONS, checkOptions, valueOptions, waitOptions } from './call-options.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Turn } from '../rpc/turns.js'
@@ -22,7 +22,7 @@ interface ClaimHost {
 export async function claim<V> (
   group: CacheGroup<V>, host: ClaimHost, key: string, options?: GetOptions, report?: GetReport
 ): Promise<{ value: V } | Claim<V>> {
-  checkKey(key, group)
+  key = storedKey(key, group)
   const wait = waitOptions(options)
   group.checkOpen()
   host.onMake()
@@ -62,6 +62,7 @@ function claimOf<V> (
       checkOptions(options, SET_OPTIONS)
       const made = { bytes: encoder.encode(key, value), ...valueOptions(group, key, options), format: encoder.format }
       noteWritten(reads, made.tags)
+      if (made.ttl < 0) release()
       // the value may have been made from uncommitted rows, or through another request's connection
       if (isOfWrite || isInWrite(host) || caller.isInLateCall || new MakerCaller().isInLateCall) release()
       return end() && await untilAborted(options.signal, Promise.resolve(turn.settle(made))) !== 'no'

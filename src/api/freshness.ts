@@ -4,7 +4,8 @@ import { ageOf } from '../group/gets/locate.js'
 import { unstoredValue, untilOwnerIsCurrent } from '../group/gets/own-writes.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
-import { checkKey, durationOption } from '../base/validation.js'
+import { storedKey } from '../base/long-keys.js'
+import { durationOption } from '../base/validation.js'
 import type { GetReport } from '../group/gets/batch.js'
 import type { GroupState } from '../group/group-state.js'
 import type { GetOptions } from '../base/types/group.js'
@@ -19,7 +20,7 @@ type Get<V> = (report: GetReport) => Promise<V>
 export async function getEntry<V> (
   group: GroupState<V>, key: string, options: GetOptions | undefined, get: Get<V>
 ): Promise<{ value: V, age: number, ttl: number | undefined }> {
-  checkKey(key, group)
+  key = storedKey(key, group)
   const { clock } = group
   const begunAt = clock.now()
   // Ask for the age first. Otherwise:
@@ -43,7 +44,7 @@ export async function getEntry<V> (
 
 /** See {@link Group.has}. */
 export async function has<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
-  checkKey(key, group)
+  key = storedKey(key, group)
   group.checkOpen()
   const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined
   if (current !== undefined && !await current) return false

@@ -12,8 +12,9 @@ import { untilAborted } from '../util/abort-signal.js'
 import { detached } from '../util/strings.js'
 import { contextOption, inferenceOfClosure, warnOfInference } from '../base/context-option.js'
 import { show } from '../base/errors.js'
+import { storedKey, withinLimit } from '../base/long-keys.js'
 import { removalOf, type Removal } from '../base/removal.js'
-import { checkKey, lifetime, oneOf, optionsObject, refuseKey, tagOption, tagsOption } from '../base/validation.js'
+import { lifetime, oneOf, optionsObject, refuseKey, tagOption, tagsOption } from '../base/validation.js'
 import { finishCall } from './call.js'
 import { SET_OPTIONS, checkKeys, checkOptions, valueOptions, waitOptions } from './call-options.js'
 import { claim } from './claims.js'
@@ -71,13 +72,15 @@ export class GroupHandle<V> implements Group<V> {
     get: async (key: string, counted: Counted): Promise<V> => {
       if (counted === 'get') return this.#getReported(key, undefined, { counted })
       const { reader, clock } = this.#group
-      return this.peek(key) ?? await new Batch(reader, [key], 'value', { counted }).run(undefined, clock.now()) as V
+      return this.peek(key) ?? await new Batch(reader, [storedKey(key, this.#group)], 'value', { counted })
+        .run(undefined, clock.now()) as V
     },
     claim: (key: string, options?: GetOptions) => claim(this.#group, this.#host, key, options, { counted: 'nothing' }),
     /** Asks in this tick, so it may not see the removals of this process that are in progress. */
-    has: async (key: string): Promise<boolean> => ((await ageOf(this.#group, key))?.ttl ?? 0) > 0,
-    setMany: (entries: ReadonlyMap<string, V>, options: SetOptions, ttlOf: (key: string) => number | undefined) =>
-      setMany(this.#group, this.#set.bind(this), entries, options, ttlOf),
+    has: async (key: string): Promise<boolean> =>
+      ((await ageOf(this.#group, storedKey(key, this.#group)))?.ttl ?? 0) > 0,
+    setMany: (entries: Iterable<readonly [string, V]>, optionsOf: (key: string) => SetOptions) =>
+      setMany(this.#group, this.#set.bind(this), entries, {}, optionsOf),
     countMiss: (): void => { this.#group.times.emptyGets++ }
   }
 
@@ -110,7 +113,7 @@ export class GroupHandle<V> implements Group<V> {
   /** Not async: an async function would add half the cost of a hit. */
   #get (key: string, options: GetOptions | undefined, report?: GetReport): Promise<V> {
     try {
-      checkKey(key, this.#group)
+      key = storedKey(key, this.#group)
       const wait = waitOptions(options)
       if (this.#group.settings.verify > 0) this.#verifyLoaded(key)
       return this.#group.isMemoized ? this.#getByKey(key, wait, report) : getOne(this.#group.reader, key, wait, report)
@@ -147,7 +150,7 @@ export class GroupHandle<V> implements Group<V> {
       try {
         checkKeys(keys, this.#group)
         const wait = waitOptions(options)
-        const all = [...keys]
+        const all = Array.from(keys, key => withinLimit(key, this.#group))
         if (this.#group.isMemoized) {
           const gets = all.map(key => this.#get(key, options))
           return (yields === 'values' ? Promise.all(gets) : Promise.allSettled(gets)) as Promise<T[]>
@@ -196,7 +199,7 @@ export class GroupHandle<V> implements Group<V> {
   #getOrSet (
     key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions
   ): V | Promise<V> {
-    checkKey(key, this.#group)
+    key = storedKey(key, this.#group)
     if (typeof load !== 'function') refuseKey('load', 'a function', load, this.#group)
     const wait = waitOptions(options, ['ttl', 'tags', 'context'])
     const context = contextOption(options?.context)
@@ -252,8 +255,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   peek (key: string): V | undefined {
-    checkKey(key, this.#group)
-    return peek(this.#group, key)
+    return peek(this.#group, storedKey(key, this.#group))
   }
 
   // ---- changing ----
@@ -264,11 +266,12 @@ export class GroupHandle<V> implements Group<V> {
 
   /** @param bulk - see {@link ClusterWriter.set} */
   async #set (key: string, value: V, options: SetOptions = {}, bulk?: Bulk): Promise<void> {
-    checkKey(key, this.#group)
+    key = storedKey(key, this.#group)
     checkOptions(options, SET_OPTIONS)
     const { name: group, encoder, peers } = this.#group
     const { ttl, tags } = valueOptions(this.#group, key, options)
     const wait = oneOf('wait', options.wait, ['all', 'owner'], 'all')
+    if (ttl < 0) return this.#remove([this.#removalOf([key])], { signal: options.signal })
     this.#group.checkOpen()
     this.#host.onMake()
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
@@ -299,7 +302,7 @@ export class GroupHandle<V> implements Group<V> {
 
   async removeMany (keys: readonly string[], options?: SignalOptions): Promise<void> {
     checkKeys(keys, this.#group)
-    for (const key of keys) checkKey(key, this.#group)
+    keys = Array.from(keys, key => storedKey(key, this.#group))
     // one misspelt key must not leave the others outdated
     const misspelt = new Set(this.#group.ring.memoized === 'arguments' ? keys.filter(key => !isCallKey(key)) : [])
     const valid = keys.filter(key => !misspelt.has(key))
@@ -314,10 +317,8 @@ export class GroupHandle<V> implements Group<V> {
   #removalOf (keys: readonly string[]): Removal & { kind: 'keys' } {
     const { name, ring, isOnlyNamed, makesValues } = this.#group
     const areCalls = ring.memoized === 'arguments'
-    for (const key of keys) {
-      checkKey(key, this.#group)
-      if (areCalls) checkCallKey(name, key)
-    }
+    keys = Array.from(keys, key => storedKey(key, this.#group))
+    if (areCalls) for (const key of keys) checkCallKey(name, key)
     const mayBeCalls = isOnlyNamed && !makesValues && ring.termsElsewhere() === undefined && ring.mayLoad().length > 0
     // the log of removals keeps the keys
     const all = (areCalls || mayBeCalls ? keys.flatMap(spellingsOf) : keys).map(detached)
@@ -349,20 +350,20 @@ export class GroupHandle<V> implements Group<V> {
   // ---- looking ----
 
   owner (key: string): Member {
-    checkKey(key, this.#group)
+    key = storedKey(key, this.#group)
     const { peers, ring } = this.#group
     return this.#group.member(ring.owner(key) ?? peers.self)
   }
 
   async locate (key: string, options?: GetOptions): Promise<Located> {
-    checkKey(key, this.#group)
+    key = storedKey(key, this.#group)
     const { signal, timeout } = waitOptions(options) ?? {}
     this.#group.checkOpen()
     return untilAborted(signal, locate(this.#group, key, timeout))
   }
 
   successor (key: string): Member | undefined {
-    checkKey(key, this.#group)
+    key = storedKey(key, this.#group)
     const [, successor] = this.#group.ring.owners(key, 2)
     return successor === undefined ? undefined : this.#group.member(successor)
   }

@@ -7,9 +7,9 @@
 // <#>"digest". Members of different versions and values in a folder depend on this format, so it must not change.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { hash } from 'node:crypto'
 import { MAX_KEY_BYTES } from '../util/constants.js'
 import { show } from '../base/errors.js'
+import { digestOf, shortened } from '../base/long-keys.js'
 import { isSignal } from '../base/validation.js'
 import { warnOnce } from '../util/warnings.js'
 import { classesOf, dataOf, kindOf, usesJson, type WithToJSON } from './memoize-arguments.js'
@@ -189,16 +189,7 @@ function sorted (names: string[]): string[] {
   return names.some((name, i) => i > 0 && name < (names[i - 1] as string)) ? names.sort() : names
 }
 
-/** Replaces a text that cannot be a key, because it is too long or has lone surrogates, with its digest. */
-export function shortened (text: string): string {
-  // UTF-8 needs at most three bytes for a UTF-16 unit, so short texts need not be measured
-  const fits = text.length * 3 <= MAX_KEY_BYTES || Buffer.byteLength(text) <= MAX_KEY_BYTES
-  return fits && text.isWellFormed() ? text : `<#>"${digestOf(text)}"`
-}
-
-function digestOf (text: string): string {
-  return hash('sha256', Buffer.from(text, 'utf16le'), 'base64url')
-}
+export { shortened }
 
 /** @returns undefined if no call has this key, or if the key has an instance or a digest in it */
 export function decodeArguments (key: string): unknown[] | undefined {

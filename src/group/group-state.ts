@@ -172,6 +172,11 @@ export class GroupState<V> {
     return this.hasLoader && !this.isMemoized
   }
 
+  /** Whether a key may be shortened with a digest. A loader, in any member, needs the whole key. */
+  get takesLongKeys (): boolean {
+    return !this.hasLoader && this.ring.mayLoad().every(id => this.ring.termsOf(id) === undefined)
+  }
+
   get hasPrivateKeys (): boolean {
     return this.settings.privateKeys || this.ring.hasPrivateKeys
   }

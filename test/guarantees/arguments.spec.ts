@@ -118,7 +118,7 @@ describe('arguments:', () => {
   })
 
   it('an invalid ttl or tag is refused', async () => {
-    for (const ttl of [-1, NaN, 'soon', null]) {
+    for (const ttl of [NaN, 'soon', null]) {
       await expectInvalid(() => group.set('k', 'v', { ttl: ttl as never }), 'ttl', ttl)
     }
     await expectInvalid(() => group.set('k', 'v', { tags: 't' as never }), 'tags', 't')

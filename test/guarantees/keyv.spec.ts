@@ -116,12 +116,10 @@ describe('groupcache/keyv', () => {
     let a: Cache, b: Cache
     beforeEach(() => { [a, b] = atBoth(store => createCache({ stores: [new Keyv({ store })] })) })
 
-    it('wrap() runs a function once for the cluster, and once more when its value is stale', async () => {
-      for (const run of [1, 1, 2]) {
-        expect(await Promise.all([a, b].map(cache => cache.wrap('k', make, 60_000, 59_000)))).to.deep.equal([run, run])
-        await sleep(2_000)
-      }
-      expect([runs, await b.ttl('k')]).to.deep.equal([2, Date.now() + 57_500])
+    it('wrap() runs a function once for the cluster, and sees the true expiry at every member', async () => {
+      expect(await Promise.all([a, b].map(cache => cache.wrap('k', make, 60_000)))).to.deep.equal([1, 1])
+      const expires = await a.ttl('k')
+      for (const cache of [a, b]) expect(await cache.wrap('k', make, { raw: true })).to.include({ value: 1, expires })
     })
 
     for (const [when, schedule] of Object.entries(TURNS)) {

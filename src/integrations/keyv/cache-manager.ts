@@ -1,4 +1,4 @@
-// Recognises and steers cache-manager's `wrap()` from within a store, to which Keyv 5 passes only the key.
+// Recognises cache-manager's `wrap()` from within a store, to which Keyv 5 passes only the key.
 
 import { callersOf } from '../../util/call-sites.js'
 
@@ -13,10 +13,6 @@ const RUNS_ONCE = 'coalesceAsync'
  * may need a few more.
  */
 const SET_FRAMES = 10
-/** Matches the expiry time, which Keyv puts last in a serialised value. */
-const EXPIRY = /(?<="expires":)\d+(?=\}$)/
-const MAX_EXPIRY_LENGTH = 40
-const TIME_FACTOR = 10
 
 /**
  * Whether the current look-up comes from `wrap()`, which will make the value if it is missing.
@@ -42,20 +38,4 @@ export function mayBeFromWrap (set: (key: string, value: unknown) => unknown): b
 
 function namesOfCallers (method: (...args: never[]) => unknown, count: number): Array<string | null> {
   return callersOf(method, count).map(caller => caller.getFunctionName())
-}
-
-/**
- * Returns the data with ten times its remaining time. With `refreshThreshold`, `wrap()` renews a value whose time runs
- * short. Only the key's owner sees the true time, so the others renew the value only if the owner does not.
- */
-export function withMoreTime (data: unknown): unknown {
-  const later = (end: number): number => Date.now() + TIME_FACTOR * (end - Date.now())
-  if (typeof data === 'string') {
-    return (
-      data.slice(0, -MAX_EXPIRY_LENGTH) +
-      data.slice(-MAX_EXPIRY_LENGTH).replace(EXPIRY, end => String(later(Number(end))))
-    )
-  }
-  const { expires } = Object(data) as { expires?: unknown }
-  return typeof expires === 'number' ? { ...data as object, expires: later(expires) } : data
 }

@@ -4,15 +4,14 @@ import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
 import { show } from '../../base/errors.js'
 import { isValidKey } from '../../base/validation.js'
-import { getOrInsert } from '../../util/limits.js'
 import { ofProcess } from '../../util/of-process.js'
 import { warn } from '../../util/warnings.js'
-import { isForWrap, mayBeFromWrap, withMoreTime } from './cache-manager.js'
+import { isForWrap, mayBeFromWrap } from './cache-manager.js'
 import { Deleter } from './deleter.js'
 import { openSharedGroup } from './shared-group.js'
 import { takeCounted } from './wrap-reads.js'
 import type { InternalGroup } from '../internals.js'
-import type { Claim, Group, GroupOptions } from '../../base/types/group.js'
+import type { Claim, Group, GroupOptions, SetOptions } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
 /**
@@ -30,11 +29,6 @@ const MAX_CLAIMS = 1_000
 /** How many keys an iterator reads at a time. */
 const PAGE = 100
 const MAX_TAG_LENGTH = 255
-/**
- * Milliseconds. Keyv 5 passes a ttl, and Keyv 6 an expiry time: a number above some thirty years is taken for a time
- * since 1970.
- */
-const EARLIEST_DATE = 1e12
 
 export interface KeyvGroupcacheOptions extends Pick<
   GroupOptions<unknown>,
@@ -165,8 +159,7 @@ export class KeyvGroupcache extends EventEmitter {
   async get (key: string): Promise<unknown> {
     return await this.#emittingErrors(async () => {
       const id = this.#id(key)
-      const isOwner = this.#group.owner(id).self
-      const isLocal = isOwner && this.#group.peek(id) !== undefined
+      const isLocal = this.#group.owner(id).self && this.#group.peek(id) !== undefined
       // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
       const isWrap = !isLocal && !this.#isForKeyv6 && isForWrap(this.get)
       const { steps } = this.#group
@@ -174,8 +167,7 @@ export class KeyvGroupcache extends EventEmitter {
       const reading = counted === undefined || steps === undefined ? this.#group.get(id) : steps.get(id, counted)
       const found = await reading ?? (isWrap ? await this.#claim(id) : undefined)
       if (isWrap && found === undefined) steps?.countMiss()
-      // the key's owner should renew the value, so other members see more time left
-      return isWrap && !isOwner && found !== undefined ? withMoreTime(found) : found
+      return found
     })
   }
 
@@ -254,7 +246,7 @@ export class KeyvGroupcache extends EventEmitter {
     return await this.#emittingErrors(() => this.#group.getMany(keys.map(key => this.#id(key))))
   }
 
-  /** @param expiry - the value's ttl in milliseconds, or its expiry time; absent = it never expires */
+  /** @param expiry - from Keyv 5 the ttl in milliseconds, from Keyv 6 the expiry time; absent = it never expires */
   async set (key: string, value: unknown, expiry?: number): Promise<boolean> {
     const id = this.#id(key)
     // a `set` of another caller does not use the claim of `wrap()`. So its value is kept even after a removal, and the
@@ -262,12 +254,17 @@ export class KeyvGroupcache extends EventEmitter {
     // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
     const isOther = this.#claims.get(id)?.timer !== undefined && !mayBeFromWrap(this.set)
     const held = isOther ? undefined : this.#take(id)
-    const options = { tags: tagsOf(this.#namespaceOf(key)), ttl: ttlOf(expiry) }
+    const options = this.#optionsOf(key, expiry)
     this.#noteMade(id, held)
     // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
     if (held !== undefined && held.isMade !== false) await held.claim.set(value, options)
     else await this.#group.set(id, value, options)
     return true
+  }
+
+  #optionsOf (key: string, expiry: number | undefined): SetOptions {
+    const ttl = this.#isForKeyv6 && typeof expiry === 'number' ? expiry - Date.now() : expiry
+    return { tags: tagsOf(this.#namespaceOf(key)), ttl }
   }
 
   #noteMade (id: string, held?: HeldClaim): void {
@@ -281,21 +278,21 @@ export class KeyvGroupcache extends EventEmitter {
   async setMany (entries: KeyvEntry[]): Promise<boolean[]> {
     const { steps } = this.#group
     const writes: Array<Promise<unknown>> = []
-    const byNamespace = new Map<string | undefined, Map<string, unknown>>()
-    const expiries = new Map<string, number | undefined>()
-    for (const { key, value, ttl, expires } of entries) {
-      const id = this.#id(key)
+    const paced = new Map<string, KeyvEntry>()
+    for (const entry of entries) {
+      const id = this.#id(entry.key)
       // an invalid key fails alone, or the other keys would keep their old values
       const isSingle = steps?.setMany === undefined || this.#claims.has(id) || !isValidKey(id)
-      if (isSingle) writes.push(this.set(key, value, ttl ?? expires))
+      if (isSingle) writes.push(this.set(entry.key, entry.value, entry.ttl ?? entry.expires))
       else {
-        getOrInsert(byNamespace, this.#namespaceOf(key), () => new Map()).set(id, value)
-        expiries.set(id, ttl ?? expires)
+        paced.set(id, { ...entry })
         this.#noteMade(id)
       }
     }
-    await Promise.all([...writes, ...Array.from(byNamespace, async ([namespace, values]) =>
-      steps?.setMany(values, { tags: tagsOf(namespace) }, id => ttlOf(expiries.get(id))))])
+    await Promise.all([...writes, steps?.setMany(Array.from(paced, ([id, { value }]) => [id, value]), id => {
+      const { key, ttl, expires } = paced.get(id) as KeyvEntry
+      return this.#optionsOf(key, ttl ?? expires)
+    })])
     return entries.map(() => true)
   }
 
@@ -384,11 +381,6 @@ export class KeyvGroupcache extends EventEmitter {
 function warnOfSharing (effect: string): void {
   const advice = 'give each Keyv a new KeyvGroupcache(cache)'
   warn('GROUPCACHE_SHARED_STORE', `several Keyvs share a store, and so ${effect}: ${advice}`)
-}
-
-/** @param expiry - see {@link EARLIEST_DATE} */
-function ttlOf (expiry: number | undefined): number | undefined {
-  return typeof expiry !== 'number' || expiry < EARLIEST_DATE ? expiry : Math.max(0, expiry - Date.now())
 }
 
 /** No two namespaces have an id in common, whatever their names. */

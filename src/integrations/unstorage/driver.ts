@@ -9,6 +9,8 @@ import { NitroItems } from './nitro-items.js'
 import { driverSettings, ttlOf, type DriverSettings, type UnstorageOptions } from './options.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
+interface ItemOptions { ttl?: number | undefined }
+
 /** What unstorage calls. */
 export interface UnstorageDriver {
   readonly name: string
@@ -17,7 +19,9 @@ export interface UnstorageDriver {
   getInstance (): Promise<Groupcache>
   hasItem (key: string): Promise<boolean>
   getItem (key: string): Promise<string | null>
-  setItem (key: string, value: string, options?: { ttl?: number | undefined }): Promise<void>
+  getItems (items: Array<{ key: string }>): Promise<Array<{ key: string, value: string | null }>>
+  setItem (key: string, value: string, options?: ItemOptions): Promise<void>
+  setItems (items: Array<{ key: string, value: string, options?: ItemOptions }>, options?: ItemOptions): Promise<void>
   removeItem (key: string): Promise<void>
   getKeys (base?: string): Promise<string[]>
   clear (base?: string): Promise<void>
@@ -60,7 +64,13 @@ export function groupcacheDriver (options: UnstorageOptions = {}): UnstorageDriv
     getInstance: async () => (await open()).cache,
     hasItem: async key => (await open()).items.has(key),
     getItem: async key => await (await open()).items.get(key) as string | undefined ?? null,
+    getItems: async items => {
+      const values = await (await open()).items.getMany(items.map(({ key }) => key))
+      return items.map(({ key }, i) => ({ key, value: values[i] as string | undefined ?? null }))
+    },
     setItem: async (key, value, given) => (await open()).items.set(key, value, ttlOf(given?.ttl, settings.ttl)),
+    setItems: async (items, common) => (await open()).items.setMany(items.map(({ key, value, options }) =>
+      ({ key, value, ttl: ttlOf(options?.ttl ?? common?.ttl, settings.ttl) }))),
     removeItem: async key => (await open()).items.remove(key),
     getKeys: async (base = '') => (await open()).items.keys(base),
     clear: async (base = '') => (await open()).items.clear(base),

@@ -2,7 +2,8 @@
 // base is one removal, and needs no list of keys: `blog:2024:index` has the tags `blog:` and `blog:2024:`.
 
 import { prefixOf } from './options.js'
-import type { Group } from '../../base/types/group.js'
+import type { Group, SetOptions } from '../../base/types/group.js'
+import type { InternalGroup } from '../internals.js'
 
 /**
  * The most prefixes of a key that become tags, because a key may come from a URL. Clearing a deeper base clears its
@@ -10,9 +11,11 @@ import type { Group } from '../../base/types/group.js'
  */
 const MAX_DEPTH = 32
 
+export interface Item { readonly key: string, readonly value: unknown, readonly ttl: number }
+
 /** Keys are relative to the driver's `base`. A ttl is in milliseconds. */
 export class Items {
-  protected readonly group: Group<unknown, undefined>
+  protected readonly group: InternalGroup<unknown>
   protected readonly base: string
 
   constructor (group: Group<unknown, undefined>, base: string) {
@@ -29,8 +32,20 @@ export class Items {
     return this.group.get(this.base + key)
   }
 
+  getMany (keys: readonly string[]): Promise<unknown[]> {
+    return this.group.getMany(keys.map(key => this.base + key))
+  }
+
   set (key: string, value: unknown, ttl: number): Promise<void> {
     return this.group.set(this.base + key, value, { ttl, tags: prefixesOf(this.base + key) })
+  }
+
+  /** The group paces the sets. If they all began at once, a long list would exhaust the heap. */
+  async setMany (items: readonly Item[]): Promise<void> {
+    const ttls = new Map(items.map(({ key, ttl }) => [this.base + key, ttl]))
+    const optionsOf = (id: string): SetOptions => ({ ttl: ttls.get(id), tags: prefixesOf(id) })
+    await (this.group.steps?.setMany(items.map(({ key, value }) => [this.base + key, value]), optionsOf) ??
+      Promise.all(items.map(({ key, value, ttl }) => this.set(key, value, ttl))))
   }
 
   remove (key: string): Promise<void> {

@@ -5,7 +5,7 @@
 // the pages of all builds.
 
 import { hash } from 'node:crypto'
-import { Items, prefixesOf } from './items.js'
+import { Items, prefixesOf, type Item } from './items.js'
 import { openGroup } from './groups.js'
 import { EntryRuns } from './runs.js'
 import type { NitroMount } from './options.js'
@@ -79,6 +79,22 @@ export class NitroItems extends Items {
     const tags = [...prefixesOf(this.base + key), this.#tagOf(key)]
     // the response need not wait until the others have dropped the stale entry, which Nitro would serve anyway
     await this.#runs.store(id, entry, this.group.set(id, entry, { ttl, tags, wait: 'owner' }))
+  }
+
+  override async getMany (keys: readonly string[]): Promise<unknown[]> {
+    const own = keys.filter(key => this.#idOf(key) === undefined)
+    const entries = keys.filter(key => this.#idOf(key) !== undefined)
+    const values = (await Promise.all([super.getMany(own), Promise.all(entries.map(key => this.get(key)))])).flat()
+    const byKey = new Map([...own, ...entries].map((key, i) => [key, values[i]]))
+    return keys.map(key => byKey.get(key))
+  }
+
+  override async setMany (items: readonly Item[]): Promise<void> {
+    const entries = items.filter(({ key }) => this.#idOf(key) !== undefined)
+    await Promise.all([
+      super.setMany(items.filter(({ key }) => this.#idOf(key) === undefined)),
+      ...entries.map(({ key, value, ttl }) => this.set(key, value, ttl))
+    ])
   }
 
   override remove (key: string): Promise<void> {

@@ -113,6 +113,7 @@ export function driverSettings (given: UnstorageOptions & { driver?: string, nit
     }
   }
   if (typeof base !== 'string') refuse('base', 'a string', base)
+  if (ttlOf(ttl) < 0) refuse('ttl in seconds', 'a number of 0 or more', ttl)
   groupSettings({ maxBytes })
   return { cluster, cache, group: nameOption('group', group), maxBytes, base: prefixOf(base), ttl: ttlOf(ttl), nitro }
 }
@@ -122,9 +123,9 @@ export function prefixOf (base: string): string {
   return base.split(/[:/\\]/).filter(Boolean).map(segment => `${segment}:`).join('')
 }
 
-/** Turns a ttl of unstorage into milliseconds. Redis takes the seconds as a string too. */
+/** Turns a ttl of unstorage into milliseconds. Redis takes the seconds as a string too. A negative one removes. */
 export function ttlOf (seconds: unknown, fallback = Infinity): number {
   if (seconds === undefined || seconds === null) return fallback
-  const number = typeof seconds === 'string' && /^\d+$/.test(seconds) ? Number(seconds) : seconds
-  return 1_000 * numberOption('ttl in seconds', number, { fallback, min: 0, max: Infinity }) || Infinity
+  const number = typeof seconds === 'string' && /^-?\d+$/.test(seconds) ? Number(seconds) : seconds
+  return 1_000 * numberOption('ttl in seconds', number, { fallback, min: -Infinity, max: Infinity }) || Infinity
 }

@@ -9,8 +9,8 @@ export const MAX_SETS = 1_000
 
 export interface Bulk {
   readonly group: string
-  /** The tags of all its values. */
-  readonly tags: readonly string[]
+  /** The tags of all its values, or of each. */
+  readonly tags: readonly string[] | ((key: string) => readonly string[])
   /** The keys whose sets have not begun. */
   readonly keys: Set<string>
   readonly calledAt: number
@@ -68,9 +68,10 @@ export class BulkSets {
   overtake (removals: readonly Removal[], remove: (removal: KeyRemoval) => Promise<void>): Array<Promise<void>> {
     const subjects = indexOf(removals)
     return [...this.#open].flatMap(([{ group, tags, keys }, hurried]) => {
-      const named = subjects.hasAny(wideSubjectsOf(group, tags))
-        ? [...keys]
-        : removals.flatMap(removal => removal.kind === 'keys' && removal.group === group ? removal.keys : [])
+      const covers = (tags: readonly string[]): boolean => subjects.hasAny(wideSubjectsOf(group, tags))
+      const named = removals.every(removal => removal.kind === 'keys')
+        ? removals.flatMap(removal => removal.group === group ? removal.keys : [])
+        : typeof tags === 'function' ? [...keys].filter(key => covers(tags(key))) : covers(tags) ? [...keys] : []
       const overtaken = named.filter(key => keys.delete(key))
       if (overtaken.length === 0) return []
       const done = remove({ kind: 'keys', group, keys: overtaken })

@@ -58,6 +58,16 @@ describe('the driver for unstorage', () => {
     runs = 0
   })
 
+  it('sets and gets many items at once, each with its own prefix and ttl, in the order of the calls', async () => {
+    const { a, b } = await drivers()
+    const items = Array.from({ length: 1_500 }, (_, i) =>
+      ({ key: `user:${i}:name`, value: 'x', options: { ttl: 1 + i } }))
+    await Promise.all([a.setItems(items), a.clear('user:1400'), a.setItem('user:1401:name', 'later')])
+    cluster.age(1_000_000)
+    const found = await b.getItems([500, 1_399, 1_400, 1_401].map(i => ({ key: `user:${i}:name` })))
+    expect(found.map(({ value }) => value)).to.deep.equal([null, 'x', null, 'later'])
+  })
+
   it('takes `base` and `ttl` as the Redis driver does', async () => {
     const [{ a, b }, { c: whole }] = [await drivers({ base: 'shop:', ttl: 2 }), await drivers()]
     await Promise.all([a.setItem('menu', 'x', { ttl: 0 }), a.setItem('offer', 'x'), a.setItem('day', 'x', { ttl: 9 })])
