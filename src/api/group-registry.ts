@@ -51,7 +51,7 @@ export class GroupRegistry {
   open<V> (name: string, options?: GroupOptions<V>, memoized?: MemoizedFunction<V>): GroupHandle<V> {
     const { groups, memory } = this.#node
     nameOption('group name', name)
-    const settings = groupSettings(options === undefined ? {} : options, 'light top')
+    const settings = groupSettings(options === undefined ? {} : options)
     settings.memoized = memoized
     if (memoized !== undefined) Object.assign(settings, { source: memoized.source, privateKeys: true })
     const isOnlyNamed = options === undefined || Object.values(options).every(value => value === undefined)

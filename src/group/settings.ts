@@ -58,7 +58,8 @@ export interface GroupSettings<V> {
   privateKeys: boolean
   hot: false | { maxItems: number, ttl: number, promote: 'always' | 'popular' }
   codec: Codec<V>
-  clone: Clone
+  /** Absent by default, which depends on the codec. */
+  clone: Clone | undefined
   replace: boolean
   maxConcurrentLoads: number
   loadTimeout: number
@@ -94,11 +95,8 @@ export const GROUP_OPTIONS: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'copies'
 ]
 
-/**
- * @param clone - the default for the option `clone`
- * @throws InvalidParametersError naming the option, what was expected and what came
- */
-export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false): GroupSettings<V> {
+/** @throws InvalidParametersError naming the option, what was expected and what came */
+export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
   const known = optionsObject<GroupOptions<V>>('group options', options, GROUP_OPTIONS)
   if (known.load !== undefined && known.loadMany !== undefined) {
     throw new InvalidParametersError('loadMany: expected one loader, got load and loadMany')
@@ -130,8 +128,8 @@ export function groupSettings<V> (options: GroupOptions<V>, clone: Clone = false
     codec: codecOption(known.codec, classes),
     clone:
       known.clone === undefined || known.clone === 'top'
-        // an instance cannot be copied part by part, and its methods may not work if it is frozen
-        ? classes.size > 0 || (known.clone ?? clone)
+        // a listed instance cannot be copied part by part, and its methods may not work if it is frozen
+        ? classes.size > 0 || known.clone
         : booleanOption('clone', known.clone, false, 'true, false or "top"'),
     replace: booleanOption('replace', known.replace, false),
     maxConcurrentLoads: numberOption('maxConcurrentLoads', known.maxConcurrentLoads, {

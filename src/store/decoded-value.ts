@@ -1,32 +1,22 @@
 // A decoded value, from which each caller gets what the option `clone` promises.
-//
-// Callers mostly change only the top level of a value: they sort a list, or a framework adds a property. Copying only
-// that level takes a fraction of a microsecond. Everything below it is frozen and shared.
 
 import { MAX_PACKED_BYTES } from '../util/constants.js'
 import { isPlainList } from './codec/index.js'
-import { DATE_BYTES, HEAP_FACTOR, OBJECT_BYTES, SLOT_BYTES, freeze, shareDates } from './freeze.js'
+import { copyableBytes, deepCopy, type IsData } from './deep-copy.js'
+import { freeze, shareDates } from './freeze.js'
+import { HEAP_FACTOR } from './heap-size.js'
 
 /**
- * true = each caller gets its own decoded value; 'top' = its own top level of a shared value; 'light top' = as 'top',
- * but only if that copy is cheap; false = all callers share one frozen value.
+ * true = each caller gets a value of its own; 'top' = its own top level of a shared value; false = all callers share
+ * one frozen value.
  */
-export type Clone = boolean | 'top' | 'light top'
+export type Clone = boolean | 'top'
 
-/**
- * Up to these sizes a copy takes a few microseconds at most. An object with more properties is a lookup table rather
- * than a row.
- */
-const LIGHT_LIST = 10_000
-const LIGHT_OBJECT = 100
 /** What keeping a value takes on the heap besides the value: this object, its key's header, and the index. */
 const KEPT_BYTES = 100
-const NO_NAMES: readonly string[] = []
 
 export class DecodedValue<V> {
-  /**
-   * Bytes that keeping it adds to an entry. Infinity = it contains something mutable, so only one caller may get it.
-   */
+  /** Bytes that keeping it adds to an entry. Infinity = it can be neither copied nor shared, so it has one caller. */
   readonly cost: number
   /** {@link NodeMemory.time} of the last read but the first. */
   readAt = -Infinity
@@ -36,20 +26,21 @@ export class DecodedValue<V> {
   index = 0
   private readonly value: V
   /** How a caller's copy is made; 'none' = all get the value itself. */
-  private copy: 'none' | 'object' | 'list' | 'list with names or holes' = 'none'
-  /** The names of the Dates of a row. */
-  private dates = NO_NAMES
+  private readonly copy: 'none' | 'deep' | 'object' | 'instance' | 'list' | 'list with names or holes'
 
   /** @param encoded - what the value was decoded from */
-  constructor (value: V, clone: Exclude<Clone, true>, encoded: Uint8Array, keyBytes = 0) {
-    let size = clone === false ? undefined : this.measureRow(value)
-    if (size === undefined) {
-      size = freeze(value) ?? freeze(value = shareDates(value) as V) ?? Infinity
-      if (clone !== false) this.chooseCopy(value, clone === 'top')
-    }
+  constructor (value: V, clone: Clone, isData: IsData, encoded: Uint8Array, keyBytes = 0) {
+    const isObject = typeof value === 'object' && value !== null
+    // the top level of a row is all of it, and copying its Dates is faster than sharing them
+    const isPrivate = clone === true || (clone === 'top' && isObject && isRow(value as object))
+    let size = isPrivate ? copyableBytes(value, isData) : freeze(value)
+    size ??= freeze(value = shareDates(value, isData) as V) ?? Infinity
+    if (!isObject || clone === false) this.copy = 'none'
+    else if (isPrivate) this.copy = size < Infinity ? 'deep' : 'none'
+    else this.copy = topCopyOf(value as object, isData)
     this.value = value
     // the bytes() codec returns a long value without copying it, and those bytes are counted already
-    if (value === encoded && encoded.length > MAX_PACKED_BYTES) size = 0
+    if (value === encoded && clone !== true && encoded.length > MAX_PACKED_BYTES) size = 0
     this.cost = HEAP_FACTOR * (KEPT_BYTES + keyBytes + size)
   }
 
@@ -59,59 +50,29 @@ export class DecodedValue<V> {
     return this.copy === 'none' && this.value instanceof Uint8Array && this.value.length === 0
   }
 
-  /** The value for one caller. Dates at the top level of its copy are its own as well. */
+  /** The value for one caller. */
   read (): V {
     const value = this.value
     switch (this.copy) {
       case 'none': return value
+      case 'deep': return deepCopy(value)
+      case 'object': return { ...value }
+      case 'instance': return Object.setPrototypeOf({ ...value }, Object.getPrototypeOf(value) as object) as V
       // on a frozen array, slice() takes ten times as long
       case 'list': return [...value as unknown[]] as V
       case 'list with names or holes': return Object.assign([], value, { length: (value as unknown[]).length })
-      case 'object': {
-        const copy = { ...value } as Record<string, Date>
-        const dates = this.dates
-        for (let i = 0; i < dates.length; i++) {
-          copy[dates[i] as string] = new Date((copy[dates[i] as string] as Date).getTime())
-        }
-        return copy as V
-      }
     }
   }
+}
 
-  /**
-   * A row is a small plain object that holds only primitives and Dates. Callers get copies and never see the row
-   * itself, so it needs neither freezing nor getters for its Dates, which take ten times as long as decoding it.
-   *
-   * @returns its size as {@link freeze} measures it; undefined = the value is not a row
-   */
-  private measureRow (value: V): number | undefined {
-    if (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype) {
-      return undefined
-    }
-    let size = OBJECT_BYTES
-    let parts = 0
-    let dates = NO_NAMES
-    for (const name in value) {
-      const part = value[name]
-      const isDate = part instanceof Date
-      if (++parts > LIGHT_OBJECT || (typeof part === 'object' && part !== null && !isDate)) return undefined
-      if (isDate) dates = [...dates, name]
-      size += SLOT_BYTES + name.length + (isDate ? DATE_BYTES : freeze(part) as number)
-    }
-    this.copy = 'object'
-    this.dates = dates
-    return size
-  }
+/** Whether a value is a plain object that holds only primitives and Dates. */
+function isRow (value: object): boolean {
+  return Object.getPrototypeOf(value) === Object.prototype &&
+    Object.values(value).every(part => typeof part !== 'object' || part === null || part instanceof Date)
+}
 
-  /** @param isAnySize - false = a top level that is slow to copy is shared too */
-  private chooseCopy (value: V, isAnySize: boolean): void {
-    if (typeof value !== 'object' || value === null) return
-    const prototype: unknown = Object.getPrototypeOf(value)
-    // an instance of a class cannot be copied part by part
-    if (prototype !== Array.prototype && prototype !== Object.prototype) return
-    const names = Object.keys(value)
-    const isList = Array.isArray(value)
-    if (!isAnySize && names.length > (isList ? LIGHT_LIST : LIGHT_OBJECT)) return
-    this.copy = !isList ? 'object' : isPlainList(value, names) ? 'list' : 'list with names or holes'
-  }
+function topCopyOf (value: object, isData: IsData): DecodedValue<unknown>['copy'] {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (prototype === Array.prototype) return isPlainList(value as unknown[]) ? 'list' : 'list with names or holes'
+  return prototype === Object.prototype ? 'object' : isData(prototype) ? 'instance' : 'none'
 }

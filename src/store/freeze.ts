@@ -1,23 +1,10 @@
-// Decoded values are shared by all readers of a process, so none of them may change one. The walk that
-// freezes a value also measures it, because it is kept in addition to its encoded form.
+// With `clone: false` or `'top'`, all readers of a process share a decoded value, so none of them may change it. The
+// walk that freezes a value also measures it, because it is kept in addition to its encoded form.
 
 import { inspect } from 'node:util'
+import { CONTAINER_BYTES, OBJECT_BYTES, SLOT_BYTES, primitiveBytes } from './heap-size.js'
+import type { IsData } from './deep-copy.js'
 
-/**
- * The garbage collector lets its heap grow to several times what is alive in it before it collects. So what lies on the
- * heap is counted with this multiple; what lies outside of it, as it is.
- */
-export const HEAP_FACTOR = 3
-const TWO_BYTE_LETTER = /[\u0100-\uffff]/
-const STRING_BYTES = 24
-/** An object with its first four properties, an array's two headers. */
-export const OBJECT_BYTES = 56
-export const SLOT_BYTES = 8
-/** V8 allocates a number that is not a small integer separately. */
-const NUMBER_BYTES = 16
-export const DATE_BYTES = 112
-/** Overhead of a typed array and its buffer. */
-const VIEW_BYTES = 200
 /**
  * An object with more Dates is a lookup table rather than a row, and gets no getters for them. Also the number of
  * getters that are kept for reuse.
@@ -29,10 +16,6 @@ const MUTABLE = [Date, Set, Map, RegExp, ArrayBuffer, Error, URL, URLSearchParam
 /**
  * Freezes a value and all it holds.
  *
- * A string takes STRING_BYTES and one or two bytes a unit; an object OBJECT_BYTES, SLOT_BYTES and the
- * length of the name for each property, since names are mostly shared but need not be; an array the same
- * without names; a number nothing beyond its slot, or NUMBER_BYTES; a typed array VIEW_BYTES and its length.
- *
  * @returns about how many bytes it takes, or undefined if somebody could still change it. Dates, Sets, Maps, URLs
  * and ArrayBuffers cannot be frozen, a frozen RegExp with the flag g or y cannot be used, and code that throws an Error
  * may add to it. Typed arrays cannot be frozen either, but count as frozen: copying them for each reader would cost too
@@ -40,13 +23,10 @@ const MUTABLE = [Date, Set, Map, RegExp, ArrayBuffer, Error, URL, URLSearchParam
  * @param seen - objects already visited: a codec may return cycles, or the same object several times
  */
 export function freeze (value: unknown, seen?: Set<object>): number | undefined {
-  if (typeof value === 'string') return STRING_BYTES + value.length * (TWO_BYTE_LETTER.test(value) ? 2 : 1)
-  if (typeof value === 'number') return (value | 0) === value ? 0 : NUMBER_BYTES
-  if (typeof value === 'bigint') return NUMBER_BYTES + value.toString(16).length
-  if (value === null || typeof value !== 'object') return 0
+  if (value === null || typeof value !== 'object') return primitiveBytes(value)
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype !== Object.prototype && prototype !== Array.prototype) {
-    if (ArrayBuffer.isView(value)) return VIEW_BYTES + value.byteLength
+    if (ArrayBuffer.isView(value)) return CONTAINER_BYTES + value.byteLength
     if (MUTABLE.some(Kind => value instanceof Kind)) return undefined
   }
   if (seen?.has(value) === true) return 0
@@ -98,11 +78,12 @@ const SHOWN: PropertyDescriptor = {
  *
  * @returns the replacement for the value: objects and arrays are new, the rest is unchanged
  */
-export function shareDates (value: unknown, seen = new Map<unknown, unknown>()): unknown {
+export function shareDates (value: unknown, isData: IsData, seen = new Map<unknown, unknown>()): unknown {
+  if (typeof value !== 'object' || value === null) return value
   const isArray = Array.isArray(value)
-  if (!isArray && (typeof value !== 'object' || value === null || Object.getPrototypeOf(value) !== Object.prototype)) {
-    return value
-  }
+  const prototype = Object.getPrototypeOf(value) as object
+  const isInstance = isData(prototype)
+  if (!isArray && !isInstance && prototype !== Object.prototype) return value
   const known = seen.get(value)
   if (known !== undefined) return known
   const parts = value as Record<string, unknown>
@@ -118,12 +99,13 @@ export function shareDates (value: unknown, seen = new Map<unknown, unknown>()):
       times[name] = part.getTime()
       Object.defineProperty(shared, name, getterOf(name))
     } else {
-      const value = shareDates(part, seen)
+      const value = shareDates(part, isData, seen)
       // assigning to `__proto__` would set the prototype
       if (name === '__proto__') {
         Object.defineProperty(shared, name, { value, enumerable: true, configurable: true, writable: true })
       } else shared[name] = value
     }
   }
+  if (isInstance) Object.setPrototypeOf(shared, prototype)
   return dates > 0 ? Object.defineProperties(shared, { [TIMES]: { value: times }, [inspect.custom]: SHOWN }) : shared
 }

@@ -15,8 +15,8 @@ export interface StoreSettings<V> {
   staleWhileRevalidate: number | StaleFor<V>
   /** Milliseconds after its ttl for which a stale value may be served when it could not be loaded again. */
   staleIfError: number | StaleFor<V>
-  /** @default false */
-  clone?: Clone
+  /** @default true, except for the codec `bytes()` */
+  clone?: Clone | undefined
   /** Applies to values that come with {@link UNSET_TTL}. @default Infinity */
   ttl?: number
   /** 2 = each value has a replica. @default 1 */

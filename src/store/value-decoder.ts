@@ -1,9 +1,11 @@
 // Decodes the values of one group, and decides which decoded values are kept with their entries.
 
 import { MAX_PACKED_BYTES } from '../util/constants.js'
-import { onlyReads } from './codec/index.js'
+import { formatOf, onlyReads } from './codec/index.js'
 import { DecodedValue, type Clone } from './decoded-value.js'
+import { HEAP_FACTOR } from './heap-size.js'
 import type { Codec } from '../base/types/group.js'
+import type { IsData } from './deep-copy.js'
 import type { EntryTable } from './entry-table.js'
 import type { Eviction } from './eviction.js'
 import type { NodeMemory } from './node-memory.js'
@@ -14,40 +16,54 @@ import type { NodeMemory } from './node-memory.js'
  * dropped one leaves garbage of several times its size.
  */
 const FILLING_READS = 3
+/**
+ * From this read on, an object is kept decoded although each caller gets its own. Earlier callers get what the codec
+ * returns, which costs neither a copy nor memory.
+ */
+const COPIED_READS = 3
 /** From this read on, a decoded value may evict entries. */
 const HOT_READS = 4
 /** A value as short as a number decodes in a moment, so no entry is evicted to keep it decoded. */
 const NUMBER_BYTES = 9
 /** Limit on the decoded values that first reads may add up to. Each is an object that the garbage collector visits. */
 const MAX_KEPT_AT_FIRST = 65_536
+/** In place of a number of reads: the value can be neither copied nor shared. */
+const NEVER_KEPT = 255
 
 export class ValueDecoder<V> {
   private readonly codec: Codec<V>
-  private readonly clone: Clone
+  private readonly given: Clone | undefined
   private readonly eviction: Eviction<V>
   private readonly table: EntryTable<V>
   private readonly node: NodeMemory
+  private readonly isData: IsData = () => false
 
   /** Drops the values that were decoded with other settings. */
-  constructor (codec: Codec<V>, clone: Clone, eviction: Eviction<V>, node: NodeMemory) {
+  constructor (codec: Codec<V>, clone: Clone | undefined, eviction: Eviction<V>, node: NodeMemory) {
     this.codec = codec
-    this.clone = clone
+    this.given = clone
     this.eviction = eviction
     this.table = eviction.table
     this.node = node
     for (const { slot } of [...this.table.kept]) this.table.dropDecoded(slot)
   }
 
+  /** By default only `bytes()` shares its values. A store learns its format late, so this is decided at each use. */
+  private get clone (): Clone {
+    return this.given ?? formatOf(this.codec) !== 'bytes'
+  }
+
   /** Decodes a value that is not stored, for one caller. @throws what the codec throws */
   decode (bytes: Uint8Array): V {
-    if (this.clone === true) return this.codec.decode(new Uint8Array(bytes))
+    const { codec, clone } = this
+    if (clone === true) return codec.decode(onlyReads(codec) ? bytes : new Uint8Array(bytes))
     // bytes from another member are a Buffer. A decoder would return parts of it as Buffers, unlike on the member that
     // loaded the value
     const plain = Buffer.isBuffer(bytes) ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length) : bytes
-    const value = this.codec.decode(plain)
+    const value = codec.decode(plain)
     // primitives and bytes are neither frozen nor copied
     if (typeof value !== 'object' || ArrayBuffer.isView(value)) return value
-    return new DecodedValue(value, this.clone, plain).read()
+    return new DecodedValue(value, clone, this.isData, plain).read()
   }
 
   /**
@@ -82,28 +98,40 @@ export class ValueDecoder<V> {
       }
       throw err
     }
-    if (clone === true) return value
-    const decoded = new DecodedValue(value, clone, bytes, (table.keyForm[slot] as number) >>> 1)
     // the user's codec may have used the cache
     const isUnchanged = table.slotOf(id) === slot && table.decoded[slot] === undefined
-    if (isUnchanged && this.makeRoomFor(decoded, slot, usedAt)) table.keepDecoded(slot, key, decoded)
+    const reads = isUnchanged ? this.countRead(slot, usedAt) : NEVER_KEPT
+    const isCopied = clone === true && typeof value === 'object' && value !== null
+    if (isCopied && (reads < COPIED_READS || reads === NEVER_KEPT)) return value
+    const decoded = new DecodedValue(value, clone, this.isData, bytes, (table.keyForm[slot] as number) >>> 1)
+    if (reads === NEVER_KEPT) return decoded.read()
+    if (decoded.cost === Infinity) table.reads[slot] = NEVER_KEPT
+    else if (this.makeRoomFor(decoded, slot, reads)) table.keepDecoded(slot, key, decoded)
+    else if (isCopied) {
+      // or each read would examine a value that is too large to keep
+      if (reads === HOT_READS) table.reads[slot] = 0
+      return value
+    }
     return decoded.read()
   }
 
   /**
-   * In a full cache, a decoded value takes the room of values that would have to be loaded again. So there it is kept
-   * only if its reads follow each other closely, and never if it would evict nearly everything else.
-   *
-   * @returns whether it is to be kept
+   * In a full cache, a decoded value takes the room of values that would have to be loaded again. So there reads count
+   * only if they follow each other closely.
    */
-  private makeRoomFor (decoded: DecodedValue<V>, slot: number, usedAt: number): boolean {
+  private countRead (slot: number, usedAt: number): number {
     const { table, eviction } = this
-    const { time } = this.node
+    const before = table.reads[slot] as number
+    if (before === NEVER_KEPT) return before
+    const counts = eviction.isRecent(usedAt) || eviction.hasRoom(HEAP_FACTOR * (table.cost[slot] as number))
+    return table.reads[slot] = counts ? Math.min(HOT_READS, before + 1) : 1
+  }
+
+  /** @returns whether a decoded value is to be kept. It never is if it would evict nearly everything else */
+  private makeRoomFor (decoded: DecodedValue<V>, slot: number, reads: number): boolean {
+    const { table, eviction } = this
     const { cost } = decoded
-    if (cost === Infinity) return false
-    const before = eviction.hasRoom(cost) || eviction.isRecent(usedAt) ? table.reads[slot] as number : 0
-    const reads = table.reads[slot] = Math.min(HOT_READS, before + 1)
-    decoded.readAt = reads > 1 ? time : -Infinity
+    decoded.readAt = reads > 1 ? this.node.time : -Infinity
     if (reads === 1 && table.kept.length >= MAX_KEPT_AT_FIRST) return false
     if (reads < HOT_READS || (table.length[slot] as number) <= NUMBER_BYTES) {
       return eviction.hasRoom(cost, Math.min(1, reads / FILLING_READS))

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
+import assert from 'node:assert/strict'
+import { bytes, json, type Codec, type Group } from '../../src/index.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import type { Group } from '../../src/index.js'
 
 describe('a reader', () => {
   useVirtualTime()
@@ -11,9 +12,73 @@ describe('a reader', () => {
     return [await group.get(key), await group.get(key)]
   }
 
-  it('may change the top level of a value, and shares its frozen parts with other readers', async () => {
+  /** Changes every part of a value. */
+  function spoil (value: unknown, seen = new Set()): void {
+    if (typeof value !== 'object' || value === null || seen.has(value)) return
+    seen.add(value)
+    const isCollection = value instanceof Map || value instanceof Set
+    for (const part of isCollection ? [...value] : Object.values(value)) spoil(part, seen)
+    if (isCollection) value.clear()
+    else if (value instanceof Date) value.setTime(-1)
+    else if (ArrayBuffer.isView(value)) new Uint8Array(value.buffer).fill(9)
+    else if (value instanceof URL) value.pathname = '/changed'
+    else Object.assign(value, { 0: 'changed' })
+  }
+
+  const values: Record<string, () => unknown> = {
+    rows: () => Array.from({ length: 20 }, (_, id) => ({ id, at: new Date(id), seller: { roles: ['admin'] } })),
+    'a Date': () => new Date(5),
+    'a long Buffer': () => Buffer.alloc(20_000, 1),
+    'typed arrays': () => [Buffer.from('key'), Float32Array.of(0.5), new DataView(new ArrayBuffer(2))],
+    collections: () => new Map([[{ id: 1 }, new Set([{ at: new Date(5) }])]]),
+    'a URL': () => ({ link: new URL('https://shop.example/tea'), pattern: /tea/gi }),
+    holes: () => Object.assign([], { 3: { sum: 1 }, total: {} }),
+    'a property named __proto__': () => JSON.parse('{"__proto__": {"isAdmin": true}}') as unknown,
+    'a circular reference': () => {
+      const order = { lines: [] as object[] }
+      order.lines.push({ order })
+      return order
+    }
+  }
+  for (const [name, load] of Object.entries(values)) {
+    it(`may change all of a value with ${name}, however often it is read`, async () => {
+      for (const group of Object.values(await (await sharedCluster('a', 'b')).group({ load }))) {
+        await readOften(group, 'k', value => {
+          assert.deepEqual(value, load())
+          spoil(value)
+        })
+      }
+    })
+  }
+
+  it('gets what a codec of its own returns, with getters, hidden properties and private fields', async () => {
+    class Counter {
+      #count = 0
+      next (): number { return ++this.#count }
+    }
+    const decoders: Array<() => { next: () => number }> = [
+      () => new Counter(),
+      () => Object.defineProperty({} as Counter, 'next', { value: () => 1 }),
+      (count = 0) => ({ next: () => ++count })
+    ]
+    for (const decode of decoders) {
+      const codec: Codec<ReturnType<typeof decode>> = { encode: () => Uint8Array.of(1), decode: () => decode() }
+      const { a } = await (await sharedCluster('a')).group({ codec, load: decode })
+      await readOften(a, 'k', value => { expect(value.next()).to.equal(1) })
+    }
+  })
+
+  it('gets its own value from json(), and the stored bytes themselves from bytes()', async () => {
+    const cluster = await sharedCluster('a')
+    const [one, other] = await readOften((await cluster.group({ codec: json<object[]>(), load: () => [{}] })).a, 'k')
+    expect(one[0]).to.not.equal(other[0]).and.not.be.frozen
+    const { a } = await cluster.group({ codec: bytes(), load: () => new Uint8Array(20_000) })
+    expect((await a.get('k')).buffer).to.equal((await a.get('k')).buffer)
+  })
+
+  it("with clone: 'top' may change the top level of a value, and shares its frozen parts", async () => {
     const load = () => ({ id: 1, tags: ['new'], since: new Date(0) })
-    for (const group of Object.values(await (await sharedCluster('a', 'b')).group({ load }))) {
+    for (const group of Object.values(await (await sharedCluster('a', 'b')).group({ load, clone: 'top' }))) {
       const [one, other] = await readOften(group, 'k', value => {
         expect(value).to.deep.equal(load())
         value.since.setTime(++value.id)
@@ -23,9 +88,9 @@ describe('a reader', () => {
     }
   })
 
-  it('may sort an array, which keeps its holes and named properties', async () => {
+  it("with clone: 'top' may sort an array, which keeps its holes and named properties", async () => {
     const load = (key: string) => Object.assign([3, 1, 2], key === '3' ? {} : { total: 3, length: Number(key) })
-    const { a } = await (await sharedCluster('a')).group({ load })
+    const { a } = await (await sharedCluster('a')).group({ load, clone: 'top' })
     for (const key of '345') {
       await readOften(a, key, list => {
         expect([list.length, { ...list }]).to.deep.equal([Number(key), { ...load(key) }])
@@ -34,7 +99,7 @@ describe('a reader', () => {
     }
   })
 
-  it('shares a large table as a whole by default, and as much of it as `clone` says otherwise', async () => {
+  it('shares as much of a large table as `clone` says, and by default nothing', async () => {
     const cluster = await sharedCluster('a')
     const load = () => Object.fromEntries(Array.from({ length: 1_000 }, (_, i) => [`k${i}`, { i }]))
     const shared: string[] = []
@@ -42,6 +107,6 @@ describe('a reader', () => {
       const [one, other] = await readOften((await cluster.group({ clone, load })).a, 'k')
       shared.push(one === other ? 'all' : one.k1 === other.k1 ? 'parts' : 'nothing')
     }
-    expect(shared).to.deep.equal(['all', 'parts', 'all', 'nothing'])
+    expect(shared).to.deep.equal(['nothing', 'parts', 'all', 'nothing'])
   })
 })

@@ -54,19 +54,12 @@ describe('values:', () => {
     expect([b.stats().loads, a.stats().peerGets]).to.deep.equal([keys.length, keys.length])
   })
 
-  it('are not changed by their loader or by a reader: parts are frozen, or are the reader\'s own', async () => {
+  it('are not changed by their loader', async () => {
     const loaded = { list: [1] }
     const { a, b } = await cluster.group({ load: () => loaded })
-    const sets = await cluster.group({ load: () => ({ tags: new Set(['a']) }) })
-    await b.get(key)
+    const first = await b.get(key)
     loaded.list.push(2)
-    for (let i = 0; i < 10; i++) {
-      const { list } = await (i % 2 === 0 ? a : b).get(key)
-      expect(list).to.deep.equal([1]).and.be.frozen.and.have.length(1)
-      const { tags } = await sets.b.get(key)
-      expect([...tags]).to.deep.equal(['a'])
-      tags.add('mine')
-    }
+    for (const value of [first, await a.get(key), await b.get(key)]) expect(value).to.deep.equal({ list: [1] })
   })
 
   it('are encoded once, and decoded a few times however often they are read, Dates included', async () => {
@@ -84,13 +77,12 @@ describe('values:', () => {
     }
     const { a } = await cluster.group({ codec, load: () => [{ at: new Date(5) }] })
     await Promise.all(Array.from({ length: 50 }, () => a.get(key)))
-    expect(calls).to.deep.equal({ encode: 1, decode: 1 })
     for (let i = 0; i < 50; i++) {
       const [row] = await a.get(key)
       row?.at.setTime(i)
-      expect([row?.at.getTime(), a.peek(key)?.[0]?.at.getTime()]).to.deep.equal([5, 5])
+      expect([row?.at.getTime(), a.peek(key)?.[0]?.at.getTime()]).to.deep.equal([i, 5])
     }
-    expect(calls.encode + calls.decode).to.be.at.most(7)
+    expect(calls).to.deep.equal({ encode: 1, decode: 3 })
   })
 
   it('may be changed by every reader with clone: true, also bytes, and twice the same key of a batch', async () => {

@@ -6,7 +6,7 @@ import { content, cost, encoded, start } from './store-fixture.js'
 import type { Fixture, Options } from './store-fixture.js'
 import type { Codec } from '../../../src/base/types/group.js'
 
-const CLONES = [false, 'top', 'light top', true] as const
+const CLONES = [false, 'top', true, undefined] as const
 const TEXT = encoded('x'.repeat(100))
 const TEXT_COST = cost('key 10000', TEXT.bytes.length)
 const keys = (count: number, from = 10_000): string[] => Array.from({ length: count }, (_, i) => `key ${from + i}`)
@@ -24,7 +24,7 @@ function counting (options: Options = {}): Fixture & { decodes: () => number } {
 
 describe('a stored value', () => {
   it('is decoded once for the callers of its load and all later gets, also if it is null or undefined', () => {
-    for (const clone of [false, 'light top'] as const) {
+    for (const clone of [false, 'top'] as const) {
       for (const value of [null, undefined, 0, { at: new Date(5) }, { a: [{ b: [1] }], u: Uint8Array.of(1) }]) {
         const { store, putOwned, get, decodes } = counting({ clone })
         const stored = encoded(value)
@@ -33,6 +33,17 @@ describe('a stored value', () => {
         expect([got, decodes()]).to.deep.equal([Array(4).fill(value), 1])
       }
     }
+  })
+
+  it('is decoded for its first callers, and copied for later ones', () => {
+    const { store, putOwned, get, decodes } = counting()
+    const value = [{ at: new Date(5), key: Buffer.from('key'), roles: new Set(['a']), byId: new Map([[1, {}]]) }]
+    putOwned('k', encoded(value))
+    const { bytes } = store.stats()
+    expect([get('k'), get('k'), store.stats().bytes]).to.deep.equal([value, value, bytes])
+    for (let i = 0; i < 10; i++) expect(get('k')).to.deep.equal(value)
+    expect(decodes()).to.equal(3)
+    expect(store.stats().bytes).to.be.above(bytes)
   })
 
   it('is not mistaken for the next entry in its slot', () => {
@@ -76,7 +87,7 @@ describe('a stored value', () => {
       { name: 'chair', at: new Date(5) },
       { name: 'chair', at: new Date(5), parts: new Map([['a', 1]]) }
     ]) {
-      const { putOwned, get } = start({ clone: 'light top' })
+      const { putOwned, get } = start({ clone: 'top' })
       putOwned('k', encoded(value))
       for (let i = 0; i < 3; i++) {
         const got = get('k') as typeof value

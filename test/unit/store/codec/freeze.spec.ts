@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import assert from 'node:assert/strict'
 import { inspect } from 'node:util'
-import { freeze, shareDates } from '../../../../src/store/freeze.js'
+import { freeze, shareDates as shareDatesOf } from '../../../../src/store/freeze.js'
 
 describe('freeze()', () => {
   it('says when a value, or some part of it, cannot be frozen', () => {
@@ -22,6 +22,7 @@ describe('freeze()', () => {
 })
 
 describe('shareDates()', () => {
+  const shareDates = (value: unknown): unknown => shareDatesOf(value, () => false)
   const make = (): { rows: Array<{ id: number, at: Date, span: [Date, string] }> } => ({
     rows: [1, 2].map(id => ({ id, at: new Date(id), span: [new Date(0), 'x'] }))
   })
