@@ -37,6 +37,14 @@ export type OnResult = (result: FlightResult | undefined, err?: unknown) => void
 /** As {@link OnResult}, with the index that the waiter has joined with. So a batch needs no closure for each key. */
 export type Waiter = (result: FlightResult | undefined, err: unknown, index: number) => void
 
+/** The place of one waiter in a flight. */
+export interface Wait {
+  readonly flight: Flight
+  /** Undefined once the waiter has left or has its outcome. */
+  callback: Waiter | undefined
+  readonly index: number
+}
+
 /** Wraps work that ends with a callback in a promise. */
 export function resultOf (work: (done: OnResult) => void): Promise<FlightResult> {
   return new Promise((resolve, reject) => {
@@ -65,14 +73,14 @@ export class Flight<Kind extends string = string> extends Cancellation {
   isHedge = false
   protected readonly table: Flights
   /** Most flights have one waiter, which needs no list. */
-  private first: Waiter | undefined = undefined
-  private firstIndex = 0
-  private others: Array<[Waiter, index: number]> | undefined = undefined
+  private first: Wait | undefined = undefined
+  private others: Set<Wait> | undefined = undefined
   protected waiters = 0
-  /** The table's serial, the end of its log, and the raised bars when the work began. */
+  /** The table's serial and the raised bars when the work began. */
   serial = 0
-  private log = NO_LOG
   private bars!: readonly Bar[]
+  /** The table's log, which a flight keeps until all its waiters have the outcome. */
+  log = NO_LOG
 
   /** Adds a flight to a table. The caller joins it, and then starts its work. */
   constructor (table: Flights, key: string, kind: Kind) {
@@ -88,20 +96,20 @@ export class Flight<Kind extends string = string> extends Cancellation {
   restart (): void {
     this.isDetached = this.table.rules.isBypassed
     this.isExpired = false
-    this.serial = ++this.table.serial
-    this.log = this.table.log = this.table.log.seal()
+    this.log = this.table.log
+    this.serial = this.log.startedAt = ++this.table.serial
     this.bars = this.table.rules.barsOver(this.key, this.table, this.kind)
   }
 
   /** Whether no removal can have affected this flight, whatever tags its result has. */
   get isUntouched (): boolean {
-    return !this.isDetached && !this.isExpired && this.log.isEmpty && this.bars.length === 0
+    return !this.isDetached && !this.isExpired && !this.log.hasAfter(this.serial) && this.bars.length === 0
   }
 
   /** What the removals so far mean for a result with these tags. */
   fateOf (tags: readonly string[]): 'fresh' | 'stale' | 'removed' {
     if (this.isUntouched) return 'fresh'
-    const effects = [this.log.effectOn(tags), ...this.bars.map(bar => bar.effectOn(tags))]
+    const effects = [this.log.effectOn(this.serial, tags), ...this.bars.map(bar => bar.effectOn(tags))]
     if (this.isDetached || effects.includes('removed')) return 'removed'
     return this.isExpired || effects.includes('stale') ? 'stale' : 'fresh'
   }
@@ -121,33 +129,51 @@ export class Flight<Kind extends string = string> extends Cancellation {
   isTooOldFor (arrival: number, result: FlightResult | undefined, err?: unknown): boolean {
     const tags = result?.ttl === 0 && err === undefined ? undefined : result?.tags
     return arrival >= this.serial &&
-      (this.log.hasBy(arrival, tags) || this.bars.some(bar => bar.effectOn(tags) !== undefined))
+      (this.log.hasBetween(this.serial, arrival, tags) || this.bars.some(bar => bar.effectOn(tags) !== undefined))
   }
 
   /**
-   * Adds a waiter to a flight that is not over. `callback` is called even if the waiter has left.
+   * Adds a waiter to a flight that is not over.
    * @param caller - the waiter leaves when this aborts
    */
-  join (callback: Waiter, caller?: Abortable, index = 0): void {
-    if (this.first === undefined) {
-      this.first = callback
-      this.firstIndex = index
-    } else (this.others ??= []).push([callback, index])
+  join (callback: Waiter, caller?: Abortable, index = 0): Wait {
+    const wait = this.list(callback, index)
     this.waiters++
     this.table.waiting++
-    caller?.whenAborted(reason => { this.leave(reason) })
+    caller?.whenAborted(reason => { this.leave(reason, wait) })
+    return wait
   }
 
-  /** Calls back when a flight that is not over ends. Unlike a waiter, this does not keep the flight going. */
-  whenOver (callback: () => void): void {
-    (this.others ??= []).push([() => { callback() }, 0])
+  /**
+   * Calls back when a flight that is not over ends. Unlike a waiter, this does not keep the flight going.
+   * @param caller - the callback is dropped when this aborts
+   */
+  whenOver (callback: () => void, caller?: Abortable): void {
+    const wait = this.list(() => { callback() }, 0)
+    caller?.whenAborted(() => { this.unlist(wait) })
   }
 
-  /** @param reason - why the waiter has stopped waiting, if it has aborted */
-  leave (reason?: Error): void {
+  /**
+   * @param reason - why the waiter has stopped waiting, if it has aborted
+   * @param wait - is dropped, because a hanging flight may see any number of waiters come and go
+   */
+  leave (reason?: Error, wait?: Wait): void {
     if (this.isOver) return
+    if (wait !== undefined) this.unlist(wait)
     this.table.waiting--
     if (--this.waiters === 0) this.abandon(reason)
+  }
+
+  private list (callback: Waiter, index: number): Wait {
+    const wait = { flight: this, callback, index }
+    if (this.first === undefined) this.first = wait
+    else (this.others ??= new Set()).add(wait)
+    return wait
+  }
+
+  private unlist (wait: Wait): void {
+    wait.callback = undefined
+    this.others?.delete(wait)
   }
 
   /** Called when the last waiter has left, with its reason. */
@@ -162,8 +188,8 @@ export class Flight<Kind extends string = string> extends Cancellation {
     this.table.waiting -= this.waiters
     this.table.delete(this)
     this.onOver()
-    this.first?.(result, err, this.firstIndex)
-    if (this.others !== undefined) for (const [callback, index] of this.others) callback(result, err, index)
+    if (this.first !== undefined) notify(this.first, result, err)
+    if (this.others !== undefined) for (const wait of this.others) notify(wait, result, err)
     this.log = NO_LOG
   }
 
@@ -178,12 +204,20 @@ export class Flight<Kind extends string = string> extends Cancellation {
   protected onOver (): void {}
 }
 
+function notify (wait: Wait, result: FlightResult | undefined, err: unknown): void {
+  const { callback, index } = wait
+  wait.callback = undefined
+  callback?.(result, err, index)
+}
+
 /**
  * A Map with many deletions keeps replacing its hash table, and each abandoned table points to the next one. Once one
  * of them is in V8's old generation, all later ones follow it there, with all they hold: some 7 kB per load until the
  * next full collection. So the Map itself is replaced after this many deletions more than it has entries.
  */
 const RENEW_AFTER = 64
+/** The log of a table that always has flights is trimmed whenever it has doubled, and grown by this many entries. */
+const TRIM_AFTER = 1_024
 
 interface FlightRules {
   /** The raised bars that may concern the value of a key. Their removals count as arriving right after its start. */
@@ -206,6 +240,8 @@ export class Flights<F extends Flight = Flight> {
   /** The newest flight of each key that is not over. */
   private byKey = new Map<string, Flight>()
   private deletions = 0
+  /** The size of the log when it was last trimmed. */
+  private trimmedSize = 0
   /** Nobody joins the flights up to this serial. */
   private sharedAfter = 0
 
@@ -265,6 +301,7 @@ export class Flights<F extends Flight = Flight> {
     if (newer !== undefined) newer.older = older
     else if (older !== undefined) this.byKey.set(key, older)
     else this.byKey.delete(key)
+    if (this.size === 0 && this.log.size > 0) this.trimLog()
     if (++this.deletions < RENEW_AFTER + this.byKey.size) return
     this.deletions = 0
     this.byKey = new Map(this.byKey)
@@ -281,12 +318,22 @@ export class Flights<F extends Flight = Flight> {
     if (removal?.kind === 'tag') {
       this.serial++
       for (const tag of coveredTags(removal)) this.log.add(tag, isExpiry(removal) ? 'stale' : 'removed', this.serial)
+      if (this.log.size > 2 * this.trimmedSize + this.size + TRIM_AFTER) this.trimLog()
       return
     }
     for (const flight of this.all(removal?.kind === 'keys' ? removal.keys : undefined)) {
       if (removal !== undefined && isExpiry(removal)) flight.isExpired = true
       else flight.isDetached = true
     }
+  }
+
+  /** Drops the logged removals that came before all flights. */
+  private trimLog (): void {
+    const flights = this.all()
+    const oldest = flights.reduce((serial, flight) => Math.min(serial, flight.serial), Infinity)
+    this.log = flights.length === 0 ? new TagLog() : this.log.since(oldest)
+    this.trimmedSize = this.log.size
+    for (const flight of flights) flight.log = this.log
   }
 
   abort (reason: Error): void {

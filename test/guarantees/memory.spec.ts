@@ -28,6 +28,22 @@ describe('the memory of a group stays near maxBytes', () => {
     await Promise.all(sets)
   })
 
+  it('when callers come and give up while one query hangs', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const query = Promise.withResolvers<string>()
+    const { a, b } = await cluster.group({ load: () => query.promise })
+    const key = cluster.key('a')
+    const patient = a.get(key)
+    const before = alive('heapUsed')
+    // the callers at a share a get that stays; each of those at b sends a request
+    for (let wave = 0; wave < 40; wave++) {
+      await Promise.allSettled(Array.from({ length: 500 }, (_, i) => (i === 0 ? b : a).get(key, { timeout: 1 })))
+    }
+    expect(alive('heapUsed') - before).to.be.below(MAX_BYTES)
+    query.resolve('late')
+    expect(await patient).to.equal('late')
+  })
+
   it('when keys and tags are cut from long strings', async () => {
     const cut = (name: string): string => name.padEnd(500_000).slice(0, 30)
     const cluster = await sharedCluster('a')

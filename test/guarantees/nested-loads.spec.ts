@@ -53,6 +53,14 @@ describe('a load that gets other keys', () => {
     expect(await a.getMany(['/root', '//root'])).to.deep.equal(['root', 'root'])
   })
 
+  it('may begin a chain that is longer than the limit', async () => {
+    const cluster = await sharedCluster('a')
+    const { a } = await cluster.group({
+      load: async (day): Promise<number> => day === '0' ? 0 : 1 + await a.get(`${Number(day) - 1}`)
+    })
+    expect(await a.get('3000')).to.equal(3_000)
+  })
+
   for (const names of [['a'], ['a', 'b', 'c']]) {
     it(`does not deadlock two full groups that get each other's keys (${names.length} members)`, async () => {
       const cluster = await sharedCluster(...names)

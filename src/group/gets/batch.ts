@@ -11,7 +11,7 @@ import { inNextRound, rightAfter, type Timer } from '../../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../../util/constants.js'
 import { currentLoad } from '../loads/cycle-detector.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
-import { NOTHING, wasCached, type FlightResult, type Waiter } from '../flights.js'
+import { NOTHING, wasCached, type FlightResult, type Wait, type Waiter } from '../flights.js'
 import { GetFlight } from './get-flight.js'
 import { Unshared } from '../turns/makers.js'
 import { MakeOffer, contextOf, type Candidate, type Taker } from '../turns/offer.js'
@@ -83,8 +83,8 @@ export class Batch<V> {
   private isCounted: boolean
   private readonly values: V[]
   private failures: Map<number, unknown> | undefined = undefined
-  /** Holds, at a key's index, the flight that the batch is waiting for. */
-  private readonly flights: Array<GetFlight | undefined>
+  /** Holds, at a key's index, the batch's place in the flight that it is waiting for. */
+  private readonly waits: Array<Wait | undefined>
   /** The index of the first key that has not begun, and those of keys that have to begin again. */
   private next = 0
   private readonly refused: number[] = []
@@ -131,7 +131,7 @@ export class Batch<V> {
       this.purpose = maker.purpose ?? 'make'
     }
     this.values = new Array<V>(keys.length)
-    this.flights = new Array<undefined>(keys.length)
+    this.waits = new Array<undefined>(keys.length)
   }
 
   /**
@@ -229,10 +229,9 @@ export class Batch<V> {
         if (isCounted) group.counts.joined++
         if (maker !== undefined) flight.offer?.propose(this.candidate(maker))
       }
-      this.flights[index] = flight
       const isLate = flight.request !== undefined && kind === 'plain' && !isRepeated && group.transfer.mayBeFilled(now)
-      flight.join(isLate ? this.lateWaiter(flight, now) : waiter, undefined, index)
-      if (isNested) cycles.follow(load, flight)
+      const wait = this.waits[index] = flight.join(isLate ? this.lateWaiter(flight, now) : waiter, undefined, index)
+      if (isNested) cycles.follow(load, wait)
     }
     if (this.report?.trace !== undefined) this.report.trace.from ??= started.length === 0 ? 'joined' : 'begun'
     if (isCounted) this.started += started.length
@@ -264,7 +263,7 @@ export class Batch<V> {
   }
 
   private settle (index: number, result: FlightResult | undefined, err?: unknown): void {
-    this.flights[index] = undefined
+    this.waits[index] = undefined
     this.underWay--
     if (this.isOver) return
     const { maker, purpose } = this
@@ -359,12 +358,12 @@ export class Batch<V> {
 
   /** Fails all keys that have no outcome yet, and leaves their flights. */
   private abort (reason: Error): void {
-    const flights = this.flights
-    const open = [...flights.keys()].filter(i => i >= this.next || flights[i] !== undefined).concat(this.refused)
+    const { waits } = this
+    const open = [...waits.keys()].filter(i => i >= this.next || waits[i] !== undefined).concat(this.refused)
     this.group.times.givenUp(reason, open.length, this.group.clock.now())
     for (const index of open) if (!this.isOver) this.fail(index, reason)
     if (!this.isOver) this.finish()
-    for (const flight of flights) flight?.leave(reason)
+    for (const wait of waits) wait?.flight.leave(reason, wait)
   }
 
   /** @returns {@link Clock.now} */

@@ -216,7 +216,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     const hasTooManyDuplicates = group.gets.duplicates > MAX_DUPLICATES
     const timer = hasTooManyDuplicates ? undefined : group.clock.setTimeout(() => { void send() }, HOLD_BACK)
     flight.isHeldBack = true
-    earlier.whenOver(() => { void send() })
+    earlier.whenOver(() => { void send() }, flight)
   }
 
   /** Sends the requests of this tick now. Call it before a write, which must not overtake an earlier get. */

@@ -11,8 +11,8 @@ import { Concurrency } from '../../util/concurrency.js'
 import { addTo, deleteFrom } from '../../util/limits.js'
 import { OnDemandContext } from '../../util/on-demand-context.js'
 import type { Logger } from '@libp2p/interface'
-import type { Clock } from '../../util/clock.js'
-import type { Flight, Flights } from '../flights.js'
+import type { Clock, Timer } from '../../util/clock.js'
+import type { Flights, Wait } from '../flights.js'
 import type { GetFlight } from '../gets/get-flight.js'
 import type { LoadFlight, RunFlight } from './load-flight.js'
 import type { QueuedLoad } from './load-queue.js'
@@ -36,14 +36,34 @@ interface DetectedGroup {
 /** Says whether a search has found what it looks for. */
 type Goal = (key: ClusterKey) => boolean
 
+interface SearchOptions {
+  /** The keys to begin with. @default all that the load waits for */
+  readonly from?: Iterable<ClusterKey>
+  /** The ids of the keys whose waits were followed already. Searches that share this set visit each key once. */
+  readonly visited?: Set<string>
+}
+
 /** A key of a group of a cluster. There may be several clusters in a process. */
-interface ClusterKey extends KeyOfGroup { readonly cluster: string }
+interface ClusterKey extends KeyOfGroup {
+  readonly cluster: string
+  /** Identifies all three. */
+  readonly id: string
+}
+
+/** A loader's wait for a key. */
+interface NestedWait {
+  readonly target: ClusterKey
+  readonly wait: Wait
+  /** Cancels the next search for a cycle through other processes. */
+  readonly cancel: () => void
+}
 
 /** A load in this process whose gets are watched. */
 export interface WatchedLoad {
   readonly keys: readonly ClusterKey[]
-  /** What the loader waits for, or has waited for, by {@link nameOf}. */
-  readonly waits: Map<string, { readonly target: ClusterKey, readonly flight: Flight }>
+  /** What the loader waits for, or has waited for. */
+  readonly waits: Set<NestedWait>
+  isOver: boolean
   /** The loader has asked for a key that was not in memory. */
   hasAsked: boolean
   /** Another load runs under its slot; see nested-loads.ts. */
@@ -62,8 +82,10 @@ const FOLLOW_AFTER = { first: 100, max: 5_000 }
 const MAX_WAITS = 256
 
 const context = new OnDemandContext<WatchedLoad>()
-/** The watched loads in this process, by the {@link nameOf} each of their keys. */
+/** The watched loads in this process, by the id of each of their keys. */
 const running = new Map<string, Set<WatchedLoad>>()
+/** Their waits, by the id of the target. */
+const awaited = new Map<string, Set<NestedWait>>()
 
 /** The watched load whose loader makes the current call, if any. */
 export function currentLoad (): WatchedLoad | undefined {
@@ -72,9 +94,9 @@ export function currentLoad (): WatchedLoad | undefined {
 
 export function isWaiting (load: WatchedLoad): boolean {
   // check only the oldest waits: to go through all of them for each key of a long list would block the process
-  for (const [name, { flight }] of load.waits) {
-    if (!flight.isOver) return true
-    load.waits.delete(name)
+  for (const nested of load.waits) {
+    if (isOpen(nested)) return true
+    drop(load, nested)
   }
   return false
 }
@@ -93,8 +115,10 @@ export class CycleDetector {
   /** Registers a load, unless detection is off and not `isNeeded`. The caller must call {@link end} afterwards. */
   begin (keys: readonly string[], isNeeded: boolean): WatchedLoad | undefined {
     if (this.loadsToWatch === 0 && !isNeeded) return undefined
-    const load = { keys: keys.map(key => this.keyOf(key)), waits: new Map(), hasAsked: false, isLending: false }
-    for (const key of load.keys) addTo(running, nameOf(key), load)
+    const load: WatchedLoad = {
+      keys: keys.map(key => this.keyOf(key)), waits: new Set(), isOver: false, hasAsked: false, isLending: false
+    }
+    for (const { id } of load.keys) addTo(running, id, load)
     context.retain()
     return load
   }
@@ -108,14 +132,19 @@ export class CycleDetector {
   end (load: WatchedLoad | undefined, isLate: boolean): void {
     this.loadsToWatch = isLate || load?.hasAsked === true ? QUIET_LOADS : Math.max(0, this.loadsToWatch - 1)
     if (load === undefined) return
-    for (const name of load.keys.map(nameOf)) deleteFrom(running, name, load)
+    load.isOver = true
+    for (const { id } of load.keys) deleteFrom(running, id, load)
+    for (const nested of load.waits) drop(load, nested)
     context.release()
   }
 
   /** Call this before a loader waits for a key. @throws LoadError when that closes a cycle within this process */
   check (load: WatchedLoad, key: string): void {
     load.hasAsked = true
-    const cycle = this.searchHere(load, isKeyOf(load), [this.keyOf(key)])
+    const target = this.keyOf(key)
+    // a cycle needs a wait for this load. Without this check, each load of a chain would follow all the others
+    const mayClose = running.has(target.id) && load.keys.some(({ id }) => id === target.id || awaited.has(id))
+    const cycle = mayClose ? this.searchHere(load, isKeyOf(load), { from: [target] }) : undefined
     if (cycle !== undefined) throw this.error(key, cycle)
   }
 
@@ -123,28 +152,35 @@ export class CycleDetector {
    * Records a loader's wait, and looks for a cycle through other processes at doubling intervals. If two searches in a
    * row find a cycle, the flight fails.
    */
-  follow (load: WatchedLoad, flight: Flight, ms = this.followAfter): void {
+  follow (load: WatchedLoad, wait: Wait): void {
+    if (load.isOver) return
     const { clock, log } = this.group.host
+    const { flight } = wait
     const target = this.keyOf(flight.key)
+    let timer: Timer | undefined
+    const nested: NestedWait = { target, wait, cancel: () => { clock.clearTimeout(timer) } }
+    const isCurrent = (): boolean => !load.isOver && isOpen(nested)
+    const search = async (): Promise<ClusterKey[] | undefined> =>
+      isCurrent() ? this.search(load, isKeyOf(load), WAITS, { from: [target] }) : undefined
+    const look = async (ms: number): Promise<void> => {
+      // such a cycle leaves this process somewhere, so of a chain of waits within it only the last one is followed
+      if (isCurrent() && ![...running.get(target.id) ?? []].some(isWaiting)) {
+        const cycle = await this.searches.run(async () => await search() && await search())
+        if (cycle !== undefined) flight.settle(undefined, this.error(flight.key, cycle))
+        else this.followAfter = Math.min(FOLLOW_AFTER.max, Math.max(this.followAfter, 2 * ms))
+      }
+      if (isCurrent()) lookAfter(2 * ms)
+    }
+    const lookAfter = (ms: number): void => {
+      timer = clock.setTimeout(() => {
+        look(ms).catch((err: unknown) => { log('what a load waits for could not be followed - %e', err) })
+      }, ms)
+    }
     // this drops the waits that are over
     isWaiting(load)
-    load.waits.set(nameOf(target), { target, flight })
-    const search = async (): Promise<ClusterKey[] | undefined> =>
-      flight.isOver ? undefined : this.search(load, isKeyOf(load), WAITS, [target])
-    const look = async (): Promise<void> => {
-      if (flight.isOver) return
-      const cycle = await this.searches.run(async () => await search() && await search())
-      if (cycle !== undefined) {
-        flight.settle(undefined, this.error(flight.key, cycle))
-        return
-      }
-      this.followAfter = Math.min(FOLLOW_AFTER.max, Math.max(this.followAfter, 2 * ms))
-      if (!flight.isOver) this.follow(load, flight, 2 * ms)
-    }
-    const timer = clock.setTimeout(() => {
-      look().catch((err: unknown) => { log('what a load waits for could not be followed - %e', err) })
-    }, ms)
-    flight.whenAborted(() => { clock.clearTimeout(timer) })
+    load.waits.add(nested)
+    addTo(awaited, target.id, nested)
+    lookAfter(this.followAfter)
   }
 
   /** Lists the keys that this member's loads of `key` wait for, wherever they run. */
@@ -164,12 +200,12 @@ export class CycleDetector {
   }
 
   runsUnwatched (key: string): boolean {
-    return !running.has(nameOf(this.keyOf(key))) && this.flightsOf(key).some(({ hasBegun }) => hasBegun)
+    return !running.has(this.keyOf(key).id) && this.flightsOf(key).some(({ hasBegun }) => hasBegun)
   }
 
   /** Follows the waits of a load within this process. @returns the chain that leads to the goal, if there is one */
-  searchHere (load: WatchedLoad, isGoal: Goal, from: Iterable<ClusterKey> = targetsOf(load)): ClusterKey[] | undefined {
-    const search = searchFrom(load, isGoal, from)
+  searchHere (load: WatchedLoad, isGoal: Goal, options: SearchOptions): ClusterKey[] | undefined {
+    const search = searchFrom(load, isGoal, options)
     let step = search.next()
     while (step.done !== true) step = search.next([])
     return step.value
@@ -177,10 +213,10 @@ export class CycleDetector {
 
   /** As {@link searchHere}, and through other processes. Never rejects. */
   async search (
-    load: WatchedLoad, isGoal: Goal, question: typeof WAITS, from: Iterable<ClusterKey> = targetsOf(load)
+    load: WatchedLoad, isGoal: Goal, question: typeof WAITS, options: SearchOptions
   ): Promise<ClusterKey[] | undefined> {
     const { peers, host: { cluster } } = this.group
-    const search = searchFrom(load, isGoal, from)
+    const search = searchFrom(load, isGoal, options)
     let step = search.next()
     for (let visited = 0; step.done !== true; visited++) {
       if (visited === MAX_WAITS) return undefined
@@ -189,7 +225,7 @@ export class CycleDetector {
         peers.cyclesOf(group)?.waitsOf(key, question) ?? [],
         this.ask(peers.ring.owner(key), question, step.value)
       ])
-      step = search.next(keys.flat().map(next => ({ cluster, ...next })))
+      step = search.next(keys.flat().map(next => clusterKey(cluster, next.group, next.key)))
     }
     return step.value
   }
@@ -205,7 +241,7 @@ export class CycleDetector {
   }
 
   private keyOf (key: string): ClusterKey {
-    return { cluster: this.group.host.cluster, group: this.group.name, key }
+    return clusterKey(this.group.host.cluster, this.group.name, key)
   }
 
   private error (key: string, cycle: ClusterKey[]): LoadError {
@@ -216,41 +252,58 @@ export class CycleDetector {
   }
 }
 
-function nameOf ({ cluster, group, key }: ClusterKey): string {
-  return JSON.stringify([cluster, group, key])
+function clusterKey (cluster: string, group: string, key: string): ClusterKey {
+  return { cluster, group, key, id: JSON.stringify([cluster, group, key]) }
+}
+
+function isOpen ({ wait }: NestedWait): boolean {
+  return wait.callback !== undefined
+}
+
+function drop (load: WatchedLoad, nested: NestedWait): void {
+  nested.cancel()
+  load.waits.delete(nested)
+  deleteFrom(awaited, nested.target.id, nested)
 }
 
 /** Lists the keys that this process's loads of a key wait for. */
-function waitsOf (key: ClusterKey): ClusterKey[] {
-  return [...running.get(nameOf(key)) ?? []].flatMap(load => [...targetsOf(load)])
+function waitsOf ({ id }: ClusterKey): ClusterKey[] {
+  return [...running.get(id) ?? []].flatMap(load => [...targetsOf(load)])
 }
 
 function * targetsOf ({ waits }: WatchedLoad): Generator<ClusterKey> {
-  for (const { target, flight } of waits.values()) if (!flight.isOver) yield target
+  for (const nested of waits) if (isOpen(nested)) yield nested.target
 }
 
-function isKeyOf ({ keys }: WatchedLoad): Goal {
-  return ({ cluster, group, key }) =>
-    keys.some(own => own.key === key && own.group === group && own.cluster === cluster)
+function isKeyOf (load: WatchedLoad): Goal {
+  return ({ id }) => running.get(id)?.has(load) === true
 }
+
+/** A key that a search has reached, and the step from which it came there. */
+interface Step { readonly key: ClusterKey, readonly previous?: Step }
 
 /**
- * Searches breadth first for a chain of waits that leads from `load`, through one of the keys `from`, to the goal.
- * Yields each key that it visits, and takes the keys that loads of it in other processes wait for.
+ * Searches breadth first for a chain of waits that leads from `load` to the goal. Yields each key that it visits, and
+ * takes the keys that loads of it in other processes wait for.
  */
 function * searchFrom (
-  load: WatchedLoad, isGoal: Goal, from: Iterable<ClusterKey>
+  load: WatchedLoad, isGoal: Goal, { from = targetsOf(load), visited = new Set() }: SearchOptions
 ): Generator<ClusterKey, ClusterKey[] | undefined, ClusterKey[]> {
-  const paths = [load.keys.slice(0, 1)]
-  const seen = new Set<string>()
-  for (const path of paths) {
-    const last = path.at(-1) as ClusterKey
-    for (const next of path.length === 1 ? from : [...waitsOf(last), ...yield last]) {
-      if (isGoal(next)) return [...path, next]
-      const name = nameOf(next)
-      if (!seen.has(name)) paths.push([...path, next])
-      seen.add(name)
+  const steps: Step[] = [{ key: load.keys[0] as ClusterKey }]
+  for (const previous of steps) {
+    const isFirst = previous === steps[0]
+    if (!isFirst && visited.has(previous.key.id)) continue
+    if (!isFirst) visited.add(previous.key.id)
+    for (const key of isFirst ? from : [...waitsOf(previous.key), ...yield previous.key]) {
+      if (isGoal(key)) return chainTo({ key, previous })
+      steps.push({ key, previous })
     }
   }
   return undefined
+}
+
+function chainTo (last: Step): ClusterKey[] {
+  const chain = []
+  for (let step: Step | undefined = last; step !== undefined; step = step.previous) chain.push(step.key)
+  return chain.reverse()
 }

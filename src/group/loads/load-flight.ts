@@ -3,7 +3,7 @@
 
 import { isTimeout, type Abortable } from '../../util/cancellation.js'
 import { MAX_WAITING_GETS } from '../../util/constants.js'
-import { Flight, type Waiter } from '../flights.js'
+import { Flight, type Wait, type Waiter } from '../flights.js'
 import type { QueuedLoad } from './load-queue.js'
 import type { Turn } from '../../rpc/turns.js'
 import type { TurnOrder } from '../turns/turn-order.js'
@@ -28,14 +28,14 @@ export class RunFlight<Kind extends string = 'run'> extends Flight<Kind> {
   /** The last caller has aborted, but the loader could not be told. */
   private isAbandoned = false
 
-  override join (callback: Waiter, caller?: Abortable, index?: number): void {
+  override join (callback: Waiter, caller?: Abortable, index?: number): Wait {
     if (caller !== undefined) this.callers++
-    super.join(callback, caller, index)
+    return super.join(callback, caller, index)
   }
 
-  override leave (reason?: Error): void {
+  override leave (reason?: Error, wait?: Wait): void {
     this.onCallerLeft(reason)
-    super.leave(reason)
+    super.leave(reason, wait)
   }
 
   /** @param reason - absent if the caller has aborted in another process */
@@ -77,7 +77,7 @@ export class LoadFlight extends RunFlight<'load'> {
   /** Ends the watch for a stall of that member. */
   stopWatching: (() => void) | undefined = undefined
   /** For each request that has joined the load, a function that moves it to another one; see overdue-loads.ts. */
-  joiners: Array<() => void> | undefined = undefined
+  joiners: Set<() => void> | undefined = undefined
 
   protected override onOver (): void {
     this.stopWatching?.()

@@ -67,11 +67,13 @@ export class Loads<V> {
     flight.join((result, err) => { if (!hasMoved) this.answer(request, arrival, flight, result, err) }, request.caller)
     watchHolder(this.group, flight, request.asker)
     if (running === undefined) return
-    running.joiners ??= []
-    running.joiners.push(() => {
+    const move = (): void => {
       hasMoved = true
-      if (request.caller.reason === undefined) this.load(request, arrival, true, running)
-    })
+      this.load(request, arrival, true, running)
+    }
+    const joiners = running.joiners ??= new Set()
+    joiners.add(move)
+    request.caller.whenAborted(() => joiners.delete(move))
   }
 
   private joinable (key: string): LoadFlight | undefined {

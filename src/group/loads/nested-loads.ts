@@ -28,6 +28,10 @@ export class NestedLoads<V> {
   private readonly asking = new Set<WatchedLoad>()
   /** A call has ended since the last search. */
   private hasProgressed = false
+  /** The loads that have borrowed a slot, or have got theirs back, since the last search. */
+  private readonly recent = new Set<WatchedLoad>()
+  /** {@link Clock.now} of the last search that began at every load. */
+  private searchedAllAt = -Infinity
 
   constructor (group: GroupState<V>, queue: LoadQueue) {
     this.group = group
@@ -42,13 +46,16 @@ export class NestedLoads<V> {
     const { cycles, settings: { inheritTags, maxConcurrentLoads } } = this.group
     const watchesAll = inheritTags && maxConcurrentLoads < DEFAULT_MAX_CONCURRENT_LOADS
     const load = cycles.begin(keys, watchesAll || this.queue.isBusy)
-    if (load !== undefined) this.running.set(call, load)
+    if (load === undefined) return undefined
+    this.running.set(call, load)
+    if (this.lenders.has(call)) this.recent.add(load)
     return load
   }
 
   /** Returns the slot of a call that ran for `ms`. */
   end (call: QueuedLoad, ms: number): void {
     const lender = this.lenders.get(call)
+    this.recent.delete(this.running.get(call) as WatchedLoad)
     this.running.delete(call)
     this.hasProgressed = true
     if (lender === undefined) {
@@ -57,6 +64,7 @@ export class NestedLoads<V> {
     }
     this.lenders.delete(call)
     lender.isLending = false
+    if (!lender.isOver) this.recent.add(lender)
     this.watch(true)
   }
 
@@ -78,25 +86,49 @@ export class NestedLoads<V> {
     return loads.filter(load => !load.isLending).slice(0, MAX_BLOCKERS).flatMap(({ keys }) => keys[0]?.key ?? [])
   }
 
+  /** A chain of loads goes on where it last did, so each of its steps need not cost a search from all its loads. */
   private readonly search = (): void => {
-    const { cycles } = this.group
-    const isStuck = !this.hasProgressed && this.blockers().length > 0
+    const { cycles, clock } = this.group
+    const { hasProgressed } = this
+    const recent = [...this.recent]
+    this.recent.clear()
     this.timer = undefined
     this.hasProgressed = false
     this.interval = Math.min(MAX_INTERVAL, 2 * this.interval)
-    for (const load of this.running.values()) {
-      if (load.isLending || !isWaiting(load)) continue
-      const lend = (wanted: KeyOfGroup): boolean => load.isLending || this.lend(load, wanted)
-      if (cycles.searchHere(load, lend) !== undefined || !isStuck || this.asking.has(load)) continue
-      this.asking.add(load)
-      void cycles.search(load, lend, BLOCKERS).then(() => this.asking.delete(load))
+    this.lendHere(recent)
+    if (!recent.some(({ isLending }) => isLending) || clock.now() >= this.searchedAllAt + MAX_INTERVAL) {
+      const isStuck = !hasProgressed && this.blockers().length > 0
+      const visited = new Set<string>()
+      this.searchedAllAt = clock.now()
+      for (const load of this.lendHere(this.running.values())) {
+        if (!isStuck || this.asking.has(load)) continue
+        this.asking.add(load)
+        void cycles.search(load, wanted => this.lend(load, wanted), BLOCKERS, { visited })
+          .then(() => this.asking.delete(load))
+      }
     }
     this.watch()
   }
 
-  /** Runs the queued load of a key under the slot of `lender`. @returns whether there was one */
+  /** Lends the slots of loads that wait for a queued one within this process. @returns the other waiting loads */
+  private lendHere (loads: Iterable<WatchedLoad>): WatchedLoad[] {
+    const visited = new Set<string>()
+    const others = []
+    for (const load of loads) {
+      if (this.queue.size === 0) break
+      if (load.isLending || !isWaiting(load)) continue
+      const chain = this.group.cycles.searchHere(load, wanted => this.lend(load, wanted), { visited })
+      // only a search that has failed has shown that its keys lead nowhere
+      if (chain === undefined) others.push(load)
+      else visited.clear()
+    }
+    return others
+  }
+
+  /** Runs the queued load of a key under the slot of `lender`. @returns whether its slot is lent now */
   private lend (lender: WatchedLoad, { group, key }: KeyOfGroup): boolean {
     const { name, cycles } = this.group
+    if (lender.isLending) return true
     if (group !== name) return false
     // nobody knows what an unwatched load waits for, and the latest arrival is the likeliest
     const call = cycles.queuedOf(key).find(queued => this.queue.has(queued)) ??

@@ -3,8 +3,7 @@ import { Flight, Flights, NOTHING, resultOf } from '../../../src/group/flights.j
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { rejection } from '../../support/thrown.js'
 
-const failureOf = (flight: Flight, caller?: Cancellation): Promise<Error> =>
-  rejection(resultOf(done => { flight.join(done, caller) }))
+const failureOf = (flight: Flight): Promise<Error> => rejection(resultOf(done => { flight.join(done) }))
 
 describe('the single-flight table', () => {
   let flights: Flights
@@ -31,15 +30,16 @@ describe('the single-flight table', () => {
     expect(flight.mayKeep([])).to.equal(false)
   })
 
-  it('aborts a flight when its last waiter has left', async () => {
+  it('aborts a flight when its last waiter has left, and calls none of those back', () => {
     const flight = start('k')
     const [first, second] = [new Cancellation(), new Cancellation()]
-    const waits = [first, second].map(caller => failureOf(flight, caller))
+    const outcomes: unknown[] = []
+    for (const caller of [first, second]) flight.join((result, err) => outcomes.push(result ?? err), caller)
     first.abort(new Error('first'))
     expect([flight.reason, flights.waiting]).to.deep.equal([undefined, 1])
     second.abort(new Error('second'))
     expect([flight.reason?.name, flights.waiting, flights.all()]).to.deep.equal(['AbortError', 0, []])
-    await Promise.all(waits)
+    expect(outcomes).to.deep.equal([])
   })
 
   it('detaches the flights of removed keys, of any kind, and no others', () => {
@@ -57,6 +57,25 @@ describe('the single-flight table', () => {
     expect(outcomes.map(result => flight.isTooOldFor(before, result))).to.deep.equal([false, false, false])
     expect(outcomes.map(result => flight.isTooOldFor(flights.serial, result))).to.deep.equal([false, true, true])
     expect([flight.mayKeep(['blue']), flight.mayKeep(['blue', 'red'])]).to.deep.equal([true, false])
+  })
+
+  it('tells each of many overlapping flights of the removals since its start, and logs no others', () => {
+    const open: Flight[] = []
+    for (let i = 0; i < 5_000; i++) {
+      open.push(start(`${i}`))
+      flights.detach({ kind: 'tag', group: 'g', tag: `tag ${i}` })
+      flights.detach({ kind: 'tag', group: 'g', tag: 'all', isExpiry: true })
+      if (i < 10) continue
+      const oldest = open.shift() as Flight
+      const fates = [`tag ${i - 11}`, `tag ${i - 10}`, `tag ${i}`, 'all'].map(tag => oldest.fateOf([tag]))
+      const result = { ...NOTHING, tags: [`tag ${i - 9}`] }
+      const verdicts = open.slice(0, 2).map(({ serial }) => oldest.isTooOldFor(serial, result))
+      expect([...fates, ...verdicts].join()).to.equal('fresh,removed,removed,stale,false,true')
+      oldest.settle(NOTHING)
+    }
+    expect(flights.log.size).to.be.below(2_000)
+    for (const flight of open) flight.settle(NOTHING)
+    expect(flights.log.size).to.equal(0)
   })
 
   it('withholds a result that a bar covers from all who came after its flight began', () => {
