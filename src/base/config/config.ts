@@ -1,11 +1,11 @@
 // Options that come from outside the program: from flags, else the environment, else a JSON file.
 
 import { InvalidParametersError } from '@libp2p/interface'
-import { getNodeValue, parseTree, printParseErrorCode, type ParseError } from 'jsonc-parser'
+import { getNodeValue, parseTree, printParseErrorCode, type Node, type ParseError } from 'jsonc-parser'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../../util/units.js'
 import { warnOnce } from '../../util/warnings.js'
 import { readBytes, unicodeText } from './files.js'
-import { STORE_FLAGS, variableOf, type Env, type FlagValues } from './flags.js'
+import { STORE_FLAGS, variableOf, type Env, type Flag, type FlagValues } from './flags.js'
 import { secretsIn } from './secrets.js'
 
 /** Some countries write one as 1.000, and others a thousand. */
@@ -32,7 +32,7 @@ export class Config {
     this.#env = env
     this.#flags = flags
     this.#variables = fromEnvironment(env, names)
-    this.#file = typeof path === 'string' ? fromFile(path, what, names) : {}
+    this.#file = typeof path === 'string' ? fromFile(path, what, names, known) : {}
   }
 
   /** @returns as {@link secretsIn} */
@@ -115,26 +115,35 @@ function fromEnvironment (env: Env, names: string[]): FlagValues {
 }
 
 /** @param what - the flag or variable that names the file */
-function fromFile (file: string, what: string, names: string[]): Record<string, unknown> {
+function fromFile (
+  file: string, what: string, names: string[], flags: Readonly<Record<string, Flag>>
+): Record<string, unknown> {
   const wrong = (problem: string): Error => new InvalidParametersError(`${what}: ${problem}`)
   const text = unicodeText(readBytes(file, what))
   if (text === undefined) throw wrong(`${file} is not UTF-8: save it as UTF-8, because older encodings are ambiguous`)
   if (text.trim() === '') throw wrong(`${file} is empty`)
-  const options = parseJson(text, `${what}: ${file}`)
-  if (options === null || typeof options !== 'object' || Array.isArray(options)) throw wrong('expected a JSON object')
+  const tree = parseJson(text, `${what}: ${file}`)
+  if (tree?.type !== 'object') throw wrong('expected a JSON object')
+  const options = getNodeValue(tree) as Record<string, unknown>
   const unknown = Object.keys(options)
     .filter(name => !names.includes(name))
     .map(name => JSON.stringify(name))
   if (unknown.length > 0) throw wrong(`unknown ${unknown.join(', ')}; the options are ${names.join(', ')}`)
-  return options as Record<string, unknown>
+  // JSON keeps only the last of the properties that have the same name
+  const given = (tree.children ?? []).map(({ children }) => children?.[0]?.value as string)
+  const repeated = given.find((name, i) => given.indexOf(name) !== i)
+  if (repeated === undefined) return options
+  // the values are not shown, because they may be secret
+  const advice = flags[repeated]?.multiple === true ? `. Write an array: "${repeated}": ["first", "second"]` : ''
+  throw wrong(`expected "${repeated}" once, got it ${given.filter(name => name === repeated).length} times${advice}`)
 }
 
 /** Accepts comments and trailing commas, which people know from other programs' config files. */
-function parseJson (text: string, what: string): unknown {
+function parseJson (text: string, what: string): Node | undefined {
   const errors: ParseError[] = []
   const tree = parseTree(text, errors, { allowTrailingComma: true })
   const [first] = errors
-  if (first === undefined) return tree && getNodeValue(tree)
+  if (first === undefined) return tree
   // turns 'CommaExpected' into 'comma expected'
   const problem = printParseErrorCode(first.error).replaceAll(/\B[A-Z]/g, ' $&').toLowerCase()
   const line = text.slice(0, first.offset).split('\n').length

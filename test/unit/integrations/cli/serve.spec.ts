@@ -89,6 +89,8 @@ describe('groupcache serve', () => {
       '{': 'is not JSON',
       '[]': 'expected a JSON object',
       '{"nonsense":1}': 'unknown "nonsense"',
+      '{"group":"a","group":"b"}': 'expected "group" once, got it 2 times. Write an array: "group": ["first", ',
+      '{"ttl":"1s","ttl":"2s"}': 'expected "ttl" once',
       '{"listen":5}': 'listen: expected a list of strings, got 5',
       '{"show-values":"maybe"}': 'expected true or false',
       '{"ttl":"60.000"}': 'ttl: expected milliseconds',
