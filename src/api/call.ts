@@ -9,6 +9,7 @@
 import { AbortError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { Batch, type GetReport, type WaitOptions } from '../group/gets/batch.js'
+import { isForAnother } from '../group/turns/read-once.js'
 import { MISS } from '../store/group-store.js'
 import { MakerCaller } from '../util/caller.js'
 import { outsideButTraced } from '../util/outside.js'
@@ -73,9 +74,18 @@ class RunningCall<V> {
       this.caller.isWaiting = false
       return value
     }, (err: unknown) => {
+      if (isForAnother(maker, err)) return this.makeAlone()
       this.caller.isWaiting = false
       throw maker.errors === 'original' && err instanceof LoadError ? err.cause : err
     })
+  }
+
+  /** Runs the maker without a turn, so that all who have waited for another one run theirs at the same time. */
+  private makeAlone (): Promise<V> {
+    const { group, maker, call: { key, begunAt, wait: { signal, timeout } = {} } } = this
+    const left = timeout === undefined ? undefined : Math.max(0, Math.ceil(begunAt + timeout - group.clock.now()))
+    return getUnshared(group, key, maker, 'none', { signal, timeout: left })
+      .finally(() => { this.caller.isWaiting = false })
   }
 
   /** A call that is late from its start takes no turn, so that nobody waits for a result that will be discarded. */
@@ -101,7 +111,7 @@ class RunningCall<V> {
       // the maker may have passed its caller's signal to the query
       if (isLate || (hasFailed && wait?.signal?.aborted === true)) unshare()
       if (isLate && !hasFailed) warnOfInference(maker.inference?.(), 'discarded')
-    }, maker.mayFinishAlone)
+    })
   }
 
   /**

@@ -211,8 +211,6 @@ export class GroupHandle<V> implements Group<V> {
         ttl: options?.ttl === undefined ? this.#group.defaultTtl(key) : lifetime('ttl', options.ttl),
         tags: tagsOption('tags', options?.tags),
         keepsContext: context !== 'none',
-        // or a database that is slower than its callers' timeout would never fill the cache
-        mayFinishAlone: context === undefined,
         inference: context === undefined ? () => inferenceOfClosure('getOrSet', this.name, load) : undefined,
         source: load,
         make,

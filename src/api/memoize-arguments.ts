@@ -1,7 +1,6 @@
-// Inspects the arguments of a memoized call: which are plain data, what identifies the others, and their signals.
+// Inspects the arguments of a memoized call: which are plain data, and what identifies the others.
 
 import { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isNativeError, isRegExp, isSet } from 'node:util/types'
-import { isSignal } from '../base/validation.js'
 import { isPlainList } from '../store/codec/index.js'
 
 /**
@@ -126,14 +125,4 @@ export function isPlain (value: unknown, seen = new Set<unknown>()): boolean {
   if (typeof value !== 'object' || value === null || seen.has(value)) return typeof value !== 'function'
   seen.add(value)
   return kindOf(value) !== 'instance' && Object.values(value).every(part => isPlain(part, seen))
-}
-
-/** Lists the signals that are arguments, or properties of arguments. */
-export function signalsOf (args: readonly unknown[]): AbortSignal[] {
-  const signals: AbortSignal[] = []
-  for (const arg of args) {
-    if (typeof arg !== 'object' || arg === null || Symbol.iterator in arg) continue
-    for (const part of isSignal(arg) ? [arg] : Object.values(arg)) if (isSignal(part)) signals.push(part)
-  }
-  return signals
 }

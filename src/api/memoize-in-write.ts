@@ -1,7 +1,6 @@
 // Memoized calls in the async context of `cache.write`, whose functions may see a transaction.
 
 import { warnOfInference } from '../base/context-option.js'
-import { show } from '../base/errors.js'
 import { noteRead } from '../group/tags/dependencies.js'
 import { GroupHandle } from './group-handle.js'
 import { getUnshared } from './uncached.js'
@@ -15,18 +14,15 @@ import type { Call, CallMakers } from './memoize-maker.js'
 export async function callInWrite<V> (
   group: GroupHandle<V>, makers: CallMakers<V>, call: Call, signal?: AbortSignal
 ): Promise<V> {
-  const { key, self } = call
-  const { name, keys, context: declared } = makers.definition
+  const { key } = call
+  const { keys, context } = makers.definition
   const state = GroupHandle.stateOf(group)
   const { reads } = state
   const maker = makers.declared(call)
-  const hasThis = makers.usesThis && self !== undefined && self !== null
-  const mayHoldTransaction = declared !== 'none' && (keys === 'custom' || hasThis)
+  const mayHoldTransaction = context !== 'none' && keys === 'custom'
   noteRead(reads, undefined, state.memory.describe(key, state.clock.now(), 'servable'))
   if (reads.hasTags || mayHoldTransaction || maker.makeInBackground === undefined) {
-    if (reads.hasTags) return getUnshared(state, key, maker, 'none', { signal })
-    const inference = hasThis && declared === undefined ? { subject: show(name), through: 'its `this`' } : undefined
-    return getUnshared(state, key, maker, 'untagged', { signal }, () => { warnOfInference(inference, 'in write') })
+    return getUnshared(state, key, maker, reads.hasTags ? 'none' : 'untagged', { signal })
   }
   const { promise, resolve } = Promise.withResolvers<{ value: V } | void>()
   reads.onTags.add(resolve)

@@ -3,8 +3,9 @@
 import { show } from '../base/errors.js'
 import { resultOutside } from '../util/outside.js'
 import { warnOnce } from '../util/warnings.js'
-import { copyOf, isPlain, signalsOf } from './memoize-arguments.js'
-import { mayUseThis } from './memoize-this.js'
+import { copyOf, isPlain } from './memoize-arguments.js'
+import { CallSignals, signalsOf } from './memoize-signals.js'
+import { ThisWatcher, receivesThis } from './memoize-this.js'
 import type { LoadContext } from '../base/types/group.js'
 import type { MemoizedFunction } from '../group/settings.js'
 import type { Maker } from '../group/turns/offer.js'
@@ -20,25 +21,32 @@ export interface Call {
 
 export class CallMakers<V> {
   readonly definition: Definition<V>
-  readonly usesThis: boolean
   readonly #keyOf: KeyOf
   readonly #runner: () => MemoizedFunction<V>
+  readonly #receivesThis: boolean
+  /** Absent if `key` or `context` says that calls on different objects may share their results. */
+  readonly #watcher: ThisWatcher | undefined
   /** The first object that a call had as its `this`, until one has another. Then each may belong to a request. */
   #onlyThis: unknown
   #hasManyThis = false
 
   /** @param runner - returns the function as it is when a run begins, since `replace` may have changed it */
   constructor (definition: Definition<V>, keyOf: KeyOf, runner: () => MemoizedFunction<V>) {
-    this.definition = definition
-    this.usesThis = mayUseThis(definition.fn)
+    const { name, fn, keys, context } = this.definition = definition
+    this.#receivesThis = receivesThis(fn)
+    if (this.#receivesThis && keys === 'arguments' && context === undefined) this.#watcher = new ThisWatcher(name, fn)
     this.#keyOf = keyOf
     this.#runner = runner
   }
 
-  noteThis (self: unknown): void {
-    if (!this.usesThis || self === this.#onlyThis || self === undefined || self === null) return
-    this.#hasManyThis ||= this.#onlyThis !== undefined
-    this.#onlyThis = this.#hasManyThis ? undefined : self
+  /** Call this for each call that has a `this`. @returns whether its result may be cached */
+  acceptsThis (self: unknown): boolean {
+    if (this.#watcher !== undefined) return !this.#watcher.forbidsCaching(self)
+    if (this.#receivesThis && self !== this.#onlyThis && self !== null) {
+      this.#hasManyThis ||= this.#onlyThis !== undefined
+      this.#onlyThis = this.#hasManyThis ? undefined : self
+    }
+    return true
   }
 
   /** The maker of a call whose result may be cached. */
@@ -70,32 +78,23 @@ export class CallMakers<V> {
   /** @param call - with a copy of the arguments, because the caller may change its own while the call waits */
   #makerOf ({ key, self, args }: Call, keepsContext: boolean): Maker<V> {
     const { name, keys, errors, context: declared } = this.definition
-    const signals = signalsOf(args)
-    const withSignal = (signal?: AbortSignal): unknown[] => copyOf(args, new Map(signals.map(each => [each, signal])))
+    const signals = new CallSignals(args)
+    const watcher = self === undefined || self === null ? undefined : this.#watcher
     const makeWith = (args: unknown[], context: LoadContext<V>, unshare: () => void): Promise<V> => {
       // instances are not copied, so the caller may have changed one while the call waited
       if (keys === 'arguments' && this.#keyOf(args) !== key) unshare()
-      return this.#runner().run(self, args, context)
+      const run = (self: unknown): Promise<V> => this.#runner().run(self, args, context)
+      return watcher?.run(self, run, unshare) ?? run(self)
     }
-    const through = keepsContext
-      ? 'the async context'
-      : this.#requestIn(self, signals.length === 0 ? args : withSignal())
+    const through = keepsContext ? 'the async context' : this.#requestIn(self, signals.withoutAny())
     return {
       isCall: true,
       inference: through === undefined || declared === 'caller' ? undefined : () => ({ subject: show(name), through }),
       keepsContext,
       errors,
-      async make (context, unshare) {
-        try {
-          for (const signal of signals) signal.throwIfAborted()
-          return await makeWith(args, context, unshare)
-        } catch (err) {
-          if (signals.some(({ aborted }) => aborted)) unshare()
-          throw err
-        }
-      },
+      make: (context, unshare) => signals.watch(args => makeWith(args, context, unshare), unshare),
       makeInBackground: through === undefined
-        ? (context, unshare) => makeWith(withSignal(context.signal), context, unshare)
+        ? (context, unshare) => makeWith(signals.replacedWith(() => context.signal), context, unshare)
         : undefined
     }
   }

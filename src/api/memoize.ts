@@ -4,15 +4,14 @@ import { contextOption } from '../base/context-option.js'
 import { show } from '../base/errors.js'
 import { functionOption, oneOf, optionsObject, refuse, tagsOption } from '../base/validation.js'
 import { GROUP_OPTIONS } from '../group/settings.js'
-import { abortReason, firstOf } from '../util/abort-signal.js'
 import { warnOnce } from '../util/warnings.js'
 import { GroupHandle } from './group-handle.js'
-import { signalsOf } from './memoize-arguments.js'
 import { customKeys, encodedKeys } from './memoize-call-keys.js'
 import { callAfterWrite, callInWrite } from './memoize-in-write.js'
 import { KeyEncoder } from './memoize-key.js'
 import { CallMakers } from './memoize-maker.js'
 import { runnerOf, type Definition } from './memoize-run.js'
+import { signalOf } from './memoize-signals.js'
 import { getUnshared } from './uncached.js'
 import type { GroupOptions, LoadContext } from '../base/types/group.js'
 import type { MemoizeOptions, Memoized } from '../base/types/memoize.js'
@@ -42,7 +41,7 @@ export function memoize<V> (
     keys: customKey === undefined ? 'arguments' : 'custom',
     tags: typeof tags === 'function' ? tags : tagsOption('tags', tags),
     ttl,
-    errors: oneOf('errors', errors, ['wrapped', 'original'], 'wrapped'),
+    errors: oneOf('errors', errors, ['original', 'wrapped'], 'original'),
     context: contextOption(context)
   }
   const encoder = new KeyEncoder(name, customKey !== undefined)
@@ -64,11 +63,11 @@ export function memoize<V> (
   // not an async function, which would add two promises to each hit
   function memoized (this: unknown, ...args: unknown[]): Promise<V> {
     try {
-      makers.noteThis(this)
       const call = { key: keyOf(args), self: this, args }
       const signal = encoder.hasSeenSignal || customKey !== undefined ? signalOf(args) : undefined
-      if (encoder.ambiguousClass !== undefined) {
-        warnOfAmbiguous(name, encoder.ambiguousClass)
+      const { ambiguousClass } = encoder
+      if (ambiguousClass !== undefined) warnOfAmbiguous(name, ambiguousClass)
+      if (ambiguousClass !== undefined || (this !== undefined && !makers.acceptsThis(this))) {
         return getUnshared(state, call.key, makers.declared(call), 'none', { signal })
       }
       if (group.isInWrite) return (group.isAfterWrite ? callAfterWrite : callInWrite)(group, makers, call, signal)
@@ -85,15 +84,6 @@ export function memoize<V> (
     remove: async (...args) => GroupHandle.removeExactly(group, keyOf(args)),
     clear: options => group.clear(options)
   } satisfies Pick<Memoized<unknown[], V>, keyof Memoized<unknown[], V>>)
-}
-
-/** Combines the signals of a call. @throws the reason of one that has aborted */
-function signalOf (args: unknown[]): AbortSignal | undefined {
-  const signals = signalsOf(args)
-  if (signals.length === 0) return undefined
-  const signal = signals.length > 1 ? firstOf(...signals) : signals[0] as AbortSignal
-  if (signal.aborted) throw abortReason(signal)
-  return signal
 }
 
 function warnOfAmbiguous (name: string, className: string): void {

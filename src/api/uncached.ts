@@ -76,8 +76,7 @@ export function getUnshared<V> (
 ): Promise<V> {
   const caller = new MakerCaller()
   // the maker's nested calls may be stored, and must know when they are late
-  const make: Maker<V>['make'] = (context, unshare) =>
-    caller.run(() => maker.make(context, unshare), undefined, maker.mayFinishAlone)
+  const make: Maker<V>['make'] = (context, unshare) => caller.run(() => maker.make(context, unshare))
   async function get (): Promise<V> {
     group.checkOpen()
     const dependencies = currentDependencies()

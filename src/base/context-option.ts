@@ -16,7 +16,6 @@ export interface Inference {
 const EFFECTS = {
   discarded: 'its result was discarded, because the caller had stopped waiting',
   waits: 'a caller waits while it renews a stale value',
-  'in write': 'it runs uncached inside cache.write',
   'after write': 'its result is not cached when the call has the async context of a cache.write that has ended'
 }
 

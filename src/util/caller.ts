@@ -7,7 +7,6 @@
 // 3. The dashboard goes on, and waits for the invoices, which are queried through that connection.
 
 import { OnDemandContext } from './on-demand-context.js'
-import { hasRequestContext } from './outside.js'
 
 /** One run of such a function. */
 interface MakerRun {
@@ -39,24 +38,17 @@ export class MakerCaller {
   /**
    * Runs a function for this caller, in the current async context.
    * @param onEnd - called before the promise settles, which fails with whatever this throws
-   * @param mayFinishAlone - its outcome is good after this caller has left, unless it has an async context
    */
-  run<V> (
-    make: () => V | PromiseLike<V>, onEnd?: (isLate: boolean, hasFailed: boolean) => void, mayFinishAlone = false
-  ): Promise<V> {
-    // a function that outlasts its caller safely needs no context, which slows down every await on Node.js 20 and 22
-    const needsCaller = !mayFinishAlone || hasRequestContext()
-    const run: MakerRun | undefined = needsCaller ? { caller: this, state: 'running' } : undefined
+  run<V> (make: () => V | PromiseLike<V>, onEnd?: (isLate: boolean, hasFailed: boolean) => void): Promise<V> {
+    const run: MakerRun = { caller: this, state: 'running' }
     const end = (hasFailed: boolean): void => {
-      const isLate = (run !== undefined && !this.isWaiting) || this.isInLateCall
-      if (run !== undefined) {
-        run.state = isLate || hasFailed ? 'over' : 'answered'
-        context.release()
-      }
+      const isLate = !this.isWaiting || this.isInLateCall
+      run.state = isLate || hasFailed ? 'over' : 'answered'
+      context.release()
       onEnd?.(isLate, hasFailed)
     }
-    if (run !== undefined) context.retain()
-    return context.run(run ?? context.current, () => promiseOf(make)).then(value => {
+    context.retain()
+    return context.run(run, () => promiseOf(make)).then(value => {
       end(false)
       return value
     }, (err: unknown) => {

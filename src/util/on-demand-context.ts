@@ -3,11 +3,8 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 
-/**
- * What the cache keeps in an async context, as opposed to what the application does. The value is private, because
- * `util.inspect` of any promise in a loader would otherwise show it, with the keys of other callers.
- */
-export class OwnStore<T> {
+/** Hides a value from `util.inspect` of any promise in a loader, which would show the keys of other callers. */
+class OwnStore<T> {
   readonly #value: T
 
   constructor (value: T) {

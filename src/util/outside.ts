@@ -2,15 +2,12 @@
 // caller's context (an open transaction, say) must not decide what is loaded. And a node that was started during a
 // request must not keep that request's context forever.
 
-import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
-import { isMap } from 'node:util/types'
-import { OwnStore } from './on-demand-context.js'
+import { AsyncResource } from 'node:async_hooks'
 
 type Resource = AsyncResource & Record<symbol, unknown>
 
 /** A namespace of cls-hooked. */
 interface Namespace {
-  readonly active: object | null
   enter (context: object): void
   exit (context: object): void
 }
@@ -122,36 +119,4 @@ export function thisContext (): Enter {
   const resource = new AsyncResource('groupcache')
   // a resource replaces every AsyncLocalStorage, but not a namespace that its creator was outside of
   return work => { withEmptyNamespaces(() => { resource.runInAsyncScope(work) }) }
-}
-
-/** Tests the stores of all AsyncLocalStorages in the current context, as far as the runtime shows them. */
-function someStore (test: (store: unknown) => boolean): boolean {
-  const resource = new AsyncResource('groupcache') as Resource
-  return Object.getOwnPropertySymbols(resource).some(symbol => {
-    const store = resource[symbol]
-    if (store === undefined || !isStoreSymbol(symbol)) return false
-    // from Node.js 24 on, one Map holds all stores
-    const isFrame = isMap(store) && store.constructor.name === 'AsyncContextFrame'
-    return isFrame ? [...store.values()].some(test) : test(store)
-  })
-}
-
-let areStoresVisible: boolean | undefined
-
-function probeStores (): boolean {
-  const [storage, store] = [new AsyncLocalStorage(), new OwnStore(undefined)]
-  const isVisible = storage.run(store, () => someStore(found => found === store))
-  storage.disable()
-  return isVisible
-}
-
-/**
- * Whether an AsyncLocalStorage or a namespace of cls-hooked may hold something of a request here. The cache's own
- * contexts and OpenTelemetry's do not count. Always true where the runtime hides its stores, as Bun and Deno do.
- */
-export function hasRequestContext (): boolean {
-  if (!(areStoresVisible ??= probeStores())) return true
-  const trace = traceContexts()?.active()
-  return someStore(store => store !== undefined && store !== trace && !(store instanceof OwnStore)) ||
-    clsNamespaces().some(({ active }) => Reflect.ownKeys(active ?? {}).length > 0)
 }

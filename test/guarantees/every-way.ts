@@ -224,6 +224,8 @@ const GUARANTEES: Record<string, Guarantee> = {
     }
   },
   'a load whose callers have timed out goes on, keeps its slot, and is stored': {
+    // a closure's late result is discarded
+    appliesTo: ({ name }) => name !== 'getOrSet',
     options: { maxConcurrentLoads: 1 },
     async check (fleet) {
       const [first, second] = fleet.cluster.keys(2, 'x')

@@ -117,6 +117,13 @@ describe('a nested call', () => {
     expect(warnings.map(text => text.includes("context: 'none'"))).to.deep.equal([true])
   })
 
+  it('is not stored after its caller has left, even if that has no async context', async () => {
+    const call = closure()
+    await rejection(call(() => sleep(QUERY_TIME).then(() => 'late'), AbortSignal.timeout(10)))
+    await sleep(QUERY_TIME)
+    expect(await call(async () => 'own')).to.equal('own')
+  })
+
   it("is stored with context: 'none', and so is a call that begins after the late function has ended", async () => {
     const [outer, declared, later] = [closure(), closure('none'), closure()]
     const busy = closure('caller')(() => sleep(200).then(() => 'keeps the context enabled'))

@@ -91,8 +91,29 @@ describe('a call of loadMany', () => {
       expect(values).to.deep.equal([undefined, undefined, ...idsOf(40).map(outcomeOf)])
     })
     expect(warnings).to.have.length(1)
-    expect(warnings[0]).to.match(/returned the key "[78]", which was not asked for/)
+    expect(warnings[0]).to.match(/returned a key that was not asked for/)
     expect([a, b, c].map(group => group.peek('7'))).to.deep.equal([undefined, undefined, undefined])
+  })
+
+  it('fails the keys whose rows come in another order, and accepts rows that only refer to other keys', async () => {
+    const cluster = await startCluster(['a'])
+    const outcomes = async (rows: unknown[]): Promise<unknown[]> => {
+      const { a } = await cluster.group<unknown>({ loadMany: ids => ids.length === 3 ? rows : [] })
+      return (await a.getManySettled(['3', '2', '1'])).map(each => each.status === 'fulfilled' && each.value)
+    }
+    expect(await outcomes([{ id: 1 }, { id: 2 }, { id: 3 }])).to.deep.equal([false, { id: 2 }, false])
+    expect(await outcomes([{ _id: '2' }, { _id: '1' }, { _id: '3' }])).to.deep.equal([false, false, false])
+    for (const rows of [[3, 2, 1], [2, 1, null], [1, 1, 2]].map(ids => ids.map(id => id && { id }))) {
+      expect(await outcomes(rows)).to.deep.equal(rows)
+    }
+  })
+
+  it('fails a key that its Map has only in another case', async () => {
+    const cluster = await startCluster(['a'])
+    const { a } = await cluster.group<string>({ loadMany: () => new Map([['ada', 'Ada'], ['bob', 'Bob']]) })
+    const outcomes = await a.getManySettled(['ADA', 'bob', 'BOB', 'eve'])
+    expect(outcomes.map(each => each.status === 'fulfilled' ? each.value : String(each.reason).includes('another case')))
+      .to.deep.equal([true, 'Bob', undefined, undefined])
   })
 
   it('that throws for an odd key fails only that key, although its member tries it again', async () => {

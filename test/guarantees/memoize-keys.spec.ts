@@ -100,7 +100,8 @@ describe('the key of a memoized call', () => {
 
   it('is not enough to run a function that needs `this`', async () => {
     const cache = (await sharedCluster('a', 'b')).member('a')
-    const find = cache.memoize(randomUUID(), function (this: { table: string }, id: number) { return this.table + id })
+    function query (this: { table: string }, id: number): string { return this.table + id }
+    const find = cache.memoize(randomUUID(), query, { context: 'none' })
     expect((await rejection(find.group.get('1'))).message).to.include('needs `this`')
     expect([await find.call({ table: 't' }, 1), await find.group.get('1')]).to.deep.equal(['t1', 't1'])
   })

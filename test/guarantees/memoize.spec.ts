@@ -65,7 +65,7 @@ describe('a memoized function', () => {
   it('runs at its caller with `this` and a copy of the arguments, also to renew a stale result', async () => {
     const cluster = await startCluster(['a', 'b'])
     const context = new AsyncLocalStorage<string>()
-    const options = { ttl: '1m', staleWhileRevalidate: '1h' }
+    const options = { ttl: '1m', staleWhileRevalidate: '1h', context: 'none' } as const
     cluster.member('b').memoize('fn', () => 'other code', options)
     const service = {
       version: 1,

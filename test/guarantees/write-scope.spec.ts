@@ -107,7 +107,7 @@ describe('a write scope', () => {
   it('runs a function for the writer if it fails outside the transaction', async () => {
     const find = memoizeAll(cluster, id => table.select(id) === 'old' ? Promise.reject(failure) : 'found', DEFAULT_KEY)
     expect(await readUncommitted('1', () => find.a('1'))).to.equal('found')
-    expect((await rejection(find.b('1'))).name).to.equal('LoadError')
+    expect(await rejection(find.b('1'))).to.equal(failure)
   })
 
   it('leaves a function without tags cached, and outside the transaction', async () => {
@@ -147,17 +147,17 @@ describe('a write scope', () => {
     expect([await inWrite(), await b?.('1'), await inWrite()]).to.deep.equal(['uncommitted', 'committed', 'committed'])
   })
 
-  it('stores nothing for a call with a `this`, which may hold the transaction, and warns once', async () => {
+  it('stores nothing for a call that uses its `this`, which may hold the transaction, and warns once', async () => {
     function method (this: { row: string }, _id: string): string { return this.row }
     for (const [name, fn] of Object.entries({ method, proxy: new Proxy(method, {}) })) {
       const role = cache.memoize(name, fn)
-      const warnings = await warningsOf('GROUPCACHE_CALLER_CONTEXT', async () => {
+      const warnings = await warningsOf('GROUPCACHE_UNCACHED_METHOD', async () => {
         for (const id of ['1', '2']) {
           expect(await readUncommitted(id, () => role.call({ row: 'uncommitted' }, id))).to.equal('uncommitted')
           expect(await role.call({ row: 'committed' }, id)).to.equal('committed')
         }
       })
-      expect(warnings.map(text => /`this`.*uncached inside cache.write.*'none'/.test(text))).to.deep.equal([true])
+      expect(warnings.map(text => /`this`.*uncached.*'none'/.test(text))).to.deep.equal([true])
     }
   })
 
@@ -350,15 +350,15 @@ describe('a write scope', () => {
   })
 
   it('rejects an uncached call with the error that a cached one would have', async () => {
-    const wrapped = memoizeAll(cluster, () => Promise.reject(failure), ROW_TAGS)
-    const original = memoizeAll(cluster, () => Promise.reject(failure), { ...ROW_TAGS, errors: 'original' })
+    const wrapped = memoizeAll(cluster, () => Promise.reject(failure), { ...ROW_TAGS, errors: 'wrapped' })
+    const original = memoizeAll(cluster, () => Promise.reject(failure), ROW_TAGS)
     expect(await rejection(cache.write(() => wrapped.a('1')))).to.include({ name: 'LoadError', cause: failure })
     expect(await rejection(cache.write(() => original.a('1')))).to.equal(failure)
   })
 
   it('ends an uncached call that hangs at loadTimeout', async () => {
     const { a } = memoizeAll(cluster, () => new Promise(() => {}), { ...ROW_TAGS, loadTimeout: 100 })
-    expect((await rejection(cache.write(() => a('1')))).cause).to.include({ name: 'TimeoutError' })
+    expect(await rejection(cache.write(() => a('1')))).to.include({ name: 'TimeoutError' })
   })
 
   it('covers a lazy thenable, but neither concurrent calls nor work that outlives all writes', async () => {

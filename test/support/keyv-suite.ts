@@ -116,17 +116,12 @@ export function describeKeyv (version: 5 | 6, load: () => typeof Keyv): void {
       request.disable()
     })
 
-    it('wrap() waits 30 s for a refresh, and keeps a later value only if it cannot come from a request', async () => {
-      const request = new AsyncLocalStorage<string | undefined>()
+    it('wrap() waits 30 s for a refresh, and discards a later value', async () => {
       a.on('error', () => {})
-      for (const [store, expected] of [['mine', 'old'], [undefined, 'new']]) {
-        await a.set('k', 'old', 600_000)
-        const refresh = (): Promise<string> => sleep(40_000).then(() => 'new')
-        const wrapped = request.run(store, () => wrap(a, 'k', refresh, { refreshThreshold: '1h' }))
-        expect([await duration(wrapped), await wrapped]).to.deep.equal([30_000, 'old'])
-        expect(await sleep(11_000).then(() => b.get('k'))).to.equal(expected)
-      }
-      request.disable()
+      await a.set('k', 'old', 600_000)
+      const wrapped = wrap(a, 'k', () => sleep(40_000).then(() => 'new'), { refreshThreshold: '1h' })
+      expect([await duration(wrapped), await wrapped]).to.deep.equal([30_000, 'old'])
+      expect(await sleep(11_000).then(() => b.get('k'))).to.equal('old')
     })
 
     it('wrap() inside a write uses a cached value, and shares nothing that it makes', async () => {

@@ -52,7 +52,7 @@ const MEMOIZE: Way = {
   open (cache, name, query, options) {
     // the last signal only ends the caller's wait, as a timeout does
     const run = (key: string, signal?: AbortSignal, _deadline?: AbortSignal): Promise<number> => query(key, signal)
-    const fn = cache.memoize(name, run, { ...options, key: key => key, tags: [TAG] })
+    const fn = cache.memoize(name, run, { ...options, key: key => key, tags: [TAG], errors: 'wrapped' })
     const get: Reader['get'] = (key, { signal, timeout } = {}) =>
       fn(key, signal, timeout === undefined ? undefined : AbortSignal.timeout(timeout))
     return { group: fn.group, get }

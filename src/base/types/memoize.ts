@@ -31,12 +31,12 @@ export interface MemoizeOptions<Args extends unknown[], V>
   /**
    * What a call rejects with if the function throws.
    *
-   * - `'wrapped'`: a LoadError, whose `cause` is what the function threw.
    * - `'original'`: what the function threw, untouched.
+   * - `'wrapped'`: a LoadError, whose `cause` is what the function threw.
    *
-   * @default 'wrapped'
+   * @default 'original'
    * @example
-   * cache.memoize('user', (id: string) => db.findUser(id), { errors: 'original' })
+   * cache.memoize('user', (id: string) => db.findUser(id), { errors: 'wrapped' })
    */
   errors?: 'original' | 'wrapped' | undefined
   /**
@@ -48,8 +48,10 @@ export interface MemoizeOptions<Args extends unknown[], V>
    *   holds a connection or transaction. The function then always reloads in the background, and its late result is
    *   kept. In `cache.write` it is cached, unless it has tags.
    *
-   * @default no context; but `'caller'`, with a warning, for a call whose `key` depends on the context. A call whose
-   * `this` or arguments may hold a connection runs only while its caller waits, with a warning when that has an effect
+   * Either value, like `key`, lets calls on different objects share a result that was made from `this`.
+   *
+   * @default no context; but `'caller'`, with a warning, for a call whose `key` depends on the context. With `key`, a call
+   * whose `this` or arguments may hold a connection runs only while its caller waits, and warns if that has an effect
    * @see docs/tenants-and-transactions.md
    * @example
    * import { AsyncLocalStorage } from 'node:async_hooks'

@@ -93,8 +93,7 @@ export class LoadRun<V> {
     }
     const row = this.rows.get(String(key))
     if (row !== undefined) return row
-    const shown = this.group.hasPrivateKeys ? '(private)' : show(key)
-    warnOfLoader('GROUPCACHE_UNASKED_KEY', this.group.name, `returned the key ${shown}, which was not asked for`)
+    warnOfLoader('GROUPCACHE_UNASKED_KEY', this.group.name, 'returned a key that was not asked for')
     return {}
   }
 

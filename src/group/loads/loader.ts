@@ -2,19 +2,19 @@
 // it does, the outcome for each key is an encoded value or one typed error. `load` and the closures of `getOrSet` are
 // called for one key, `loadMany` for the keys of one round of the event loop.
 
-import { isMap, isNativeError } from 'node:util/types'
-import { LoadError, show } from '../../base/errors.js'
+import { LoadError } from '../../base/errors.js'
 import { lifetime, tagsOption } from '../../base/validation.js'
 import { inNextRound } from '../../util/clock.js'
 import { BRIEF_TAG } from '../../util/reserved-tags.js'
 import { BackOff } from './back-off.js'
 import { NOTHING } from '../flights.js'
+import { collectMany } from './many-rows.js'
 import { LoadCalls, type LoadCall, type LoadTask } from './load-calls.js'
 import { warnOfMissingReturn } from './loader-warnings.js'
 import { decodeResult } from '../decode-result.js'
 import type { LoadContext, ManyContext } from '../../base/types/group.js'
 import type { GroupState } from '../group-state.js'
-import type { LoadRun, ValueOptions } from './load-run.js'
+import type { ValueOptions } from './load-run.js'
 import type { GroupSettings } from '../settings.js'
 
 /** The application's function for the value of one key. */
@@ -139,23 +139,5 @@ export class Loader<V> {
     const isOfOtherKey = failure instanceof LoadError && failure.key !== key
     done(undefined, isOfOtherKey ? new LoadError({ ...this.group.subject(key), cause: failure.cause }) : failure)
     return false
-  }
-}
-
-/** Puts what `loadMany` has returned into the rows of its keys. @throws TypeError when the result has another form */
-function collectMany<V> (run: LoadRun<V>, many: unknown): void {
-  const { keys } = run
-  const isList = Array.isArray(many)
-  if (isList && many.length !== keys.length) {
-    throw new TypeError(`loadMany: expected ${keys.length} values in the order of the keys, got ${many.length}`)
-  }
-  if (!isList && !isMap(many)) {
-    throw new TypeError(`loadMany: expected a Map by key, or an array in the order of the keys, got ${show(many)}`)
-  }
-  for (const [key, value] of many.entries()) {
-    const row = run.rowOf(isList ? keys[key as number] : key)
-    row.value = value
-    // isNativeError() also recognises an Error from another realm, as test runners have them
-    row.isError = value instanceof Error || isNativeError(value)
   }
 }

@@ -5,6 +5,7 @@ import { LoadError, isAnswer } from '../../base/errors.js'
 import { inNextRound, type Clock } from '../../util/clock.js'
 import { NOTHING, resultOf, type FlightResult } from '../flights.js'
 import { RunFlight } from '../loads/load-flight.js'
+import { isForAnother, noteThrown } from './read-once.js'
 import { fetchPrevious, fetchStale } from './stale-values.js'
 import type { Turn } from '../../rpc/turns.js'
 import type { GetFlight } from '../gets/get-flight.js'
@@ -122,6 +123,7 @@ export class Makers<V> {
         }, { ttl, tags }, source)
       })
     } catch (err) {
+      if (make !== undefined && state.isTried) noteThrown(maker, err)
       if (run.isOver || run.isUnshared) {
         turn.release()
         run.settle(undefined, new Unshared(candidate, undefined, err))
@@ -129,7 +131,8 @@ export class Makers<V> {
       }
       // An error loses its class on the way to another process. So the callers there usually run their own function,
       // and get its error, even for a 404.
-      const mayShare = make === undefined || (!isClosure && !settings.loadLocallyOnLoadError && !isAnswer(err))
+      const mayShare = make === undefined ||
+        (!isClosure && !settings.loadLocallyOnLoadError && !isAnswer(err) && !isForAnother(undefined, err))
       turn.release(mayShare && group.isFinal(err) ? err : 'private')
       // Another caller's closure may succeed. But a refusal is shared, or each of many waiting callers would be refused
       // separately, and wake all the others

@@ -17,10 +17,6 @@ export interface Maker<V> {
   readonly makeInBackground?: Maker<V>['make'] | undefined
   /** The closure as the application wrote it, for the warning of a missing `return`. */
   readonly source?: (...args: never[]) => unknown
-  /**
-   * Once `make` has begun, its result is good even if its caller stops waiting, unless the caller has an async context.
-   */
-  readonly mayFinishAlone?: boolean
   /** Present if the cache has inferred that `make` may use its caller's request. */
   readonly inference?: (() => Inference) | undefined
   /** `make` sees its caller's async context. */

@@ -11,7 +11,7 @@ import { MakerCaller } from '../../util/caller.js'
 import { systemClock, within } from '../../util/clock.js'
 import { DEFAULT_LOAD_TIMEOUT } from '../../util/constants.js'
 import { contextOption, inferenceOfClosure, warnOfInference, type Inference } from '../../base/context-option.js'
-import { hasRequestContext, outsideButTraced, resultOutside } from '../../util/outside.js'
+import { outsideButTraced, resultOutside } from '../../util/outside.js'
 import { warn } from '../../util/warnings.js'
 import type { Duration } from '../../index.js'
 import type { Counted, InternalGroup } from '../internals.js'
@@ -125,7 +125,7 @@ export async function wrap<T> (
       unshared = outcome
       onLate?.()
       if (!hasFailed) warnOfInference(inference(), 'discarded')
-    }, context === undefined)
+    })
     return outcome
   }
 
@@ -202,7 +202,6 @@ export async function wrap<T> (
     if (context === 'none') return
     warnOfInference(inference(), 'waits')
     if (await within(systemClock, DEFAULT_LOAD_TIMEOUT, renewing, () => DISCARDED) !== DISCARDED) return
-    if (context === undefined && !hasRequestContext()) return
     caller.isWaiting = false
     call.discard()
     emitError(store as KeyvGroupcache, new TimeoutError(`the value was not renewed within ${DEFAULT_LOAD_TIMEOUT} ms`))

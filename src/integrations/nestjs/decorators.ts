@@ -85,7 +85,7 @@ export function InjectGroupcache (): PropertyDecorator & ParameterDecorator {
 }
 
 /**
- * Caches the results of a method for the whole cluster, as `memoize` does, with `errors: 'original'` by default.
+ * Caches the results of a method for the whole cluster, as `memoize` does.
  * @typeParam M - the method, as in `@Cached<UsersService['findOne']>(…)`. Without it, the callbacks take `any`
  * @example
  * ```ts

@@ -123,7 +123,7 @@ export class MethodCache {
 
   #optionsOf ({ options: { name: _name, ...own } }: CachedMethod): MethodOptions {
     const { classes, ...defaults } = this.#defaults
-    const options: MethodOptions = { errors: 'original', ...defaults, ...own }
+    const options: MethodOptions = { ...defaults, ...own }
     // an entity that lost its class would show the fields that the class hides
     if (classes !== undefined && typeof own.codec !== 'object') options.classes = [...classes, ...own.classes ?? []]
     return options

@@ -1,0 +1,111 @@
+// The signals among the arguments of a memoized call. A function that notices an abort may return what it has so far,
+// which must not be cached. One that ignores its signal must fill the cache, or a query that is slower than its callers'
+// patience would run again and again. So the function gets signals of its own, which show whether it has noticed.
+
+import { getEventListeners } from 'node:events'
+import { isSignal } from '../base/validation.js'
+import { abortReason, firstOf, onAbortOf } from '../util/abort-signal.js'
+import { copyOf, kindOf } from './memoize-arguments.js'
+
+/** Describes the symbol under which Node.js and Deno list what `AbortSignal.any` has made of a signal. */
+const DEPENDENT_SIGNALS = /depend[ae]ntSignals/i
+
+/** Lists the signals that are arguments, or properties of arguments. */
+export function signalsOf (args: readonly unknown[]): AbortSignal[] {
+  const signals: AbortSignal[] = []
+  for (const arg of args) {
+    if (typeof arg !== 'object' || arg === null || Symbol.iterator in arg) continue
+    for (const part of isSignal(arg) ? [arg] : Object.values(arg)) if (isSignal(part)) signals.push(part)
+  }
+  return signals
+}
+
+/** Combines the signals of a call. @throws the reason of one that has aborted */
+export function signalOf (args: unknown[]): AbortSignal | undefined {
+  const signals = signalsOf(args)
+  if (signals.length === 0) return undefined
+  const signal = signals.length > 1 ? firstOf(...signals) : signals[0] as AbortSignal
+  if (signal.aborted) throw abortReason(signal)
+  return signal
+}
+
+/** Follows a caller's signal. */
+class WatchedSignal {
+  readonly signal: AbortSignal
+  readonly stop: () => void
+  hasBeenNoticed = false
+
+  constructor (source: AbortSignal) {
+    const controller = new AbortController()
+    const signal = this.signal = controller.signal
+    const abort = (): void => {
+      // a listener or a dependent signal may end the work, and nothing shows whether it does
+      const isFollowed = getEventListeners(signal, 'abort').length > 0 || hasDependents(signal)
+      controller.abort(source.reason)
+      this.hasBeenNoticed = isFollowed
+    }
+    if (source.aborted) abort()
+    this.stop = onAbortOf(source, abort)
+    for (const name of ['aborted', 'reason', 'throwIfAborted']) {
+      Object.defineProperty(signal, name, {
+        get: (): unknown => {
+          this.hasBeenNoticed ||= source.aborted
+          return Reflect.get(Object.getPrototypeOf(signal) as object, name, signal)
+        }
+      })
+    }
+  }
+}
+
+function hasDependents (signal: AbortSignal): boolean {
+  return Object.getOwnPropertySymbols(signal)
+    .some(symbol => DEPENDENT_SIGNALS.test(symbol.description ?? '') && Boolean(Reflect.get(signal, symbol)))
+}
+
+/** The signals at any depth of the arguments. */
+export class CallSignals {
+  /** Those in plain data, which {@link copyOf} can replace. */
+  readonly #replaceable = new Set<AbortSignal>()
+  /** Those of instances, such as a Request. The function counts as noticing their abort. */
+  readonly #fixed: AbortSignal[] = []
+  readonly #args: unknown[]
+
+  constructor (args: unknown[]) {
+    this.#args = args
+    const seen = new Set<unknown>(args)
+    for (const value of seen) {
+      if (typeof value !== 'object' || value === null) continue
+      if (isSignal(value)) this.#replaceable.add(value)
+      else if (kindOf(value) !== 'instance') for (const part of Object.values(value)) seen.add(part)
+      else this.#fixed.push(...signalsOf([value, Reflect.get(value, 'signal')]))
+    }
+  }
+
+  /** A copy of the arguments, with another signal in place of each. */
+  replacedWith (signal: (source: AbortSignal) => AbortSignal | undefined): unknown[] {
+    return copyOf(this.#args, new Map(Array.from(this.#replaceable, source => [source, signal(source)])))
+  }
+
+  withoutAny (): unknown[] {
+    return this.#replaceable.size === 0 ? this.#args : this.replacedWith(() => undefined)
+  }
+
+  /** @param unshare - called if an abort may have changed the outcome */
+  async watch<V> (run: (args: unknown[]) => Promise<V>, unshare: () => void): Promise<V> {
+    const watched: WatchedSignal[] = []
+    let isChanged = true
+    try {
+      for (const signal of signalsOf(this.#args)) signal.throwIfAborted()
+      const value = await run(this.#replaceable.size === 0 ? this.#args : this.replacedWith(source => {
+        const each = new WatchedSignal(source)
+        watched.push(each)
+        return each.signal
+      }))
+      isChanged = watched.some(({ hasBeenNoticed }) => hasBeenNoticed) || this.#fixed.some(({ aborted }) => aborted)
+      return value
+    } finally {
+      for (const { stop } of watched) stop()
+      if (isChanged && [...this.#replaceable, ...this.#fixed].some(({ aborted }) => aborted)) unshare()
+    }
+  }
+}
