@@ -237,7 +237,7 @@ export class GroupHandle<V> implements Group<V> {
     const group = this.#group
     const isVerified = group.settings.verify > 0 && this.#isVerified()
     const begunAt = group.clock.now()
-    const cached = group.reader.lookUp(key, begunAt, currentDependencies())
+    const cached = group.reader.lookUp(key, begunAt, currentDependencies(), true)
     const isDone = cached !== MISS && !isVerified &&
       (group.memory.hit !== 'stale' || group.gets.joinable(key, 'renew') !== undefined)
     if (isDone && report === undefined) return cached

@@ -81,7 +81,8 @@ export function getUnshared<V> (
     group.checkOpen()
     const dependencies = currentDependencies()
     const cached = cachedValues === 'none' ? undefined : await findCached(group, key)
-    if (cached !== undefined && (cachedValues === 'all' || cached.tags.length === 0)) {
+    const isWhole = cached !== undefined && !group.encoder.lacksClass(cached.bytes)
+    if (isWhole && (cachedValues === 'all' || cached.tags.length === 0)) {
       noteRead(group.reads, dependencies, cached)
       return decodeResult(group, key, cached)
     }

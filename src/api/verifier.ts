@@ -5,6 +5,7 @@ import { isMap, isNativeError } from 'node:util/types'
 import { LoadError, isAnswer } from '../base/errors.js'
 import { recording } from '../group/tags/dependencies.js'
 import { ageOf } from '../group/gets/locate.js'
+import { namesClasses } from '../store/codec/index.js'
 import { pause, untilNextRound } from '../util/clock.js'
 import { Concurrency } from '../util/concurrency.js'
 import { firstDifference } from '../util/first-difference.js'
@@ -115,7 +116,7 @@ async function compareWithSource<V> (
     throw cause
   }
   // the new value passes through the codec too, which may change it
-  const bytes = encoder.encode(key, value)
+  const bytes = encoder.encode(key, value, namesClasses(cached))
   if (Buffer.compare(bytes, cached) === 0) return undefined
   return firstDifference(codec.decode(new Uint8Array(cached)), codec.decode(bytes))
 }

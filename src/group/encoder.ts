@@ -1,6 +1,8 @@
 // Encodes values, with errors that name the key, and decides whether this member can read the bytes of other members.
 
-import { AnyCodec, encodeWith, formatOf, isFresh, adviceFor, SizeBudget } from '../store/codec/index.js'
+import {
+  AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, adviceFor, SizeBudget
+} from '../store/codec/index.js'
 import { CodecError, ValueTooLargeError, show, type KeyErrorInit } from '../base/errors.js'
 import { warnOnce } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'
@@ -34,12 +36,15 @@ export class Encoder<V> {
     return this.format === before && !isYetToLearn
   }
 
-  /** @throws CodecError | ValueTooLargeError */
-  encode (key: string, value: V): Uint8Array {
+  /**
+   * @param learns - the value is a result of this process, whose unlisted instances keep their classes
+   * @throws CodecError | ValueTooLargeError
+   */
+  encode (key: string, value: V, learns = false): Uint8Array {
     const { codec, maxValueBytes: limit } = this.settings
     const budget = new SizeBudget(limit)
     try {
-      const encoded: unknown = encodeWith(codec, value, this.warn, budget)
+      const encoded: unknown = encodeWith(codec, value, this.warn, budget, learns)
       if (!(encoded instanceof Uint8Array)) {
         throw new TypeError(`the codec returned ${show(encoded)} instead of a Uint8Array`)
       }
@@ -66,6 +71,11 @@ export class Encoder<V> {
 
   private subject (key: string): KeyErrorInit {
     return { group: this.group, key, isPrivate: this.settings.privateKeys }
+  }
+
+  /** Whether a value has instances of a class that this group has not learned. They decode to plain objects. */
+  lacksClass (bytes: Uint8Array): boolean {
+    return namesClasses(bytes) && learnedBy(this.codec)?.lacks(bytes) === true
   }
 
   /** Whether another member's format is this group's. A store adopts the first format that it expects. */

@@ -2,7 +2,7 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import {
-  bytes, classesOption, formatOf, json, markAs, messagePack, messagePackWith, type Classes
+  bytes, classesOption, formatOf, json, markAs, messagePack, messagePackWith, onlyReads, type Classes
 } from '../store/codec/index.js'
 import {
   DEFAULT_FORMAT,
@@ -178,7 +178,8 @@ function codecOption<V> (codec: GroupOptions<V>['codec'], classes: Classes): Cod
   if (typeof codec === 'function') return wrapped(messagePackWith(classes), codec)
   // a codec may have further properties of its own
   const known = optionsObject<Codec<V>>('codec', codec, Object.keys(codec ?? {}) as Array<keyof Codec<V>>)
-  if (classes.size > 0) {
+  // each group learns classes for itself
+  if (classes.size > 0 || (formatOf(known) === DEFAULT_FORMAT && onlyReads(known))) {
     const expected = 'the default codec, which the option classes needs, or a function that wraps it'
     if (formatOf(known) !== DEFAULT_FORMAT) refuse('codec', expected, codec)
     return messagePackWith(classes)

@@ -20,6 +20,8 @@ export class DecodedValue<V> {
   readonly cost: number
   /** {@link NodeMemory.time} of the last read but the first. */
   readAt = -Infinity
+  /** Some of its instances are plain objects, because their class is not known here. */
+  lacksClass = false
   /** Where the table keeps it. */
   key = ''
   slot = 0

@@ -1,7 +1,7 @@
 // Decodes the values of one group, and decides which decoded values are kept with their entries.
 
 import { MAX_PACKED_BYTES } from '../util/constants.js'
-import { formatOf, onlyReads } from './codec/index.js'
+import { formatOf, learnedBy, onlyReads, type LearnedClasses } from './codec/index.js'
 import { DecodedValue, type Clone } from './decoded-value.js'
 import { HEAP_FACTOR } from './heap-size.js'
 import type { Codec } from '../base/types/group.js'
@@ -31,12 +31,15 @@ const MAX_KEPT_AT_FIRST = 65_536
 const NEVER_KEPT = 255
 
 export class ValueDecoder<V> {
+  /** Whether the value of the last {@link read} has instances of a class that is not known here. */
+  lacksClass = false
   private readonly codec: Codec<V>
   private readonly given: Clone | undefined
   private readonly eviction: Eviction<V>
   private readonly table: EntryTable<V>
   private readonly node: NodeMemory
-  private readonly isData: IsData = () => false
+  private readonly learned: LearnedClasses | undefined
+  private readonly isData: IsData
 
   /** Drops the values that were decoded with other settings. */
   constructor (codec: Codec<V>, clone: Clone | undefined, eviction: Eviction<V>, node: NodeMemory) {
@@ -45,6 +48,13 @@ export class ValueDecoder<V> {
     this.eviction = eviction
     this.table = eviction.table
     this.node = node
+    this.learned = learnedBy(codec)
+    this.isData = this.learned?.has ?? (() => false)
+    if (this.learned !== undefined) this.learned.onChange = () => { this.dropAll() }
+    this.dropAll()
+  }
+
+  private dropAll (): void {
     for (const { slot } of [...this.table.kept]) this.table.dropDecoded(slot)
   }
 
@@ -77,6 +87,7 @@ export class ValueDecoder<V> {
     const kept = table.decoded[slot]
     if (kept === undefined || kept.isDetached) return this.decodeAndKeep(key, slot, usedAt)
     kept.readAt = this.node.time
+    this.lacksClass = kept.lacksClass
     return kept.read()
   }
 
@@ -98,12 +109,14 @@ export class ValueDecoder<V> {
       }
       throw err
     }
+    this.lacksClass = this.learned?.lacks(bytes) === true
     // the user's codec may have used the cache
     const isUnchanged = table.slotOf(id) === slot && table.decoded[slot] === undefined
     const reads = isUnchanged ? this.countRead(slot, usedAt) : NEVER_KEPT
     const isCopied = clone === true && typeof value === 'object' && value !== null
     if (isCopied && (reads < COPIED_READS || reads === NEVER_KEPT)) return value
     const decoded = new DecodedValue(value, clone, this.isData, bytes, (table.keyForm[slot] as number) >>> 1)
+    decoded.lacksClass = this.lacksClass
     if (reads === NEVER_KEPT) return decoded.read()
     if (decoded.cost === Infinity) table.reads[slot] = NEVER_KEPT
     else if (this.makeRoomFor(decoded, slot, reads)) table.keepDecoded(slot, key, decoded)

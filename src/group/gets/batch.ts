@@ -49,7 +49,7 @@ export interface GetReport {
 export function getOne<V> (reader: GroupReader<V>, key: string, options?: WaitOptions, report?: GetReport): Promise<V> {
   const { group } = reader
   const now = group.clock.now()
-  const value = reader.lookUp(key, now, currentDependencies())
+  const value = reader.lookUp(key, now, currentDependencies(), group.isReadThrough)
   if (value === MISS) return new Batch(reader, [key], 'value', report).run(options, now) as Promise<V>
   if (report !== undefined) reportHit(report, group)
   return Promise.resolve(value)
@@ -166,6 +166,7 @@ export class Batch<V> {
 
   /** Begins as many keys as the window allows, and at most MAX_BATCH_KEYS in one round of the event loop. */
   private begin (now: number): void {
+    const { isReadThrough } = this.group
     const missing: number[] = []
     this.isBeginning = true
     for (let left = MAX_BATCH_KEYS; left > 0 && this.underWay < this.window && !this.isOver; left--) {
@@ -174,7 +175,7 @@ export class Batch<V> {
       try {
         const key = this.keys[index]
         checkKey(key, this.group)
-        const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, this.dependencies)
+        const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, this.dependencies, isReadThrough)
         if (value === MISS) {
           missing.push(index)
           this.underWay++
@@ -263,6 +264,7 @@ export class Batch<V> {
   }
 
   private settle (index: number, result: FlightResult | undefined, err?: unknown): void {
+    const mayLearn = this.waits[index]?.flight.kind !== 'learn'
     this.waits[index] = undefined
     this.underWay--
     if (this.isOver) return
@@ -276,6 +278,7 @@ export class Batch<V> {
       return
     }
     if (result === undefined && err instanceof Unshared) ({ result, err } = err)
+    if (result !== undefined && mayLearn && this.learnsClassOf(index, result)) return
     if (result !== undefined) {
       if (this.window < MAX_BATCH_KEYS) this.window++
       noteRead(this.group.reads, this.dependencies, result)
@@ -304,6 +307,20 @@ export class Batch<V> {
     if (this.underWay <= (this.next < this.keys.length || this.refused.length > 0 ? this.window / 2 : 0)) {
       this.goOn()
     }
+  }
+
+  /** Waits again if a result has a class that this process can learn by making it. @returns whether it does */
+  private learnsClassOf (index: number, result: FlightResult): boolean {
+    const { group, maker, load } = this
+    if (!group.encoder.lacksClass(result.bytes)) return false
+    const candidate = maker?.make === undefined ? undefined : this.candidate(maker)
+    if (candidate === undefined && !group.isReadThrough) return false
+    const offer = new MakeOffer(candidate?.maker ?? {}, 'make', candidate)
+    const flight = this.reader.learner.start(this.keys[index] as string, result, offer, load !== undefined)
+    const wait = this.waits[index] = flight.join((learned, err) => { this.settle(index, learned, err) })
+    this.underWay++
+    if (load !== undefined) group.cycles.follow(load, wait)
+    return true
   }
 
   /** Decides whether a caller with a maker needs another flight, and sets its purpose. */

@@ -18,6 +18,7 @@ import { rightAfter } from '../../util/clock.js'
 import { DEFAULT_HEDGE, MAX_ASKED, MAX_BATCH_KEYS, VERDICTS_WITHIN } from '../../util/constants.js'
 import { MAX_COPY_TTL } from '../../util/time-windows.js'
 import { noteRead, type Dependencies } from '../tags/dependencies.js'
+import { ClassLearner } from './class-learner.js'
 import { isGone, nextAttempt, withoutLoader, type GetAttempt } from './failover.js'
 import { NOTHING, type OnResult } from '../flights.js'
 import { Gathering } from '../turns/gathering.js'
@@ -44,6 +45,7 @@ const SLOW_CLOCK = 0.999
 
 export class GroupReader<V> implements ReadHandler<V> {
   readonly group: GroupState<V>
+  readonly learner: ClassLearner<V>
   private readonly loads: Loads<V>
   private readonly makers: Makers<V>
   /** The gathering of this tick, if there is one. */
@@ -58,14 +60,16 @@ export class GroupReader<V> implements ReadHandler<V> {
     this.group = group
     this.loads = loads
     this.makers = new Makers(group, loads.loader)
+    this.learner = new ClassLearner(group, this.makers)
   }
 
   /**
    * Counts a get of a valid key, and looks it up in memory.
    * @param dependencies - those of the load that makes the get
+   * @param canMake - the caller can make the value, so it takes none whose class this process has yet to learn
    * @throws NotStartedError | CodecError
    */
-  lookUp (key: string, now: number, dependencies: Dependencies | undefined): V | typeof MISS {
+  lookUp (key: string, now: number, dependencies: Dependencies | undefined, canMake = false): V | typeof MISS {
     const { group } = this
     const { memory, counts, reads, host: { usage } } = group
     group.checkOpen()
@@ -80,9 +84,9 @@ export class GroupReader<V> implements ReadHandler<V> {
     } catch (cause) {
       throw new CodecError({ action: 'decode', ...group.subject(key), cause })
     }
-    if (value === MISS) {
+    if (value === MISS || (memory.hitLacksClass && canMake)) {
       dependencies?.read(reads)
-      return value
+      return MISS
     }
     if (memory.hit === 'copy') counts.hotHits++
     else counts.mainHits++

@@ -4,6 +4,7 @@ import { MISS } from '../../store/group-store.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
 import { unstoredValue } from './own-writes.js'
 import { decodeResult } from '../decode-result.js'
+import type { Entry } from '../../store/types.js'
 import type { GroupState } from '../group-state.js'
 
 /** See {@link Group.peek}. */
@@ -21,10 +22,15 @@ export function peek<V> (group: GroupState<V>, key: string): V | undefined {
   const value = memory.peekDecoded(key, now)
   if (value !== MISS) return value
   const entry = memory.peek(key, now, 'servable')
-  if (entry !== undefined) return decodeResult(group, key, entry)
+  if (entry !== undefined) return decodeWhole(group, key, entry)
   // a replica counts while the owner cannot have finished a removal without this member
   const replica = memory.peek(key, now, 'replica')
   const { lease } = replica ?? {}
   const isValid = lease !== undefined && now < lease.notifiedUntil && lease.peer === group.ring.owner(key)
-  return replica !== undefined && isValid ? decodeResult(group, key, replica) : undefined
+  return replica !== undefined && isValid ? decodeWhole(group, key, replica) : undefined
+}
+
+/** A process that can make a value never hands it out without its classes. */
+function decodeWhole<V> (group: GroupState<V>, key: string, entry: Entry): V | undefined {
+  return group.hasLoader && group.encoder.lacksClass(entry.bytes) ? undefined : decodeResult(group, key, entry)
 }

@@ -87,6 +87,8 @@ export class Loader<V> {
         // a value that was built from a stale one has to be built again, even if its own data in the database is
         // unchanged
         if (entry === undefined || entry.tags[0] === BRIEF_TAG) return make(context)
+        // the loader may return the previous value, which would then lose its classes for everybody
+        if (group.encoder.lacksClass(entry.bytes)) return make(context)
         const previous = {
           age: entry.age,
           get value () {

@@ -9,9 +9,13 @@ import { measureJson } from './json-size.js'
 import { SizeBudget } from './size-budget.js'
 import type { Codec } from '../../base/types/group.js'
 import type { ReportLoss } from './kinds.js'
+import type { LearnedClasses } from './learned-classes.js'
 
-/** Like `encode`, but reports how instances of classes were converted, and throws once the budget is exceeded. */
-type Encode<V> = (value: V, report: ReportLoss, budget: SizeBudget) => Uint8Array
+/**
+ * Like `encode`, but reports how instances of classes were converted, and throws once the budget is exceeded.
+ * @param learns - unlisted instances keep their classes, if the codec can do that
+ */
+type Encode<V> = (value: V, report: ReportLoss, budget: SizeBudget, learns?: boolean) => Uint8Array
 type Decode<V> = (bytes: Uint8Array) => V
 
 interface Traits {
@@ -20,6 +24,7 @@ interface Traits {
   readonly encode: Encode<never>
   /** The `decode` function, if its values share no memory with the encoded bytes. */
   readonly copyingDecode: unknown
+  readonly learned: LearnedClasses | undefined
 }
 
 /** Keyed by the `encode` function, so a codec whose `encode` was replaced no longer counts as built in. */
@@ -31,16 +36,19 @@ interface Functions { readonly encode: object, readonly decode: object }
 const traitsOf = (codec: Functions): Traits | undefined => known.get(codec.encode)
 
 /** Makes a built-in codec. It encodes each value into fresh memory, which saves a copy that takes as long again. */
-export function builtIn<V> (format: string, { encode, decode }: { encode: Encode<V>, decode: Decode<V> }): Codec<V> {
+export function builtIn<V> (
+  format: string, { encode, decode, learned }: { encode: Encode<V>, decode: Decode<V>, learned?: LearnedClasses }
+): Codec<V> {
   const codec = { encode: (value: V) => encode(value, () => {}, new SizeBudget()), decode }
-  known.set(codec.encode, { format, encode, copyingDecode: format === 'bytes' ? undefined : decode })
+  known.set(codec.encode, { format, encode, copyingDecode: format === 'bytes' ? undefined : decode, learned })
   return codec
 }
 
 /** Gives `copy`, which has the methods of `codec`, the same traits. @returns `copy` */
 export function markAs<C extends Functions> (codec: Functions, copy: C): C {
   const traits = traitsOf(codec)
-  if (traits !== undefined) known.set(copy.encode, { ...traits, copyingDecode: onlyReads(codec) && copy.decode })
+  if (traits === undefined) return copy
+  known.set(copy.encode, { ...traits, copyingDecode: onlyReads(codec) && copy.decode, learned: undefined })
   return copy
 }
 
@@ -57,9 +65,17 @@ export function formatOf<V> (codec: Codec<V>): string {
   return traitsOf(codec)?.format ?? codec.format ?? ''
 }
 
-export function encodeWith<V> (codec: Codec<V>, value: V, report: ReportLoss, budget: SizeBudget): Uint8Array {
-  const encode = traitsOf(codec)?.encode as Encode<V> | undefined
-  return encode === undefined ? codec.encode(value) : encode(value, report, budget)
+/** The classes that a codec has learned; undefined = it learns none. */
+export function learnedBy (codec: Functions): LearnedClasses | undefined {
+  return traitsOf(codec)?.learned
+}
+
+export function encodeWith<V> (
+  codec: Codec<V>, value: V, report: ReportLoss, budget: SizeBudget, learns: boolean
+): Uint8Array {
+  const traits = traitsOf(codec)
+  if (traits === undefined) return codec.encode(value)
+  return (traits.encode as Encode<V>)(value, report, budget, learns && traits.learned !== undefined)
 }
 
 /** Whether the encoded bytes fill their buffer, and nobody else holds it. */

@@ -6,11 +6,13 @@ export { messagePack } from './message-pack.js'
 /** @internal */
 export { AnyCodec } from './any-codec.js'
 /** @internal */
-export { encodeWith, formatOf, isFresh, markAs, onlyReads } from './built-in.js'
+export { encodeWith, formatOf, isFresh, learnedBy, markAs, onlyReads } from './built-in.js'
 /** @internal */
 export { unpackExactly } from './byte-order-mark.js'
 /** @internal */
 export { adviceFor, classesOption, type Classes } from './classes.js'
+/** @internal */
+export { namesClasses, type LearnedClasses } from './learned-classes.js'
 /** @internal */
 export { messagePackWith } from './message-pack.js'
 /** @internal */

@@ -1,7 +1,8 @@
 // The kinds of values that MessagePack has no form for. Each travels as an array that begins with the byte 0xc1, which
 // MessagePack never uses, and the name of its kind. So a reader that does not know this scheme refuses the value
 // instead of misreading it. docs/internals/protocol.md lists them. Whatever structuredClone keeps is kept. An instance
-// of a class that is not listed (classes.ts) becomes the result of its toJSON, or else its data.
+// of a class that is neither listed (classes.ts) nor learned (learned-classes.ts) becomes the result of its toJSON, or
+// else its data.
 
 // eslint-disable-next-line @typescript-eslint/triple-slash-reference -- ambient declarations cannot be imported
 /// <reference path="./msgpackr.d.ts" />
@@ -14,6 +15,7 @@ import {
 import { bufferOf } from '../../util/bytes.js'
 import { isModel } from './mongoose.js'
 import { MAX_DEPTH, VIEWS, WHOLE, isPlainList, isPlainText, minBytes } from './plain.js'
+import type { ClassTable, LearnedClasses } from './learned-classes.js'
 import type { SizeBudget } from './size-budget.js'
 
 /** Receives a note on how an instance of a class was converted. */
@@ -45,19 +47,21 @@ addExtension({
 /**
  * Converts a value into a form that MessagePack can write.
  * @param roundTrip - without it, listed instances are assumed to survive
+ * @param table - without it, no class is learned
  * @throws TypeError that names a part that holds no data, and where it is
  * @throws RangeError as soon as the budget is exceeded
  */
 export function toPlain (
-  value: unknown, classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip?: RoundTrip
+  value: unknown, classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip?: RoundTrip, table?: ClassTable
 ): unknown {
   budget.bytes = 0
-  return new Writer(classes, budget, report, roundTrip).write(value)
+  const written = new Writer(classes, budget, report, roundTrip, table).write(value)
+  return table === undefined ? written : table.around(written)
 }
 
 /** Undoes {@link toPlain}, in place where it can. @throws TypeError for input that no honest member sends */
-export function fromPlain (value: unknown, classes: Classes): unknown {
-  return new Reader(classes).read(value)
+export function fromPlain (value: unknown, classes: Classes, learned: LearnedClasses): unknown {
+  return new Reader(classes, learned).read(value)
 }
 
 /** From this depth on, the writer checks whether it visits the same objects over and over. */
@@ -70,6 +74,7 @@ class Writer {
   private readonly classes: Classes
   private readonly budget: SizeBudget
   private readonly report: ReportLoss
+  private readonly table: ClassTable | undefined
   /** Unset inside an instance that has survived its round trip. */
   private roundTrip: RoundTrip | undefined
   private circularReferences = 0
@@ -86,7 +91,8 @@ class Writer {
    */
   private instances = 0
 
-  constructor (classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip: RoundTrip | undefined) {
+  constructor (classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip?: RoundTrip, table?: ClassTable) {
+    this.table = table
     this.roundTrip = roundTrip
     this.classes = classes
     this.budget = budget
@@ -291,12 +297,14 @@ class Writer {
   }
 
   private instance (value: object): unknown {
-    const whyNot = this.isListed(value) && Object.keys(value).length > 0 ? undefined : noData(value)
+    const isListed = this.isListed(value)
+    const index = isListed || 'toJSON' in value ? undefined : this.table?.indexOf(value)
+    const whyNot = isListed && Object.keys(value).length > 0 ? undefined : noData(value, index !== undefined)
     if (whyNot !== undefined) throw this.refusal(`is an instance of ${classOf(value)}, ${whyNot}`)
-    this.note(value, 'its data as a plain object')
+    if (index === undefined) this.note(value, 'its data as a plain object')
     this.instances++
     try {
-      return this.named(value)
+      return index === undefined ? this.named(value) : [C1, 'of', index, this.named(value)]
     } finally {
       this.instances--
     }
@@ -339,8 +347,11 @@ function classOf (value: object): string {
   return (typeof constructor === 'function' && nameOf(constructor as ListedClass)) || 'a class'
 }
 
-/** Why an instance of a class holds nothing that could be cached, and what to do; undefined = it holds data. */
-function noData (value: object): string | undefined {
+/**
+ * Why an instance of a class holds nothing that could be cached, and what to do; undefined = it holds data.
+ * @param keepsMethods - it gets its prototype back
+ */
+function noData (value: object, keepsMethods: boolean): string | undefined {
   const has = (...names: string[]): boolean =>
     names.every(name => typeof (value as Record<string, unknown>)[name] === 'function')
   if (has('then')) return 'which is a promise: await it'
@@ -350,11 +361,12 @@ function noData (value: object): string | undefined {
   if (has('on', 'emit') || has('addEventListener') || has('getReader') || has('getWriter')) {
     return `which is an active object, not data: ${ADVICE}`
   }
-  if (has('next')) return 'which can be read only once: return `[...value]`'
+  const isIterable = Symbol.iterator in value || Symbol.asyncIterator in value
+  if (has('next') && (isIterable || !keepsMethods)) return 'which can be read only once: return `[...value]`'
   if (types.isWeakMap(value) || types.isWeakSet(value) || value instanceof WeakRef || types.isExternal(value)) {
     return `which holds no data that could be read: ${ADVICE}`
   }
-  if (Object.keys(value).length > 0) return undefined
+  if (Object.keys(value).length > 0 || (keepsMethods && !isIterable)) return undefined
   for (
     let prototype = Object.getPrototypeOf(value) as object;
     Object.getPrototypeOf(prototype) !== null;
@@ -372,9 +384,13 @@ class Reader {
   /** The decoded ancestors of the value that is being read, for circular references. */
   private readonly ancestors: object[] = []
   private readonly classes: Classes
+  private readonly learned: LearnedClasses
+  /** Those of the value's table of classes; undefined = the class is not known here. */
+  private prototypes: Array<object | undefined> = []
 
-  constructor (classes: Classes) {
+  constructor (classes: Classes, learned: LearnedClasses) {
     this.classes = classes
+    this.learned = learned
   }
 
   read (value: unknown): unknown {
@@ -434,12 +450,25 @@ class Reader {
         return withClass(this.class(first), this.read(second))
       case 'state':
         return rebuild(this.class(first), parts.slice(1).map(part => this.read(part)))
+      case 'classes':
+        if (!Array.isArray(first) || this.ancestors.length > 0) break
+        this.prototypes = first.map(id => this.learned.prototypeOf(this.text(id)))
+        return this.read(second)
+      case 'of':
+        return this.instance(first, this.read(second))
       case 'around': {
         const around = typeof first === 'number' ? this.ancestors[first] : undefined
         if (around !== undefined) return around
       }
     }
     throw foreign()
+  }
+
+  private instance (index: unknown, data: unknown): unknown {
+    const isValid = typeof index === 'number' && index in this.prototypes && typeof data === 'object' && data !== null
+    if (!isValid || Object.getPrototypeOf(data) !== Object.prototype) throw foreign()
+    const prototype = this.prototypes[index]
+    return prototype === undefined ? data : Object.setPrototypeOf(data, prototype)
   }
 
   private class (name: unknown): ListedClass {

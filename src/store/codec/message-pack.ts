@@ -5,7 +5,9 @@ import { hash32 } from '../../ring/hash-ring.js'
 import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { builtIn } from './built-in.js'
 import { fromPlain, toPlain, type ReportLoss, type RoundTrip } from './kinds.js'
+import { ClassTable, LearnedClasses } from './learned-classes.js'
 import { isPlain, isPlainlyRead } from './plain.js'
+import { RecordShapes } from './record-shapes.js'
 import { SizeBudget } from './size-budget.js'
 import { signatureOf, type Classes } from './classes.js'
 import type { Codec } from '../../base/types/group.js'
@@ -16,11 +18,11 @@ const MAX_KEPT_BUFFER = 64 * 1024
 /**
  * The default codec, which stores values as MessagePack. What `structuredClone` keeps comes back as it went in: plain
  * data, BigInts, Dates, Maps, Sets, Errors, regular expressions, typed arrays, circular references; Buffers and URLs as
- * well. An instance of a class comes back as the result of its `toJSON`, or else as a plain object with its data.
+ * well. An instance of a class comes back as the result of its `toJSON`. One without `toJSON` keeps its class if a
+ * group's loader or function has returned it, and is otherwise a plain object with its data.
  * Anything that holds no data, like a function or a socket, fails with a CodecError that says where it is.
  *
- * @privateRemarks Records are off: they would make a value depend on the ones before it. So are msgpackr's references:
- * a few hostile bytes could make a value that takes ages to walk.
+ * @privateRemarks msgpackr's references are off: a few hostile bytes could make a value that takes ages to walk.
  * @see docs/values.md
  * @example
  * import { messagePack } from 'groupcache'
@@ -38,19 +40,23 @@ export function messagePack<V> (): Codec<V> {
 export function messagePackWith<V> (classes: Classes): Codec<V> {
   const format = classes.size === 0 ? DEFAULT_FORMAT : `classes ${hash32(signatureOf(classes))}`
   // with copyBuffers, and no extension of ours, a value shares no memory with its bytes
-  const options = { useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
+  const options = { mapsAsObjects: true, moreTypes: true, structuredClone: false, copyBuffers: true, useToJSON: false }
   const unpackr = new Unpackr(options)
+  const learned = new LearnedClasses()
+  const shapes = new RecordShapes()
   // a process that only reads needs no encoder
   let packr: Packr | undefined
-  const encode = (value: V, report: ReportLoss, budget: SizeBudget): Uint8Array => {
+  const encode = (value: V, report: ReportLoss, budget: SizeBudget, learns = false): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
-    return pack(isPlain(value, budget) ? value : toPlain(value, classes, budget, report, roundTripWithin(budget)))
+    if (isPlain(value, budget)) return pack(value)
+    const table = learns ? new ClassTable(learned) : undefined
+    return pack(toPlain(value, classes, budget, report, roundTripWithin(budget), table))
   }
   const roundTripWithin = ({ limit }: SizeBudget): RoundTrip =>
     (part, report) => decode(pack(toPlain(part, classes, new SizeBudget(limit), report)))
   const pack = (plain: unknown): Uint8Array => {
-    packr ??= new Packr(options)
+    packr ??= new Packr({ ...options, useRecords: shapes.isRecord })
     // copy the result, since the next value overwrites packr's buffer. Without that mode packr would return views of
     // buffers that each hold a few values, and that live as long as the last of them
     let encoded: Uint8Array
@@ -59,17 +65,19 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
     } catch {
       // an object has more than 65,535 properties. This mode is not the default, because counting properties first
       // takes a third longer
-      encoded = new Uint8Array(new Packr({ ...options, variableMapSize: true }).pack(plain))
+      encoded = new Uint8Array(new Packr({ ...options, useRecords: false, variableMapSize: true }).pack(plain))
     }
+    // packr keeps a tree of the names of all records that it has written
+    if (shapes.reset()) packr.clearSharedData()
     // packr's buffer grew for this value, and would never shrink
     if (encoded.byteLength > MAX_KEPT_BUFFER) packr.useBuffer(Buffer.allocUnsafeSlow(FIRST_BUFFER))
     return encoded
   }
   const decode = (bytes: Uint8Array): V => {
     const value = unpack(unpackr, bytes)
-    return (isPlainlyRead(value) ? value : fromPlain(value, classes)) as V
+    return (isPlainlyRead(value) ? value : fromPlain(value, classes, learned)) as V
   }
-  return builtIn(format, { encode, decode })
+  return builtIn(format, { encode, decode, learned })
 }
 
 /**

@@ -12,7 +12,7 @@ import { thrownBy } from '../../../support/thrown.js'
 
 const codec = messagePack<unknown>()
 const again = (value: unknown): unknown => codec.decode(codec.encode(value))
-/** MessagePack without this project's extensions. */
+/** MessagePack as release 0.7 reads and writes it, without this project's extensions. */
 const bare = new Packr({ useRecords: false, moreTypes: true, structuredClone: false, copyBuffers: true })
 
 /** Without a byte order mark at its start, which msgpackr drops where it reads: such a text has a form of its own. */
@@ -47,16 +47,29 @@ const plain = fc.letrec(tie => ({
 class User { name = 'x' }
 
 describe('messagePack()', () => {
-  it('writes plain data as msgpackr does, to the byte, and gives it back as it was', () => {
-    fc.assert(fc.property(plain, value => {
+  it('gives plain data back as it was, and exchanges it with release 0.7', () => {
+    fc.assert(fc.property(plain, part => {
+      const value = [part, 64, part, 127, part]
       const encoded = codec.encode(value)
-      // the byte of 48 to 57 alone is a digit in JSON
-      if (!(typeof value === 'number' && value >= 48 && value <= 57)) {
-        assert.deepEqual(Buffer.from(encoded), Buffer.from(bare.pack(value)))
-      }
+      assert.deepEqual(codec.decode(bare.pack(value)), value)
       assert.deepEqual(codec.decode(encoded), value)
       assert.deepEqual(bare.unpack(Buffer.from(encoded)), value)
     }), { numRuns: 1_000 })
+  })
+
+  it('names the properties of a list of rows once, whatever it has encoded before', () => {
+    const rows = Array.from({ length: 50 }, (_, id) =>
+      ({ id, seller: { displayName: 'ada' }, ...id % 2 === 0 && { sold: 1 } }))
+    const encoded = codec.encode(rows)
+    expect(encoded.length).to.be.below(bare.pack(rows).length / 3)
+    assert.deepEqual([codec.encode(rows), messagePack().decode(encoded)], [encoded, rows])
+  })
+
+  it('writes no records for objects whose names are data', () => {
+    for (const nameOf of [(i: number) => i % 3, (i: number) => `id ${i}`]) {
+      const carts = Array.from({ length: 100 }, (_, i) => ({ [nameOf(i)]: 1 }))
+      assert.deepEqual(Buffer.from(codec.encode(carts)), Buffer.from(bare.pack(carts)))
+    }
   })
 
   const circular: { list: unknown[], self?: unknown } = { list: [1] }

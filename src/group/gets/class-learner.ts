@@ -1,0 +1,95 @@
+// Serves a caller whose cached value has an instance of a class that this process has not seen, if the caller can make
+// the value. The function or loader then runs here, without a turn, and the codec learns the class from its result.
+//
+//   the class is known now ──► the cached value, like everybody else
+//   it is still unknown ─────► the own result: another build made the cached one. It replaces the entry in this member
+//   the run has failed ──────► the cached value, with plain objects in place of those instances
+
+import { show } from '../../base/errors.js'
+import { within } from '../../util/clock.js'
+import { DEFAULT_HEDGE } from '../../util/constants.js'
+import { warnOnce } from '../../util/warnings.js'
+import { NO_TURN, Unshared, type Makers } from '../turns/makers.js'
+import { GetFlight } from './get-flight.js'
+import type { Entry } from '../../store/types.js'
+import type { FlightResult } from '../flights.js'
+import type { GroupState } from '../group-state.js'
+import type { MakeOffer } from '../turns/offer.js'
+
+export class ClassLearner<V> {
+  private readonly group: GroupState<V>
+  private readonly makers: Makers<V>
+  /** The run that other callers wait for, because it will probably bring their classes too. */
+  private first: Promise<unknown> | undefined = undefined
+
+  constructor (group: GroupState<V>, makers: Makers<V>) {
+    this.group = group
+    this.makers = makers
+  }
+
+  /**
+   * Starts a flight that ends with the result to use in place of `cached`.
+   * @param isNested - the caller is a load, perhaps the very run that it would wait for
+   */
+  start (key: string, cached: FlightResult, offer: MakeOffer, isNested: boolean): GetFlight {
+    // it was decoded without the class
+    cached.decoded = undefined
+    const flight = new GetFlight(this.group.gets, key, 'learn')
+    flight.offer = offer
+    // it exists before any wait, so that the callers of one key share the run that the first of them starts
+    const get = new GetFlight(this.group.gets, key, 'learn')
+    get.isCounted = false
+    get.offer = offer
+    flight.whenAborted(reason => { get.abort(reason) })
+    this.choose(flight, get, cached, isNested).then(result => {
+      get.settle(result)
+      flight.settle(result)
+    }, (err: unknown) => { flight.abort(err as Error) })
+    return flight
+  }
+
+  private async choose (
+    flight: GetFlight, get: GetFlight, cached: FlightResult, isNested: boolean
+  ): Promise<FlightResult> {
+    const { name, clock, encoder, memory } = this.group
+    // the wait is limited, because the caller may hold a lock or connection that the other run needs
+    if (this.first !== undefined && !isNested) await within(clock, DEFAULT_HEDGE, this.first, () => {})
+    if (flight.isOver || !encoder.lacksClass(cached.bytes)) return cached
+    const held = memory.peek(flight.key, clock.now(), 'fresh')
+    if (held !== undefined && !encoder.lacksClass(held.bytes)) return held
+    const running = this.run(get)
+    this.first ??= running.then(() => { this.first = undefined })
+    const { made, isShared } = await running
+    if (flight.isOver || !encoder.lacksClass(cached.bytes)) return cached
+    if (made === undefined) {
+      const message = `group ${show(name)}: a cached value has an instance of a class that this process has not seen, ` +
+        'and making the value here has failed: callers get its data as a plain object, without methods and decorators'
+      warnOnce('GROUPCACHE_CLASS_INSTANCE', message, `${name} unseen`)
+      return cached
+    }
+    if (held !== undefined && isShared && flight.mayKeep(made.tags)) this.replace(flight.key, held, made)
+    return made
+  }
+
+  private run (get: GetFlight): Promise<{ made: FlightResult | undefined, isShared: boolean }> {
+    return new Promise(resolve => {
+      get.join((made, err) => {
+        const isOwn = err instanceof Unshared && err.candidate === get.offer?.candidate
+        resolve({ made: isOwn ? err.result : made, isShared: !isOwn })
+      })
+      this.makers.take(get, NO_TURN)
+    })
+  }
+
+  /** The own result takes over the role and the lease of the entry, so every removal of the key reaches it. */
+  private replace (key: string, before: Entry, made: FlightResult): void {
+    const { memory, clock } = this.group
+    const now = clock.now()
+    const entry = memory.describe(key, now, 'fresh')
+    if (entry === undefined || entry.lease !== before.lease || made.ttl <= 0) return
+    const { role, lease, ttl } = entry
+    if (role === 'moving' || role === 'replica') return
+    memory.remove(key)
+    memory.put(key, made, now, role, lease, now + ttl)
+  }
+}

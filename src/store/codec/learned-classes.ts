@@ -1,0 +1,143 @@
+// The classes that a group has seen in the results of its loader or function in this process. Their instances travel
+// as their properties and a reference to their class, and get their prototype back wherever the class is known.
+//
+// A value with such instances begins with the ids of their classes, so that a reader can tell without decoding it
+// whether it knows them all. group/gets/class-learner.ts acts if it does not.
+
+import { C1, Unpackr } from 'msgpackr/pack'
+import { createHash } from 'node:crypto'
+import { types } from 'node:util'
+import { nameOf, type ListedClass } from './classes.js'
+
+/** The first bytes of `[C1, 'classes', ids, value]`. */
+const HEAD = Buffer.from('\x94\xc1\xa7classes', 'latin1')
+/** Takes the place of an id if the instances are to stay plain. */
+const PLAIN = ''
+const MAX_CLASSES = 1_000
+/** State in a WeakMap or in the engine. Unlike a private field, its absence may give a wrong answer and no error. */
+const EXTERNAL_STATE = /\.(?:get|has)\(this\)|\{ \[native code\] \}$/
+
+const unpackr = new Unpackr({ useRecords: false, structuredClone: false })
+/** By prototype; {@link PLAIN} = its class cannot be restored. */
+const ids = new WeakMap<object, string>()
+
+export class LearnedClasses {
+  /** Called when a stored value may decode to other instances than before. */
+  onChange = (): void => {}
+  /** The newest prototype of each id; undefined = several classes of that name and source are in use. */
+  readonly #newest = new Map<string, object | undefined>()
+  readonly #seen = new WeakSet<object>()
+
+  /** Whether a prototype has ever been learned. */
+  readonly has = (prototype: unknown): boolean => this.#seen.has(prototype as object)
+
+  prototypeOf (id: string): object | undefined {
+    return this.#newest.get(id)
+  }
+
+  /** Whether an encoded value has an instance of a class that is not known here. */
+  lacks (encoded: Uint8Array): boolean {
+    return namesClasses(encoded) && idsIn(encoded).some(id => id !== PLAIN && this.#newest.get(id) === undefined)
+  }
+
+  /**
+   * A class replaces an earlier one with the same id, as after a hot reload. If the earlier one is seen again, the id
+   * stands for two classes, and for neither from then on.
+   *
+   * @returns whether the id now stands for this prototype
+   */
+  learn (id: string, prototype: object): boolean {
+    const known = this.#newest.get(id)
+    if (known === prototype) return true
+    if (known === undefined && (this.#newest.has(id) || this.#newest.size === MAX_CLASSES)) return false
+    const isNew = !this.#seen.has(prototype)
+    this.#seen.add(prototype)
+    this.#newest.set(id, isNew ? prototype : undefined)
+    this.onChange()
+    return isNew
+  }
+}
+
+/** The classes of one value that is being encoded. */
+export class ClassTable {
+  readonly #learned: LearnedClasses
+  readonly #ids: string[] = []
+  readonly #prototypes: object[] = []
+
+  constructor (learned: LearnedClasses) {
+    this.#learned = learned
+  }
+
+  /** Learns the class of an instance. @returns its index in the table; undefined = the instance stays plain */
+  indexOf (instance: object): number | undefined {
+    const prototype = Object.getPrototypeOf(instance) as object
+    const id = idOf(prototype)
+    if (id === PLAIN || !isWholeInItsData(instance, prototype)) return undefined
+    const index = this.#ids.indexOf(id)
+    const first = this.#prototypes[index]
+    const isLearned = this.#learned.learn(id, prototype)
+    if (first === undefined) {
+      if (!isLearned) return undefined
+      this.#ids.push(id)
+      return this.#prototypes.push(prototype) - 1
+    }
+    if (first === prototype && isLearned) return index
+    // this value has two classes with one id
+    this.#learned.learn(id, first)
+    this.#ids[index] = PLAIN
+    return undefined
+  }
+
+  /** Puts the table in front of a written value, unless it is empty. */
+  around (written: unknown): unknown {
+    return this.#ids.length === 0 ? written : [C1, 'classes', this.#ids, written]
+  }
+}
+
+/** Whether a value in the default codec's format has instances of learned classes. */
+export function namesClasses (encoded: Uint8Array): boolean {
+  return encoded[0] === HEAD[0] && HEAD.every((byte, i) => encoded[i] === byte)
+}
+
+function idsIn (encoded: Uint8Array): string[] {
+  let found: unknown
+  try {
+    unpackr.unpackMultiple(encoded.subarray(HEAD.length), (first: unknown) => {
+      found = first
+      return false
+    })
+  } catch {
+    // the value is malformed, which decoding it will report
+  }
+  return Array.isArray(found) ? found as string[] : []
+}
+
+/** The name of a class, and a digest of its source and that of its ancestors: minifiers swap names between builds. */
+function idOf (prototype: object): string {
+  let id = ids.get(prototype)
+  if (id !== undefined) return id
+  const sources: string[] = []
+  for (let each = prototype; Object.getPrototypeOf(each) !== null; each = Object.getPrototypeOf(each) as object) {
+    // an old-style subclass may have no `constructor` of its own, so that it cannot be told from its siblings
+    sources.push(each.constructor?.prototype === each ? Function.prototype.toString.call(each.constructor) : '')
+  }
+  if (sources[0] === '' || sources.some(source => EXTERNAL_STATE.test(source))) id = PLAIN
+  else {
+    const digest = createHash('sha256').update(sources.join('\n')).digest('base64url').slice(0, 10)
+    id = `${encodeURIComponent(nameOf(prototype.constructor as ListedClass).toWellFormed())} ${digest}`
+  }
+  ids.set(prototype, id)
+  return id
+}
+
+/** Whether the methods of an instance find all that they need in its enumerable data properties. */
+function isWholeInItsData (instance: object, prototype: object): boolean {
+  const names = Object.keys(instance)
+  if (types.isProxy(instance) || Reflect.ownKeys(instance).length !== names.length) return false
+  // functions are left out, which would uncover the method that one overrides. A bound method does the same as it
+  return names.every(name => {
+    if (!(name in prototype)) return true
+    const part = (instance as Record<string, unknown>)[name]
+    return typeof part !== 'function' || part.name === `bound ${name}`
+  })
+}
