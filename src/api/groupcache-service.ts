@@ -11,7 +11,10 @@ import { resolve } from 'node:path'
 import { inspect } from 'node:util'
 import { thisApplication } from '../cluster/applications.js'
 import { Cluster } from '../node/cluster.js'
-import { finishWrites } from '../node/leave.js'
+import { finishSearch, finishWrites } from '../node/leave.js'
+import { Deployments } from '../discovery/deployment.js'
+import { Isolation } from '../discovery/isolation.js'
+import { Search } from '../discovery/search.js'
 import { Sources } from '../discovery/sources.js'
 import { nextLabel, thisMachine } from '../cluster/machine.js'
 import { Readiness } from '../cluster/readiness.js'
@@ -23,7 +26,7 @@ import { EVERY_GROUP, type Removal } from '../base/removal.js'
 import { NodeMemory } from '../store/node-memory.js'
 import { diskStorage, type SavedValues } from '../transfer/folder/index.js'
 import { valuesOfMember } from '../node/folder.js'
-import { folderKeysOf } from '../transport/secret.js'
+import { folderKeysOf, isProtected } from '../transport/secret.js'
 import { abortReason, untilAborted } from '../util/abort-signal.js'
 import { availableMemory } from '../util/available-memory.js'
 import { setRealTimeout, systemClock, type Timer } from '../util/clock.js'
@@ -37,7 +40,7 @@ import { checkOptions } from './call-options.js'
 import { GroupRegistry } from './group-registry.js'
 import { Lifecycle } from './lifecycle.js'
 import { memoize } from './memoize.js'
-import { settingsOf, type Settings } from './settings.js'
+import { IS_COMMAND, settingsOf, type Settings } from './settings.js'
 import { WriteScopes } from './write-scope.js'
 import { booleanOption, numberOption, objectOption, optionsObject, signalOption } from '../base/validation.js'
 import type { CacheGroup } from '../group/cache-group.js'
@@ -85,6 +88,15 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   readonly #registry: GroupRegistry
   readonly #writes: WriteScopes
   readonly #readiness: Readiness
+  readonly #search = new Search(systemClock, () => { this.#readiness.recheck() })
+  readonly #isolation = new Isolation({
+    clock: systemClock,
+    addresses: () => this.multiaddrs,
+    includesSelf: listed =>
+      this.#cluster.admission.hasDialledSelf || listed.some(address => this.#cluster.whose(address) === 'own'),
+    refusal: () => this.#search.refusal
+  })
+
   readonly #sources: Sources
   #stopBy = -Infinity
   #noOwnersTimer: Timer | undefined
@@ -120,6 +132,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
       settings,
       memory,
       mayJoin,
+      search: this.#search,
+      isolation: this.#isolation,
       maxWriteWait: settings.maxWriteWait,
       application: init.cluster === undefined ? thisApplication() : undefined,
       displayName: this.displayName,
@@ -137,8 +151,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     if (settings.folder !== undefined) this.#folder = this.#openFolder(settings.folder, node.application)
     this.#writes = new WriteScopes(removals => this.#remove(removals), monitor.log.warn)
     this.#registry = new GroupRegistry({ ...node, cluster, monitor, folder: this.#folder, writes: this.#writes })
-    this.#readiness = new Readiness(cluster.core, systemClock)
-    this.#sources = this.#createSources(components, settings, cluster)
+    this.#readiness = new Readiness(cluster.core, this.#search)
+    this.#sources = this.#createSources(components, settings, cluster, init)
     this.#report(node.events, monitor)
   }
 
@@ -151,6 +165,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   #report (events: EventEmitter<NodeEvents>, monitor: Monitor): void {
     events
       .on('member', (kind, member, { isClient }) => {
+        if (kind === 'join') this.#search.onMember()
+        this.#isolation.update(this.#cluster.view.size === 1 && this.#writes.isAccepting)
         // serverless functions and scripts are frozen or ended without notice all the time
         monitor.onMember(isClient && kind === 'fail' ? 'leave' : kind, member)
         this.safeDispatchEvent(`member:${kind}`, { detail: member })
@@ -168,8 +184,14 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     for (const event of ['member', 'ring', 'nameChecked'] as const) events.on(event, this.#readiness.recheck)
   }
 
-  #createSources (components: GroupcacheComponents, settings: Settings, cluster: Cluster): Sources {
-    const { follow } = this.#readiness.search
+  #createSources (components: GroupcacheComponents, settings: Settings, cluster: Cluster, init: GroupcacheInit): Sources {
+    const { follow, onAllAnswered } = this.#search
+    const deployments = new Deployments({
+      cluster: this.cluster,
+      isConfigured: init.discovery !== undefined || isProtected(components.upgrader),
+      isStore: settings.store,
+      isCommand: IS_COMMAND in init
+    })
     return new Sources({
       discovery: settings.discovery,
       context: {
@@ -178,8 +200,11 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
         log: components.logger.forComponent('groupcache:discovery'),
         components,
         addresses: () => this.multiaddrs,
-        follow
+        follow,
+        onAllAnswered,
+        deployments
       },
+      isolation: this.#isolation,
       finds: {
         isManual: settings.membership === 'manual',
         connect: (peer, options) => follow(cluster.admission.add(peer, { ...options, byUser: false })),
@@ -198,7 +223,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     return valuesOfMember(this.#cluster.core, {
       storage: diskStorage(resolve(folder, own)),
       keys: folderKeysOf(this.#components.upgrader),
-      hasSearched: () => this.#readiness.search.isOver,
+      hasSearched: () => this.#search.isOver,
       // without the uptime, the wall clock is the only one
       moment: () => ({ time: Date.now(), uptime: machineUptime() ?? Date.now(), boot: thisMachine() }),
       warn: message => { this.#monitor.log.warn('GROUPCACHE_FOLDER', `folder ${show(folder)}: ${message}`) }
@@ -307,7 +332,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   /** Whether this node has looked for its cluster, and has met it if there is one. From then on it can take values. */
   get hasJoined (): boolean {
-    return (this.#readiness.search.isOver || this.#cluster.view.size > 1) && !this.isJoining
+    return (this.#search.isOver || this.#cluster.view.size > 1) && !this.isJoining
   }
 
   /** Whether this node is started. Its addresses do not show that: it may have none. */
@@ -397,6 +422,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   async #listen (): Promise<void> {
     await this.#folder?.begin()
+    this.#search.open(this.#settings.discovery.length > 0)
     await this.#cluster.start()
   }
 
@@ -410,7 +436,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#removeExitListener = onProcessEnd('exit', () => { this.#cluster.leaveAtExit() })
     this.#writes.isAccepting = true
     await this.#sources.start()
-    this.#readiness.search.begin(this.#settings.discovery.length > 0)
+    this.#search.begin(this.#settings.discovery.length > 0)
+    this.#isolation.update(this.#cluster.view.size === 1)
     this.#warnIfNoOwners()
   }
 
@@ -420,7 +447,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
    */
   async ownersFound (): Promise<void> {
     if (this.#settings.weight > 0) return
-    await this.#readiness.until(() => this.#readiness.search.isOver || this.#cluster.view.ownerCount > 0)
+    await this.#readiness.until(() => this.#search.isOver || this.#cluster.view.ownerCount > 0)
   }
 
   /**
@@ -432,7 +459,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     const { weight, enabled } = this.#settings
     if (weight > 0 || !enabled || this.#cluster.view.ownerCount > 0 || this.#isLeaving) return
     this.#noOwnersTimer = systemClock.setTimeout(() => {
-      if (!this.#readiness.search.isOver) {
+      if (!this.#search.isOver) {
         this.#warnIfNoOwners()
         return
       }
@@ -447,13 +474,15 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   async #leave (): Promise<void> {
     const { handOver } = this.#settings
+    const searching = finishSearch(this.#cluster.core, this.#writes)
+    if (searching !== undefined) await this.#counted(searching)
     this.#stopBy = systemClock.now() + handOver.timeout
     // values not yet restored from the folder would be lost, and under `node --watch` a process may live for a moment
     // only. A node that could not listen restores nothing
     if (this.#folder !== undefined && this.#cluster.view.isOpen) {
       await this.#folder.restored(Math.min(SETTLE_PATIENCE, handOver.timeout / 2))
     }
-    this.#readiness.search.stop()
+    this.#search.stop()
     this.#isLeaving = true
     systemClock.clearTimeout(this.#noOwnersTimer)
     await this.#sources.stop()
@@ -471,6 +500,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   async #end (): Promise<void> {
     this.#removeExitListener?.()
     this.#writes.isAccepting = false
+    this.#search.stop()
+    this.#isolation.update(false)
     this.#readiness.fail(new NotStartedError('the node was stopped'))
     this.#monitor.figures.stop()
     const { core: { coherence }, view } = this.#cluster

@@ -6,7 +6,7 @@ import { DEFAULT_CLUSTER, DEFAULT_HAND_OVER_TIMEOUT, DEFAULT_RPC_TIMEOUT, MAX_ME
 import { MAX_STANDSTILL } from '../util/time-windows.js'
 import { bootstrap } from '../discovery/bootstrap.js'
 import { dns } from '../discovery/dns.js'
-import { host, mdns } from '../discovery/mdns.js'
+import { automatic, host, mdns } from '../discovery/mdns.js'
 import { pull } from '../discovery/pull.js'
 import { warnOnce } from '../util/warnings.js'
 import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../membership/member-record.js'
@@ -79,7 +79,35 @@ export function settingsOf (init: GroupcacheInit): Settings {
   if (known.maxWriteWait !== undefined && known.quorum !== undefined) {
     refuse('maxWriteWait', 'none with a quorum, whose callers must learn of a failed write', known.maxWriteWait)
   }
+  checkDiscovery(known)
   return Object.fromEntries(INIT_OPTIONS.map(name => [name, OPTIONS[name](known[name] as never)])) as Settings
+}
+
+/** Marks the options of `groupcache store` and `serve`, whose member belongs to every deployment. */
+export const IS_COMMAND = Symbol('is a command')
+
+/** How to give a pod its discovery, in code and in the environment. */
+const IN_KUBERNETES = {
+  discovery: "listen: ['0.0.0.0:4001'], discovery: [dns({ hostname: 'NAME-OF-A-HEADLESS-SERVICE', port: 4001 })], " +
+    'or discovery: [] for a single process',
+  GROUPCACHE_DISCOVERY: 'GROUPCACHE_LISTEN=0.0.0.0:4001 GROUPCACHE_DISCOVERY=dns:NAME-OF-A-HEADLESS-SERVICE:4001, ' +
+    'or GROUPCACHE_DISCOVERY=none for a single process'
+}
+
+/**
+ * Refuses the default discovery in a production pod, which would stay alone in silence.
+ * @throws InvalidParametersError
+ */
+export function checkDiscovery (
+  { discovery, membership }: GroupcacheInit, what: keyof typeof IN_KUBERNETES = 'discovery'
+): void {
+  const { NODE_ENV, KUBERNETES_SERVICE_HOST = '' } = process.env
+  if (NODE_ENV !== 'production' || KUBERNETES_SERVICE_HOST === '') return
+  if (discovery !== undefined || membership === 'manual') return
+  throw new InvalidParametersError(
+    `${what}: expected a way to find the other pods, because Kubernetes has no multicast, got undefined. ` +
+      `Set ${IN_KUBERNETES[what]}`
+  )
 }
 
 const PRESETS = Object.keys(TIMINGS) as TimingPreset[]
@@ -163,7 +191,7 @@ function logOption (log: GroupcacheInit['log']): GroupcacheInit['log'] {
  */
 const FACTORIES: readonly unknown[] = [mdns, host, bootstrap, dns, pull]
 
-function discoveryOption (discovery: Discovery[] = [mdns()]): readonly Discovery[] {
+function discoveryOption (discovery: Discovery[] = [automatic]): readonly Discovery[] {
   if (!Array.isArray(discovery) || ![...discovery].every(source => typeof source === 'function')) {
     refuse('discovery', 'an array of sources such as mdns(), host(), bootstrap([…]), dns({…}) or pull(fn)', discovery)
   }

@@ -4,6 +4,7 @@
 import '../util/polyfills.js'
 import { identify } from '@libp2p/identify'
 import { InvalidParametersError, type PrivateKey } from '@libp2p/interface'
+import { isLoopback } from '@libp2p/utils'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p, type Libp2pOptions } from 'libp2p'
 import { tcp } from '@libp2p/tcp'
@@ -20,7 +21,6 @@ import { settingsOf, INIT_OPTIONS } from './settings.js'
 import { StandaloneService } from './standalone-service.js'
 import { functionOption, optionsObject, refuse } from '../base/validation.js'
 import { listenByDefault, parseAddress, readableAddress } from '../transport/addresses.js'
-import { isLoopback } from '../transport/ip-ranges.js'
 import { warnOnce } from '../util/warnings.js'
 import { isForRequests } from '../rpc/wire/versions.js'
 import type {
@@ -59,8 +59,8 @@ export async function createGroupcache (options: GroupcacheOptions = {}): Promis
   if (exposed.length > 0) {
     warnOnce(
       'GROUPCACHE_NO_SECRET',
-      `anybody who can reach ${exposed.map(readableAddress).join(', ')} can join this cache, read it and ` +
-        'change it: give all nodes the same `secret`'
+      `anybody in this network who can reach ${exposed.map(readableAddress).join(', ')} can join this cache, read it ` +
+        'and change it: give all nodes the same `secret`'
     )
   }
   return cache

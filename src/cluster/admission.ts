@@ -4,6 +4,7 @@ import { InvalidParametersError, type Connection, type PeerId } from '@libp2p/in
 import { HandshakeRefusedError, PeerUnreachableError, messageOf, notStarted } from '../base/errors.js'
 import { refuse } from '../base/validation.js'
 import { isName, isPeerId, parseAddress, parsePeerId, peerIdIn } from '../transport/addresses.js'
+import { isUnserved } from '../transport/error-texts.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { MAX_LIST_DIALS, MAX_MEMBERS } from '../util/constants.js'
 import { Concurrency } from '../util/concurrency.js'
@@ -37,6 +38,8 @@ export class Admission {
   readonly sharedAddresses: SharedAddresses
   /** The connections on which this class exchanges the first tables. */
   readonly connections = new WeakSet<Connection>()
+  /** An address that was dialled has led to this node itself. */
+  hasDialledSelf = false
   readonly #node: AdmissionContext
   readonly #exchange: TableExchange
   /** Dials in flight, by address, so that a peer that is found several times at once is dialled once. */
@@ -167,7 +170,8 @@ export class Admission {
   }
 
   /** Connects, exchanges tables, and admits the peer. @returns its id, which may be this node's */
-  async #dial (address: Multiaddr, { signal, byUser = true, deferred }: AdmissionOptions): Promise<PeerId> {
+  async #dial (address: Multiaddr, options: AdmissionOptions, isRepeated = false): Promise<PeerId> {
+    const { signal, byUser = true, deferred } = options
     const { view, dialler, network } = this.#node
     const removals = this.#removals
     const remember = (id: string): void => {
@@ -180,7 +184,10 @@ export class Admission {
       // a service may stop while its node goes on: the exchange would wait for its next start
       this.#checkOpen()
       const { remotePeer } = connection
-      if (remotePeer.toString() === view.self) return remotePeer
+      if (remotePeer.toString() === view.self) {
+        this.hasDialledSelf = true
+        return remotePeer
+      }
       this.connections.add(connection)
       const record = await this.#exchange.swap(remotePeer, signal)
       refusal = this.#node.refusal(record)
@@ -198,12 +205,20 @@ export class Admission {
       if (signal?.aborted === true || err instanceof HandshakeRefusedError || isStopped) throw err
       // an address of ours that only dialling could reveal, such as a DNS name
       if (isSelfDial(err)) {
+        this.hasDialledSelf = true
         // in manual mode lists are applied again and again; a DNS name may lead to another peer next time
         if (!isName(address)) remember(view.self)
         this.#checkAddress(address, address, view.self, this.#node.components.addressManager.getAddresses())
         return view.peerId(view.self)
       }
-      const failure = new PeerUnreachableError(address.toString(), refusal ?? this.#explain(err, connection), err)
+      const isHungUp = refusal === undefined && connection !== undefined && connection.status !== 'open'
+      const reason = refusal ?? this.#explain(err, isHungUp)
+      if (isHungUp && !byUser && !isUnserved(err) && !view.has(String(connection?.remotePeer))) {
+        // a peer that is stopping closes a connection too, but accepts no second one
+        if (isRepeated) throw new HandshakeRefusedError(address.toString(), reason, err)
+        return this.#dial(address, options, true)
+      }
+      const failure = new PeerUnreachableError(address.toString(), reason, err)
       if (connection !== undefined) {
         const { remotePeer, remoteAddr } = connection
         // the peer may be a member by now, through what it has sent on that connection
@@ -263,17 +278,17 @@ export class Admission {
     if (!this.#node.view.isOpen) throw notStarted()
   }
 
-  #explain (err: unknown, connection: Connection | undefined): string {
+  #explain (err: unknown, isHungUp: boolean): string {
     const { settings, view } = this.#node
     const name = err instanceof Error ? err.name : ''
     if (name === 'UnsupportedProtocolError') {
       return `it is not a member of cluster "${settings.cluster}", or runs an incompatible version`
     }
     if (name === 'TimeoutError') return 'it did not answer in time'
-    if (connection === undefined || connection.status === 'open') return messageOf(err)
-    // after the handshake, the other side disconnects a peer that its `allow` does not list, and gives no reason
-    return 'it closed the connection right after the handshake; if it has an `allow` list, that must include ' +
-      `this node, ${view.self}: ${messageOf(err)}`
+    if (!isHungUp) return messageOf(err)
+    // the other side's gate gives no reason
+    return 'it closed the connection right after the handshake. If this node has a public address in another network, ' +
+      `both need a \`secret\`; if it has an \`allow\` list, that must include this node, ${view.self}: ${messageOf(err)}`
   }
 }
 

@@ -3,6 +3,7 @@
 import type { EventEmitter } from 'node:events'
 import type { Member } from '../base/types/group.js'
 import type { HandOverProgress } from '../base/types/groupcache.js'
+import type { Search } from '../discovery/search.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { AwakeClock } from '../util/awake-clock.js'
@@ -55,6 +56,8 @@ export interface NodeContext extends OwnGroups {
   readonly quorum?: number | undefined
   /** The option `maxWriteWait`, in milliseconds. */
   readonly maxWriteWait?: number | undefined
+  /** This node's first search for members. */
+  readonly search?: Search | undefined
   /** Whether a peer may be a member at all. @default every peer may */
   readonly mayJoin?: ((id: string) => boolean) | undefined
 }

@@ -2,8 +2,8 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { untilAborted } from '../util/abort-signal.js'
-import { oncePerTick, type Clock } from '../util/clock.js'
-import { Search } from '../discovery/search.js'
+import { oncePerTick } from '../util/clock.js'
+import type { Search } from '../discovery/search.js'
 import type { NameCheck } from './name-check.js'
 import type { View } from './view.js'
 
@@ -11,13 +11,13 @@ type ReadyWaiter = PromiseWithResolvers<void> & { readonly isDone: () => boolean
 interface Observed { view: Pick<View, 'size'>, names: Pick<NameCheck, 'taken' | 'isPending'> }
 
 export class Readiness {
-  readonly search: Search
+  readonly #search: Search
   readonly #node: Observed
   readonly #waiters = new Set<ReadyWaiter>()
 
-  constructor (node: Observed, clock: Clock) {
+  constructor (node: Observed, search: Search) {
     this.#node = node
-    this.search = new Search(clock, this.recheck)
+    this.#search = search
   }
 
   /**
@@ -26,10 +26,12 @@ export class Readiness {
    */
   isReady (wanted: number, allowAlone = false): boolean {
     const { view, names } = this.#node
-    const { isOver, refusal } = this.search
+    const { isOver, hasAnswers, refusal } = this.#search
     if (names.taken !== undefined) throw names.taken
-    if (allowAlone && isOver && refusal !== undefined && view.size === 1) throw refusal
-    return (view.size >= wanted || (allowAlone && isOver)) && !names.isPending
+    if (allowAlone && isOver && refusal !== undefined) throw refusal
+    // members that have started together may not know the running ones yet
+    const hasMembers = view.size >= wanted && (wanted === 1 || hasAnswers)
+    return (hasMembers || (allowAlone && isOver)) && !names.isPending
   }
 
   /** Resolves when {@link isReady} holds, and rejects when it throws. */

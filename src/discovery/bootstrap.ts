@@ -9,6 +9,7 @@ import { optionsObject, refuse } from '../base/validation.js'
 import { AddressList, isOwn } from './address-list.js'
 import { parseAddresses } from '../transport/port-ranges.js'
 import type { Discovery } from '../base/types/groupcache.js'
+import type { SourceContext } from './context.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
@@ -63,7 +64,7 @@ export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: B
   const listed = Array.from(addresses as ReadonlyArray<string | Multiaddr>, address => parseAddresses(address)).flat()
   // an address that is listed twice is dialled once
   const seeds = [...new Map(listed.map(seed => [seed.toString(), seed])).values()]
-  return context => {
+  return (context: SourceContext) => {
     const { log } = context
     const isSettled = (peer: PeerId | undefined): peer is PeerId => peer !== undefined && context.connected(peer)
     /** By seed with a name: the peer that answered at each of the name's addresses. */
@@ -110,6 +111,7 @@ export function bootstrap (addresses: ReadonlyArray<string | Multiaddr>, init: B
       start () {
         if (seeds.length > MAX_LISTED_ADDRESSES) log.error('only the first %d seeds are dialled', MAX_LISTED_ADDRESSES)
         if (seeds.length === 0) log('the list of seeds is empty: not looking for members')
+        else context.onListed?.(seeds)
         list = new AddressList({
           connect,
           isSettled,

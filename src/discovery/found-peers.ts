@@ -17,8 +17,8 @@ const MAX_CONNECTING = 2
 export class FoundPeers {
   readonly #context: DiscoveryContext
   readonly #timers: Timers
-  /** The ids of the peers that are being dialled, or are about to be. At most MAX_LISTED_ADDRESSES. */
-  readonly #pending = new Set<string>()
+  /** By id, the peers that are or will be dialled, each with a function that gives up. At most MAX_LISTED_ADDRESSES. */
+  readonly #pending = new Map<string, () => void>()
   readonly #dials = new Concurrency(MAX_CONNECTING)
   readonly #order = new DialOrder()
   readonly #stopping = new AbortController()
@@ -32,6 +32,7 @@ export class FoundPeers {
   stop (): void {
     this.#stopping.abort()
     this.#timers.clear()
+    for (const giveUp of this.#pending.values()) giveUp()
   }
 
   /**
@@ -44,10 +45,11 @@ export class FoundPeers {
     if (this.#stopping.signal.aborted || context.connected(peerId)) return
     if (this.#pending.has(id) || this.#pending.size >= MAX_LISTED_ADDRESSES) return
     const withId = addresses.slice(0, MAX_ADDRESSES).map(address => address.encapsulate(`/p2p/${id}`))
-    const connect = (): void => {
-      void this.#dials.run(() => this.#connect(peerId, withId)).then(() => this.#pending.delete(id))
-    }
-    this.#pending.add(id)
+    const done = Promise.withResolvers<void>()
+    const connect = (): void => { done.resolve(this.#dials.run(() => this.#connect(peerId, withId))) }
+    this.#pending.set(id, done.resolve)
+    // the first search must not end during the delay
+    void (context.follow?.(done.promise) ?? done.promise).then(() => this.#pending.delete(id))
     if (context.peerId.toString() < id) connect()
     else this.#timers.after(DIAL_DELAY, connect)
   }

@@ -1,11 +1,16 @@
-// Discovery by multicast DNS. mdns() finds nodes on the local network; it is the default and needs no configuration.
-// host() finds processes of this machine, and sends nothing beyond the loopback interface.
+// Discovery by multicast DNS. mdns() finds nodes on the local network; it needs no configuration.
+// host() finds processes of this machine, and sends nothing beyond the loopback interface. The default combines them.
 
+import { networkInterfaces } from 'node:os'
 import { durationOption, optionsObject } from '../base/validation.js'
-import { systemClock, type Clock } from '../util/clock.js'
+import { interfaceAddresses } from '../transport/addresses.js'
+import { every, systemClock, type Clock } from '../util/clock.js'
 import { multicastSource } from './multicast-source.js'
 import type { Duration } from '../base/types/group.js'
-import type { Discovery } from '../base/types/groupcache.js'
+import type { Discovery, DiscoverySource } from '../base/types/groupcache.js'
+
+/** Milliseconds between two checks whether this machine has a network. */
+const NETWORK_CHECK_INTERVAL = 5_000
 
 export interface MdnsInit {
   /**
@@ -20,8 +25,9 @@ export interface MdnsInit {
 }
 
 /**
- * Finds the members of the same cluster on the local network, by multicast DNS. It is the default. Clouds have no
- * multicast: use `dns`, `bootstrap` or `pull` there.
+ * Finds the members of the same cluster on the local network, by multicast DNS. Unlike the default discovery, it also
+ * dials other users' processes and those with another `NODE_ENV`. Clouds have no multicast: use `dns`, `bootstrap` or
+ * `pull` there.
  *
  * @throws InvalidParametersError when an option is wrong
  * @example
@@ -63,4 +69,36 @@ export function host (init: HostInit = {}): Discovery {
   const known = optionsObject('host options', init, ['interval', 'clock'])
   const interval = durationOption('host interval', known.interval, 5_000)
   return context => multicastSource(context, { isLocal: true, interval, clock: known.clock ?? systemClock })
+}
+
+/**
+ * The default discovery: {@link mdns}, and also {@link host} while this machine has no network.
+ * @internal
+ */
+export const automatic: Discovery = context => {
+  const network = mdns()(context)
+  let loopback: DiscoverySource | undefined
+  let stopChecking: (() => void) | undefined
+
+  async function check (): Promise<void> {
+    const hasNetwork =
+      interfaceAddresses(networkInterfaces).some(({ internal, address }) => !internal && !address.startsWith('fe80:'))
+    if (hasNetwork === (loopback === undefined)) return
+    const before = loopback
+    loopback = hasNetwork ? undefined : host()(context)
+    await (before?.stop() ?? loopback?.start())
+  }
+
+  return {
+    async start () {
+      stopChecking = every(systemClock, NETWORK_CHECK_INTERVAL, () => {
+        check().catch((err: unknown) => { context.log.error('could not follow a change of the network - %e', err) })
+      })
+      await Promise.all([network.start(), check()])
+    },
+    async stop () {
+      stopChecking?.()
+      await Promise.all([network.stop(), loopback?.stop()])
+    }
+  }
 }

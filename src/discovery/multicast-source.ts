@@ -2,15 +2,19 @@
 // IPv6, since a network or some of its hosts may lack either. The module queries and reads the answers. This file gives
 // the answers, because the module announces only private addresses, and does not limit their rate.
 
+import { isLoopback } from '@libp2p/utils'
 import { hash } from 'node:crypto'
 import { networkInterfaces } from 'node:os'
-import { isLoopback } from '../transport/ip-ranges.js'
+import { hostAndPort, interfaceAddresses } from '../transport/addresses.js'
 import { startOnLink, type MdnsModule, type MulticastLink, type Packet } from '../transport/patches/index.js'
-import { MAX_ADDRESSES } from '../util/constants.js'
+import { MAX_ADDRESSES, MAX_MEMBERS } from '../util/constants.js'
+import { putLast } from '../util/limits.js'
 import { Timers } from '../util/timers.js'
+import { Deployments } from './deployment.js'
 import { FoundPeers } from './found-peers.js'
-import type { DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
+import type { DiscoverySource } from '../base/types/groupcache.js'
 import type { Clock } from '../util/clock.js'
+import type { SourceContext } from './context.js'
 import type { PeerInfo } from '@libp2p/interface'
 
 /** The groups of multicast DNS, RFC 6762 §3. */
@@ -24,17 +28,31 @@ const MAX_TXT_BYTES = 255
 const ANSWER_INTERVAL = 1_000
 /** Milliseconds after which the first query is repeated while nobody answers: others may not have listened yet. */
 const REPEATS = { loopback: [100, 300, 600, 1_000], network: [1_000] }
+/** Milliseconds for which a process without NODE_ENV waits for an answer from its own machine. */
+const LOCAL_ANSWER_TIME = 300
+/** Milliseconds after a new answer within which a process that was dialled is a member, and has announced any change. */
+const CHECK_DELAY = 2 * ANSWER_INTERVAL
+
+interface Origin { address?: string }
+/** Who has sent the packet that is being read. */
+interface Answerer { source: string | undefined, announcement: string | undefined }
 
 /** @param init - `isLocal`: only on the loopback interface */
 export function multicastSource (
-  context: DiscoveryContext, { isLocal, interval, clock }: { isLocal: boolean, interval: number, clock: Clock }
+  context: SourceContext, { isLocal, interval, clock }: { isLocal: boolean, interval: number, clock: Clock }
 ): DiscoverySource {
   const { cluster, peerId, components, log } = context
+  const deployments = context.deployments ?? new Deployments({ cluster, isConfigured: true })
   const tag = serviceTag(cluster)
+  /** The question of a process that looks for the members on its machine. */
+  const localTag = `_local.${tag}`
   const timers = new Timers(clock)
   const peers = new FoundPeers(context, clock)
   const answer = timers.throttled(ANSWER_INTERVAL, respond)
+  const answerLocally = timers.throttled(LOCAL_ANSWER_TIME / 3, respond)
   const modules: MdnsModule[] = []
+  /** The answers that wait until this process has an environment. At most MAX_MEMBERS. */
+  const postponed = new Map<string, () => void>()
   /** Another process has answered. */
   let isAnswered = false
   let isStopped = false
@@ -42,10 +60,19 @@ export function multicastSource (
   function run (module: MdnsModule, link: MulticastLink): Promise<void> {
     const started = startOnLink(module, link)
     modules.push(module)
-    module.addEventListener('peer', onPeer)
+    let sender: Answerer
+    // the module reports the peer of a response in the same tick, and without the packet
+    module.mdns.prependListener('response', (packet: Packet, { address: source }: Origin) => {
+      sender = { source, announcement: announcementIn(packet) }
+    })
+    module.addEventListener('peer', ({ detail }) => { onPeer(detail, sender) })
     module.mdns.on('error', err => { log.error('mDNS failed - %e', err) })
     // a node hears its own first query too, so the running nodes learn of it at once
-    module.mdns.removeAllListeners('query').on('query', ({ questions }: Packet) => {
+    module.mdns.removeAllListeners('query').on('query', ({ questions }: Packet, { address: source }: Origin) => {
+      // the asker cannot wait for ANSWER_INTERVAL
+      if (questions.some(({ name }) => name === localTag) && deployments.isProduction && isOwnAddress(source)) {
+        answerLocally()
+      }
       if (!questions.some(({ name }) => name === tag)) return
       // one node asks for all, because all hear the answers, RFC 6762 §7.3
       module._queryInterval.refresh()
@@ -55,10 +82,33 @@ export function multicastSource (
     return started
   }
 
-  function onPeer ({ detail: { id, multiaddrs } }: CustomEvent<PeerInfo>): void {
-    isAnswered = true
+  function onPeer (peer: PeerInfo, sender: Answerer): void {
+    const { id } = peer
     // anybody on this machine can send anything to the multicast group
-    peers.found(id, isLocal ? multiaddrs.filter(isLoopback) : multiaddrs)
+    const addresses = isLocal ? peer.multiaddrs.filter(isLoopback) : peer.multiaddrs
+    if (addresses[0] === undefined) return
+    const { source, announcement } = sender
+    const announcer = { id, announcement, address: hostAndPort(addresses[0]), isLocal: isLocal || isOwnAddress(source) }
+    updating(() => {
+      const isSame = deployments.hear(announcer, context.connected(id))
+      if (isSame === true) {
+        isAnswered = true
+        peers.found(id, addresses)
+      } else if (deployments.isUndecided) putLast(postponed, String(id), () => { onPeer(peer, sender) }, MAX_MEMBERS)
+    })
+    if (timers.has('check')) return
+    timers.after(CHECK_DELAY, () => { deployments.checkMembers(id => context.connected(id)) }, 'check')
+  }
+
+  /** Runs a step that may give this process an environment. If it does, announces that, and reconsiders the others. */
+  function updating (step: () => void): void {
+    const before = deployments.announcement
+    step()
+    if (deployments.announcement === before) return
+    answerLocally()
+    const retries = [...postponed.values()]
+    postponed.clear()
+    for (const retry of retries) retry()
   }
 
   function repeatQuery (): void {
@@ -79,8 +129,11 @@ export function multicastSource (
         .slice(0, MAX_ADDRESSES)
         .map(data => ({ name, type: 'TXT', ttl: 120, data }) as const)
       if (records.length === 0) return
+      const { announcement: data } = deployments
+      // not among the answers, where host() of 0.7 would take it for an invalid address
+      const additionals = data === undefined ? [] : [{ name, type: 'TXT', ttl: 120, data } as const]
       for (const { mdns } of modules) {
-        mdns.respond([{ name: tag, type: 'PTR', ttl: 120, data: name }, ...records])
+        mdns.respond({ answers: [{ name: tag, type: 'PTR', ttl: 120, data: name }, ...records], additionals })
       }
     } catch (err) {
       log.error('could not answer an mDNS query - %e', err)
@@ -97,6 +150,9 @@ export function multicastSource (
         : [IPV4, ...interfacesWithIPv6().map(zone => ({ ...IPV6, via: `::%${zone}` }))]
       for (const delay of isLocal ? REPEATS.loopback : REPEATS.network) timers.after(delay, repeatQuery)
       await Promise.all(links.map(link => run(mdns({ ...init, ip: link.group })(components) as MdnsModule, link)))
+      if (isStopped || !deployments.isUndecided) return
+      for (const { mdns } of modules) mdns.query(localTag, 'PTR')
+      timers.after(LOCAL_ANSWER_TIME, () => { updating(() => { deployments.decide() }) })
     },
     async stop () {
       isStopped = true
@@ -105,6 +161,16 @@ export function multicastSource (
       await Promise.all(modules.splice(0).map(module => module.stop()))
     }
   }
+}
+
+function announcementIn ({ additionals }: Packet): string | undefined {
+  return additionals.find(({ type }) => type === 'TXT')?.data[0]?.toString()
+}
+
+/** A packet to a multicast group comes back to its own machine with the address of one of the interfaces. */
+function isOwnAddress (source: string | undefined): boolean {
+  const host = source?.replace(/%.*/, '')
+  return interfaceAddresses(networkInterfaces).some(({ address }) => address === host)
 }
 
 /** Makes an answer on loopback readable for the module. */

@@ -6,7 +6,8 @@ import { systemClock, within, type Clock, type Timer } from '../util/clock.js'
 import { LIST_TIMEOUT } from '../util/constants.js'
 import { FailureFilter } from '../base/failure-filter.js'
 import { readList } from './read-list.js'
-import type { DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
+import type { DiscoverySource } from '../base/types/groupcache.js'
+import type { SourceContext } from './context.js'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 interface PollingInit {
@@ -24,7 +25,7 @@ interface PollingInit {
   random?: (() => number) | undefined
 }
 
-export function polling (context: DiscoveryContext, init: PollingInit): DiscoverySource {
+export function polling (context: SourceContext, init: PollingInit): DiscoverySource {
   const { what, interval, eager, query, clock = systemClock, random = Math.random } = init
   const { log } = context
   const filter = new FailureFilter()
@@ -76,6 +77,7 @@ export function polling (context: DiscoveryContext, init: PollingInit): Discover
   return {
     start () {
       running = new AbortController()
+      context.onListed?.(known)
       void poll(running.signal)
     },
     stop () {

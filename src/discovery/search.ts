@@ -1,7 +1,7 @@
-// Tracks whether this node has asked all discovery sources, and tried every address that they named. After that, it
-// need not wait for members that are not there.
+// Tracks a node's first search for members. Until it has ended, the node may not know the cluster that is running, so
+// its writes are not complete.
 
-import { HandshakeRefusedError } from '../base/errors.js'
+import { HandshakeRefusedError, notStarted } from '../base/errors.js'
 import { readableAddress } from '../transport/addresses.js'
 import { nextRound, type Clock, type Timer } from '../util/clock.js'
 import { warnOnce } from '../util/warnings.js'
@@ -10,40 +10,89 @@ import { warnOnce } from '../util/warnings.js'
 const ANSWER_TIME = 1_200
 
 export class Search {
-  /** The latest handshake that a discovered peer refused. */
+  /**
+   * The latest handshake that a discovered peer refused during the first search, until a member is found. A peer that
+   * refuses later has come later, and is the one with the wrong options.
+   */
   refusal: Error | undefined
+  /** Running members have had the time to answer, or one of them has. */
+  hasAnswers = false
   readonly #clock: Clock
-  readonly #onOver: () => void
+  readonly #onChange: () => void
+  /** Defined while the first search goes on. */
+  #first: PromiseWithResolvers<void> | undefined
+  /** The node began to stop before the first search had ended. */
+  #isCutOff = false
+  #hasMember = false
   #pending = 0
-  /** Running members have had the time to answer. */
   #hasWaited = false
   #timer: Timer | undefined
 
-  constructor (clock: Clock, onOver: () => void) {
+  constructor (clock: Clock, onChange: () => void) {
     this.#clock = clock
-    this.#onOver = onOver
+    this.#onChange = onChange
   }
 
+  /** Whether all sources were asked and all their addresses tried, so that no further member is to be expected. */
   get isOver (): boolean {
     return this.#pending === 0 && this.#hasWaited
   }
 
-  /** Call when the sources have started. @param hasSources - false = there is nothing to wait for */
+  /** Resolves when the first search has ended; undefined = it has. */
+  get ending (): Promise<void> | undefined {
+    return this.#first?.promise
+  }
+
+  /** Why writes reach no member, although there may be some. */
+  get failure (): Error | undefined {
+    return this.#isCutOff ? notStarted() : this.refusal
+  }
+
+  /** Call before the node accepts writes. @param hasSources - false = there is nothing to wait for */
+  open (hasSources: boolean): void {
+    this.#isCutOff = this.#hasMember = false
+    this.refusal = undefined
+    this.hasAnswers = !hasSources
+    if (hasSources) this.#first = Promise.withResolvers()
+  }
+
+  /** Call when the sources have started. */
   begin (hasSources: boolean): void {
-    this.stop()
-    this.#hasWaited = !hasSources
+    this.#hasWaited ||= !hasSources
     // the timer sets the flag without reading the clock: a timer may fire a moment early, and a source may not be
     // asked again for a long time
-    this.#timer = this.#clock.setTimeout(() => {
-      this.#hasWaited = true
-      this.#onOver()
-    }, hasSources ? ANSWER_TIME : 0)
+    this.#timer = this.#clock.setTimeout(this.onAllAnswered, hasSources ? ANSWER_TIME : 0)
   }
 
   stop (): void {
     this.#clock.clearTimeout(this.#timer)
-    this.refusal = undefined
+    this.#isCutOff ||= this.#first !== undefined
     this.#hasWaited = false
+    this.#end()
+  }
+
+  readonly onAllAnswered = (): void => {
+    this.hasAnswers = this.#hasWaited = true
+    this.#check()
+  }
+
+  /** A member has joined. */
+  onMember (): void {
+    this.#hasMember = true
+    this.refusal = undefined
+  }
+
+  /**
+   * A member whose own first search has ended has sent its table. One that is still searching does not count:
+   * 1. Two new processes find each other before the running service.
+   * 2. One of them writes, and the service keeps the old value.
+   *
+   * @param namesAll - its table names the other members, as it does unless the membership is manual
+   */
+  onSettledMember (namesAll: boolean): void {
+    this.hasAnswers = true
+    if (namesAll) this.#end()
+    this.#check()
   }
 
   /** Keeps the search open while a source is asked, or an address from it is dialled. @returns `work` */
@@ -53,19 +102,29 @@ export class Search {
       // a source that has its list dials it in the same round of the event loop
       nextRound(() => {
         this.#pending--
-        if (this.isOver) this.#onOver()
+        this.#check()
       })
     }
     work.then(end, (err: unknown) => {
       const errors: unknown[] = err instanceof AggregateError ? err.errors : [err]
       const refusal = errors.find(each => each instanceof HandshakeRefusedError)
       if (refusal !== undefined) {
-        this.refusal = refusal
+        if (this.#first !== undefined && !this.#hasMember) this.refusal = refusal
         // a node with a wrong secret would otherwise stay alone silently
         warnOnce('GROUPCACHE_HANDSHAKE_REFUSED', refusal.message.replace(refusal.peer, readableAddress))
       }
       end()
     })
     return work
+  }
+
+  #check (): void {
+    if (this.hasAnswers && this.#pending === 0) this.#end()
+    this.#onChange()
+  }
+
+  #end (): void {
+    this.#first?.resolve()
+    this.#first = undefined
   }
 }

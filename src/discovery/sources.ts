@@ -8,10 +8,10 @@ import { show } from '../base/errors.js'
 import { AddressList, type Whose } from './address-list.js'
 import { readList } from './read-list.js'
 import { FailureFilter } from '../base/failure-filter.js'
-import { readableAddress } from '../transport/addresses.js'
-import { warn } from '../util/warnings.js'
-import { within, type Clock, type Timer } from '../util/clock.js'
-import type { Discovery, DiscoveryContext, DiscoverySource } from '../base/types/groupcache.js'
+import { within, type Clock } from '../util/clock.js'
+import type { Discovery, DiscoverySource } from '../base/types/groupcache.js'
+import type { SourceContext } from './context.js'
+import type { Isolation } from './isolation.js'
 import type { SignalOptions } from '../base/types/group.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -38,7 +38,8 @@ interface Finds {
 
 interface SourcesInit {
   discovery: readonly Discovery[]
-  context: Omit<DiscoveryContext, 'connect' | 'connected' | 'replace'>
+  context: Omit<SourceContext, 'connect' | 'connected' | 'replace' | 'onListed'>
+  isolation?: Pick<Isolation, 'onListed'>
   finds: Finds
   clock: Clock
   random: () => number
@@ -56,9 +57,6 @@ interface Findings {
 /** An address that does not answer is tried again when its source lists it again, and then less and less often. */
 const RETRY = { first: 1_000, max: 60_000 }
 
-/** Milliseconds in which a member that can reach a listed address has connected to it. */
-const ALONE_AFTER = 5_000
-
 export class Sources {
   readonly #init: SourcesInit
   readonly #found: readonly Findings[]
@@ -70,7 +68,6 @@ export class Sources {
   /** The replacement of manual peers that is in progress, and whether a list has changed since it began. */
   #replacing: Promise<void> | undefined
   #hasChanged = false
-  #versionCheck: Timer | undefined
 
   constructor (init: SourcesInit) {
     this.#init = init
@@ -91,7 +88,6 @@ export class Sources {
 
   /** Resolves when all have stopped, failed to, or taken too long. Those that failed to start are stopped, too. */
   async stop (): Promise<void> {
-    this.#init.clock.clearTimeout(this.#versionCheck)
     for (const list of this.#lists.splice(0)) list.stop()
     await Promise.all(
       this.#running.splice(0).map(([i, source]) => this.#isolated(i, 'stop', async () => source.stop()))
@@ -106,12 +102,14 @@ export class Sources {
       .catch((err: unknown) => { log.error(`${what} failed to ${step}, continuing without it - %e`, err) })
   }
 
-  #contextOf (found: Findings): DiscoveryContext {
-    const { context, finds, clock, random } = this.#init
+  #contextOf (found: Findings): SourceContext {
+    const { context, finds, isolation, clock, random } = this.#init
+    const onListed = (addresses: readonly Multiaddr[]): void => { isolation?.onListed(found, addresses) }
     const list = new AddressList({ ...finds, dials: this.#dials, retry: RETRY, clock, random, log: context.log })
     this.#lists.push(list)
     return {
       ...context,
+      onListed,
       connected: finds.isSettled,
       connect: (peer, options) => {
         const connecting = this.#connect(found, peer, options)
@@ -124,7 +122,7 @@ export class Sources {
         if (fault === undefined) found.filter.recovers()
         else if (found.filter.isNew(fault)) context.log.error('invalid list, keeping the known addresses: %s', fault)
         if (addresses.length === 0) return
-        this.#checkIpVersion(addresses)
+        onListed(addresses)
         if (!finds.isManual) {
           list.set(addresses)
           return
@@ -141,24 +139,6 @@ export class Sources {
     const peerId = await connect(peer, { signal })
     if (isManual) dropOldest(found.peers.add(peerId.toString()), MAX_MEMBERS)
     return peerId
-  }
-
-  /**
-   * Warns once if this member stays alone while the listed addresses are all of an IP version that it does not listen
-   * on.
-   */
-  #checkIpVersion (listed: readonly Multiaddr[]): void {
-    const { clock, context } = this.#init
-    const versions = [ipVersionOf(listed), ipVersionOf(context.addresses())]
-    if (this.#versionCheck !== undefined || !versions.includes('4') || !versions.includes('6')) return
-    this.#versionCheck = clock.setTimeout(() => {
-      if (context.components.connectionManager.getConnections().length > 0) return
-      const [theirs, own] = versions
-      const message = `discovery lists only IPv${theirs} addresses, such as ${readableAddress(String(listed[0]))}, ` +
-        `but this member listens only on IPv${own} and has found no other: ` +
-        `set \`listen\` to ${theirs === '6' ? '[::]' : '0.0.0.0'}:PORT`
-      warn('GROUPCACHE_IP_VERSION', message)
-    }, ALONE_AFTER)
   }
 
   /**
@@ -181,13 +161,6 @@ export class Sources {
       }
     }
   }
-}
-
-/** Returns '4' or '6' if there are addresses, and all of them are of that IP version. */
-function ipVersionOf (addresses: readonly Multiaddr[]): string | undefined {
-  return ['4', '6'].find(
-    version => addresses.length > 0 && addresses.every(each => String(each).startsWith(`/ip${version}`))
-  )
 }
 
 function isSource (value: unknown): value is DiscoverySource {

@@ -8,9 +8,11 @@ import type { Group } from '../base/types/group.js'
 import type { Groupcache } from '../base/types/groupcache.js'
 
 export { deleteSavedValues } from '../transfer/folder/index.js'
+export { IS_COMMAND, checkDiscovery } from '../api/settings.js'
 export { defaultListen, optionsOf } from '../api/env-options.js'
 export { checkCallKey, spellingsOf } from '../api/memoize-key.js'
 export { groupSettings } from '../group/settings.js'
+export type { SourceContext } from '../discovery/context.js'
 export type { Counted } from '../group/gets/batch.js'
 export type { Channel } from '../rpc/channel.js'
 

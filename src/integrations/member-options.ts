@@ -2,7 +2,7 @@
 
 import { Config } from '../base/config/config.js'
 import { defined } from '../base/validation.js'
-import { defaultListen, optionsOf } from './internals.js'
+import { checkDiscovery, defaultListen, optionsOf } from './internals.js'
 import type { Size } from '../base/types/group.js'
 import type { GroupcacheOptions } from '../base/types/groupcache.js'
 
@@ -14,7 +14,7 @@ interface MemberOptions {
   readonly isAlone: boolean
 }
 
-/** @throws InvalidParametersError for a malformed variable */
+/** @throws InvalidParametersError for a variable that is malformed or missing */
 export function memberOptions (
   given: GroupcacheOptions, isDevelopment = process.env.NODE_ENV === 'development'
 ): MemberOptions {
@@ -23,9 +23,7 @@ export function memberOptions (
   const isAlone = isDevelopment && (given.discovery ?? env.GROUPCACHE_DISCOVERY ?? env.GROUPCACHE_CONFIG) === undefined
   const config = new Config(isAlone ? { ...env, GROUPCACHE_DISCOVERY: 'none' } : env)
   const { maxBytes, ...node } = optionsOf(config)
-  return {
-    node: defined({ listen: defaultListen(config), ...node, ...defined(given) }),
-    maxBytes: given.maxBytes ?? maxBytes,
-    isAlone
-  }
+  const options = defined({ listen: defaultListen(config), ...node, ...defined(given) })
+  checkDiscovery(options, 'GROUPCACHE_DISCOVERY')
+  return { node: options, maxBytes: given.maxBytes ?? maxBytes, isAlone }
 }

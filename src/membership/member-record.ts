@@ -55,6 +55,8 @@ export interface MemberRecord {
   readonly thread?: string
   /** The newest version of the request protocol that the member speaks; see rpc/wire/versions.ts. */
   readonly protocol?: string
+  /** 'true' = the member's first search had not ended when it sent this table. Only in the first record of a table. */
+  readonly searching?: string
 }
 
 /** The metadata of a record, each with its limit in bytes. */
@@ -70,7 +72,8 @@ const METADATA = {
   role: MAX_NAME_BYTES,
   enabled: MAX_NAME_BYTES,
   thread: MAX_NAME_BYTES,
-  protocol: MAX_NAME_BYTES
+  protocol: MAX_NAME_BYTES,
+  searching: MAX_NAME_BYTES
 } as const
 type Metadata = Pick<MemberRecord, keyof typeof METADATA>
 const METADATA_FIELDS = Object.keys(METADATA) as Array<keyof Metadata>

@@ -30,6 +30,7 @@ import { Gossip } from './gossip.js'
 import { warnOfLostPackets, warnOfRelay } from './network-warnings.js'
 import type { HandOverLimits } from '../transfer/hand-over.js'
 import type { Whose } from '../discovery/address-list.js'
+import type { Search } from '../discovery/search.js'
 import type { View } from '../cluster/view.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -51,6 +52,7 @@ interface ClusterHost extends Pick<
   /** The application that this process runs; undefined if the user named the cluster. */
   readonly application: string | undefined
   readonly observer: NetworkInit['observer']
+  readonly search: Search
 }
 
 export class Cluster {
@@ -113,10 +115,14 @@ export class Cluster {
       awake,
       log,
       protocol: `${prefix}/members/${PROTOCOL_VERSION}`,
-      records: peer => this.#gossip?.tableFor(peer.toString()) ?? this.#membership.records(),
+      records: peer => this.#tableFor(peer.toString()),
       beforeSending: peer => core.succession.meet(peer.toString()),
-      onRecords: (peer, records) => {
-        if (refusal(records[0] as MemberRecord) === undefined) this.#gossip?.learn(peer.toString(), records)
+      onRecords: (_peer, [first, ...others]) => {
+        const { searching, ...record } = first as MemberRecord
+        if (refusal(record) !== undefined) return
+        this.#gossip?.learn(record.id, [record, ...others])
+        const isManual = this.#gossip === undefined
+        if (searching === undefined && (isManual || view.has(record.id))) host.search.onSettledMember(!isManual)
       }
     })
     this.admission = new Admission(
@@ -129,6 +135,12 @@ export class Cluster {
     }
     this.#membership = this.#gossip ?? new ManualMembership({ self, roster, network, clock })
     if (self.app !== undefined) this.#localCaches = new LocalCaches(core.view)
+  }
+
+  #tableFor (id: string): MemberRecord[] {
+    const records = this.#gossip?.tableFor(id) ?? this.#membership.records()
+    if (this.#host.search.ending === undefined) return records
+    return [{ ...records[0] as MemberRecord, searching: 'true' }, ...records.slice(1)]
   }
 
   #createCore (host: ClusterHost & Pick<ClusterContext, 'awake'>, dialler: Dialler, prefix: string): RingCore {

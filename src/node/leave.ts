@@ -45,6 +45,17 @@ export async function handOver (core: RingCore, membership: Membership, limits: 
 }
 
 /**
+ * Lets the first search for members end, if writes wait for it.
+ * @returns undefined = there is nothing to wait for
+ */
+export function finishSearch (
+  { coherence: { calls }, context: { search, clock }, view }: RingCore, scopes: { readonly pending: ReadonlySet<unknown> }
+): Promise<void> | undefined {
+  const ending = view.isOpen && (!calls.isIdle || scopes.pending.size > 0) ? search?.ending : undefined
+  return ending && within(clock, WRITES_TIMEOUT, ending, () => {})
+}
+
+/**
  * Waits for the writes that this member has accepted, calls `leave`, and waits for those that have come meanwhile.
  * Warns if some are cut off.
  *

@@ -47,6 +47,7 @@ export interface Monitored extends Pick<NodeContext, 'groups' | 'clock' | 'log'>
   cache: Pick<Groupcache, 'members' | 'safeDispatchEvent'>
   settings: { cluster: string, weight: number, quorum?: number | undefined, log: GroupcacheLog | false | undefined }
   memory: NodeMemory
+  isolation: { readonly isIsolated: boolean }
   /** A function, because the cluster is built after its monitor. */
   cluster: () => Cluster
   metrics: Metrics | undefined
@@ -128,7 +129,8 @@ export class NodeFigures {
         cpu: (user + system) / 1_000,
         recentSlow: usage.waits.slow - (this.#slow[0] ?? 0),
         news: events.count,
-        ...cluster().core.coherence.fence.lacksQuorum && { lackedQuorum: settings.quorum }
+        ...cluster().core.coherence.fence.lacksQuorum && { lackedQuorum: settings.quorum },
+        ...this.#node.isolation.isIsolated && { isolated: 1 }
       },
       waits: usage.waits.counts(),
       groups: figures,

@@ -79,7 +79,7 @@ export interface NodeMetrics extends Observer {
 
 /** Registers all metrics, and returns what updates those that are not calculated on demand. */
 export function nodeMetrics (
-  metrics: Metrics, figures: NodeFigures, { settings, memory, cluster }: Monitored
+  metrics: Metrics, figures: NodeFigures, { settings, memory, cluster, isolation }: Monitored
 ): NodeMetrics {
   const helps = new Map<string, string>()
   /** The arguments with which a metric is registered. */
@@ -142,6 +142,8 @@ export function nodeMetrics (
   )
   gauge('groupcache_quorum_lost', 'Whether this node is in contact with fewer members than its quorum: 1 or 0.', () =>
     Number(cluster().core.coherence.fence.lacksQuorum))
+  gauge('groupcache_isolated', 'Whether this node is alone although its discovery lists addresses: 1 or 0.', () =>
+    Number(isolation.isIsolated))
   const groupCounters = Object.entries(GROUP_COUNTERS).map(
     ([field, text]) => [field, counters(...text, 'group')] as const
   )

@@ -2,7 +2,7 @@
 // which group has too little memory, and which member cannot be reached. Each line is a Node.js warning, unless the
 // application passes its own log. A quiet day has a handful of lines.
 
-import { isLoopback } from '../transport/ip-ranges.js'
+import { isLoopback } from '@libp2p/utils'
 import { hostAndPort } from '../transport/addresses.js'
 import { isTooSmall, loaderTrouble, type GroupFigures, type MemberEvent } from '../usage/index.js'
 import { show } from '../base/errors.js'

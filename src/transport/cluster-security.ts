@@ -7,7 +7,7 @@ import { LeanEncrypter, Gate } from './patches/index.js'
 import { noiseCrypto } from './noise-crypto.js'
 import { isPeerId, parsePeerId } from './addresses.js'
 import { nameOption, optionsObject, refuse } from '../base/validation.js'
-import { folderKeys, secretsOption, stretch, type SecretKey } from './secret.js'
+import { folderKeys, protectedEncrypters, secretsOption, stretch, type SecretKey } from './secret.js'
 import type { Secret } from '../base/types/groupcache.js'
 import type {
   ComponentLogger, ConnectionEncrypter, ConnectionGater, Metrics, PeerId, PrivateKey, Upgrader
@@ -54,7 +54,7 @@ export interface ClusterSecurity {
     upgrader: Upgrader
     metrics?: Metrics
   }) => ConnectionEncrypter>
-  /** Admits the peers that `allow` lists. */
+  /** Admits the peers that `allow` lists. Without `secret` and `allow`, refuses public addresses of other networks. */
   connectionGater: ConnectionGater
 }
 
@@ -71,16 +71,19 @@ export async function secureCluster (
   const known = optionsObject('options', init, ['cluster', 'secret', 'allow'])
   const cluster = known.cluster === undefined ? DEFAULT_CLUSTER : nameOption('cluster', known.cluster)
   const secrets = secretsOption(known.secret)
-  const gate = new Gate(allowOption(known.allow), systemClock)
+  const allowed = allowOption(known.allow)
+  const gate = new Gate(allowed, systemClock, secrets.length > 0)
   const keys: SecretKey[] = []
   // one after the other: each takes memory while it lasts
   for (const secret of secrets) keys.push(await stretch(secret, cluster))
   return {
     connectionEncrypters: (keys.length === 0 ? [undefined] : keys).map(key => components => {
       gate.log ??= components.logger.forComponent('groupcache:security')
-      return key === undefined
+      const encrypter = key === undefined
         ? new LeanEncrypter(noise({ crypto: noiseCrypto() })(components))
         : keyedNoise(components, key)
+      if (key !== undefined || allowed !== undefined) protectedEncrypters.add(encrypter)
+      return encrypter
     }),
     connectionGater: gate.connectionGater,
     mayJoin: id => gate.allows(id)

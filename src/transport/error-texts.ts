@@ -51,6 +51,15 @@ const HANDSHAKE_FAILURES = [/^Protocol selection failed/, /^handshake stage \d v
 /** This node's own connection gater said no. */
 const DENIALS = ['DialDeniedError', 'ConnectionInterceptedError']
 
+/** This node's gate has refused a peer for its address. */
+export class ForeignAddressError extends Error {
+  override name = 'ForeignAddressError'
+
+  constructor () {
+    super('it has a public address in another network, which is refused unless all members have the same `secret`')
+  }
+}
+
 /**
  * Explains why a dial reached a peer and the connection was not allowed, and says what to check.
  * @returns undefined when it failed for another reason: nobody is there, it did not answer, …
@@ -58,6 +67,7 @@ const DENIALS = ['DialDeniedError', 'ConnectionInterceptedError']
 export function refusalReason (err: unknown): string | undefined {
   if (err instanceof AggregateError) return err.errors.map(refusalReason).find(reason => reason !== undefined)
   if (!(err instanceof Error)) return undefined
+  if (err instanceof ForeignAddressError) return err.message
   if (DENIALS.includes(err.name)) return 'this node does not let it in: check that `allow` lists it'
   if (err.name !== 'EncryptionFailedError' || !HANDSHAKE_FAILURES.some(text => text.test(err.message))) return undefined
   return 'the handshake failed: check that `secret` and `cluster` are the same on both nodes'

@@ -86,6 +86,14 @@ export async function stretch (secret: Uint8Array, cluster: string): Promise<Sec
   return { id: Buffer.from(derive('key id', ID_BYTES)).toString('hex'), prologue: derive('noise prologue', KEY_BYTES) }
 }
 
+/** The encrypters of nodes that have a secret or an allow list. */
+export const protectedEncrypters = new WeakSet<ConnectionEncrypter>()
+
+/** Whether a node has a secret or an allow list. */
+export function isProtected (upgrader: Pick<Upgrader, 'getConnectionEncrypters'>): boolean {
+  return [...upgrader.getConnectionEncrypters().values()].some(encrypter => protectedEncrypters.has(encrypter))
+}
+
 /** A key that seals a node's folder. */
 type SecretFolderKey = Readonly<{ id: string, material: Uint8Array }>
 

@@ -152,7 +152,9 @@ export const isFigures = object([], {
   runtime: text,
   process: object(OF_PROCESS, {
     /** The option `quorum`, while the member is in contact with too few others. */
-    lackedQuorum: optional(number)
+    lackedQuorum: optional(number),
+    /** 1 while the member is alone, although its discovery lists the addresses of others. */
+    isolated: optional(number)
   }),
   /** How long callers waited for what was not in the memory of the process. */
   waits,

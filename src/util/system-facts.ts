@@ -1,6 +1,6 @@
 // Facts about the system that the cache can do without. Deno refuses them without `--allow-sys`.
 
-import { hostname, totalmem, uptime } from 'node:os'
+import { hostname, totalmem, uptime, userInfo } from 'node:os'
 
 function orUnknown<T> (read: () => T): T | undefined {
   try {
@@ -11,6 +11,9 @@ function orUnknown<T> (read: () => T): T | undefined {
 }
 
 export const hostName = (): string | undefined => orUnknown(hostname)
+
+/** Unknown also if the user has no entry in /etc/passwd, as in many containers. */
+export const userName = (): string | undefined => orUnknown(() => userInfo().username)
 
 /** Bytes. */
 export const machineMemory = (): number | undefined => orUnknown(totalmem)

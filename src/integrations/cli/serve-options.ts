@@ -3,7 +3,7 @@
 import { Config } from '../../base/config/config.js'
 import { SERVE_FLAGS, STORE_FLAGS } from '../../base/config/flags.js'
 import { defined } from '../../base/validation.js'
-import { defaultListen, optionsOf } from '../internals.js'
+import { checkDiscovery, defaultListen, optionsOf } from '../internals.js'
 import { CliError } from './cli-error.js'
 import type { GroupcacheOptions } from '../../base/types/groupcache.js'
 import type { HttpServerGroup, HttpServerOptions } from '../http-server/options.js'
@@ -19,6 +19,7 @@ export function serveOptions (flags: Parsed['flags'], env: Shell['env'], isStore
   const config = new Config(env, flags, isStore ? STORE_FLAGS : SERVE_FLAGS)
   // for `serve`, it is the limit of each group
   const { maxBytes, ...node } = optionsOf(config)
+  checkDiscovery(node, 'GROUPCACHE_DISCOVERY')
   return {
     node: defined({ listen: defaultListen(config), ...node, ...isStore && { store: true, maxBytes } }),
     http: defined({

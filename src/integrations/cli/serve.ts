@@ -37,7 +37,9 @@ async function runMember ({ flags }: Parsed, { env, print, signal }: Shell, isSt
     import('@libp2p/prometheus-metrics'),
     import('prom-client')
   ])
-  const cache = await createGroupcache({ ...node, metrics: prometheusMetrics() })
+  const { IS_COMMAND } = await import('../internals.js')
+  const member = { ...node, metrics: prometheusMetrics(), [IS_COMMAND]: true }
+  const cache = await createGroupcache(member)
   try {
     // an application may have a group of this name, with a codec of its own
     const groups = Object.keys(http.groups).length === 0 ? { default: cache.group('default') } : http.groups

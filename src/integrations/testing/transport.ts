@@ -9,6 +9,7 @@ import { TypedEventEmitter } from 'main-event'
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { rightAfter } from '../../util/clock.js'
+import type { SourceContext } from '../internals.js'
 import type { Discovery } from '../../base/types/groupcache.js'
 import type { MemoryNetwork } from './memory-network.js'
 import type { MemoryHost } from './memory-socket.js'
@@ -67,7 +68,7 @@ function listenerOf (network: MemoryNetwork, host: MemoryHost, upgrader: Upgrade
 
 /** Each node dials those that listened before it, until they answer: a node that listens may not be a member yet. */
 export function networkDiscovery (network: MemoryNetwork, host: MemoryHost): Discovery {
-  return context => {
+  return (context: SourceContext) => {
     const stopping = new AbortController()
     const { signal } = stopping
     // one dial per other node may wait on this signal
@@ -90,6 +91,7 @@ export function networkDiscovery (network: MemoryNetwork, host: MemoryHost): Dis
           // nodes on another side need not answer
           if (network.isOpen(host, other)) await reached
         }))
+        context.onAllAnswered?.()
       },
       stop () { stopping.abort() }
     }

@@ -14,6 +14,7 @@ import { getOrInsert } from '../../util/limits.js'
 import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { isOfKeys, repetitionOf } from '../broadcast/machine.js'
+import { EarlyWrites } from './early-writes.js'
 import { isAwaited, type Caller } from './write-calls.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
@@ -27,6 +28,7 @@ interface Awaited extends PromiseWithResolvers<void> {
 }
 
 export class Completer {
+  readonly early: EarlyWrites
   readonly #ports: Ports
   readonly #broadcaster: Broadcaster
   readonly #fence: ReadFence
@@ -38,6 +40,10 @@ export class Completer {
     this.#ports = ports
     this.#broadcaster = broadcaster
     this.#fence = fence
+    this.early = new EarlyWrites(ports, (frames, deadline) => this.afterResync(async () => {
+      const caller = { isWaiting: () => true, deadline, mayLeave: false, onStored: () => {} }
+      await Promise.all(frames.map(frame => this.complete(frame, [caller], true)))
+    }))
   }
 
   /** Whether a removal is one of this member's callers, and in progress. */
@@ -84,8 +90,11 @@ export class Completer {
     })
   }
 
-  /** As {@link remove}, for one frame of a write that has started. */
-  async complete (removals: readonly Announced[], callers: readonly Caller[]): Promise<void> {
+  /**
+   * As {@link remove}, for one frame of a write that has started.
+   * @param isRepeated - these tickets have been broadcast before
+   */
+  async complete (removals: readonly Announced[], callers: readonly Caller[], isRepeated = false): Promise<void> {
     const tickets: Ticket[] = []
     const noteOwn = (own: readonly Announced[]): void => {
       for (const { ticket } of own) {
@@ -95,14 +104,17 @@ export class Completer {
     }
     noteOwn(removals)
     try {
-      await this.#broadcast(removals, callers, noteOwn)
+      const done = this.#broadcast(removals, callers, noteOwn, isRepeated)
+      this.early.onBroadcast(removals, done)
+      await done
     } finally {
       for (const ticket of tickets) this.#tickets.delete(ticket)
     }
   }
 
   async #broadcast (
-    removals: readonly Announced[], callers: readonly Caller[], noteOwn: (own: readonly Announced[]) => void
+    removals: readonly Announced[], callers: readonly Caller[], noteOwn: (own: readonly Announced[]) => void,
+    isRepeated: boolean
   ): Promise<void> {
     const { view, clock, network, quorum = 0 } = this.#ports
     const { group } = (removals[0] as Announced).removal
@@ -112,7 +124,7 @@ export class Completer {
       // if this broadcast is cancelled, another member may repeat it before this one does
       if (!isOfKeys(removals)) noteOwn(removals.map(repetitionOf))
       // another leader may keep failing to reach a member that answers this one
-      const outcome = await this.#broadcaster.submit({ removals, isRecovery: attempts > 0 }, attempts < 2)
+      const outcome = await this.#broadcaster.submit({ removals, isRecovery: isRepeated || attempts > 0 }, attempts < 2)
       const silent = this.#silentOwners(removals, members, outcome.acknowledged)
       if (silent.length > 0) await Promise.all(silent.map(id => this.#untilBack(id, callers)))
       const rest = silent.filter(id => this.#mayServe(id))

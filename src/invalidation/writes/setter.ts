@@ -100,7 +100,7 @@ export class Setter {
 
   /** An owner that is gone, or lacks the group, holds nothing, so the next in line is asked at once. */
   async #store (setting: Setting, callers: readonly Caller[], isWanted: () => boolean): Promise<Stored> {
-    const { view, network, clock, log, quorum } = this.#ports
+    const { view, network, clock, log, quorum, search } = this.#ports
     const { group, key } = setting.newValue
     const ownerNow = (): string => view.ringOf(group).owner(key) ?? view.self
     let asked = view.self
@@ -126,7 +126,9 @@ export class Setter {
         log('%s did not store a value - %e', asked, err)
         return view.isOpen && isWanted() && !(err instanceof LargePacketsLostError) && isAwaited(callers, clock.now())
       })
-      return { owner: asked, outcome: isFill && quorum === undefined ? 'fill' : 'stored' }
+      // a member that the first search has yet to find may have a value
+      const isComplete = isFill && quorum === undefined && search?.ending === undefined
+      return { owner: asked, outcome: isComplete ? 'fill' : 'stored' }
     } catch (cause) {
       throw this.unreachable(group, key, asked, cause)
     }

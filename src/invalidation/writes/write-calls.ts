@@ -7,6 +7,7 @@ import { abortReason, onAbortOf } from '../../util/abort-signal.js'
 import { inNextRound, type Timer } from '../../util/clock.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import type { Ports } from '../ports.js'
+import type { EarlyWrites } from './early-writes.js'
 
 /** Milliseconds between two warnings of failed writes. The metric counts them all. */
 const REPORT_INTERVAL = 10_000
@@ -48,14 +49,16 @@ export class WriteCalls {
   /** How many calls have resolved after `maxWriteWait`, before their writes were complete. */
   overdue = 0
   readonly #ports: Ports
+  readonly #early: EarlyWrites
   /** The writes in progress, each with the function that ends its call. */
   readonly #pending = new Map<Promise<void>, (err: Error) => void>()
   #reportedAt = -Infinity
   /** The set that was stored last. */
   #lastStored = { setAt: Infinity }
 
-  constructor (ports: Ports) {
+  constructor (ports: Ports, early: EarlyWrites) {
     this.#ports = ports
+    this.#early = early
   }
 
   /** The writes in progress, whether or not a caller still waits for them. */
@@ -122,7 +125,7 @@ export class WriteCalls {
         unstoredSince = undefined
       }
     }
-    const done = work(caller)
+    const done = this.#early.extend(group, work(caller))
     const ended = done.then(() => {
       if (wasInReach && this.#reachesOwner()) end()
       else fail(withoutOwner(group))

@@ -1,11 +1,12 @@
 // Decides in which order the addresses of a peer are tried. libp2p dials one after the other, and one that does not
 // answer may take all the time that a dial has.
 
+import { isLoopback, isPrivate } from '@libp2p/utils'
 import { networkInterfaces } from 'node:os'
 import { MAX_MEMBERS } from '../../util/constants.js'
 import { putLast } from '../../util/limits.js'
 import { interfaceAddresses } from '../../transport/addresses.js'
-import { isIn, isLoopback, isPrivate, listOf } from '../../transport/ip-ranges.js'
+import { isIn, listOf } from '../../transport/ip-ranges.js'
 import type { PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { BlockList } from 'node:net'

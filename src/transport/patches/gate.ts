@@ -1,15 +1,20 @@
-// Admits the peers that `allow` lists, logs the others, and makes a host wait if its connections keep failing or ending
-// at once.
+// Admits the peers that `allow` lists, or those of private networks if nothing else protects the node. Logs the others,
+// and makes a host wait if its connections keep failing or ending at once.
 
+import { multiaddr, type Multiaddr } from '@multiformats/multiaddr'
+import { isIPv6, type Socket } from 'node:net'
 import {
   FLEETING_BURST, FLEETING_PER_SECOND, FLEETING_TIME, MAX_FLEETING_HOSTS, MAX_HANDSHAKE_BYTES, MAX_PENDING_PER_HOST
 } from '../../util/constants.js'
 import { ProtocolViolationError } from '../../base/errors.js'
 import { LeakyCount } from '../../util/leaky-count.js'
 import { putLast } from '../../util/limits.js'
+import { warnOnce } from '../../util/warnings.js'
 import { RefusalLog } from './refusal-log.js'
 import { hasMembers, warnUnpatched } from './internals.js'
-import { hostIn } from '../addresses.js'
+import { hostIn, isName } from '../addresses.js'
+import { ForeignAddressError } from '../error-texts.js'
+import { isForeign } from '../ip-ranges.js'
 import type { ConnectionGater, Logger, MultiaddrConnection, PeerId } from '@libp2p/interface'
 import type { Clock } from '../../util/clock.js'
 
@@ -19,12 +24,17 @@ export class Gate {
   readonly connectionGater: ConnectionGater = {
     denyDialPeer: peer => !this.allows(peer.toString()),
     // an address need not name its peer, which is known only now
-    denyOutboundEncryptedConnection: peer => !this.allows(peer.toString()),
+    denyOutboundEncryptedConnection: (peer, connection) => {
+      if (this.#isForeign(connection)) throw new ForeignAddressError()
+      return !this.allows(peer.toString())
+    },
     denyInboundConnection: connection => !this.#begin(connection),
     denyInboundEncryptedConnection: (peer, connection) => !this.#admit(peer, connection)
   }
 
   readonly #allowed: ReadonlySet<string> | undefined
+  /** Neither a secret nor a list protects the node. */
+  readonly #isOpen: boolean
   readonly #clock: Clock
   readonly #refusals: RefusalLog
   /**
@@ -39,14 +49,19 @@ export class Gate {
   readonly #handshakes = new Map<MultiaddrConnection, string>()
 
   /** @param allowed - peer ids; undefined = everybody */
-  constructor (allowed: ReadonlySet<string> | undefined, clock: Clock) {
+  constructor (allowed: ReadonlySet<string> | undefined, clock: Clock, hasSecret = false) {
     this.#allowed = allowed
+    this.#isOpen = allowed === undefined && !hasSecret
     this.#clock = clock
     this.#refusals = new RefusalLog(clock)
   }
 
   allows (id: string): boolean {
     return this.#allowed?.has(id) ?? true
+  }
+
+  #isForeign (connection: MultiaddrConnection): boolean {
+    return this.#isOpen && isForeign(remoteIpOf(connection))
   }
 
   /**
@@ -64,6 +79,10 @@ export class Gate {
     for (const other of this.#handshakes.values()) if (other === host) pending++
     if (pending >= MAX_PENDING_PER_HOST) return this.#refuse(connection, `${pending} of its handshakes are under way`)
     this.#handshakes.set(connection, host)
+    // it is refused only after the handshake, by which the peer can tell a refusal from a process that has stopped
+    if (this.#isForeign(connection)) {
+      warnOnce('GROUPCACHE_HANDSHAKE_REFUSED', `refused a connection from ${host}: ${new ForeignAddressError().message}`)
+    }
     let bytes = 0
     if (hasMembers<{ onData: (data: Uint8Array) => void }>(connection, { function: ['onData'] })) {
       const { onData } = connection
@@ -85,6 +104,7 @@ export class Gate {
     this.#admitted.set(connection, this.#clock.now())
     this.#handshakes.delete(connection)
     const id = peer.toString()
+    if (this.#isForeign(connection)) return this.#refuse(connection, 'its address is public, and there is no `secret`')
     return this.allows(id) || this.#refuse(connection, `it is ${id}, which \`allow\` does not list`)
   }
 
@@ -107,4 +127,11 @@ export class Gate {
     if (count > 0) this.log?.('refused %d connections from %s: %s', count, address, reason)
     return false
   }
+}
+
+/** libp2p keeps the name that was dialled as the remote address, so only the socket knows the IP. */
+function remoteIpOf (connection: MultiaddrConnection): Multiaddr {
+  const ip = (connection as { socket?: Socket }).socket?.remoteAddress?.replace(/%.*/, '')
+  if (ip === undefined || !isName(connection.remoteAddr)) return connection.remoteAddr
+  return multiaddr(`/ip${isIPv6(ip) ? 6 : 4}/${ip}`)
 }

@@ -50,9 +50,9 @@ export function startOnLink (module: MdnsModule, { type, group, via }: Multicast
       mdns.emit('warning', err as Error)
     }
   }
-  socket.removeAllListeners('message').on('message', guarded((bytes: Buffer) => {
+  socket.removeAllListeners('message').on('message', guarded((bytes: Buffer, origin: object = {}) => {
     const packet = readPacket(bytes)
-    mdns.emit(packet.type, packet)
+    mdns.emit(packet.type, packet, origin)
   }))
 
   let isJoined = false

@@ -12,7 +12,12 @@ import type { NameCheck } from '../../../src/cluster/name-check.js'
 class Growing {
   readonly view = { size: 1 }
   names: Pick<NameCheck, 'taken' | 'isPending'> = { taken: undefined, isPending: false }
-  readonly readiness = new Readiness(this, new FakeClock())
+  readonly search = new Search(new FakeClock(), () => {})
+  readonly readiness = new Readiness(this, this.search)
+
+  constructor () {
+    this.search.open(false)
+  }
 
   join (names = this.names): void {
     this.view.size++
@@ -83,6 +88,7 @@ describe('the search for other members', () => {
         told.push(search.isOver)
       }
     )
+    search.open(true)
     search.begin(true)
     expect(search.isOver).to.equal(false)
     await clock.advance(10_000)
@@ -91,6 +97,7 @@ describe('the search for other members', () => {
 
   it('remembers a refused handshake, also among several failures, and no other failure', async () => {
     const search = new Search(new FakeClock(), () => {})
+    search.open(true)
     const refused = new HandshakeRefusedError('/ip4/10.0.0.7/tcp/4001', 'check this')
     const seen: unknown[] = []
     for (const err of [

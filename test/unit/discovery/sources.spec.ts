@@ -5,7 +5,6 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { Sources } from '../../../src/discovery/sources.js'
 import { FakeClock, settled } from '../../support/fake-clock.js'
 import { fakeContext } from '../../support/fake-context.js'
-import { warningsOf } from '../../support/warnings.js'
 import type { FakeContext } from '../../support/fake-context.js'
 import type { Discovery, DiscoveryContext } from '../../../src/index.js'
 import type { PeerId } from '@libp2p/interface'
@@ -307,43 +306,5 @@ describe('the discovery sources of a node', () => {
       await source.context().replace([A, B])
       expect([log.errors.length, log.lines.length]).to.deep.equal([1, 1])
     })
-  })
-})
-
-describe('a list of addresses of another IP version', () => {
-  const V6 = '/ip6/fdaa::2/tcp/1'
-
-  async function warningsFor (own: string[], listed: string[], connections: unknown[] = []): Promise<string[]> {
-    const source = idle()
-    const { sources, clock, context } = setUp([source.discovery], { connect: () => { throw new Error('refused') } })
-    Object.assign(context, {
-      addresses: () => own.map(each => multiaddr(each)),
-      components: { connectionManager: { getConnections: () => connections } }
-    })
-    return await warningsOf('GROUPCACHE_IP_VERSION', async () => {
-      await sources.start()
-      for (let turn = 0; turn < 2; turn++) {
-        await source.context().replace(listed)
-        await clock.advance(5_000)
-      }
-      await sources.stop()
-    })
-  }
-
-  it('is warned of once, with the address to listen on', async () => {
-    expect(await warningsFor([A], [V6])).to.deep.equal([
-      'discovery lists only IPv6 addresses, such as [fdaa::2]:1, ' +
-        'but this member listens only on IPv4 and has found no other: set `listen` to [::]:PORT'
-    ])
-    expect(await warningsFor([V6], [A, B]))
-      .to.have.length(1).and.have.nested.property('0').that.includes('0.0.0.0:PORT')
-  })
-
-  it('is not warned of by a member that is connected, listens on both or on nothing, ' +
-    'or also has a fitting address listed', async () => {
-    expect(await warningsFor([A], [V6], ['a connection'])).to.deep.equal([])
-    expect(await warningsFor([A, V6], [V6])).to.deep.equal([])
-    expect(await warningsFor([], [V6])).to.deep.equal([])
-    expect(await warningsFor([A], [V6, B])).to.deep.equal([])
   })
 })

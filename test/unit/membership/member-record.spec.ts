@@ -54,7 +54,7 @@ describe('a record from the network', () => {
     Exclude<
       keyof MemberRecord,
       'app' | 'groups' | 'adopted' | 'pendingWeight' | 'zone' | 'machine' | 'label' | 'lease' | 'role' | 'thread' |
-      'protocol' | 'enabled'
+      'protocol' | 'enabled' | 'searching'
     >,
     unknown[]
   > = {

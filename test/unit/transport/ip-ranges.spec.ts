@@ -1,23 +1,29 @@
-import { isLoopback as isLoopbackToLibp2p, isPrivate as isPrivateToLibp2p } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
 import { expect } from 'chai'
-import { isLoopback, isPrivate } from '../../../src/transport/ip-ranges.js'
+import { isForeign } from '../../../src/transport/ip-ranges.js'
+import type { networkInterfaces } from 'node:os'
 
-describe('IP addresses', () => {
-  it('are classified into the same ranges as by libp2p', () => {
+const interfaces = (() => ({ eth0: [{ cidr: '11.0.1.10/24' }, { cidr: '2a00:1:2:3::10/64' }] })) as
+  unknown as typeof networkInterfaces
+
+function foreignOf (hosts: string[]): string[] {
+  return hosts.filter(host => isForeign(multiaddr(`/ip${host.includes(':') ? 6 : 4}/${host}/tcp/1`), interfaces))
+}
+
+describe('an address of another network', () => {
+  it('is no private or shared address, and none in the subnet of an interface', () => {
     const hosts = [
-      '127.0.0.1', '127.9.9.9', '128.0.0.1', '10.1.2.3', '11.1.2.3', '100.64.0.1', '100.128.0.1', '169.254.1.1',
-      '172.16.0.1', '172.32.0.1', '192.168.7.7', '192.169.0.1', '8.8.8.8'
+      '127.0.0.1', '10.1.2.3', '100.64.0.1', '169.254.1.1', '172.16.0.1', '192.168.7.7', '11.0.1.10', '11.0.1.200',
+      '::1', 'fd00::1', 'fe80::1', '2a00:1:2:3::20', '::ffff:10.0.0.1', '::ffff:11.0.1.20'
     ]
-    const texts = [
-      ...hosts.map(host => `/ip4/${host}/tcp/1`),
-      ...['::1', 'fd00::1', 'fe80::1', '2600::1'].map(host => `/ip6/${host}/tcp/1`),
-      '/ip6zone/eth0/ip6/fe80::1/tcp/1',
-      '/dns4/example.com/tcp/1'
+    expect(foreignOf(hosts)).to.deep.equal([])
+  })
+
+  it('is any other public address, also one that is translated from IPv4', () => {
+    const hosts = [
+      '11.0.2.10', '100.128.0.1', '172.32.0.1', '2a00:1:2:4::20', '::ffff:11.0.2.10', '64:ff9b::b00:20a', '2002:b00:20a::1',
+      '2001:0:b00:20a::1'
     ]
-    for (const address of texts.map(text => multiaddr(text))) {
-      expect(isLoopback(address), `${address.toString()} is loopback`).to.equal(isLoopbackToLibp2p(address))
-      expect(isPrivate(address), `${address.toString()} is private`).to.equal(isPrivateToLibp2p(address))
-    }
+    expect(foreignOf(hosts)).to.deep.equal(hosts)
   })
 })

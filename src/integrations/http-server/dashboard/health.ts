@@ -33,6 +33,8 @@ export interface MemberMeasurements {
   sees: number
   /** Its option `quorum`, if it is in contact with fewer members. */
   lackedQuorum?: number | undefined
+  /** It is alone, although its discovery lists the addresses of others. */
+  isIsolated?: boolean
   gets: number
   errors: number
 }
@@ -85,6 +87,7 @@ export const HELP = {
     'If it stays silent, its process hangs or its machine is cut off: restart it.'),
   name: help('two-members-have-one-name', 'Give each process a unique name.'),
   sees: help('a-process-finds-no-others', 'Open the port of each member to all others.'),
+  isolated: help('a-process-finds-no-others', 'Check `listen` and `discovery`. Its log names the likely cause.'),
   quorum: help('a-member-lacks-its-quorum', 'Start the missing members, or repair the network between them.'),
   slow: help('a-member-is-slow', 'Check the CPU and the network of its machine.'),
   blocked: help('a-blocked-event-loop', 'Move long computations out of its event loop.'),
@@ -162,6 +165,9 @@ export function memberFindings (members: readonly MemberFacts[]): (member: Membe
     const { took = 0, delay, delayedSeconds, isComputing, gets, errors, version, uptime, lackedQuorum } = measured
     if (lackedQuorum !== undefined) {
       yield warning(`lacks its quorum of ${lackedQuorum}: it caches nothing, and its writes fail`, HELP.quorum, 'bad')
+    }
+    if (measured.isIsolated === true) {
+      yield warning('finds no member at its listed addresses, so its writes reach nobody', HELP.isolated, 'bad')
     }
     if (version !== typical.version) yield note(`runs version ${version}, most run ${typical.version}`)
     if (uptime < WARM_UP) return

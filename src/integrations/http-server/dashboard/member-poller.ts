@@ -121,6 +121,7 @@ export class MemberPoller {
       isComputing: delayed.filter(({ delay, cpu }) => cpu > delay / 2).length > delayed.length / 2,
       sees: Math.max(...this.#answers.slice(-SEES_ANSWERS).map(({ members }) => members)),
       lackedQuorum: process.lackedQuorum,
+      isIsolated: process.isolated === 1,
       gets: sumBy(groups, group => group.recentGets),
       errors: sumBy(groups, group => group.recentFailed)
     }

@@ -1,0 +1,77 @@
+// Completes the writes that begin during a node's first search for members. Such a write runs at once, among the
+// members that are known by then, if any. When the search has ended, its removals are broadcast again. They keep their
+// tickets, so a member that has heard of them keeps what was stored afterwards, such as the value of the write itself.
+
+import { InvalidationIncompleteError } from '../../base/errors.js'
+import { inFrames, weightOf } from '../../rpc/wire/removal-frames.js'
+import { within } from '../../util/clock.js'
+import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
+import { isOfKeys } from '../broadcast/machine.js'
+import type { Announced } from '../../base/removal.js'
+import type { Ports } from '../ports.js'
+
+type Repeat = (frames: ReadonlyArray<readonly Announced[]>, deadline: number) => Promise<void>
+
+export class EarlyWrites {
+  readonly #ports: Ports
+  readonly #repeat: Repeat
+  readonly #broadcasts: Array<{ removals: readonly Announced[], done: Promise<void> }> = []
+  /** Shared by all writes of one search. */
+  #repetition: { search: Promise<void>, done: Promise<void> } | undefined
+
+  constructor (ports: Ports, repeat: Repeat) {
+    this.#ports = ports
+    this.#repeat = repeat
+  }
+
+  /** Call this for each broadcast of a write of this node. */
+  onBroadcast (removals: readonly Announced[], done: Promise<void>): void {
+    const search = this.#ports.search?.ending
+    if (search === undefined) return
+    this.#broadcasts.push({ removals, done })
+    void this.#repeatAfter(search)
+  }
+
+  /**
+   * Call this in the tick in which a write begins.
+   *
+   * @param done - settles when the write is complete among the known members
+   * @returns a promise that also waits for the members that the search finds, and rejects if they refuse this node
+   */
+  extend (group: string, done: Promise<void>): Promise<void> {
+    const { search, awake } = this.#ports
+    const ending = search?.ending
+    if (ending === undefined) {
+      const failure = search?.failure
+      return failure === undefined ? done : done.then(() => { throw failure })
+    }
+    const repeated = this.#repeatAfter(ending)
+    const ended = within(awake, INVALIDATION_TIMEOUT, ending, () => {
+      const cause = new Error('the first search for them has not ended')
+      throw new InvalidationIncompleteError({ group, members: [], target: 'the other members', cause })
+    })
+    return Promise.all([done, ended]).then(() => repeated)
+  }
+
+  #repeatAfter (search: Promise<void>): Promise<void> {
+    if (this.#repetition?.search !== search) {
+      this.#repetition = { search, done: search.then(() => this.#repeatAll()) }
+      // the calls report a failure, unless they have failed before
+      this.#repetition.done.catch(() => {})
+    }
+    return this.#repetition.done
+  }
+
+  async #repeatAll (): Promise<void> {
+    const { search, view, clock } = this.#ports
+    const broadcasts = this.#broadcasts.splice(0)
+    await Promise.allSettled(broadcasts.map(({ done }) => done))
+    if (search?.failure !== undefined) throw search.failure
+    if (view.others().length === 0) return
+    const frames = [true, false].flatMap(areKeys => {
+      const ofKind = broadcasts.flatMap(({ removals }) => isOfKeys(removals) === areKeys ? removals : [])
+      return inFrames(ofKind, ({ removal }) => weightOf(removal))
+    })
+    await this.#repeat(frames, clock.now() + INVALIDATION_TIMEOUT)
+  }
+}
