@@ -31,6 +31,9 @@ export interface Stoppable {
  * others listen for it. Another Ctrl-C, a second or more after the first, ends it at once. If a step fails, the warning
  * `GROUPCACHE_STOP_FAILED` says why, and the other steps still run.
  *
+ * If PM2 has `shutdown_with_message`, as it needs on Windows, its message `shutdown` counts as a signal. The process
+ * then exits, after `timeout` at the latest if others listen for messages.
+ *
  * With the default timeouts, give the process 20 seconds. Kubernetes waits for 30 seconds, but PM2 for only 1.6
  * (`kill_timeout`).
  *
@@ -46,7 +49,33 @@ export interface Stoppable {
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
   if (!hasMethods(node, 'stop')) refuse('stopOnSignals', 'a cache, as `await createGroupcache()` returns it', node)
   const { signals = SIGNALS, unlessHandled, ...steps } = stopOptions(options)
-  const removeListeners = (): void => { for (const signal of signals) process.off(signal, onSignal) }
+  const removeListeners = (): void => {
+    for (const signal of signals) process.off(signal, onSignal)
+    process.off('message', onMessage)
+  }
+  const onMessage = (message: unknown): void => {
+    if (message !== 'shutdown') return
+    process.off('message', onMessage)
+    const hasOthers = process.listeners('message').some(listener => !all.listeners.has(listener))
+    if (hasOthers && unlessHandled === true) return removeListeners()
+    stop(() => {
+      // another listener may be closing the application's own resources, or may be PM2's, which never ends the process
+      process.channel?.unref()
+      setTimeout(() => { process.exit() }, hasOthers ? steps.timeout : 0).unref()
+    })
+  }
+  /** Shared by a signal and the message, which may both come. */
+  let isStopping = false
+  const stop = (end: () => void): void => {
+    if (isStopping) return
+    isStopping = true
+    all.stopping++
+    void stopInOrder(node, steps).then(() => {
+      removeListeners()
+      // of several nodes the last one to stop ends the process
+      if (--all.stopping === 0) end()
+    })
+  }
   const onSignal = stopListener(signal => {
     // counted now, because other listeners may have been added with `once`
     const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
@@ -54,19 +83,16 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
       removeListeners()
       return
     }
-    all.stopping++
-    void stopInOrder(node, steps).then(() => {
-      removeListeners()
-      // of several nodes the last one to stop ends the process
-      if (--all.stopping === 0) endBy(signal, !hasOthers)
-    })
+    stop(() => { endBy(signal, !hasOthers) })
   }, signal => {
     removeListeners()
     endBy(signal)
   })
-  all.listeners.add(onSignal)
+  all.listeners.add(onSignal).add(onMessage)
   // prepended, so that the other listeners are still registered when onSignal counts them
   for (const signal of signals) process.prependListener(signal, onSignal)
+  // a listener would keep any other forked process running, and take the messages that it has not asked for yet
+  if (process.env.shutdown_with_message === 'true') process.prependListener('message', onMessage)
   return removeListeners
 }
 
