@@ -7,7 +7,6 @@ import { InvalidParametersError, NotStartedError, type PeerId } from '@libp2p/in
 export interface KeyErrorInit {
   group: string
   key: string
-  /** The group has private keys, so the key is neither in the message nor enumerable. */
   isPrivate?: boolean | undefined
   cause?: unknown
   /** The member at which it happened; absent = this one. */
@@ -16,9 +15,14 @@ export interface KeyErrorInit {
   displayName?: string | undefined
 }
 
-/** Names a key in a message. */
-function keyOf ({ group, key, isPrivate }: KeyErrorInit): string {
-  return `${isPrivate === true ? 'a key' : show(key)} of group ${show(group)}`
+/** Keys may be tokens or e-mail addresses, and errors are logged, so no message has a key. */
+function keyOf ({ group }: KeyErrorInit): string {
+  return `a key of group ${show(group)}`
+}
+
+/** Gives an error a property that loggers leave out. */
+function hide (err: Error, name: string, value: unknown): void {
+  Object.defineProperty(err, name, { value, writable: true, configurable: true })
 }
 
 function causeOf ({ cause }: ErrorOptions): ErrorOptions | undefined {
@@ -29,7 +33,7 @@ function causeOf ({ cause }: ErrorOptions): ErrorOptions | undefined {
 abstract class KeyError extends Error {
   /** The name of the group. */
   readonly group: string
-  /** The key. It is not enumerable if the group has private keys. */
+  /** The key. It is not enumerable, so that logs do not show it. */
   declare readonly key: string
   /** The member at which it happened, or `undefined` for this one. */
   readonly peerId: PeerId | undefined
@@ -38,7 +42,7 @@ abstract class KeyError extends Error {
     super(message, causeOf(init))
     this.group = init.group
     this.peerId = init.peerId
-    Object.defineProperty(this, 'key', { value: init.key, enumerable: init.isPrivate !== true, writable: true })
+    hide(this, 'key', init.key)
   }
 }
 
@@ -130,7 +134,7 @@ export class LoadError extends KeyError {
   /** Why the members that were asked earlier gave no value, if any were asked. */
   earlier: Error | undefined = undefined
   /** See {@link LoadCircleError}: it travels with the error. */
-  readonly circle?: LoadCircleError['circle']
+  declare readonly circle?: LoadCircleError['circle']
   /** The HTTP status of `cause`. */
   declare readonly status?: number
   /** The same as `status`, for frameworks that read this name. */
@@ -154,7 +158,7 @@ export class LoadError extends KeyError {
       init
     )
     const circle = (init.cause as { circle?: LoadCircleError['circle'] } | null | undefined)?.circle
-    if (circle !== undefined) this.circle = circle
+    if (circle !== undefined) hide(this, 'circle', circle)
     Object.assign(this, http)
   }
 }
@@ -177,13 +181,13 @@ export class UnknownArgumentsError extends InvalidParametersError {
 /** Loaders wait for each other in a cycle. The cause of the LoadErrors of all of them. */
 export class LoadCircleError extends Error {
   override name = 'LoadCircleError'
-  /** The keys, by group, in the order in which they wait; the first one is the last one as well. */
-  readonly circle: ReadonlyArray<{ readonly group: string, readonly key: string }>
+  /** The keys, by group, in the order in which they wait; the first one is the last one as well. Not enumerable. */
+  declare readonly circle: ReadonlyArray<{ readonly group: string, readonly key: string }>
 
   constructor (circle: LoadCircleError['circle']) {
-    const keys = circle.map(({ group, key }) => `${show(key)} of ${show(group)}`)
+    const keys = circle.map(({ group }) => `a key of ${show(group)}`)
     super(`loaders wait for each other in a cycle: ${keys.join(' → ')}`)
-    this.circle = circle.map(({ group, key }) => ({ group, key }))
+    hide(this, 'circle', circle.map(({ group, key }) => ({ group, key })))
   }
 }
 

@@ -19,10 +19,10 @@ export function handleReads (
     .on(SETTLE, (_peer, { id, made }, { turns }) =>
       turns.take(id)?.turn.settle({ ...made, bytes: new Uint8Array(made.bytes) }) ?? 'no')
     .on(RELEASE, (peer, { group, id, failure }, { turns }) => {
-      const { peers, hasPrivateKeys: isPrivate } = groupOf(group)
+      const { peers } = groupOf(group)
       const { peerId } = peers.network.peer(peer)
       const held = turns.take(id)
-      held?.turn.release(typeof failure === 'object' ? toError(failure, group, held.key, peerId, isPrivate) : failure)
+      held?.turn.release(typeof failure === 'object' ? toError(failure, group, held.key, peerId) : failure)
     })
     .on(ABORTED, (_peer, { id }, { turns }) => { turns.get(id)?.onAborted() })
     .on(HOW_OLD, async (peer, { group, key }) => {

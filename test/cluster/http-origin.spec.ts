@@ -294,7 +294,7 @@ describe('an HTTP server in front of an origin', () => {
       said = await fetch(`${door?.url}/v1/pages/${key}`).then(response => response.text()).catch(() => '')
       return said !== ''
     })
-    expect(JSON.parse(said)).to.have.nested.property('error.message').that.includes(`"k${tried - 1}" of group "pages"`)
+    expect(JSON.parse(said)).to.have.nested.property('error.message').that.includes('a key of group "pages"')
   })
 
   it('undoes the compression that an origin applies for the transfer alone', async () => {

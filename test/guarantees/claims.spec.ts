@@ -115,7 +115,7 @@ for (const owner of ['a', 'b'] as const) {
     it('a closure may get its own key, but fails with a cycle error if it waits for it', async () => {
       const { a, key } = await start()
       for (const wait of [() => a.getOrSet(key, () => ''), () => a.claim(key).then(() => '')]) {
-        expect((await rejection(a.getOrSet(key, wait))).message).to.include(`in a cycle: "${key}" of "${a.name}" → `)
+        expect((await rejection(a.getOrSet(key, wait))).message).to.include(`in a cycle: a key of "${a.name}" → `)
       }
       expect(await a.getOrSet(key, async () => `was ${await a.get(key)}`)).to.equal('was undefined')
     })

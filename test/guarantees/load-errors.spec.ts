@@ -60,7 +60,7 @@ describe('a loader', () => {
       .and.have.nested.property('cause.message', 'no such user')
     expect([String(err.peerId), err.message]).to.deep.equal([
       owner,
-      `loading "${key}" of group "${a.name}" failed at ${a.owner(key).displayName}: no such user`
+      `loading a key of group "${a.name}" failed at ${a.owner(key).displayName}: no such user`
     ])
     expect(err.stack).to.not.include('RangeError')
     expect(a.stats().loads).to.equal(0)

@@ -1,13 +1,14 @@
-// The option `privateKeys`. What the live page shows of such keys is in live-page.spec.ts.
+// Keys may be tokens, so errors do not show them. What `privateKeys` hides on the live page is in live-page.spec.ts.
 
 import { expect } from 'chai'
 import { inspect } from 'node:util'
 import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
+import type { Group, LoadError } from '../../src/index.js'
 import type { InternalCache } from '../../src/integrations/internals.js'
 
-describe('a private key', () => {
+describe('a key', () => {
   useVirtualTime()
 
   async function expectHidden (key: string, name: string, call: Promise<unknown>): Promise<void> {
@@ -16,13 +17,23 @@ describe('a private key', () => {
     expect(inspect(err, { depth: 9 })).not.to.include(key)
   }
 
-  it('is in no error of a load, whichever member has set the option', async () => {
+  it('is in no error of a load, at any member', async () => {
     const cluster = await startCluster(['a', 'b'])
     const loadMany = (keys: readonly string[]): Error[] => keys.map(() => new Error('down'))
-    const { a, b } = await cluster.group<unknown>(name => ({ load: undefined, loadMany, privateKeys: name === 'a' }))
+    const { a, b } = await cluster.group<unknown>({ load: undefined, loadMany })
     for (const key of [cluster.key('a'), cluster.key('b')]) {
       for (const group of [a, b]) await expectHidden(key, 'LoadError', group.get(key))
     }
+  })
+
+  it('is in no error of a cycle through several members', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const keys = [cluster.key('a'), cluster.key('b')] as const
+    const groups: Record<'a' | 'b', Group<string>> = await cluster.group(name =>
+      ({ load: key => groups[name].get(keys[key === keys[0] ? 1 : 0]) }))
+    const err = await rejection(groups.a.get(keys[1])) as Partial<LoadError>
+    expect(err.circle?.map(({ key }) => key)).to.include.members([...keys])
+    for (const key of keys) expect(inspect(err, { depth: 9 })).not.to.include(key)
   })
 
   it('is in no error about a wrong argument', async () => {
@@ -49,7 +60,7 @@ describe('a private key', () => {
   })
 
   for (const store of [true, false]) {
-    it(`stays private while no client runs, and its ${store ? 'store' : 'owner'} is replaced twice`, async () => {
+    it(`with privateKeys stays private while no client runs, and its ${store ? 'store' : 'owner'} is replaced twice`, async () => {
       type Name = 'first' | 'second' | 'third' | 'client'
       const cluster = await startCluster<Name>(['first', 'client'], name =>
         name === 'client' ? { weight: 0 } : { store })
@@ -76,7 +87,7 @@ describe('a private key', () => {
 
   it('is in no error of a get or set without a loader', async () => {
     const cluster = await startCluster(['a', 'b'], { membership: 'manual' })
-    const { a } = await cluster.group<unknown>({ load: undefined, privateKeys: true, maxValueBytes: 50 })
+    const { a } = await cluster.group<unknown>({ load: undefined, maxValueBytes: 50 })
     const key = cluster.key('b')
     await expectHidden(key, 'ValueTooLargeError', a.set(key, 'x'.repeat(99)))
     await expectHidden(key, 'CodecError', a.set(key, Symbol('value')))

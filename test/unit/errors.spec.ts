@@ -12,39 +12,39 @@ const rows: Row[] = [
   {
     err: new errors.LoadError({ group: 'g', key: 'k', cause }),
     name: 'LoadError',
-    message: 'loading "k" of group "g" failed: the cause',
+    message: 'loading a key of group "g" failed: the cause',
     fields: { group: 'g', key: 'k', peerId: undefined },
     hasCause: true
   },
   {
     err: new errors.LoadError(at),
     name: 'LoadError',
-    message: `loading "k" of group "g" failed at ${id}: the cause`,
+    message: `loading a key of group "g" failed at ${id}: the cause`,
     fields: { group: 'g', key: 'k', peerId: PEER_ID },
     hasCause: true
   },
   {
     err: new errors.LoadError({ group: 'g', key: 'k', reason: 'said so' }),
     name: 'LoadError',
-    message: 'loading "k" of group "g" failed: said so'
+    message: 'loading a key of group "g" failed: said so'
   },
   {
     err: new errors.CodecError({ ...at, action: 'encode' }),
     name: 'CodecError',
-    message: 'cannot encode the value of "k" of group "g": the cause',
+    message: 'cannot encode the value of a key of group "g": the cause',
     fields: { group: 'g', key: 'k' },
     hasCause: true
   },
   {
     err: new errors.CodecError({ ...at, action: 'decode' }),
     name: 'CodecError',
-    message: 'cannot decode the value of "k" of group "g": the cause',
+    message: 'cannot decode the value of a key of group "g": the cause',
     hasCause: true
   },
   {
     err: new errors.ValueTooLargeError({ group: 'g', key: 'k', bytes: 12, limit: 3 }),
     name: 'ValueTooLargeError',
-    message: 'the value of "k" of group "g" has at least 12 bytes, the limit is 3',
+    message: 'the value of a key of group "g" has at least 12 bytes, the limit is 3',
     fields: { group: 'g', key: 'k', bytes: 12, limit: 3 }
   },
   {
@@ -70,7 +70,7 @@ const rows: Row[] = [
   {
     err: new errors.OwnerUnreachableError(at),
     name: 'OwnerUnreachableError',
-    message: `the owner of "k" of group "g", ${id}, could not be reached: the cause`,
+    message: `the owner of a key of group "g", ${id}, could not be reached: the cause`,
     fields: { group: 'g', key: 'k', peerId: PEER_ID },
     hasCause: true
   },
@@ -141,7 +141,7 @@ const rows: Row[] = [
       { group: 'g', key: 'a' }
     ]),
     name: 'LoadCircleError',
-    message: 'loaders wait for each other in a cycle: "a" of "g" → "b" of "h" → "a" of "g"'
+    message: 'loaders wait for each other in a cycle: a key of "g" → a key of "h" → a key of "g"'
   },
   { err: new errors.ProtocolViolationError('nonsense'), name: 'ProtocolViolationError', message: 'nonsense' },
   { err: new errors.ConnectionLostError('stopped'), name: 'ConnectionLostError', message: 'stopped' }
@@ -179,11 +179,6 @@ describe('an error', () => {
   it('says why a removal did not reach a member that was only slow', () => {
     expect(new errors.InvalidationIncompleteError({ group: 'g', members: [PEER_ID] }).message)
       .to.match(/: no acknowledgement came in time$/)
-  })
-
-  it('shows a long key by its length: it may be of 64 KiB', () => {
-    expect(new errors.LoadError({ group: 'g', key: 'k'.repeat(60_000), cause }).message)
-      .to.equal('loading a string of 60000 characters of group "g" failed: the cause')
   })
 })
 

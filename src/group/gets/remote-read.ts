@@ -32,7 +32,6 @@ export interface ReadHandler<V> {
 export class RemoteRead<V> implements GetReceiver {
   readonly attempt: GetAttempt
   readonly granted: GetReceiver['granted']
-  readonly isPrivate: boolean
   readonly isOnlyThere: boolean
   readonly waits: SilenceLimit
   /** The flight of each key, until the key has an outcome. */
@@ -54,7 +53,6 @@ export class RemoteRead<V> implements GetReceiver {
     this.attempt = attempt
     this.purpose = purpose
     this.granted = purpose && this.onGrant.bind(this)
-    this.isPrivate = handler.group.hasPrivateKeys
     this.isOnlyThere = !handler.group.hasLoader
     // a hedge may have stalled its member with the very load that has stalled the owner
     this.waits = purpose === 'lock' ? undefined : attempt.number > 1 && attempt.route !== 'hedged' ? 'briefly' : 'long'

@@ -22,7 +22,6 @@ interface DetectorHost {
   readonly cluster: string
   readonly clock: Clock
   readonly log: Logger
-  readonly hasPrivateKeys?: (group: string) => boolean
 }
 
 interface DetectedGroup {
@@ -245,10 +244,7 @@ export class CycleDetector {
   }
 
   private error (key: string, cycle: ClusterKey[]): LoadError {
-    const { hasPrivateKeys } = this.group.host
-    const shown = cycle.map(step => hasPrivateKeys?.(step.group) === true ? { ...step, key: '…' } : step)
-    const cause = new LoadCircleError(shown)
-    return new LoadError({ group: this.group.name, key, isPrivate: hasPrivateKeys?.(this.group.name), cause })
+    return new LoadError({ group: this.group.name, key, cause: new LoadCircleError(cycle) })
   }
 }
 

@@ -33,8 +33,6 @@ export interface GetReceiver {
   /** Only this peer can supply the values: ask even if the network loses large packets. A small value still arrives. */
   readonly isOnlyThere?: boolean
   readonly waits?: SilenceLimit
-  /** Errors must not show the keys. */
-  readonly isPrivate?: boolean
 }
 
 /** What the asker can do with its request. */
@@ -121,7 +119,7 @@ export class PendingGet extends PendingRequest {
       if (state === WANTED) this.receiver.answered(index, value)
       return
     }
-    const err = toError(answer, this.group, this.keys[index] as string, peer, this.receiver.isPrivate)
+    const err = toError(answer, this.group, this.keys[index] as string, peer)
     this.hasFailed = true
     this.error ??= err
     this.close(index)

@@ -30,6 +30,8 @@ export function toFailure (err: unknown): Failure {
 const codec = messagePack<Record<string, unknown>>()
 /** Properties that web frameworks read; an error may inherit them from its class. */
 const HTTP_FIELDS: ReadonlyArray<keyof HttpFields> = ['status', 'statusCode', 'expose', 'headers']
+/** Properties that are sent, although they are not enumerable. */
+const HIDDEN_FIELDS = ['name', 'circle']
 /** Limit on one property: enough for a `code` or a `status`, not for the whole request that failed. */
 const MAX_DETAIL_BYTES = 1_024
 
@@ -41,7 +43,7 @@ function detailsOf (thrown: unknown): Uint8Array | undefined {
   if (typeof thrown !== 'object' || thrown === null) return undefined
   const details: Record<string, unknown> = {}
   let left = MAX_DETAILS_BYTES - 3
-  for (const name of new Set(['name', ...Object.keys(thrown), ...HTTP_FIELDS])) {
+  for (const name of new Set([...HIDDEN_FIELDS, ...Object.keys(thrown), ...HTTP_FIELDS])) {
     try {
       const own = (thrown as Record<string, unknown>)[name]
       const value =
@@ -90,7 +92,8 @@ function causeOf (message: string, details: Uint8Array | undefined): Error {
   try {
     for (const [name, value] of Object.entries(codec.decode(details))) {
       if (name === 'name' ? typeof value === 'string' : isDetail(name)) {
-        Object.defineProperty(cause, name, { value, enumerable: name !== 'name', configurable: true, writable: true })
+        const enumerable = !HIDDEN_FIELDS.includes(name)
+        Object.defineProperty(cause, name, { value, enumerable, configurable: true, writable: true })
       }
     }
   } catch {
@@ -108,15 +111,12 @@ export function cutText (text: string): Buffer {
   return bytes.subarray(0, end)
 }
 
-/**
- * Rebuilds the error of another member. An unknown status becomes a plain Error.
- * @param isPrivate - see {@link KeyErrorInit.isPrivate}
- */
-export function toError (failure: Failure, group: string, key: string, peerId: PeerId, isPrivate = false): Error {
+/** Rebuilds the error of another member. An unknown status becomes a plain Error. */
+export function toError (failure: Failure, group: string, key: string, peerId: PeerId): Error {
   const { status, message, details, displayName } = failure
   const cause = causeOf(message, details)
   const peer = peerId.toString()
-  const subject = { group, key, peerId, isPrivate }
+  const subject = { group, key, peerId }
   switch (status) {
     case Status.loadFailed:
       return new LoadError({ ...subject, displayName, cause })
