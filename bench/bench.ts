@@ -6,10 +6,13 @@
 //   npm run bench -- tags [--help]        a service of 24 processes that removes a tag for every write
 //   npm run bench -- fleet [--help]       four processes, in the situations where caches differ
 //   npm run bench -- aside [--help]       a fleet that uses only get, set and delete
+//   npm run bench -- interfaces [--help]  the CPU time of a call through each interface
+//   npm run bench -- hits [--help]        the CPU time of a read of a hot value
 
 import { open, writeFile } from 'node:fs/promises'
 import { runAside } from './aside/command.js'
 import { runFleet } from './fleet/command.js'
+import { runCalls } from './interfaces/command.js'
 import { runService } from './service/service.js'
 import { describeMachine, machineLine } from './suite/machine.js'
 import { HELP, readOptions } from './suite/options.js'
@@ -78,7 +81,9 @@ if (process.argv[2] === 'service') await runService(process.argv.slice(3))
 else if (process.argv[2] === 'fleet') await runFleet(process.argv.slice(3))
 else if (process.argv[2] === 'aside') await runAside(process.argv.slice(3))
 else if (process.argv[2] === 'tags') await runTags(process.argv.slice(3))
-else {
+else if (process.argv[2] === 'interfaces' || process.argv[2] === 'hits') {
+  await runCalls(process.argv[2], process.argv.slice(3))
+} else {
   const options = await chosenOptions()
   if (options === 'help') console.log(HELP)
   else if (options !== undefined) await run(options)

@@ -12,6 +12,8 @@ within one run.
   npm run bench -- tags [--help]       a service of 24 processes that removes a tag for every write
   npm run bench -- fleet [--help]      expensive and large values, a network, writes, a blocked process
   npm run bench -- aside [--help]      a fleet that uses only get, set and delete
+  npm run bench -- interfaces [--help] the CPU time of a call through each interface
+  npm run bench -- hits [--help]       the CPU time of a read of a hot value
 
   --quick              fewer and shorter rounds: less than a minute in all
   --only PARTS         some of ${PARTS.join(',')}; default: all

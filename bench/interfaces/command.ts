@@ -1,0 +1,62 @@
+// The commands `npm run bench -- interfaces` and `npm run bench -- hits`: the CPU time of single calls.
+
+import { parseArgs } from 'node:util'
+import { ServerProcess } from '../contestants/server-process.js'
+import { runCommand } from '../suite/command.js'
+import { describeMachine, machineLine } from '../suite/machine.js'
+import { wholeNumber } from '../suite/options.js'
+import { measureHits } from './hits.js'
+import { measureInterfaces } from './interfaces.js'
+
+export interface Plan { readonly only: RegExp, readonly rounds: number, readonly scale: number }
+
+const MAX_ROUNDS = 100
+const MAX_SCALE = 10
+
+const HELP = `Measures the CPU time of a call in all processes together, and prints a table for docs/performance.md.
+
+  npm run bench -- interfaces [options]    misses, reads and writes through each interface, against ioredis
+  npm run bench -- hits [options]          hot values, against the client-side cache of node-redis
+
+  --only PATTERN    a regular expression for the names of the rows, such as 'remote|Keyv'; default: all
+  --rounds NUMBER   each figure is their median; default: 5
+  --scale NUMBER    multiplies the lengths of texts and lists; default: 1
+  --help            prints this text
+
+Both need Linux and Redis, and hits needs node-redis. On Debian:
+  apt-get install redis-server
+  npm install --prefix bench/interfaces/node-redis
+`
+
+export async function runCalls (table: 'interfaces' | 'hits', args: string[]): Promise<void> {
+  await runCommand(HELP, () => readOptions(args), async plan => {
+    const redis = new ServerProcess('redis')
+    try {
+      const port = Number(await redis.ask({}))
+      console.log(`${machineLine(await describeMachine())}; medians of ${plan.rounds} rounds\n`)
+      console.log(await (table === 'hits' ? measureHits : measureInterfaces)(plan, port))
+    } finally {
+      await redis.end()
+    }
+  })
+}
+
+/** @throws an error that names the expected and the actual value */
+function readOptions (args: string[]): Plan | 'help' {
+  const { values } = parseArgs({
+    args,
+    options: {
+      only: { type: 'string', default: '' },
+      rounds: { type: 'string', default: '5' },
+      scale: { type: 'string', default: '1' },
+      help: { type: 'boolean', default: false }
+    }
+  })
+  if (values.help) return 'help'
+  const scale = Number(values.scale)
+  if (!(scale >= 1 / MAX_SCALE && scale <= MAX_SCALE)) {
+    const got = JSON.stringify(values.scale)
+    throw new RangeError(`--scale: expected a number from ${1 / MAX_SCALE} to ${MAX_SCALE}, got ${got}`)
+  }
+  return { only: new RegExp(values.only), rounds: wholeNumber('--rounds', values.rounds, MAX_ROUNDS), scale }
+}
