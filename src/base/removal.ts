@@ -3,6 +3,9 @@
 // invalidation of a set.
 
 import { ANY_TAG } from '../util/reserved-tags.js'
+import {
+  anyKeyDependency, familyDependency, groupDependency, groupId, isDependency, isTagLike, keyDependency, kindOf
+} from './dependencies.js'
 
 /** Names values of one group. With `isExpiry`, an owned value stays as a stale one. */
 export type Invalidation =
@@ -40,7 +43,38 @@ export function concerns (removal: Removal, { group, key, tags }: ValueName): bo
 
 /** The removal of a tag covers the values that have one of these tags. */
 export function coveredTags ({ tag }: { readonly tag: string }): readonly string[] {
-  return [tag, ANY_TAG]
+  return [tag, ANY_TAG, familyDependency(tag)]
+}
+
+/** The result of {@link removedSources} for the last removal, which passes through several indexes in a row. */
+let last: { readonly removal: Removal, readonly sources: readonly string[] } | undefined
+
+/**
+ * A removal in one group also covers the values of all groups that were built from what it names: those for which
+ * {@link sourcesOf} has one of these names.
+ */
+export function removedSources (removal: Removal): readonly string[] {
+  if (removal === last?.removal) return last.sources
+  const { group } = removal
+  if (group === EVERY_GROUP) return []
+  const id = groupId(group)
+  const sources = removal.kind === 'keys'
+    ? [anyKeyDependency(id), ...removal.keys.map(key => keyDependency(group, key))]
+    : (removal.kind === 'tag' ? coveredTags(removal) : ['']).map(tag => groupDependency(id) + tag)
+  last = { removal, sources }
+  return sources
+}
+
+/** Names what a value with these tags was built from: keys, groups, and each of its tags in each of those groups. */
+export function sourcesOf (tags: readonly string[]): string[] {
+  const sources: string[] = []
+  for (const each of tags) {
+    if (!isDependency(each)) continue
+    const kind = kindOf(each)
+    if (kind !== 'version' && kind !== 'family') sources.push(each)
+    if (kind === 'group') for (const tag of tags) if (isTagLike(tag)) sources.push(each + tag)
+  }
+  return sources
 }
 
 /** The keys that a removal names, or its tag; the group's name stands for all of it. */

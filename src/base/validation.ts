@@ -6,6 +6,7 @@ import { hash } from 'node:crypto'
 import { isIP } from 'node:net'
 import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAG_BYTES } from '../util/constants.js'
 import { detached } from '../util/strings.js'
+import { isDependency } from './dependencies.js'
 import { show } from './errors.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/units.js'
 import { deduplicated, warn } from '../util/warnings.js'
@@ -201,6 +202,8 @@ export function tagOption (what: string, value: unknown): string {
     // the first word stands for all tags that one template makes
     warnOfTag('GROUPCACHE_SUSPICIOUS_TAG', message, `${/^[a-z]{0,32}/i.exec(value)?.[0]} ${mistake}`)
   }
+  // no input can pass for a dependency
+  if (isDependency(value)) return `#${hash('sha256', value, 'base64url')}`
   return detached(isLongTag(value) ? `${TAG_PREFIX.exec(value)?.[0]}#${hash('sha256', value, 'base64url')}` : value)
 }
 

@@ -5,7 +5,8 @@
 //
 // The key form is explained at keyFormOf. The tags are a JSON array in UTF-8, or nothing.
 
-import { NO_TAGS, readKey, type EntryTable } from './entry-table.js'
+import { readKey, type EntryTable } from './entry-table.js'
+import { NO_TAGS } from './tag-index.js'
 
 const KEY_FORM = 4
 const LENGTH = 8
@@ -16,9 +17,8 @@ const HEAD_BYTES = 32
 
 /** The bytes that the record of an entry takes. */
 export function recordBytes (table: EntryTable<unknown>, slot: number): number {
-  const tags = table.tags[slot]
   return HEAD_BYTES + ((table.keyForm[slot] as number) >>> 1) + (table.length[slot] as number) +
-    (tags === undefined ? 0 : Buffer.byteLength(JSON.stringify(tags)))
+    Buffer.byteLength(table.tags.jsonOf(slot))
 }
 
 /** Writes the records of some entries, which take `size` bytes together. */
@@ -29,9 +29,9 @@ export function writeRecords (table: EntryTable<unknown>, slots: readonly number
   for (const slot of slots) {
     const keyForm = table.keyForm[slot] as number
     const length = table.length[slot] as number
-    const tags = table.tags[slot]
+    const tags = table.tags.jsonOf(slot)
     const tagsAt = at + HEAD_BYTES + (keyForm >>> 1) + length
-    const tagsLength = tags === undefined ? 0 : bytes.write(JSON.stringify(tags), tagsAt)
+    const tagsLength = tags === '' ? 0 : bytes.write(tags, tagsAt)
     numbers.setUint32(at, table.hash[slot] as number, true)
     numbers.setUint32(at + KEY_FORM, keyForm, true)
     numbers.setUint32(at + LENGTH, length, true)

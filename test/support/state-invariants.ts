@@ -2,7 +2,9 @@
 // simulation at the end of each broadcast. It only reads, so it does not change the run.
 
 import { isDeepStrictEqual } from 'node:util'
+import { kindOf } from '../../src/base/dependencies.js'
 import { FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from '../../src/store/entry-table.js'
+import { getOrInsert } from '../../src/util/limits.js'
 import type { Flight, Flights } from '../../src/group/flights.js'
 import type { GroupState } from '../../src/group/group-state.js'
 import type { RingCore } from '../../src/node/ring-core.js'
@@ -16,14 +18,19 @@ export function brokenInvariants ({ context }: RingCore): string[] {
 function * ofEntries (group: GroupState<unknown>): Generator<string> {
   const [table, change] = [group.memory['table'], group.memory['change']]
   const counted = { size: 0, bytes: 0, moving: 0, tags: 0 }
+  const slotsByTag = new Map<string, Set<number>>()
   for (let slot = FIRST_SLOT; slot < table.end; slot++) {
     const list = table.list[slot]
     if (list === NONE) continue
-    const [key, role, tags] = [table.keyOf(slot), table.roleOf(slot), new Set(table.tags[slot])]
+    const [key, role, tags] = [table.keyOf(slot), table.roleOf(slot), table.tags.tagsOf(slot)]
+    const indexed = tags.filter(tag => kindOf(tag) !== 'version')
     const isMain = list === NEW || list === PROVEN
     // a removal finds entries only through these two indexes
     if (table.find(table.hash[slot] as number, list === REPLICA, key) !== slot) yield `${key} is not found by its key`
-    for (const tag of tags) if (table.slotsByTag.get(tag)?.has(slot) !== true) yield `${key} is not found by tag ${tag}`
+    for (const tag of indexed) {
+      const slots = getOrInsert(slotsByTag, tag, () => new Set(table.tags.slotsOf(tag)))
+      if (!slots.has(slot)) yield `${key} is not found by tag ${tag}`
+    }
     // an entry without a lease is served whatever happens to its owner
     if (role === 'owned' && !isMain) yield `${key} lacks a lease`
     const hasOtherOwner = change?.isPending !== true && role === 'owned' && group.remoteOwner(key) !== undefined
@@ -31,10 +38,9 @@ function * ofEntries (group: GroupState<unknown>): Generator<string> {
     counted.size++
     counted.bytes += (table.cost[slot] as number) + (table.decoded[slot]?.cost ?? 0)
     counted.moving += Number(isMain && role === 'moving')
-    counted.tags += tags.size
+    counted.tags += indexed.length
   }
-  const { size, bytes, moving, slotsByTag } = table
-  const tags = [...slotsByTag.values()].reduce((sum, slots) => sum + slots.size, 0)
+  const { size, bytes, moving, tags: { size: tags } } = table
   yield * ofSums('entries', { size, bytes, moving, tags }, counted)
 }
 

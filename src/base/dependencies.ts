@@ -1,0 +1,96 @@
+// A value depends on what it was built from. Each dependency is a reserved tag of the value, so it is stored, sent and
+// inherited like any other tag. Members derive the same tags from a removal (removal.ts), so they must not change.
+// See docs/internals/dependencies.md.
+//
+//   key       DEL k group key      the value was built from this key
+//   any key   DEL w group          from more keys of the group than fit
+//   group     DEL g group          from any value of the group
+//   family    DEL f family         from values with more tags of this family than fit
+//   version   DEL v group version  by this version of the group's code
+//
+// Groups, keys and families are hashes of a fixed length, so a dependency is short and reveals no key.
+
+import { hash32 } from '../util/hash32.js'
+import { dropOldest } from '../util/limits.js'
+
+/** The first character of all dependencies, and of no tag of the application. */
+const MARK = '\x7f'
+const KINDS = { k: 'key', w: 'any key', g: 'group', f: 'family', v: 'version' } as const
+export type DependencyKind = typeof KINDS[keyof typeof KINDS]
+
+/** Where the group's id ends in a dependency. */
+const GROUP_END = 8
+const MAX_KNOWN_GROUPS = 16_384
+/** Families share this many dependencies, so all of them fit into one value. */
+const FAMILIES = 512
+/** A tag up to its last separator before any digit; else the letters before its first digit. */
+const FAMILY = /^\D*[^\p{L}\p{N}]|^\D*(?=\d)/u
+
+const ids = new Map<string, string>()
+
+/** Six characters for a hash, which JSON need not escape. */
+function textOf (hash: number): string {
+  const digit = (shift: number): number => 93 + (hash >>> shift & 31)
+  return String.fromCharCode(digit(0), digit(5), digit(10), digit(15), digit(20), 40 + (hash >>> 25) % 52)
+}
+
+/** Stands for the name of a group in dependencies. */
+export function groupId (group: string): string {
+  let id = ids.get(group)
+  if (id === undefined) {
+    ids.set(group, id = textOf(hash32(group)))
+    dropOldest(ids, MAX_KNOWN_GROUPS)
+  }
+  return id
+}
+
+/** Any removal, expiry or set of the key covers the values that have this tag, in all groups. */
+export function keyDependency (group: string, key: string): string {
+  return `${MARK}k${groupId(group)}${textOf(hash32(key, 1))}${String.fromCharCode(40 + hash32(key, 2) % 52)}`
+}
+
+export function anyKeyDependency (id: string): string {
+  return `${MARK}w${id}`
+}
+
+export function groupDependency (id: string): string {
+  return `${MARK}g${id}`
+}
+
+/** Stands for all tags that the same template makes, as `product:` does for `product:7`. */
+export function familyDependency (tag: string): string {
+  return `${MARK}f${hash32(FAMILY.exec(tag)?.[0] ?? '') % FAMILIES}`
+}
+
+export function versionDependency (group: string, version: string): string {
+  return `${MARK}v${groupId(group)}${version}`
+}
+
+export function isDependency (tag: string): boolean {
+  return tag.startsWith(MARK)
+}
+
+/** @returns undefined for an ordinary tag */
+export function kindOf (tag: string): DependencyKind | undefined {
+  return isDependency(tag) ? KINDS[tag[1] as keyof typeof KINDS] : undefined
+}
+
+/** The {@link groupId} in a dependency; undefined for a family or an ordinary tag. */
+export function sourceOf (tag: string): string | undefined {
+  return isDependency(tag) && kindOf(tag) !== 'family' ? tag.slice(2, GROUP_END) : undefined
+}
+
+/** The version in a {@link versionDependency}. */
+export function versionOf (tag: string): string {
+  return tag.slice(GROUP_END)
+}
+
+/** Whether the removal of some tag covers a value that has this one. */
+export function isTagLike (tag: string): boolean {
+  return !isDependency(tag) || kindOf(tag) === 'family'
+}
+
+/** The tags that users may see. */
+export function withoutDependencies (tags: readonly string[]): string[] {
+  return tags.filter(tag => !isDependency(tag))
+}

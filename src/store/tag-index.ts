@@ -1,0 +1,205 @@
+// The tags of a group's entries, and an index that finds the entries of a tag. As lists of strings and a Map of sets,
+// they would take ten times the memory, and most of the time of storing a list of rows.
+//
+// The tags of an entry are one JSON text. The index is a hash table in a typed array, with a posting for each tag of
+// each entry. Versions are never looked up, and are read at each hit, so they are in lists that entries share.
+
+import { kindOf, sourceOf } from '../base/dependencies.js'
+import { hash32 } from '../util/hash32.js'
+import { dropOldest } from '../util/limits.js'
+import { heapColumn, setIn } from './heap-column.js'
+import { HEAP_FACTOR } from './heap-size.js'
+
+export const NO_TAGS: readonly string[] = []
+
+// the fields of a posting
+const HASH = 0
+const SLOT = 1
+/** Its neighbours in the bucket. NEXT also links the free postings. */
+const NEXT = 2
+const PREVIOUS = 3
+/** The next posting of the same entry. */
+const SIBLING = 4
+const WIDTH = 5
+
+/** With one of these, a string takes two bytes for each character. */
+export const WIDE_LETTER = /[\u0100-\uffff]/
+const FIRST_POSTINGS = 16
+/** A posting and its bucket take 24 bytes. The rest is the spare capacity of a table that grows by doubling. */
+const POSTING_BYTES = 40
+/** The header of an entry's text, and its elements in the columns. */
+const TEXT_BYTES = HEAP_FACTOR * 24 + 8
+const VERSION_BYTES = HEAP_FACTOR * 8
+/** A larger table is freed when its last posting goes. */
+const MAX_IDLE_POSTINGS = 4_096
+const MAX_VERSION_LISTS = 1_024
+/** Secret, so that tags cannot be chosen to fall into one bucket. */
+const SEED = Math.random() * 2 ** 32 | 0
+
+/** Bytes of process memory that the tags of an entry take. */
+export function tagsCost (tags: readonly string[]): number {
+  let cost = 0
+  let versions = 0
+  let characters = 0
+  let width = 1
+  for (const tag of tags) {
+    if (kindOf(tag) === 'version') versions++
+    else {
+      cost += POSTING_BYTES
+      // with its quotes and a comma
+      characters += tag.length + 3
+      if (WIDE_LETTER.test(tag)) width = 2
+    }
+  }
+  return (cost > 0 ? cost + TEXT_BYTES + HEAP_FACTOR * width * characters : 0) + versions * VERSION_BYTES
+}
+
+export class TagIndex {
+  /** The number of postings. */
+  size = 0
+  /** By slot: the entry's versions. Equal lists are usually the same object. */
+  readonly versions = heapColumn<readonly string[]>()
+  /** Called with the id of each group on which a new entry depends. */
+  onSource: ((id: string) => void) | undefined = undefined
+  readonly #texts = heapColumn<string>()
+  readonly #versionLists = new Map<string, readonly string[]>()
+  #lastJson = { versions: NO_TAGS, json: '[]' }
+  /** By slot: the entry's first posting. Postings are numbered from 1, and 0 = none. */
+  #firsts = new Int32Array(0)
+  #buckets = new Int32Array(FIRST_POSTINGS)
+  #cells = new Int32Array(FIRST_POSTINGS * WIDTH)
+  /** Every posting is below this. */
+  #end = 1
+  #free = 0
+
+  tagsOf (slot: number): readonly string[] {
+    const text = this.#texts[slot]
+    const versions = this.versions[slot]
+    if (text === undefined) return versions ?? NO_TAGS
+    const tags = JSON.parse(text) as string[]
+    if (versions !== undefined) tags.push(...versions)
+    return tags
+  }
+
+  /** The tags of an entry as a JSON array; '' if it has none. */
+  jsonOf (slot: number): string {
+    const text = this.#texts[slot] ?? ''
+    const versions = this.versions[slot]
+    if (versions === undefined) return text
+    if (versions !== this.#lastJson.versions) this.#lastJson = { versions, json: JSON.stringify(versions) }
+    return text === '' ? this.#lastJson.json : `${text.slice(0, -1)},${this.#lastJson.json.slice(1)}`
+  }
+
+  /** Whether an entry has a tag other than a version. */
+  has (slot: number, tag: string): boolean {
+    return this.#texts[slot]?.includes(JSON.stringify(tag)) === true
+  }
+
+  /** The entries that have a tag other than a version, the oldest first. */
+  slotsOf (tag: string): number[] {
+    const slots: number[] = []
+    if (this.size === 0) return slots
+    const cells = this.#cells
+    const hash = hash32(tag, SEED) | 0
+    for (let at = this.#buckets[this.#bucketOf(hash)] as number; at !== 0; at = cells[at * WIDTH + NEXT] as number) {
+      const slot = cells[at * WIDTH + SLOT] as number
+      if (cells[at * WIDTH + HASH] === hash && slot !== slots.at(-1) && this.has(slot, tag)) slots.push(slot)
+    }
+    return slots.reverse()
+  }
+
+  add (slot: number, all: readonly string[]): void {
+    const tags: string[] = []
+    const versions: string[] = []
+    for (const tag of all) (kindOf(tag) === 'version' ? versions : tags).push(tag)
+    if (versions.length > 0) setIn(this.versions, slot, this.#shared(versions))
+    if (tags.length === 0) return
+    setIn(this.#texts, slot, JSON.stringify(tags))
+    if (slot >= this.#firsts.length) this.#firsts = grown(this.#firsts, 2 * slot)
+    let sibling = 0
+    let reported: string | undefined
+    for (const tag of tags) {
+      const at = this.#allocate()
+      this.#cells[at * WIDTH + HASH] = hash32(tag, SEED)
+      this.#cells[at * WIDTH + SLOT] = slot
+      this.#cells[at * WIDTH + SIBLING] = sibling
+      this.#link(sibling = at)
+      const source = sourceOf(tag)
+      if (source !== undefined && source !== reported) this.onSource?.(reported = source)
+    }
+    this.#firsts[slot] = sibling
+    this.size += tags.length
+  }
+
+  delete (slot: number): void {
+    if (this.versions[slot] !== undefined) this.versions[slot] = undefined
+    if (this.#texts[slot] === undefined) return
+    this.#texts[slot] = undefined
+    const cells = this.#cells
+    for (let at = this.#firsts[slot] as number; at !== 0; at = cells[at * WIDTH + SIBLING] as number) {
+      const next = cells[at * WIDTH + NEXT] as number
+      const previous = cells[at * WIDTH + PREVIOUS] as number
+      if (previous === 0) this.#buckets[this.#bucketOf(cells[at * WIDTH + HASH] as number)] = next
+      else cells[previous * WIDTH + NEXT] = next
+      cells[next * WIDTH + PREVIOUS] = previous
+      cells[at * WIDTH + NEXT] = this.#free
+      this.#free = at
+      this.size--
+    }
+    if (this.size === 0 && this.#buckets.length > MAX_IDLE_POSTINGS) this.#resetPostings()
+  }
+
+  clear (): void {
+    this.#texts.length = this.versions.length = 0
+    this.#firsts = new Int32Array(0)
+    this.#resetPostings()
+  }
+
+  #resetPostings (): void {
+    this.#buckets = new Int32Array(FIRST_POSTINGS)
+    this.#cells = new Int32Array(FIRST_POSTINGS * WIDTH)
+    this.size = this.#free = 0
+    this.#end = 1
+  }
+
+  #shared (versions: readonly string[]): readonly string[] {
+    const name = versions.length === 1 ? versions[0] as string : JSON.stringify(versions)
+    const known = this.#versionLists.get(name)
+    if (known !== undefined) return known
+    dropOldest(this.#versionLists.set(name, versions), MAX_VERSION_LISTS)
+    return versions
+  }
+
+  #allocate (): number {
+    const free = this.#free
+    if (free !== 0) {
+      this.#free = this.#cells[free * WIDTH + NEXT] as number
+      return free
+    }
+    // no posting is free, so all below the end are in use
+    if (this.#end === this.#buckets.length) {
+      this.#buckets = new Int32Array(2 * this.#end)
+      this.#cells = grown(this.#cells, 2 * this.#cells.length)
+      for (let at = 1; at < this.#end; at++) this.#link(at)
+    }
+    return this.#end++
+  }
+
+  #link (at: number): void {
+    const cells = this.#cells
+    const bucket = this.#bucketOf(cells[at * WIDTH + HASH] as number)
+    const next = cells[at * WIDTH + NEXT] = this.#buckets[bucket] as number
+    cells[at * WIDTH + PREVIOUS] = 0
+    cells[next * WIDTH + PREVIOUS] = this.#buckets[bucket] = at
+  }
+
+  #bucketOf (hash: number): number {
+    return hash & (this.#buckets.length - 1)
+  }
+}
+
+function grown (numbers: Int32Array, length: number): Int32Array<ArrayBuffer> {
+  const larger = new Int32Array(length)
+  larger.set(numbers)
+  return larger
+}
