@@ -24,7 +24,7 @@ export async function restoreGroup (init: SavedValuesInit, restoring: Restoring)
   const { run, group, removed, since, isStopped } = restoring
   const { storage, keys, take, isOwn, moment, clock } = init
   if (!run.groups.includes(group)) return
-  const heard = new Set(run.removals.map(({ ticket }) => ticket))
+  const heard = removed.heardBy(run)
   // a ttl goes on while the file is written, while nobody runs, and while the file is read
   const writtenAt = clock.now() - elapsedSince(run.at, moment()) - (run.writtenFor ?? 0)
   // where no clock tells the age of the values, this process takes only those without a ttl

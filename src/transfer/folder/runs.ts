@@ -188,6 +188,7 @@ type KnownRemoval = Announced & { readonly by: EndedRun, readonly ago: number }
 export class Removed {
   /** By each key or tag that they name; by the group if they remove all of it. */
   readonly #byName = new Map<string, KnownRemoval[]>()
+  readonly #heard = new Map<EndedRun, ReadonlySet<Ticket>>()
 
   constructor (ended: readonly EndedRun[]) {
     for (const by of ended) {
@@ -197,6 +198,11 @@ export class Removed {
         }
       }
     }
+  }
+
+  /** The removals that a run had heard of. All its groups share the result. */
+  heardBy (run: EndedRun): ReadonlySet<Ticket> {
+    return getOrInsert(this.#heard, run, () => new Set(run.removals.map(({ ticket }) => ticket)))
   }
 
   /**
