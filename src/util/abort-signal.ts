@@ -1,8 +1,14 @@
 // How the application's calls stop waiting: by an AbortSignal, which many calls may share.
 
 import { AbortError, TimeoutError } from '@libp2p/interface'
-import { setMaxListeners } from 'node:events'
+import { getOrInsert } from './limits.js'
 import type { Clock } from './clock.js'
+
+/**
+ * The calls that wait on each signal. They share one event listener: to add one, Node.js goes through all the others,
+ * and it warns of the eleventh.
+ */
+const waitingOn = new WeakMap<AbortSignal, { readonly listeners: Set<() => void>, readonly notify: () => void }>()
 
 /**
  * Calls `listener` when the signal aborts, if there is a signal. It is never called for a signal that has aborted
@@ -12,9 +18,13 @@ import type { Clock } from './clock.js'
  */
 export function onAbortOf (signal: AbortSignal | undefined, listener: () => void): () => void {
   if (signal === undefined) return () => {}
-  shareable(signal)
-  signal.addEventListener('abort', listener)
-  return () => { signal.removeEventListener('abort', listener) }
+  const { listeners, notify } = getOrInsert(waitingOn, signal, () => {
+    const listeners = new Set<() => void>()
+    return { listeners, notify: () => { for (const each of [...listeners]) if (listeners.has(each)) each() } }
+  })
+  if (listeners.size === 0) signal.addEventListener('abort', notify)
+  listeners.add(listener)
+  return () => { if (listeners.delete(listener) && listeners.size === 0) signal.removeEventListener('abort', notify) }
 }
 
 /** What a waiter is rejected with when its signal aborts: the signal's reason where it is an error. */
@@ -65,13 +75,4 @@ export function firstOf (...signals: AbortSignal[]): AbortSignal {
   const first = AbortSignal.any(signals)
   sources.set(first, signals)
   return first
-}
-
-/** Many calls may share one signal, of a request for example, and Node warns of the eleventh listener. */
-function shareable (signal: AbortSignal): void {
-  try {
-    setMaxListeners(0, signal)
-  } catch {
-    // not Node's own AbortSignal, so nothing counts its listeners
-  }
 }

@@ -30,9 +30,10 @@ export class MakerCaller {
   }
 
   get isInLateCall (): boolean {
-    const around = this.#around
-    return around !== undefined && around.state !== 'answered' &&
-      (!around.caller.isWaiting || around.caller.isInLateCall)
+    for (let run = this.#around; run !== undefined && run.state !== 'answered'; run = run.caller.#around) {
+      if (!run.caller.isWaiting) return true
+    }
+    return false
   }
 
   /**

@@ -16,7 +16,9 @@ export function dropOldest<K> (entries: Map<K, unknown> | Set<K>, max: number): 
 }
 
 /** Returns the value of a key. If there is none, it inserts the result of `make` first. */
-export function getOrInsert<K, V> (map: Map<K, V>, key: K, make: () => NoInfer<V>): V {
+export function getOrInsert<K, V> (
+  map: { get (key: K): V | undefined, set (key: K, value: V): unknown }, key: NoInfer<K>, make: () => NoInfer<V>
+): V {
   let value = map.get(key)
   if (value === undefined) map.set(key, value = make())
   return value
