@@ -145,6 +145,25 @@ describe('the HTTP server', () => {
     })
   })
 
+  it('stops reading a batch when its values exceed the limit of a response', async () => {
+    let loads = 0
+    const load = (): Uint8Array => {
+      loads++
+      return new Uint8Array(4_000_000)
+    }
+    const pages = a.cache.group('large', { load, maxConcurrentLoads: 1, maxBytes: 2_000 })
+    const server = await openAt(a.cache, { groups: { pages } })
+    const keys = Array.from({ length: 100 }, (_, i) => `${i}`)
+    expect(await status(server, 'POST /v1/pages:getMany', { keys })).to.equal(413)
+    expect(loads).to.be.below(30)
+    expect(await status(server, 'POST /v1/pages:getMany', { keys: Array(17).fill('0') })).to.equal(413)
+  })
+
+  it('refuses a body with too many items, and counts none inside of strings', async () => {
+    expect(await status(a, 'POST /v1/default:removeMany', { keys: [], more: Array(200_000).fill(0) })).to.equal(413)
+    expect(await status(a, 'POST /v1/default:removeMany', { keys: [], more: '",[{'.repeat(200_000) })).to.equal(204)
+  })
+
   it('reports a value that is no stored response as an error, and clamps impossible times', async () => {
     await a.groups.get('default')!.setMany([
       ['bad', Buffer.from('no envelope')],

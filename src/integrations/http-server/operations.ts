@@ -10,6 +10,7 @@ import { findGroup, servesKeys, servesValues } from './find-group.js'
 import { getMany } from './get-many.js'
 import { valueOf } from './headers.js'
 import { HttpError } from './http-error.js'
+import { bodyField } from './json-body.js'
 import { locateKey, type LocatedKey } from './locate-key.js'
 import { deleteValue, forwardToOrigin, getValue, putValue } from './values.js'
 import type { Member } from '../../base/types/group.js'
@@ -92,15 +93,6 @@ function keyInQuery (handler: KeyHandler): OperationHandler {
     if (key === undefined) throw new InvalidParametersError('query: expected key=…')
     return handler({ ...request, key })
   }
-}
-
-/** Reads a field of the JSON body. The group checks its type. @throws InvalidParametersError */
-export async function bodyField<T = string> (c: RequestContext, name: string): Promise<T> {
-  const body: unknown = await c.req.json().catch(() => undefined)
-  if (body === null || typeof body !== 'object' || Array.isArray(body)) {
-    throw new InvalidParametersError('body: expected a JSON object')
-  }
-  return Reflect.get(body, name) as T
 }
 
 async function keysInBody (c: RequestContext): Promise<string[]> {

@@ -30,12 +30,16 @@ export function streamOf (source: BodyStream, onBreak: () => void): ReadableStre
   }, { highWaterMark: 0 })
 }
 
-/** Reads a whole body. @returns undefined if a stream exceeds `limit`; the stream is ended then */
+/**
+ * Reads a whole body.
+ * @param limit - `fits` is told the length of each part, and says whether a limit shared with other bodies still holds
+ * @returns undefined if the body exceeds `limit`; a stream is ended then
+ */
 export async function readWhole (
   source: BodyStream | Uint8Array,
-  limit: { bytes: number, ms?: number }
+  limit: { bytes: number, ms?: number, fits?: (bytes: number) => boolean }
 ): Promise<Uint8Array | undefined> {
-  if (source instanceof Uint8Array) return source
+  if (source instanceof Uint8Array) return limit.fits?.(source.byteLength) === false ? undefined : source
   const parts: Uint8Array[] = []
   let length = 0
   const timeout = limit.ms && setTimeout(() => { length = Infinity; void source.return?.() }, limit.ms)
@@ -43,6 +47,7 @@ export async function readWhole (
     for (let next = await source.next(); next.done !== true; next = await source.next()) {
       parts.push(next.value)
       length += next.value.byteLength
+      if (limit.fits?.(next.value.byteLength) === false) length = Infinity
       if (length > limit.bytes) break
     }
   } catch (err) {
