@@ -18,9 +18,12 @@ interface ClaimHost {
   onMake: () => void
 }
 
-/** See {@link Group.claim}. */
+/**
+ * See {@link Group.claim}.
+ * @param isExclusive - false: as the turn of a closure, the claim moves on when its owner or its holder stalls
+ */
 export async function claim<V> (
-  group: CacheGroup<V>, host: ClaimHost, key: string, options?: GetOptions, report?: GetReport
+  group: CacheGroup<V>, host: ClaimHost, key: string, options?: GetOptions, report?: GetReport, isExclusive = true
 ): Promise<{ value: V } | Claim<V>> {
   key = storedKey(key, group)
   const wait = waitOptions(options)
@@ -37,8 +40,10 @@ export async function claim<V> (
   const isOfWrite = isInWrite(host)
   const caller = new MakerCaller()
   const hold = (turn: Turn): void => { granted = claimOf(group, host, key, turn, isOfWrite, caller) }
-  const batch = new Batch(group.reader, [key], 'value', report, { purpose: 'lock', hold })
+  const batch = new Batch(group.reader, [key], 'value', report, isExclusive ? { purpose: 'lock', hold } : { hold })
   const value = await batch.run(wait, now) as V
+  // such claims of one process share a get, whose turn only one of them has
+  if (!isExclusive && granted === undefined && value === undefined) return claim(group, host, key, options, report, false)
   return granted ?? { value }
 }
 

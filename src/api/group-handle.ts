@@ -76,6 +76,18 @@ export class GroupHandle<V> implements Group<V> {
         .run(undefined, clock.now()) as V
     },
     claim: (key: string, options?: GetOptions) => claim(this.#group, this.#host, key, options, { counted: 'nothing' }),
+    /** A claim that waits for no stalled member. Its value must not be undefined. */
+    turn: (key: string) => claim(this.#group, this.#host, key, undefined, { counted: 'nothing' }, false),
+    /** Ends a get with a miss if the key's owner stalls, also without a `hedge`. */
+    unlessStalled: (key: string, getting: Promise<V>): Promise<V | undefined> => {
+      const { memory, hedging, clock } = this.#group
+      const owner = this.#group.remoteOwner(key = storedKey(key, this.#group))
+      if (owner === undefined || memory.describe(key, clock.now(), 'fresh') !== undefined) return getting
+      return hedging.unlessStalled(owner, getting.then(value => ({ value })))
+        .then(found => found === 'stalled' ? undefined : found.value)
+    },
+    hedgedGets: (): number => this.#group.counts.hedgedGets,
+    onRemoval: (listener: (removal: Removal) => void): void => { this.#group.onRemoval.push(listener) },
     /** Asks in this tick, so it may not see the removals of this process that are in progress. */
     has: async (key: string): Promise<boolean> =>
       ((await ageOf(this.#group, storedKey(key, this.#group)))?.ttl ?? 0) > 0,

@@ -163,8 +163,10 @@ export class KeyvGroupcache extends EventEmitter {
       // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
       const isWrap = !isLocal && !this.#isForKeyv6 && isForWrap(this.get)
       const { steps } = this.#group
-      const counted = takeCounted(this, key) ?? (isWrap ? 'get' : undefined)
+      const ofOwnWrap = takeCounted(this, key)
+      const counted = ofOwnWrap ?? (isWrap ? 'get' : undefined)
       const reading = counted === undefined || steps === undefined ? this.#group.get(id) : steps.get(id, counted)
+      if (ofOwnWrap !== undefined) return steps?.unlessStalled?.(id, reading) ?? reading
       const found = await reading ?? (isWrap ? await this.#claim(id) : undefined)
       if (isWrap && found === undefined) steps?.countMiss()
       return found
@@ -197,17 +199,13 @@ export class KeyvGroupcache extends EventEmitter {
    * Claims a key for `wrap()` of this module: the value that the caller makes from now on is kept only if nobody
    * removes or sets the key meanwhile.
    *
+   * @param key - as the store gets it from Keyv
    * @returns undefined when there is a value
    * @internal
    */
   async begin (key: string): Promise<WrapClaim | undefined> {
-    const { namespace } = this
-    const id = this.#id(
-      this.#isForKeyv6 || namespace === undefined || namespace === '' || key.startsWith(`${namespace}:`)
-        ? key
-        : `${namespace}:${key}`
-    )
-    const claim = await (this.#group.steps ?? this.#group).claim(id)
+    const id = this.#id(key)
+    const claim = await (this.#group.steps?.turn?.(id) ?? this.#group.claim(id))
     if ('value' in claim) return undefined
     const held: HeldClaim = { claim, since: performance.now(), isMade: false }
     this.#claims.set(id, held)

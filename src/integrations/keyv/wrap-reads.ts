@@ -1,36 +1,56 @@
-// Tells a store which of its reads come from `wrap()`, so that a call counts as one get, and as a miss only if it makes
-// the value. Such a read passes through Keyv, which gives the store nothing but the key.
+// Tells a store which of its reads come from `wrap()`, and tells `wrap()` which key the store got. Such a read passes
+// through Keyv, which gives the store nothing but the key, with or without a prefix.
 
 import { ofProcess } from '../../util/of-process.js'
 import type { Counted } from '../internals.js'
 
-interface PendingRead { readonly counted: Counted }
+export interface WrapRead {
+  /** A call counts as one get, and as a miss only if it makes the value. */
+  readonly counted: Counted
+  /** Set by the store. */
+  storeKey?: string
+}
 
-/** The reads that have not reached their store yet, by store and key. */
-const pending = ofProcess('keyv reads', () => new WeakMap<object, Map<string, PendingRead[]>>())
+interface PendingReads {
+  /** Keyv 5 calls its store at once, whatever it makes of the key. */
+  current?: WrapRead | undefined
+  /** Keyv 6 first awaits its hooks, and puts no prefix before the key. */
+  readonly byKey: Map<string, WrapRead[]>
+}
 
-/** Runs `read`, which asks the store for `key` through its Keyv. */
-export async function countedAs<T> (counted: Counted, store: object, key: string, read: () => Promise<T>): Promise<T> {
-  const byKey = pending.get(store) ?? new Map<string, PendingRead[]>()
-  const reads = byKey.get(key) ?? []
-  const own = { counted }
-  pending.set(store, byKey.set(key, reads))
-  reads.push(own)
+/** The reads that have not reached their store yet, by store. */
+const pending = ofProcess('keyv wrap reads', () => new WeakMap<object, PendingReads>())
+
+/** Runs `ask`, which asks the store for `key` through its Keyv. */
+export async function readAs<T> (read: WrapRead, store: object, key: string, ask: () => Promise<T>): Promise<T> {
+  const all: PendingReads = pending.get(store) ?? { byKey: new Map() }
+  pending.set(store, all)
+  let asking: Promise<T>
   try {
-    return await read()
+    all.current = read
+    asking = ask()
   } finally {
-    // a hook of the Keyv may have changed the key, or thrown
-    if (reads.includes(own)) reads.splice(reads.indexOf(own), 1)
-    if (byKey.get(key)?.length === 0) byKey.delete(key)
+    all.current = undefined
+  }
+  if (read.storeKey !== undefined) return asking
+  const reads = all.byKey.get(key) ?? []
+  all.byKey.set(key, reads)
+  reads.push(read)
+  try {
+    return await asking
+  } finally {
+    // a hook of the Keyv may have thrown
+    if (reads.includes(read)) reads.splice(reads.indexOf(read), 1)
+    if (all.byKey.get(key)?.length === 0) all.byKey.delete(key)
   }
 }
 
-/**
- * @param key - as the store gets it: Keyv 5 puts the namespace before it
- * @returns how the read counts; undefined = it does not come from `wrap()`
- */
-export function takeCounted (store: { readonly namespace?: string | undefined }, key: string): Counted | undefined {
-  const byKey = pending.get(store)
-  if (byKey === undefined || byKey.size === 0) return undefined
-  return (byKey.get(key) ?? byKey.get(key.slice(`${store.namespace}:`.length)))?.shift()?.counted
+/** @returns how the store's read of a key counts; undefined = it does not come from `wrap()` */
+export function takeCounted (store: object, key: string): Counted | undefined {
+  const all = pending.get(store)
+  const read = all?.current ?? all?.byKey.get(key)?.shift()
+  if (read === undefined) return undefined
+  // a hook of Keyv 5 may have read another key first, so the last read counts
+  read.storeKey = key
+  return read.counted
 }

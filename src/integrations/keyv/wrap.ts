@@ -5,7 +5,8 @@ import { TimeoutError } from '@libp2p/interface'
 import { rootCauseOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
 import { warnOfWrongOptions } from './wrong-options.js'
-import { countedAs } from './wrap-reads.js'
+import { readAs, type WrapRead } from './wrap-reads.js'
+import { exclusively } from '../runs.js'
 import { lifetime, lifetimeOption, optionsObject, refuse } from '../../base/validation.js'
 import { MakerCaller } from '../../util/caller.js'
 import { systemClock, within } from '../../util/clock.js'
@@ -20,7 +21,11 @@ import type { Counted, InternalGroup } from '../internals.js'
 export interface Wrapped {
   readonly namespace?: string | undefined
   readonly store: unknown
-  getRaw (key: string): Promise<unknown>
+  /** Keyv 6 may clean keys before it passes them on. */
+  readonly sanitize?: { readonly enabled: boolean, cleanKey (key: string): string } | undefined
+  /** Before Keyv 5.5, `get` does this with the option `raw`. */
+  getRaw? (key: string): Promise<unknown>
+  get (key: string, options?: { raw: true }): Promise<unknown>
   set (key: string, value: unknown, ttl?: number): Promise<unknown>
 }
 
@@ -66,9 +71,9 @@ interface SharedCall {
   readonly value: Promise<unknown>
   /** Callers that come after this `performance.now()` do not join the call: it may hang. */
   readonly until: number
-  /** The call has its lock, so its value may be older than a removal that comes from now on. */
+  /** The call has its turn, so its value may be older than a removal that comes from now on. */
   hasBegun: boolean
-  /** Ends the call and releases its lock. `make` then does not begin, and its result is not stored. */
+  /** Ends the call and releases its turn. `make` then does not begin, and its result is not stored. */
   readonly discard: () => void
 }
 
@@ -103,6 +108,9 @@ export async function wrap<T> (
   if (!isStore(store)) refuse('keyv', 'one whose store is a KeyvGroupcache', store)
   const group: InternalGroup<unknown> = store.group
   const name = `wrap ${encodeURIComponent(keyv.namespace ?? '')} ${key}`
+  const cleanKey = keyv.sanitize?.enabled === true ? keyv.sanitize.cleanKey(key) : key
+  /** The key as the store gets it, once it has been read. */
+  let storeKey = cleanKey
   const inference = (): Inference | undefined =>
     context === undefined ? inferenceOfClosure('wrap()', group.name, make) : undefined
 
@@ -110,8 +118,13 @@ export async function wrap<T> (
   inProgress.set(group, calls)
 
   /** A failed read counts as a miss: Keyv emits the error. */
-  const read = async (counted: Counted = 'nothing'): Promise<FoundEntry | undefined> =>
-    (await countedAs(counted, store, key, () => keyv.getRaw(key)).catch(() => undefined)) as FoundEntry | undefined
+  const read = async (counted: Counted = 'nothing'): Promise<FoundEntry | undefined> => {
+    const own: WrapRead = { counted }
+    const found = await readAs(own, store, cleanKey, () => keyv.getRaw?.(key) ?? keyv.get(key, { raw: true }))
+      .catch(() => undefined)
+    storeKey = own.storeKey ?? storeKey
+    return found as FoundEntry | undefined
+  }
 
   const caller = new MakerCaller()
   /** The outcome of `make`, if it was late and so is for this caller alone. */
@@ -130,7 +143,7 @@ export async function wrap<T> (
   }
 
   /** If the claim fails, the value is made anyway. */
-  const begin = async (): Promise<WrapClaim | undefined> => await store.begin(key).catch(() => undefined)
+  const begin = async (): Promise<WrapClaim | undefined> => await store.begin(storeKey).catch(() => undefined)
 
   /**
    * Whether the old value is still there. If it was removed meanwhile, the new one may come from the same old data, and
@@ -140,25 +153,17 @@ export async function wrap<T> (
     return old === undefined || (await read())?.expires === old.expires
   }
 
-  async function makeWithLock (
-    old: FoundEntry | undefined, onLocked: () => void, run: () => unknown
-  ): Promise<unknown> {
-    const lock = await (group.steps ?? group).claim(name).catch(() => undefined)
-    onLocked()
+  async function makeUnlessFound (old: FoundEntry | undefined, run: () => unknown): Promise<unknown> {
+    const found = await read()
+    if (found !== undefined && (old === undefined || found.expires !== old.expires)) return found.value
+    // an old value stays for the others until there is a new one
+    const claim = found === undefined ? await begin() : undefined
     try {
-      const found = await read()
-      if (found !== undefined && (old === undefined || found.expires !== old.expires)) return found.value
-      // an old value stays for the others until there is a new one
-      const claim = found === undefined ? await begin() : undefined
-      try {
-        const value = await run()
-        if (value !== DISCARDED && (claim?.made() ?? await isUnchanged(found))) await keyv.set(key, value, ttl)
-        return value
-      } finally {
-        claim?.end()
-      }
+      const value = await run()
+      if (value !== DISCARDED && (claim?.made() ?? await isUnchanged(found))) await keyv.set(key, value, ttl)
+      return value
     } finally {
-      if (lock !== undefined && 'release' in lock) lock.release()
+      claim?.end()
     }
   }
 
@@ -170,7 +175,10 @@ export async function wrap<T> (
     const forget = (): void => { if (calls.get(name) === call) calls.delete(name) }
     const queryUnlessDiscarded = (): unknown =>
       isDiscarded ? DISCARDED : Promise.race([query(call.discard), discarded.promise])
-    const run = (): Promise<unknown> => makeWithLock(old, () => { call.hasBegun = true }, queryUnlessDiscarded)
+    const run = (): Promise<unknown> => exclusively(group, name, () => {
+      call.hasBegun = true
+      return makeUnlessFound(old, queryUnlessDiscarded)
+    })
     const call: SharedCall = {
       value: (context === 'none' ? resultOutside(run, outsideButTraced()) : run()).finally(forget),
       until: performance.now() + MAX_WAIT,

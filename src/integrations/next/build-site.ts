@@ -15,6 +15,7 @@ export class BuildSite {
   })
 
   readonly revalidations = {
+    startedAt: Infinity,
     isExpired: () => false,
     isStale: () => false,
     caughtUp: async () => {},
@@ -24,8 +25,7 @@ export class BuildSite {
   readonly entries = {
     get: async <E extends Stamped>(
       key: string,
-      isUsable: (entry: E) => boolean,
-      { fallback }: LookupOptions<E>
+      { isUsable, fallback }: LookupOptions<E>
     ): Promise<E | undefined> => {
       const entry = this.#fetched.get(key) as E | undefined
       return entry !== undefined && isUsable(entry) ? entry : await fallback?.()
@@ -34,7 +34,7 @@ export class BuildSite {
       // pages go to files
       if (!key.startsWith('page ')) this.#fetched.set(key, { ...entry, madeAt: Date.now() })
     },
-    fail: async () => {},
-    mayRenew: async () => true
+    fail: () => {},
+    whileStale: async () => undefined
   }
 }

@@ -2,7 +2,7 @@
 
 import { buildOf, builtPage } from './build-output.js'
 import { SECOND, clockOfNext, shareLifetime, ttlOf } from './lifetimes.js'
-import type { Stamped } from './entries.js'
+import type { LookupOptions, Stamped } from './entries.js'
 import type { CurrentSite } from './site.js'
 import type {
   CacheControl,
@@ -27,10 +27,10 @@ const FETCH_WAIT = 150
 interface PageEntry extends Stamped, FoundPage {}
 
 /**
- * The `madeAt` of each value that was handed to Next.js: if renewing a page fails, Next.js sets the previous value once
+ * The entry of each value that was handed to Next.js: if renewing a page fails, Next.js sets the previous value once
  * more.
  */
-const handedOut = new WeakMap<NextValue, number>()
+const handedOut = new WeakMap<NextValue, Stamped>()
 
 export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerContext) => NextCacheHandler {
   return class GroupcacheHandler implements NextCacheHandler {
@@ -46,9 +46,9 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
         const found = this.#folder === undefined ? undefined : await builtPage(this.#folder, key, context)
         // a newer version of the page may have been lost with its process, so a built page past its lifetime is not
         // shown again
-        return found === undefined || isPast(found, found.cacheControl?.revalidate)
-          ? undefined
-          : { ...found, madeAt: found.lastModified }
+        if (found === undefined || isPast(found, found.cacheControl?.revalidate)) return undefined
+        // the clock of the build's machine may be ahead
+        return { ...found, madeAt: Math.min(found.lastModified, site?.revalidations.startedAt ?? Infinity) }
       }
       if (site === undefined) return await onDisk() ?? null
       const { entries, revalidations } = site
@@ -57,23 +57,22 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       const id = await this.#id(key, isFetch)
       const isUsable = (entry: PageEntry): boolean =>
         !revalidations.isExpired(tagsOf(entry, context), entry.madeAt) && !isPast(entry, entry.cacheControl?.expire)
-      const entry = await entries.get<PageEntry>(
-        id,
-        isUsable,
-        isFetch
-          ? { category: `fetch ${folderOf(context.fetchUrl ?? '')}`, timeout: FETCH_WAIT }
-          : { category: `page ${folderOf(key)}`, timeout: RENDER_WAIT, fallback: onDisk }
-      )
+      const lookup: LookupOptions<PageEntry> = isFetch
+        ? { isUsable, category: `fetch ${folderOf(context.fetchUrl ?? '')}`, minWait: FETCH_WAIT }
+        : { isUsable, category: `page ${folderOf(key)}`, minWait: RENDER_WAIT, fallback: onDisk, pathTag: pathTagOf(key) }
+      const entry = await entries.get(id, lookup)
       if (entry === undefined) return null
       const lifetime = isFetch ? context.revalidate || entry.value?.revalidate : entry.cacheControl?.revalidate
       const tags = tagsOf(entry, context)
       const isRevalidated = revalidations.isStale(tags, entry.madeAt)
       const isFresh = !isRevalidated && !isPast(entry, lifetime)
-      const isRenewedElsewhere = !isFresh && !await entries.mayRenew(id, entry, tags)
       // an entry that another caller renews must look fresh to Next.js. So must a fresh page: before 15.3, Next.js
       // assumes a lifetime of one second for pages that this process has not rendered
-      const isNew = isRenewedElsewhere || (isFresh && !isFetch)
-      const result = isNew ? { ...entry, lastModified: Date.now() } : isRevalidated ? asStale(entry, lifetime) : entry
+      const asNew = isFresh
+        ? isFetch ? undefined : entry
+        : await entries.whileStale(id, entry, tags, context.softTags ?? [], lookup)
+      const result =
+        asNew === undefined ? isRevalidated ? asStale(entry, lifetime) : entry : { ...asNew, lastModified: Date.now() }
       if (!isFetch && this.#folder !== undefined && result.cacheControl !== undefined) {
         shareLifetime(this.#folder, key, result.cacheControl)
       }
@@ -92,7 +91,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
         {
           ttl: ttlOf(control?.expire),
           tags: tagsOf({ value }),
-          madeAt: value === null ? undefined : handedOut.get(value)
+          original: value === null ? undefined : handedOut.get(value)
         }
       )
     }
@@ -118,6 +117,12 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
 function folderOf (path: string): string {
   const [route = '', isOfRoute] = path.split('/$/')
   return isOfRoute === undefined ? path.slice(0, path.lastIndexOf('/')) : route
+}
+
+/** The tag that Next.js gives all data that is read for a page. */
+function pathTagOf (key: string): string {
+  const path = key.replace(/^.*?\/\$(?=\/)/s, '')
+  return `_N_T_${path === '/index' ? '/' : path}`
 }
 
 function tagsOf (
@@ -148,8 +153,8 @@ function asStale (found: PageEntry, lifetime: CacheControl['revalidate']): PageE
  * Copies an entry for Next.js, which changes headers, while all requests share the cached one. Converts `lastModified`
  * to Next.js's clock, which does not follow when the system's is set.
  */
-function copyOf ({ lastModified, value, cacheControl, madeAt }: PageEntry): FoundPage {
+function copyOf ({ lastModified, value, cacheControl, madeAt, askedAt }: PageEntry): FoundPage {
   const copy = value && { ...value, ...value.headers !== undefined && { headers: { ...value.headers } } }
-  if (copy !== null) handedOut.set(copy, madeAt)
+  if (copy !== null) handedOut.set(copy, { madeAt, askedAt })
   return { cacheControl, lastModified: lastModified + clockOfNext(), value: copy }
 }

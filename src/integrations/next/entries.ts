@@ -1,27 +1,20 @@
-// Stores the entries of Next.js in a group of the cluster. If several processes want to make the same entry at once,
-// the first makes it, and the others wait.
-//
-//   get() finds nothing usable ──► it claims `made …` ─┬► Next.js makes the entry, set() stores it: the others have it
-//                                                      └► nobody stores it: the others make it too, as soon as it takes
-//                                                         longer than its category usually does
+// Stores the entries of Next.js in a group of the cluster, each with the time at which making it began. If several
+// processes want to make the same entry at once, the first makes it, and the others wait; see ../runs.ts.
 
 import { LRUCache } from 'lru-cache'
+import { unescape } from 'node:querystring'
 import { messageOf } from '../../base/errors.js'
-import { systemClock, within, type Timer } from '../../util/clock.js'
+import { systemClock, within } from '../../util/clock.js'
+import { getOrInsert } from '../../util/limits.js'
 import { warn } from '../../util/warnings.js'
-import { waitForRun } from '../run-wait.js'
-import type { Claim, Group, Size } from '../../base/types/group.js'
+import { Runs, exclusively, type Pace } from '../runs.js'
+import type { Size } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
+import type { InternalGroup } from '../internals.js'
 import type { Revalidations } from './revalidations.js'
 
-/** Milliseconds for which the cluster remembers that an entry was made. */
-const MADE_TTL = 60_000
-/** Milliseconds for which the cluster remembers that nobody stored an entry. */
-const NOT_STORED_TTL = 3_600_000
-/**
- * Milliseconds for which the cluster remembers that making an entry failed, so that all waiting callers learn of it.
- */
-const FAILED_TTL = 1_000
+/** Milliseconds for which a silent member is waited for. Loading and rendering a route block a healthy one for less. */
+const HEDGE = 1_000
 /**
  * Milliseconds that one process has to renew a stale entry, which is served meanwhile. Then another may try: Next.js
  * renews nothing for a prefetch.
@@ -32,31 +25,21 @@ const RENEWAL_TIME = 5_000
  */
 const MAX_PENDING = 10_000
 const PENDING_TTL = 600_000
-/** The most categories of entries whose duration this process remembers. */
-const MAX_CATEGORIES = 1_000
-/** Milliseconds to wait while another process stores an entry under the same key. */
-const LOCK_TIMEOUT = 15_000
 
+/** Times are those of {@link Revalidations.now}. */
 export interface Stamped {
-  /** When a process began to make the entry. A later revalidation is newer than the entry's data. */
+  /** The entry has no data from before this time. A later revalidation is newer than its data. */
   readonly madeAt: number
+  /** When Next.js last asked for the entry before it made this one. Of two entries, the later one is kept. */
+  readonly askedAt?: number | undefined
   /** Milliseconds that making the entry took. */
   readonly took?: number | undefined
 }
 
-export interface LookupOptions<E> {
-  /** Entries of one category take about as long. */
-  readonly category: string
-  /**
-   * Milliseconds to wait for an entry that another process is making. The wait is longer if the last entry of its
-   * category was slow.
-   */
-  readonly timeout: number
-  /**
-   * Whether Next.js tells the handler when it fails to make this entry. Only then may other callers in the same process
-   * wait for the entry, because a failure ends their wait.
-   */
-  readonly reportsFailure?: boolean | undefined
+export interface LookupOptions<E> extends Pace {
+  readonly isUsable: (entry: E) => boolean
+  /** The tag of the path that is being rendered, if this entry is a page or the result of a function. */
+  readonly pathTag?: string | undefined
   /** Present while this process is storing the entry. */
   readonly storing?: Promise<void> | undefined
   /** Looks elsewhere for an entry that is not in the cluster. */
@@ -69,189 +52,193 @@ interface StoreOptions {
   readonly tags?: readonly string[] | undefined
   /** When making the entry began, by `performance.now()`. Used if `get` was not called for the entry before. */
   readonly since?: number | undefined
-  /** The original `madeAt` of an entry that Next.js sets once more. */
-  readonly madeAt?: number | undefined
+  /** The entry that Next.js sets once more, whose times stay. */
+  readonly original?: Stamped | undefined
 }
 
-/**
- * `since`: the start, by `performance.now()`. `requestedAt`: the last `get` of the entry, by {@link Clock.now}.
- * `unfilledClaim`: the name of a claim that produced no entry.
- */
-interface PendingEntry {
-  readonly at: number
+/** An entry that Next.js may be making in this process. */
+interface PendingEntry extends Pick<LookupOptions<never>, 'category' | 'pathTag'> {
+  readonly madeAt: number
+  askedAt: number
+  /** The same two moments, by `performance.now()`. */
   readonly since: number
-  readonly requestedAt: number
-  readonly category?: string
-  readonly claim?: Claim<unknown> | undefined
-  readonly timer?: Timer
-  readonly unfilledClaim?: string
+  readonly askedSince: number
+  /** The others serve the previous entry meanwhile. */
+  readonly isRenewal: boolean
 }
 
 export class Entries {
-  readonly #group: Group<unknown>
+  readonly #group: InternalGroup<unknown>
   readonly #revalidations: Revalidations
-  readonly #pending = new LRUCache<string, PendingEntry>({ max: MAX_PENDING, ttl: PENDING_TTL })
-  /** Milliseconds that the last entry of each category took. */
-  readonly #durations = new LRUCache<string, number>({ max: MAX_CATEGORIES })
+  readonly #runs: Runs
+  /** By path tag: the keys of the pending entries. */
+  readonly #paths = new Map<string, Set<string>>()
+  readonly #pending = new LRUCache<string, PendingEntry>({
+    max: MAX_PENDING,
+    ttl: PENDING_TTL,
+    dispose: ({ pathTag = '' }, key) => {
+      const keys = this.#paths.get(pathTag)
+      if (keys?.delete(key) === true && keys.size === 0) this.#paths.delete(pathTag)
+    }
+  })
 
   constructor (cache: Groupcache, revalidations: Revalidations, maxBytes?: Size) {
-    this.#group = cache.group('next entries', { maxBytes })
+    // the handlers copy what Next.js changes
+    this.#group = cache.group<unknown>('next entries', { maxBytes, hedge: HEDGE, clone: false })
     this.#revalidations = revalidations
+    this.#runs = new Runs(this.#group, HEDGE)
   }
 
   /** A caller that gets nothing is expected to make the entry and `set` it. */
-  async get<E extends Stamped>(
-    key: string,
-    isUsable: (entry: E) => boolean,
-    lookup: LookupOptions<E>
-  ): Promise<E | undefined> {
-    const { category, fallback } = lookup
+  async get<E extends Stamped> (key: string, lookup: LookupOptions<E>): Promise<E | undefined> {
+    const { category, isUsable, fallback, storing } = lookup
     try {
+      const hedged = this.#group.steps?.hedgedGets?.()
       let known = await this.#read<E>(key)
-      if (known?.took !== undefined) this.#durations.set(category, known.took)
-      if (known === undefined && fallback !== undefined) {
+      this.#runs.noteDuration(nameOf(key), category, known?.took)
+      // a stalled owner may have a newer entry
+      if (known === undefined && fallback !== undefined && this.#group.steps?.hedgedGets?.() === hedged) {
         const found = await fallback()
         // stores the entry that was found, unless another caller has set a newer one meanwhile
-        known =
-          found !== undefined && isUsable(found) ? await this.#group.getOrSet<E>(`entry ${key}`, () => found) : found
+        known = found !== undefined && isUsable(found) ? await this.#group.getOrSet(idOf(key), () => found) as E : found
       }
-      if (known !== undefined && isUsable(known)) return known
-      if (lookup.storing !== undefined) {
-        await within(systemClock, this.#timeoutOf(lookup), lookup.storing, () => {})
+      if (storing !== undefined && (known === undefined || !isUsable(known))) {
+        await within(systemClock, this.#runs.waitOf(nameOf(key), lookup), storing, () => {})
         known = await this.#read<E>(key)
-        if (known !== undefined && isUsable(known)) return known
       }
-      return await this.#begin(key, known?.madeAt ?? 0, isUsable, lookup)
+      if (known === undefined || !isUsable(known)) return await this.#waitFor(key, known, lookup)
+      this.#noteHit(key, known)
+      return known
     } catch (err) {
       // a page can be made without a cache
-      warnOf(`${key} could not be read`, err)
+      warnOf('an entry could not be read', err)
       return undefined
     }
   }
 
-  async set (key: string, entry: object, { ttl, tags = [], since, madeAt }: StoreOptions = {}): Promise<void> {
-    const pending = this.#take(key)
-    const took = pending === undefined ? undefined : Math.round(systemClock.now() - pending.requestedAt)
-    if (pending?.category !== undefined && took !== undefined) this.#durations.set(pending.category, took)
-    const at =
-      madeAt ??
-      this.#revalidations.madeAt(tags, pending?.since ?? since ?? Infinity) ??
-      pending?.at ??
-      this.#revalidations.now(since)
-    try {
-      await this.#store(key, { ...entry, madeAt: at, took }, ttl)
-      // the entry was stored after all: shorten the ttl of the marker that keeps others from waiting for it
-      if (pending?.unfilledClaim !== undefined) {
-        await this.#group.set(pending.unfilledClaim, true, { ttl: MADE_TTL, wait: 'owner' })
-      }
-    } catch (err) {
-      // while no store is reachable, this process keeps the entry for itself
-      if (!['NotStartedError', 'InvalidationIncompleteError'].includes((err as Error).name)) throw err
-    } finally {
-      await pending?.claim?.set(true, { ttl: MADE_TTL })
+  /** Never rejects: Next.js would not end the response of a Server Action. */
+  async set (key: string, value: object, { ttl, tags = [], since, original }: StoreOptions = {}): Promise<void> {
+    const pending = this.#pending.get(key)
+    this.#pending.delete(key)
+    const took = pending && Math.round(performance.now() - pending.askedSince)
+    if (pending !== undefined) this.#runs.noteDuration(nameOf(key), pending.category, took)
+    const begunAt = pending?.madeAt ?? this.#revalidations.now(since)
+    const { madeAt, askedAt } = original ?? {
+      madeAt: this.#revalidations.madeAt(tags, pending?.since ?? since ?? Infinity) ?? begunAt,
+      askedAt: pending?.askedAt ?? begunAt
     }
+    const entry = { ...value, madeAt, askedAt, took }
+    const storing = this.#runs.store(nameOf(key), entry, this.#store(key, entry, ttl)).catch((err: Error) => {
+      // while no store is reachable, this process keeps the entry for itself
+      if (err.name !== 'InvalidationIncompleteError') warnOf('an entry could not be stored', err)
+    })
+    // a visitor waits for an entry that was missing, and no process has one that it would serve instead
+    await (pending?.isRenewal === false ? within(systemClock, HEDGE, storing, () => {}) : storing)
   }
 
   /** Reports that making an entry failed. Callers that wait for it try themselves at once. */
-  async fail (key: string): Promise<void> {
-    await this.#take(key)?.claim?.set(true, { ttl: FAILED_TTL })
+  fail (key: string): void {
+    this.#pending.delete(key)
+    this.#runs.fail(nameOf(key))
   }
 
   /**
-   * Whether this caller is the one in the cluster that renews a stale entry. Otherwise it serves the entry meanwhile,
-   * which is recorded.
+   * Decides what a caller does with a stale entry. One in the cluster renews it, and the others use it meanwhile. But
+   * Next.js makes no page or result from stale data, which would then be kept for another period. Such a caller waits
+   * for the new entry, or else makes it too.
+   *
+   * @param softTags - those of the caller's request
+   * @returns the entry to serve as a fresh one; undefined if the caller is to renew the stale one
    */
-  async mayRenew (key: string, { madeAt }: Stamped, tags: readonly string[]): Promise<boolean> {
-    let isFirst = false
-    try {
-      await this.#group.getOrSet(`renewal ${madeAt} ${key}`, () => {
-        isFirst = true
-        return true
-      }, { ttl: RENEWAL_TIME })
-    } catch (err) {
-      warnOf(`${key} is renewed without asking other members`, err)
-      isFirst = true
-    }
-    if (isFirst) this.#track(key, madeAt, {})
-    else this.#revalidations.noteServedStale(tags, madeAt)
-    return isFirst
-  }
-
-  #timeoutOf ({ category, timeout }: LookupOptions<unknown>): number {
-    return waitForRun(timeout, this.#durations.get(category))
-  }
-
-  async #read<E> (key: string): Promise<E | undefined> {
-    return await this.#group.get(`entry ${key}`) as E | undefined
-  }
-
-  /**
-   * An entry that was begun earlier never replaces one begun later: only one process at a time compares with the stored
-   * entry and replaces it.
-   */
-  async #store (key: string, entry: Stamped, ttl?: number): Promise<void> {
-    const lock = await this.#group.claim(`turn ${key}`, { timeout: LOCK_TIMEOUT })
-    try {
-      const stored = await this.#read<Stamped>(key)
-      if (stored === undefined || stored.madeAt <= entry.madeAt) await this.#group.set(`entry ${key}`, entry, { ttl })
-    } finally {
-      if ('release' in lock) lock.release()
-    }
-  }
-
-  /**
-   * @param madeAt - of the outdated entry. It is part of the claim's name, so that the claim of an earlier version is
-   * not mistaken for this one
-   */
-  async #begin<E>(
-    key: string,
-    madeAt: number,
-    isUsable: (entry: E) => boolean,
-    lookup: LookupOptions<E>
+  async whileStale<E extends Stamped> (
+    key: string, stale: E, tags: readonly string[], softTags: readonly string[], lookup: LookupOptions<E>
   ): Promise<E | undefined> {
-    // this process is making the entry, maybe for this very caller
-    if (lookup.reportsFailure !== true && this.#pending.get(key)?.claim !== undefined) return undefined
-    const name = `made ${madeAt} ${key}`
-    const { category } = lookup
-    const timeout = this.#timeoutOf(lookup)
-    const claim = await this.#group.claim(name, { timeout }).catch((err: Error) => {
-      if (err.name !== 'TimeoutError') throw err
-    })
-    if (claim === undefined || 'value' in claim) {
-      const made = await this.#read<E>(key)
-      if (made !== undefined && isUsable(made)) return made
-      this.#track(key, madeAt, { category, unfilledClaim: name })
-      return undefined
+    try {
+      if (!await this.#runs.mayRenew(nameOf(key), stale.madeAt, lookup, RENEWAL_TIME)) {
+        if (!softTags.some(tag => this.#isMakingOther(key, tag))) {
+          this.#revalidations.noteServedStale(tags, stale.madeAt)
+          return stale
+        }
+        const isUsable = (entry: E): boolean => entry.madeAt > stale.madeAt && lookup.isUsable(entry) &&
+          !this.#revalidations.isStale(tags, entry.madeAt)
+        return await this.#waitFor(key, stale, { ...lookup, isUsable, waitsHere: true })
+      }
+    } catch (err) {
+      warnOf('an entry is renewed without asking other members', err)
     }
-    const timer = systemClock.setTimeout(() => {
-      const pending = this.#pending.get(key)
-      // Next.js may still set the entry
-      if (pending?.claim === claim) this.#pending.set(key, { ...pending, claim: undefined, unfilledClaim: name })
-      // the next caller that looks for the entry does not wait
-      claim.set(true, { ttl: NOT_STORED_TTL }).catch((err: unknown) => { warnOf(key, err) })
-    }, timeout)
-    this.#track(key, madeAt, { category, claim, timer })
+    this.#track(key, stale, lookup, true)
     return undefined
   }
 
-  /**
-   * Records that this process begins an entry.
-   * @param madeAt - of the entry that is replaced. Work begun before then has ended; work begun since may still be set,
-   * so its start is kept
-   */
-  #track (key: string, madeAt: number, what: Omit<PendingEntry, 'at' | 'since' | 'requestedAt'>): void {
-    const before = this.#pending.get(key)
-    const { at, since } =
-      before !== undefined && before.at > madeAt ? before : { at: this.#revalidations.now(), since: performance.now() }
-    this.#pending.set(key, { at, since, requestedAt: systemClock.now(), ...what })
+  #isMakingOther (key: string, pathTag: string): boolean {
+    return [...this.#paths.get(decoded(pathTag)) ?? []].some(other => other !== key && this.#pending.has(other))
   }
 
-  #take (key: string): PendingEntry | undefined {
-    const pending = this.#pending.get(key)
-    this.#pending.delete(key)
-    systemClock.clearTimeout(pending?.timer)
-    return pending
+  #read<E> (key: string): Promise<E | undefined> {
+    return this.#group.get(idOf(key)) as Promise<E | undefined>
   }
+
+  /** @param previous - the entry that cannot be used */
+  async #waitFor<E extends Stamped> (
+    key: string, previous: E | undefined, lookup: LookupOptions<E>
+  ): Promise<E | undefined> {
+    const usable = (entry?: E): E | undefined => entry !== undefined && lookup.isUsable(entry) ? entry : undefined
+    const made = usable(await this.#runs.waitFor(nameOf(key), () => this.#read<E>(key).then(usable), lookup))
+    if (made === undefined) this.#track(key, previous, lookup, false)
+    return made
+  }
+
+  /**
+   * An entry that was asked for earlier never replaces one asked for later: only one process at a time compares with
+   * the stored entry and replaces it.
+   */
+  #store (key: string, entry: Stamped, ttl?: number): Promise<void> {
+    return exclusively(this.#group, `turn ${key}`, async () => {
+      const stored = await this.#read<Stamped>(key)
+      if (stored === undefined || orderOf(stored) <= orderOf(entry)) await this.#group.set(idOf(key), entry, { ttl })
+    })
+  }
+
+  /** `res.revalidate()` renders a page that it has found fresh, so any hit may be followed by a `set`. */
+  #noteHit (key: string, entry: Stamped): void {
+    this.#revalidations.clock.observe(orderOf(entry))
+    const pending = this.#pending.get(key)
+    if (pending === undefined) return
+    if (isOver(pending, entry)) this.#pending.delete(key)
+    else pending.askedAt = this.#revalidations.now()
+  }
+
+  /** Records that this process begins an entry. Earlier work on it may still be set, so its start is kept. */
+  #track<E> (key: string, previous: Stamped | undefined, lookup: LookupOptions<E>, isRenewal: boolean): void {
+    if (previous !== undefined) this.#revalidations.clock.observe(orderOf(previous))
+    const [askedAt, askedSince] = [this.#revalidations.now(), performance.now()]
+    const before = this.#pending.get(key)
+    const { madeAt, since } =
+      before === undefined || isOver(before, previous) ? { madeAt: askedAt, since: askedSince } : before
+    const pathTag = lookup.pathTag && decoded(lookup.pathTag)
+    this.#pending.set(key, { madeAt, since, askedAt, askedSince, isRenewal, category: lookup.category, pathTag })
+    if (pathTag !== undefined) getOrInsert(this.#paths, pathTag, () => new Set()).add(key)
+  }
+}
+
+/**
+ * Whether work that was begun here will set nothing, as after a prefetch. Next.js does not ask for a page again while it
+ * renders it, but it may for data.
+ *
+ * @param found - the entry that the cluster has now
+ */
+function isOver ({ madeAt, askedSince, isRenewal, category }: PendingEntry, found: Stamped | undefined): boolean {
+  if (found !== undefined && found.madeAt >= madeAt) return true
+  return isRenewal && category.startsWith('page ') && performance.now() - askedSince > RENEWAL_TIME
+}
+
+const idOf = (key: string): string => `entry ${key}`
+const nameOf = (key: string): string => `made ${key}`
+const orderOf = ({ askedAt, madeAt }: Stamped): number => askedAt ?? madeAt
+
+/** Some versions of Next.js encode the path in a tag, and none does so in the key of a page. */
+function decoded (tag: string): string {
+  return tag.includes('%') ? unescape(tag) : tag
 }
 
 /** Does not warn while the member is stopping. */

@@ -2,6 +2,7 @@
 // times of all tags: they are compared in memory, and survive a process that is killed.
 //
 //   revalidate() at A ──► each member records the time and acknowledges ──► it resolves: nothing older counts as fresh
+//   B has begun an entry at a later time ──► A repeats that with B's time
 //   a member joins    ──► each member asks each other for what it has recorded since it was last asked
 //   B was frozen, or cut off from A ──► B asks all members before it serves from the cache
 //   A accepts B as a member again   ──► B asks A once more: until then A notified it of nothing
@@ -12,6 +13,7 @@ import { messagePack } from '../../index.js'
 import { systemClock, within } from '../../util/clock.js'
 import { retry } from '../../util/retry.js'
 import { warn } from '../../util/warnings.js'
+import { ClusterClock } from './cluster-clock.js'
 import type { Member } from '../../base/types/group.js'
 import type { Channel, InternalCache } from '../internals.js'
 import type { TagDurations } from './types.js'
@@ -32,8 +34,8 @@ const RETRY_FOR = 15_000
 const RETRY_BACKOFF = { first: 50, max: 100 }
 
 /**
- * Milliseconds since 1970. Entries made up to `expired` are gone. Entries made up to `stale` are served while they are
- * renewed, and are gone from `until` on.
+ * Times of the {@link ClusterClock}. Entries made up to `expired` are gone. Entries made up to `stale` are served while
+ * they are renewed, and are gone from `until` on.
  */
 interface TagTimes { readonly expired: number, readonly stale: number, readonly until: number }
 
@@ -44,6 +46,8 @@ type TagRecord = readonly [tag: string, expired: number, stale: number, until: n
 
 interface TagAnswer {
   readonly now: number
+  /** The latest time that the member had given an entry before the question. The previous release omits it. */
+  readonly latest?: number
   readonly told: readonly TagRecord[]
   readonly forgotten: number
 }
@@ -58,6 +62,8 @@ type TagQuestion =
 const NEVER: TagTimes = { expired: 0, stale: 0, until: Infinity }
 
 export class Revalidations {
+  readonly clock = new ClusterClock()
+  readonly #start = systemClock.now()
   readonly #cache: InternalCache
   readonly #channel: Channel<TagQuestion, TagAnswer> | undefined
   /** The tags, in the order in which they were recorded. */
@@ -77,8 +83,8 @@ export class Revalidations {
 
   /** For each member, the time on its clock at its last answer. */
   readonly #pulledUpTo = new Map<string, number>()
-  /** The last result of `#steadyNow`. */
-  #latestNow = 0
+  /** The latest result of {@link now}. */
+  #latest = 0
   /** Revalidations that have just started: Next.js has each handler revalidate the same tags in the same moment. */
   readonly #pending = new Map<string, Promise<void>>()
   /**
@@ -100,6 +106,11 @@ export class Revalidations {
     cache.addEventListener('member:join', ({ detail }) => {
       if (!detail.self) void this.pull([detail], cache.peerId.toString())
     })
+  }
+
+  /** When this process began, by the cluster's clock. */
+  get startedAt (): number {
+    return this.clock.now() - Math.floor(systemClock.now() - this.#start)
   }
 
   /**
@@ -125,6 +136,7 @@ export class Revalidations {
         const answer = await this.#ask(member, { since: this.#pulledUpTo.get(id) ?? 0, by })
         if (answer === undefined) return
         this.#pulledUpTo.set(id, answer.now)
+        this.clock.observe(answer.now)
         this.#evictedUpTo = Math.max(this.#evictedUpTo, answer.forgotten)
         this.#record(answer.told)
       })
@@ -154,25 +166,37 @@ export class Revalidations {
   }
 
   async #revalidate (tags: readonly string[], durations?: TagDurations): Promise<void> {
-    const now = this.now()
+    const time = this.now()
+    const latest = await this.#tell(tags, time, durations)
+    if (latest > time) await this.#tell(tags, latest, durations)
+  }
+
+  /** @returns the latest time that a member has given an entry that it began before it was told */
+  async #tell (tags: readonly string[], time: number, durations?: TagDurations): Promise<number> {
     const records = tags.map((tag): TagRecord => {
-      if (durations === undefined) return [tag, now, 0, null]
-      return [tag, 0, now, durations.expire === undefined ? null : Date.now() + durations.expire * 1_000]
+      if (durations === undefined) return [tag, time, 0, null]
+      return [tag, 0, time, durations.expire === undefined ? null : this.clock.now() + durations.expire * 1_000]
     })
     this.#record(records)
     // one tag per question, so that no question exceeds the limit of a request
-    await Promise.all(this.#others().flatMap(member => records.map(record => this.#ask(member, { tell: [record] }))))
+    const answers =
+      await Promise.all(this.#others().flatMap(member => records.map(record => this.#ask(member, { tell: [record] }))))
+    return answers.reduce((latest, answer) => Math.max(latest, answer?.latest ?? answer?.now ?? 0), 0)
   }
 
   /**
    * The time, but later than each revalidation that this process had heard of: an entry started after one counts as
-   * newer, however the system's clock was set.
+   * newer.
    *
    * @param since - a past moment, by `performance.now()`, whose time is wanted instead of the present
    */
   now (since?: number): number {
-    const time = since === undefined ? Date.now() : Math.floor(Date.now() - (performance.now() - since))
-    return since !== undefined && since < this.#lastHeard.since ? time : Math.max(time, this.#lastHeard.latest + 1)
+    const age = since === undefined ? 0 : Math.ceil(performance.now() - since)
+    // that revalidation may have moved the cluster's clock forward, but not the system's
+    if (since !== undefined && since < this.#lastHeard.since) return Math.min(Date.now() - age, this.#lastHeard.latest)
+    const time = Math.max(this.clock.now() - age, this.#lastHeard.latest + 1)
+    this.#latest = Math.max(this.#latest, time)
+    return time
   }
 
   /**
@@ -207,15 +231,16 @@ export class Revalidations {
 
   #timesOf (tag: string): TagTimes {
     const times = this.#tags.get(tag) ?? NEVER
-    return times.until > Date.now()
+    return times.until === Infinity || times.until > this.clock.now()
       ? times
       : { ...NEVER, stale: times.stale, expired: Math.max(times.expired, times.stale) }
   }
 
   #record (records: readonly TagRecord[]): void {
-    const recordedAt = this.#steadyNow()
+    const recordedAt = this.clock.now()
     for (const [tag, expired, stale, until] of records) {
       this.#lastHeard = { since: performance.now(), latest: Math.max(this.#lastHeard.latest, expired, stale) }
+      this.clock.observe(this.#lastHeard.latest)
       const known = this.#timesOf(tag)
       const times = {
         expired: Math.max(known.expired, expired),
@@ -235,7 +260,7 @@ export class Revalidations {
   }
 
   #answer (question: TagQuestion): TagAnswer {
-    const now = this.#steadyNow()
+    const now = this.clock.now()
     const records: TagRecord[] = []
     if ('by' in question) {
       void this.pull(this.#others().filter(member => member.peerId.toString() === question.by))
@@ -246,16 +271,7 @@ export class Revalidations {
         if (recordedAt >= question.since) records.push([tag, expired, stale, until === Infinity ? null : until])
       }
     }
-    return { now, told: records, forgotten: this.#evictedUpTo }
-  }
-
-  /**
-   * The time, which never goes back: a member that asks for all records since its last question would miss those made
-   * after the system's clock was set back.
-   */
-  #steadyNow (): number {
-    this.#latestNow = Math.max(this.#latestNow, Date.now())
-    return this.#latestNow
+    return { now, latest: this.#latest, told: records, forgotten: this.#evictedUpTo }
   }
 
   #others (): Member[] {

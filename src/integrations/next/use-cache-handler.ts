@@ -1,7 +1,8 @@
 // One of Next.js's `cacheHandlers`: caches the results of functions with "use cache".
 
+import { shortened } from '../../base/long-keys.js'
 import { SECOND, clockOfNext, ttlOf } from './lifetimes.js'
-import type { Stamped } from './entries.js'
+import type { LookupOptions, Stamped } from './entries.js'
 import type { CurrentSite } from './site.js'
 import type { UseCacheEntry, UseCacheHandler } from './types.js'
 
@@ -31,7 +32,7 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       made = { ...entry, bytes: Buffer.from(await new Response(value).arrayBuffer()) }
     } catch {
       // the function has thrown; Next.js passes the error to its caller
-      await entries?.fail(idOf(key))
+      entries?.fail(idOf(key))
       return
     }
     const ttl = ttlOf(made.expire)
@@ -50,31 +51,23 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       await revalidations.caughtUp()
       const isUsable = ({ tags, madeAt, timestamp, expire }: FunctionEntry): boolean =>
         !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
-      const found = await entries.get<FunctionEntry>(idOf(key), isUsable, {
-        category: idOf(key),
-        timeout: WAIT,
-        reportsFailure: true,
-        storing: storing.get(key)
-      })
+      const id = idOf(key)
+      const lookup: LookupOptions<FunctionEntry> = {
+        isUsable, category: id, minWait: WAIT, waitsHere: true, storing: storing.get(key), pathTag: softTags.at(-1)
+      }
+      const found = await entries.get(id, lookup)
       if (found === undefined) return undefined
-      const { madeAt, bytes, took, timestamp, ...entry } = found
-      const tags = [...entry.tags, ...softTags]
-      const isRevalidated = revalidations.isStale(tags, madeAt)
-      const lifetime = entry.revalidate * SECOND
-      const result = {
-        ...entry,
-        tags: [...entry.tags],
-        timestamp: timestamp + clockOfNext(),
-        value: new Blob([bytes]).stream()
-      }
-      const isFresh = !isRevalidated && timestamp + lifetime >= Date.now()
+      const tags = [...found.tags, ...softTags]
+      const isRevalidated = revalidations.isStale(tags, found.madeAt)
+      const lifetime = found.revalidate * SECOND
+      const isFresh = !isRevalidated && found.timestamp + lifetime >= Date.now()
+      const served = lifetime <= 0 ? undefined : isFresh ? found : await entries.whileStale(id, found, tags, softTags, lookup)
       // Next.js serves an entry that is past its lifetime, and renews it
-      if (lifetime <= 0 || (!isFresh && await entries.mayRenew(idOf(key), found, tags))) {
-        return isRevalidated ? { ...result, revalidate: -1 } : result
-      }
+      if (served === undefined) return { ...resultOf(found), ...isRevalidated && { revalidate: -1 } }
       // an entry that another caller renews must look fresh too. It is not dated to now, because Next.js compares the
       // timestamp with revalidations of this request
-      const maxAge = Math.max(isFresh ? lifetime - CHECK_TIME : 0, lifetime / 2)
+      const result = resultOf(served)
+      const maxAge = Math.max(isFresh ? lifetime - CHECK_TIME : 0, served.revalidate * SECOND / 2)
       return { ...result, timestamp: Math.max(result.timestamp, Date.now() + clockOfNext() - maxAge) }
     },
 
@@ -102,7 +95,19 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
   }
 }
 
+function resultOf ({ madeAt, askedAt, took, bytes, timestamp, ...entry }: FunctionEntry): UseCacheEntry {
+  return {
+    ...entry,
+    tags: [...entry.tags],
+    // the clock of the process that made it may be ahead
+    timestamp: Math.min(timestamp, Date.now()) + clockOfNext(),
+    value: new Blob([bytes]).stream()
+  }
+}
+
 /** Next.js 16.2 tells releases apart by the BUILD_ID in the key, although that is this constant with `deploymentId`. */
 function idOf (key: string): string {
-  return key.includes('build-TfctsWXpff2fKS') ? `use ${process.env.NEXT_DEPLOYMENT_ID} ${key}` : `use ${key}`
+  // the key has the function's arguments, of any length and bytes
+  const short = shortened(key)
+  return key.includes('build-TfctsWXpff2fKS') ? `use ${process.env.NEXT_DEPLOYMENT_ID} ${short}` : `use ${short}`
 }

@@ -7,7 +7,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { refuse } from '../../base/validation.js'
-import { driverSettings } from '../unstorage/index.js'
+import { driverSettings, withoutPlaceholders } from '../unstorage/index.js'
 
 const DRIVER = 'groupcache/unstorage'
 const PLUGIN = '#groupcache/plugin'
@@ -46,7 +46,7 @@ export default nitroModule
 function configure (options: NitroOptions): void {
   const all = options.kv ?? options.storage
   const ours = Object.entries(all).filter(([, { driver }]) => driver === DRIVER)
-  for (const [, mount] of ours) driverSettings(mount)
+  for (const [, mount] of ours) driverSettings(withoutPlaceholders(mount))
   // neither a developer's server nor a build may join the cluster that its environment names
   const isLocal = options.dev || options.preset === 'nitro-prerender'
   if (ours.length === 0 && !isLocal) {

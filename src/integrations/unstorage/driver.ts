@@ -7,6 +7,7 @@ import { Items } from './items.js'
 import { untilJoined, useMember, type MemberUse } from './member.js'
 import { NitroItems } from './nitro-items.js'
 import { driverSettings, ttlOf, type DriverSettings, type UnstorageOptions } from './options.js'
+import { withVariables } from './placeholders.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
 interface ItemOptions { ttl?: number | undefined }
@@ -45,7 +46,8 @@ interface OpenStorage { readonly cache: Groupcache, readonly items: Items, reado
  * const driver = groupcacheDriver({ cluster: 'shop', base: 'previews', ttl: 3600 })
  */
 export function groupcacheDriver (options: UnstorageOptions = {}): UnstorageDriver {
-  const settings = driverSettings(options)
+  // Nitro 2 leaves the variables of a mount to the driver
+  const settings = driverSettings(Object.hasOwn(Object(options) as object, 'nitro') ? withVariables(options) : options)
   let opening: Promise<OpenStorage> | undefined
   let disposing: Promise<void> | undefined
   const open = (): Promise<OpenStorage> => {

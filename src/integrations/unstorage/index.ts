@@ -13,3 +13,5 @@ export type { UnstorageOptions } from './options.js'
 export { startForNitro } from './nitro-plugin.js'
 /** @internal */
 export { driverSettings } from './options.js'
+/** @internal */
+export { withoutPlaceholders } from './placeholders.js'

@@ -1,18 +1,24 @@
 // The items of a mount in Nitro. Among them are the entries of its cached functions and handlers, which it reads and
-// sets as any other item, and which are recognized by their keys: `GROUP:NAME:KEY.json`.
+// sets as any other item. Their keys have the form `GROUP:NAME:KEY.json`, but so may the application's. So a set tells
+// them apart by the value, and a get looks for both.
 //
 // A page names the scripts of its build, so each build has its own. They have the same tags, and so a removal reaches
 // the pages of all builds.
 
+import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
+import { MAX_WAIT, Runs, type Pace } from '../runs.js'
+import { HEDGE, openGroup } from './groups.js'
 import { Items, prefixesOf, type Item } from './items.js'
-import { openGroup } from './groups.js'
-import { EntryRuns } from './runs.js'
+import { asFresh, entryIn, storedOf, type NitroEntry, type StoredEntry } from './nitro-entry.js'
+import { Purges } from './purges.js'
+import { currentRequest } from './requests.js'
 import type { NitroMount } from './options.js'
 import type { Group } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
-const ENTRY = /^[^:]+:[^:]+:.*\.json$/s
+/** Matches the `GROUP:NAME:` of a key that an entry may have. */
+const PREFIX = /^[^:]+:[^:]+:(?=.*\.json$)/s
 /** Nitro 3 turns the group `nitro/functions` into `nitrofunctions.HASH`. */
 const DEFAULT_GROUP = /^nitro:?(?:functions|handlers|route-?rules|routes)[:.]/
 const FUNCTION = /^nitro:?functions[:.]/
@@ -21,87 +27,101 @@ const PAYLOAD = /^nuxt:/
 /** Follows the key of an entry or a payload. unstorage cuts its own keys off at a question mark. */
 const BUILD = /\?build=\w+$/
 const TURNS_BYTES = '4MiB'
+/** Milliseconds that others wait at least for an entry. */
+const MIN_WAIT = 500
+/** The most prefixes, and the most reads of one request or outside of requests, that this process remembers. */
+const MAX_REMEMBERED = 10_000
 
-/** The times of an entry, in milliseconds since 1970. */
-interface EntryTimes {
-  /** When its function ended. Nitro compares its age with `maxAge`. */
-  mtime?: number
-  /** When its function began, plus `maxAge`. */
-  expires?: number
-}
-
-interface StoredEntry {
-  readonly text: string
-  /** Milliseconds that its function took. */
-  readonly took?: number | undefined
-  /** When Nitro begins to renew it, in milliseconds since 1970. */
-  readonly staleAt?: number | undefined
+/** A read after which Nitro may run the function of an entry. */
+interface EntryRead {
+  /** Milliseconds since 1970. */
+  readonly at: number
+  /** {@link Purges.count} at that time. */
+  readonly purges: number
+  /** Nitro got a fresh entry. It still runs the function for another `integrity`, or `shouldInvalidateCache`. */
+  readonly isHit: boolean
 }
 
 export class NitroItems extends Items {
   readonly #mount: NitroMount
-  readonly #runs: EntryRuns
+  readonly #runs: Runs
+  readonly #purges: Purges
+  /** By prefix: whether the last value that was seen there was an entry. */
+  readonly #hasEntries = new LRUCache<string, boolean>({ max: MAX_REMEMBERED })
+  /** By request, or under this object outside of requests; and then by the entry's id. */
+  readonly #reads = new WeakMap<object, Map<string, EntryRead>>()
 
   constructor (cache: Groupcache, group: Group<unknown, undefined>, base: string, mount: NitroMount) {
     super(group, base)
     this.#mount = mount
-    this.#runs = new EntryRuns(openGroup(cache, `${group.name} turns`, TURNS_BYTES))
+    this.#runs = new Runs(openGroup(cache, `${group.name} turns`, TURNS_BYTES), HEDGE)
+    this.#purges = Purges.of(group)
   }
 
-  override has (key: string): Promise<boolean> {
-    const id = this.#idOf(key)
-    return id === undefined ? super.has(key) : this.group.has(id)
+  override async has (key: string): Promise<boolean> {
+    if (!this.#mayBeOfBuild(key)) return super.has(key)
+    return (await Promise.all([super.has(key), this.group.has(this.#idOf(key))])).includes(true)
   }
 
   override async get (key: string): Promise<unknown> {
+    if (this.#isPayload(key)) return (await this.#read(key))?.text
+    const prefix = PREFIX.exec(key)?.[0]
+    if (prefix === undefined) return super.get(key)
+    const found = await this.#find(key, prefix)
+    if (found === undefined ? !this.#expectsEntry(key, prefix) : typeof found !== 'object') {
+      if (found === undefined) this.#noteRead(key, false)
+      return found
+    }
     const id = this.#idOf(key)
-    if (id === undefined) return super.get(key)
-    const read = (): Promise<StoredEntry | undefined> => this.group.get(id) as Promise<StoredEntry | undefined>
-    const entry = await read()
-    if (PAYLOAD.test(key)) return entry?.text
-    if (entry === undefined) return (await this.#runs.waitFor(id, read))?.text
+    const pace = paceOf(key)
+    const entry = found as StoredEntry | undefined ?? await this.#runs.waitFor(id, () => this.#read(key), pace)
+    if (entry === undefined) {
+      this.#noteRead(key, false)
+      currentRequest()?.onFailure.push(() => { this.#runs.fail(id) })
+      return undefined
+    }
     const { text, took, staleAt = Infinity } = entry
-    this.#runs.noteDuration(id, took)
-    if (Date.now() <= staleAt || await this.#runs.mayRenew(id, staleAt)) return text
-    // another caller renews the entry, so this one must take it for fresh
-    return JSON.stringify({ ...timesOf(text), mtime: Date.now() })
+    this.#runs.noteDuration(id, pace.category, took)
+    const isFresh = Date.now() <= staleAt
+    const mayRenew = !isFresh && await this.#runs.mayRenew(id, staleAt, pace)
+    this.#noteRead(key, !mayRenew)
+    return isFresh || mayRenew ? text : asFresh(text)
+  }
+
+  /** Nitro does not read in bulk, so nobody waits here. */
+  override async getMany (keys: readonly string[]): Promise<unknown[]> {
+    const others = keys.filter(key => this.#mayBeOfBuild(key))
+    const [values, entries] =
+      await Promise.all([super.getMany(keys), this.group.getMany(others.map(key => this.#idOf(key)))])
+    const texts = new Map(others.map((key, i) => [key, (entries[i] as StoredEntry | undefined)?.text]))
+    return keys.map((key, i) => values[i] ?? texts.get(key))
   }
 
   override async set (key: string, value: unknown, ttl: number): Promise<void> {
-    const id = this.#idOf(key)
-    if (id === undefined) return super.set(key, value, ttl)
-    const text = String(value)
+    if (!this.#mayBeOfBuild(key)) return super.set(key, value, ttl)
     // this is how Nitro 3 invalidates an entry, also after its function has failed
-    if (text === 'null') return this.remove(key)
-    const took = this.#runs.timeSoFar(id)
-    const { expires } = timesOf(text)
-    const entry: StoredEntry = { text, took, staleAt: typeof expires === 'number' ? expires + (took ?? 0) : undefined }
-    const tags = [...prefixesOf(this.base + key), this.#tagOf(key)]
-    // the response need not wait until the others have dropped the stale entry, which Nitro would serve anyway
-    await this.#runs.store(id, entry, this.group.set(id, entry, { ttl, tags, wait: 'owner' }))
-  }
-
-  override async getMany (keys: readonly string[]): Promise<unknown[]> {
-    const own = keys.filter(key => this.#idOf(key) === undefined)
-    const entries = keys.filter(key => this.#idOf(key) !== undefined)
-    const values = (await Promise.all([super.getMany(own), Promise.all(entries.map(key => this.get(key)))])).flat()
-    const byKey = new Map([...own, ...entries].map((key, i) => [key, values[i]]))
-    return keys.map(key => byKey.get(key))
-  }
-
-  override async setMany (items: readonly Item[]): Promise<void> {
-    const entries = items.filter(({ key }) => this.#idOf(key) !== undefined)
+    if (value === 'null' || ttl < 0) return this.remove(key)
+    if (this.#isPayload(key)) return this.#store(key, { text: String(value) }, ttl, 'owner')
+    const entry = entryIn(value)
     await Promise.all([
-      super.setMany(items.filter(({ key }) => this.#idOf(key) === undefined)),
-      ...entries.map(({ key, value, ttl }) => this.set(key, value, ttl))
+      this.#noteSet(key, entry !== undefined),
+      entry === undefined ? super.set(key, value, ttl) : this.#setEntry(key, value as string, entry, ttl)
     ])
   }
 
-  override remove (key: string): Promise<void> {
-    const id = this.#idOf(key)
-    if (id === undefined) return super.remove(key)
-    this.#runs.abandon(id)
-    return this.group.removeByTag(this.#tagOf(key))
+  override async setMany (items: readonly Item[]): Promise<void> {
+    const writes: Array<Promise<void> | undefined> = []
+    const own = items.filter(({ key, value, ttl }) => {
+      if (!this.#mayBeOfBuild(key)) return true
+      const isOwn = !this.#isPayload(key) && value !== 'null' && ttl >= 0 && entryIn(value) === undefined
+      writes.push(isOwn ? this.#noteSet(key, false) : this.set(key, value, ttl))
+      return isOwn
+    })
+    await Promise.all([...writes, super.setMany(own)])
+  }
+
+  override async remove (key: string): Promise<void> {
+    await Promise.all([super.remove(key), this.#mayBeOfBuild(key) && this.#removeEntry(key)])
   }
 
   /** Includes the keys of other builds, so that removing the listed keys leaves no page. */
@@ -109,25 +129,131 @@ export class NitroItems extends Items {
     return [...new Set((await super.keys(base)).map(key => key.replace(BUILD, '')))]
   }
 
-  /** @returns the key in the group; undefined for an item of the application's own */
-  #idOf (key: string): string | undefined {
-    const { build, isCache } = this.#mount
-    const isOfNitro = isCache ? ENTRY.test(key) || PAYLOAD.test(key) : ENTRY.test(key) && DEFAULT_GROUP.test(key)
-    return isOfNitro ? `${this.base}${key}?build=${FUNCTION.test(key) ? 'all' : build}` : undefined
+  /** Looks for an entry and for an own item, first for the kind that was last seen under the prefix. */
+  async #find (key: string, prefix: string): Promise<unknown> {
+    const hasEntries = this.#hasEntries.get(prefix)
+    const [own, id] = [this.base + key, this.#idOf(key)]
+    const [first, second] = this.#expectsEntry(key, prefix) ? [id, own] : [own, id]
+    const readSecond = (): Promise<unknown> => this.group.steps?.get(second, 'nothing') ?? this.group.get(second)
+    const found = hasEntries === undefined
+      ? (await Promise.all([this.group.get(first), readSecond()])).find(value => value !== undefined)
+      : await this.group.get(first) ?? await readSecond()
+    // a set in the meantime knows better
+    if (found !== undefined && this.#hasEntries.get(prefix) === hasEntries) {
+      this.#hasEntries.set(prefix, typeof found === 'object')
+    }
+    return found
+  }
+
+  #read (key: string): Promise<StoredEntry | undefined> {
+    return this.group.get(this.#idOf(key)) as Promise<StoredEntry | undefined>
+  }
+
+  /**
+   * Later callers join the run that Nitro has begun, so the first read counts. Outside of requests, a hit is too seldom
+   * followed by a set to be taken for its beginning.
+   */
+  #noteRead (key: string, isHit: boolean): void {
+    const scope = currentRequest() ?? this
+    if (isHit && scope === this) return
+    const reads = this.#reads.get(scope) ?? new Map<string, EntryRead>()
+    this.#reads.set(scope, reads)
+    const [first, at] = [reads.get(key), Date.now()]
+    if (first?.isHit !== false) reads.set(key, { at, purges: this.#purges.count, isHit })
+    // that run has probably failed, and must not count towards the duration of the next
+    else if (at - first.at > MAX_WAIT) reads.set(key, { ...first, at })
+    if (reads.size > MAX_REMEMBERED) reads.delete(reads.keys().next().value as string)
+  }
+
+  #takeRead (key: string): EntryRead | undefined {
+    const reads = this.#reads.get(currentRequest() ?? this)
+    const read = reads?.get(key)
+    reads?.delete(key)
+    return read
+  }
+
+  /** If the value is not of the kind that is usual under its prefix, this removes the key's value of that kind. */
+  #noteSet (key: string, isEntry: boolean): Promise<void> | undefined {
+    const prefix = PREFIX.exec(key)?.[0] as string
+    const isUsual = this.#expectsEntry(key, prefix) === isEntry
+    this.#hasEntries.set(prefix, isEntry)
+    if (!isEntry) this.#runs.fail(this.#idOf(key))
+    if (isUsual) return undefined
+    return isEntry ? super.remove(key) : this.#removeEntry(key)
+  }
+
+  async #setEntry (key: string, text: string, fields: NitroEntry, given: number): Promise<void> {
+    if (fields.stale === true) return this.#expire(key, text, fields, given)
+    const id = this.#idOf(key)
+    const read = this.#takeRead(key)
+    const isPurged = (): boolean =>
+      read !== undefined && this.#purges.concern([...this.#tagsOf(key), this.#expiryTagOf(key)], read.purges)
+    if (isPurged()) {
+      this.#runs.passOn(id)
+      return
+    }
+    const { entry, ttl } = storedOf(text, fields, given, read && Math.max(0, fields.mtime - read.at))
+    this.#runs.noteDuration(id, paceOf(key).category, entry.took)
+    // the response need not wait until the others have dropped the stale entry, which Nitro would serve anyway
+    await this.#runs.store(id, entry, this.#store(key, entry, ttl, 'owner'))
+    // a purge that began meanwhile may have reached the owner before the entry did
+    if (isPurged()) await this.group.remove(id)
+  }
+
+  /** `expire()` in Nitro 3 reads an entry, and sets it with a flag. As after a purge, a running function is too old. */
+  async #expire (key: string, text: string, fields: NitroEntry, given: number): Promise<void> {
+    this.#takeRead(key)
+    const { count } = this.#purges
+    const [present] = await Promise.all([this.#read(key), this.group.removeByTag(this.#expiryTagOf(key))])
+    this.#runs.passOn(this.#idOf(key))
+    if (present?.isNeverStale === true || this.#purges.concern(this.#tagsOf(key), count)) return this.#removeEntry(key)
+    const { entry, ttl } = storedOf(text, fields, given, present?.took)
+    await this.#store(key, entry, ttl, 'all')
+  }
+
+  #store (key: string, entry: StoredEntry, ttl: number, wait: 'owner' | 'all'): Promise<void> {
+    return this.group.set(this.#idOf(key), entry, { ttl, tags: this.#tagsOf(key), wait })
+  }
+
+  #removeEntry (key: string): Promise<void> {
+    this.#runs.fail(this.#idOf(key))
+    return this.group.removeByTag(this.#tagOf(key))
+  }
+
+  /** Until a value was seen under the prefix, the form of the key decides. */
+  #expectsEntry (key: string, prefix: string): boolean {
+    return this.#hasEntries.get(prefix) ?? (this.#mount.isCache || DEFAULT_GROUP.test(key))
+  }
+
+  #isPayload (key: string): boolean {
+    return this.#mount.isCache && PAYLOAD.test(key)
+  }
+
+  #mayBeOfBuild (key: string): boolean {
+    return PREFIX.test(key) || this.#isPayload(key)
+  }
+
+  /** The key of an entry or a payload in the group. */
+  #idOf (key: string): string {
+    return `${this.base}${key}?build=${FUNCTION.test(key) ? 'all' : this.#mount.build}`
+  }
+
+  #tagsOf (key: string): string[] {
+    return [...prefixesOf(this.base + key), this.#tagOf(key)]
   }
 
   /** A hash, because tags are not private. */
   #tagOf (key: string): string {
     return hash('sha256', this.base + key, 'base64url').slice(0, 22)
   }
+
+  /** No value has this tag. Its removal tells all processes that the entry was expired. */
+  #expiryTagOf (key: string): string {
+    return `expired ${this.#tagOf(key)}`
+  }
 }
 
-/** Returns the whole entry. The application may have set any other text under such a key. */
-function timesOf (text: string): EntryTimes {
-  try {
-    const entry = JSON.parse(text) as EntryTimes
-    return typeof entry.mtime === 'number' ? entry : {}
-  } catch {
-    return {}
-  }
+/** The entries of one function or handler take about as long. */
+function paceOf (key: string): Pace {
+  return { category: key.slice(0, key.lastIndexOf(':') + 1), minWait: MIN_WAIT }
 }

@@ -16,7 +16,7 @@ import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcac
 const MAX_START_DELAY = 5_000
 
 interface NitroApp extends NitroServer {
-  readonly hooks: { hook (name: 'close', listener: () => Promise<void>): unknown }
+  readonly hooks: { hook: (name: string, listener: () => Promise<void>, ...options: unknown[]) => (() => void) | void }
 }
 
 type NitroPlugin = (app: NitroApp) => void
@@ -42,18 +42,40 @@ export async function startForNitro (mounts: readonly UnstorageOptions[], hasWor
   })
   return app => {
     watchRequests(app)
-    app.hooks.hook('close', async () => { await (await starting)() })
+    // if a hook of the application throws, Nitro runs no later one
+    app.hooks.hook('close', async () => { (await starting).unref() })
+    closeLast(app, async () => { await (await starting).stop() })
   }
 }
 
-/** @returns a function that stops everything */
-async function start (mounts: readonly UnstorageOptions[]): Promise<() => Promise<void>> {
+/** Adds a `close` hook that stays behind all others, whenever those are added. They may still use the storage. */
+function closeLast ({ hooks }: NitroApp, close: () => Promise<void>): void {
+  const hook = hooks.hook.bind(hooks)
+  let last: { unhook?: (() => void) | void } = {}
+  const moveToEnd = (): void => {
+    last.unhook?.()
+    const own: typeof last = last = {}
+    own.unhook = hook('close', async () => { if (last === own) await close() })
+  }
+  hooks.hook = (name, ...rest) => {
+    const unhook = hook(name, ...rest)
+    if (name === 'close') moveToEnd()
+    return unhook
+  }
+  moveToEnd()
+}
+
+async function start (mounts: readonly UnstorageOptions[]): Promise<{ unref (): void, stop (): Promise<void> }> {
   // the drivers that Nitro creates share these members
   const caches = await Promise.all(mounts.map(options => groupcacheDriver(options).getInstance()))
   const httpServer = await startHttpServer(caches[0] as Groupcache)
-  return async () => {
-    await httpServer?.close()
-    await Promise.all([...new Set(caches)].map(cache => (cache as StandaloneGroupcache).stop()))
+  const members = [...new Set(caches)] as StandaloneGroupcache[]
+  return {
+    unref () { for (const member of members) member.unref() },
+    async stop () {
+      await httpServer?.close()
+      await Promise.all(members.map(member => member.stop()))
+    }
   }
 }
 

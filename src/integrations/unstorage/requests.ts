@@ -1,5 +1,5 @@
-// Tells the storage that a request has failed. Nitro itself calls its storage only when a function has succeeded, and
-// does not say for which request, so each request gets an async context.
+// Tells the storage which request calls it, and when that request has failed. Nitro itself calls its storage only when a
+// function has succeeded, and does not say for which request, so each request gets an async context.
 
 import { OnDemandContext } from '../../util/on-demand-context.js'
 
@@ -13,12 +13,15 @@ export interface NitroServer {
 
 const FIRST_ERROR_STATUS = 400
 
-/** The listeners of the current request. */
-const requests = new OnDemandContext<Array<() => void>>()
+interface NitroRequest {
+  /** These are called if the request throws, or ends with an error status. */
+  readonly onFailure: Array<() => void>
+}
 
-/** Calls `listener` if the current request throws, or ends with an error status. Outside a request, it does nothing. */
-export function onRequestFailure (listener: () => void): void {
-  requests.current?.push(listener)
+const requests = new OnDemandContext<NitroRequest>()
+
+export function currentRequest (): NitroRequest | undefined {
+  return requests.current
 }
 
 export function watchRequests (server: NitroServer): void {
@@ -35,7 +38,7 @@ function watched<R> (
   return Object.assign((request: R) => {
     const listeners: Array<() => void> = []
     const fail = (): void => { for (const listener of listeners.splice(0)) listener() }
-    const handling = requests.run(listeners, () => handle(request))
+    const handling = requests.run({ onFailure: listeners }, () => handle(request))
     Promise.resolve(handling).then(result => {
       if (listeners.length > 0 && statusOf(request, result) >= FIRST_ERROR_STATUS) fail()
     }, fail)

@@ -23,6 +23,9 @@ function configured (mount: object, more: object = {}): { storage: { cache: obje
 }
 const newBuild = (): object => configured({}).storage.cache
 
+const entryOf = (value: unknown, more: object = {}): string =>
+  JSON.stringify({ expires: Date.now() + 60_000, value, mtime: Date.now(), integrity: 'same', ...more })
+
 async function timeOf (work: Promise<unknown>): Promise<number> {
   const begin = Date.now()
   await work
@@ -47,7 +50,7 @@ describe('the driver for unstorage', () => {
     if (Date.now() - (entry.mtime ?? 0) <= 60_000) return entry.value as number
     const [expires, value] = [Date.now() + 60_000, ++runs]
     await sleep(took)
-    await driver.setItem(key, JSON.stringify({ expires, value, mtime: Date.now() }))
+    await driver.setItem(key, entryOf(value, { expires }))
     return entry.value ?? value
   }
   const stampede = (all: Record<Name, UnstorageDriver>, key: string, took?: number): Promise<number[]> =>
@@ -163,7 +166,7 @@ describe('the driver for unstorage', () => {
       if (await driver.getItem(key) !== null) return
       runs++
       await sleep(100)
-      void driver.setItem(key, '{}')
+      void driver.setItem(key, entryOf(1))
     }
     expect(await timeOf(Promise.all(keys.flatMap(key => [read(a, key), read(b, key)])))).to.be.below(450)
     expect(runs).to.equal(keys.length)
@@ -196,7 +199,7 @@ describe('the driver for unstorage', () => {
       const found = await Promise.all([...pages, ...shared].map(key => driver.hasItem(key)))
       return [...pages, ...shared].filter((_, i) => found[i])
     }
-    for (const key of [...pages, ...shared]) await old.setItem(key, 'old')
+    for (const key of [...pages, ...shared]) await old.setItem(key, entryOf('old'))
     expect([await keptBy(old), await keptBy(next)]).to.deep.equal([[...pages, ...shared], shared])
     expect(await next.getKeys()).to.have.members([...pages, ...shared])
     // Nitro 3 invalidates an entry by setting null
