@@ -17,7 +17,7 @@ export type Enter = (work: () => void) => void
 
 /** Whether Node.js keeps stores of AsyncLocalStorage under this symbol of a resource. Other runtimes have none. */
 function isStoreSymbol ({ description }: symbol): boolean {
-  return description === 'kResourceStore' || description === 'context_frame'
+  return ['kResourceStore', 'kAsyncLocalStorageContext', 'context_frame'].includes(description ?? '')
 }
 
 /** A context without any store. */

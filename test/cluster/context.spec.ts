@@ -4,6 +4,7 @@ import { ROOT_CONTEXT, context, createContextKey } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { expect } from 'chai'
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { execFileSync } from 'node:child_process'
 import { setImmediate } from 'node:timers/promises'
 import { createTestCluster } from '../../src/integrations/testing/index.js'
 import { until } from '../support/until.js'
@@ -110,5 +111,15 @@ describe('the async context of a caller', () => {
     expect(request.run('now', () => outside(() => request.getStore()))).to.equal(undefined)
     expect(request.run('now', () => new AsyncResource('test').runInAsyncScope(() => request.getStore())))
       .to.equal('now')
+  })
+
+  it('does not then either if Node.js keeps contexts in its older way', () => {
+    const program = `
+      const request = new (await import('node:async_hooks')).AsyncLocalStorage()
+      const { outside } = await request.run('loads the module', () => import('./src/util/outside.ts'))
+      console.log(request.run('now', () => outside(() => request.getStore())))`
+    const flags = ['--no-async-context-frame'].filter(flag => process.allowedNodeEnvironmentFlags.has(flag))
+    const args = [...flags, '--import', 'tsx', '--input-type=module', '--eval', program]
+    expect(execFileSync(process.execPath, args, { encoding: 'utf8' })).to.equal('undefined\n')
   })
 })
