@@ -92,6 +92,28 @@ describe('the NestJS module', () => {
     expect(Reflect.getMetadata('role', Reflect.get(rows, 'find'))).to.equal('admin')
   })
 
+  it('caches the methods of providers that an agent has put behind proxies, also with private fields', async () => {
+    class Private {
+      readonly #table = 'private'
+      async find (): Promise<string> { return `${this.#table} ${++queries}` }
+    }
+    decorate(Private, 'find', Cached())
+    const get = (real: object, name: string | symbol): unknown => {
+      const value: unknown = Reflect.get(real, name)
+      return typeof value === 'function' && name !== 'constructor' ? value.bind(real) : value
+    }
+    const instanceDecorator = (instance: unknown): unknown => new Proxy(instance as object, { get })
+    const imports = [GroupcacheModule.forRoot(optionsOfNext())]
+    const root = { module: class Root {}, imports, providers: [Rows, Private] }
+    const app = await NestFactory.createApplicationContext(root, { logger: false, instrument: { instanceDecorator } })
+    apps.push(app)
+    const [rows, other] = [app.get(Rows), app.get(Private)]
+    expect([await rows.find(1), await rows.find(1), await other.find(), await other.find()])
+      .to.deep.equal(['rows 1', 'rows 1', 'private 2', 'private 2'])
+    await rows.update(1)
+    expect(await rows.find(1)).to.equal('rows 3')
+  })
+
   it('lets a request-scoped provider remove tags, but not cache its results', async () => {
     class Mine extends Rows {}
     Inject(REQUEST)(Mine, undefined, 0)

@@ -17,6 +17,8 @@ import type { MemoizeOptions } from '../../index.js'
 export const GROUPCACHE = 'GROUPCACHE'
 /** The injection token of the MethodCache, and the property under which providers have it. */
 export const METHOD_CACHE = Symbol('groupcache')
+/** The property by which an instance finds the proxy that Nest has in its place. */
+export const PROXY = Symbol('groupcache proxy')
 /** The key of the metadata that lists the cached methods of a prototype. */
 export const CACHED_METHODS = Symbol('cached methods')
 

@@ -1,8 +1,9 @@
 // Connects the decorated methods of one application to its cache.
 
+import { isProxy } from 'node:util/types'
 import { warnOnce } from '../../util/warnings.js'
 import { bindingsOf, checkBindings, registeredIn, type Binding } from './group-names.js'
-import { METHOD_CACHE, type CachedMethod, type Method, type MethodOptions } from './metadata.js'
+import { METHOD_CACHE, PROXY, type CachedMethod, type Method, type MethodOptions } from './metadata.js'
 import type { ModulesContainer } from '@nestjs/core'
 import type { InternalCache } from '../internals.js'
 
@@ -43,6 +44,14 @@ export function callCached (instance: object | undefined, cached: CachedMethod, 
 }
 
 /**
+ * Nest's option `instrument` puts a proxy in place of a provider, which may call methods on the instance behind it.
+ * @returns that proxy, or else the instance. Another proxy of it, or an object derived from it, may have other data
+ */
+function proxyOf (instance: object): object {
+  return !isProxy(instance) && Object.hasOwn(instance, PROXY) ? Reflect.get(instance, PROXY) as object : instance
+}
+
+/**
  * Every decorated provider depends on this, and the cache's options may depend on such a provider. So it exists before
  * the cache does, and methods run uncached until then.
  */
@@ -53,7 +62,7 @@ export class MethodCache {
   #cache: InternalCache | undefined
   #defaults: MethodOptions = {}
   #bindings = new Map<object, Map<CachedMethod, Binding>>()
-  readonly #groups = new Map<string, { binding: Binding, memoized: Method }>()
+  readonly #groups = new Map<string, { binding: Binding, target: { self: object }, memoized: Method }>()
   /** For each class of which a scan has missed an instance, the number of modules at that time. */
   readonly #missed = new WeakMap<object, number>()
   /** The tags of the writes that began before there was a cache. */
@@ -113,12 +122,17 @@ export class MethodCache {
     if (binding?.name === undefined) return undefined
     let group = this.#groups.get(binding.name)
     if (group === undefined) {
+      const target = { self: instance }
       // a get by key has no `this`. Caches in one process compare their functions by the source text
-      const bound = Object.assign(cached.method.bind(instance), { toString: () => String(cached.method) })
+      const method = new Proxy(cached.method, { apply: (fn, _self, args: unknown[]) => fn.apply(target.self, args) })
+      const bound = Object.assign(method.bind(undefined), { toString: () => String(cached.method) })
       const memoized = this.#cache.memoize(binding.name, bound, this.#optionsOf(cached))
-      this.#groups.set(binding.name, group = { binding, memoized })
+      this.#groups.set(binding.name, group = { binding, target, memoized })
     }
-    return group.binding.instance === instance ? group.memoized : undefined
+    if (group.binding.instance !== binding.instance) return undefined
+    // private fields cannot be reached through a proxy
+    if (instance !== binding.instance) group.target.self = instance
+    return group.memoized
   }
 
   #optionsOf ({ options: { name: _name, ...own } }: CachedMethod): MethodOptions {
@@ -131,17 +145,21 @@ export class MethodCache {
 
   /** Scans for an unknown instance: the application may not be initialized yet, or may have loaded a module lazily. */
   #bindingsOf (instance: object): Map<CachedMethod, Binding> | undefined {
-    if (!this.#bindings.has(instance) && this.#missed.get(instance.constructor) !== this.#modules.size) {
-      this.#scan()
-      // the next instance of a request-scoped provider would be missed as well
-      if (!this.#bindings.has(instance)) this.#missed.set(instance.constructor, this.#modules.size)
-    }
-    return this.#bindings.get(instance)
+    const known = this.#bindings.get(instance) ?? this.#bindings.get(proxyOf(instance))
+    if (known !== undefined || this.#missed.get(instance.constructor) === this.#modules.size) return known
+    this.#scan()
+    const found = this.#bindings.get(instance) ?? this.#bindings.get(proxyOf(instance))
+    // the next instance of a request-scoped provider would be missed as well
+    if (found === undefined) this.#missed.set(instance.constructor, this.#modules.size)
+    return found
   }
 
   #scan (): Binding[] {
     const registered = registeredIn(this.#modules)
-    for (const { instance } of registered) Reflect.set(instance, METHOD_CACHE, this)
+    for (const { instance } of registered) {
+      Reflect.set(instance, METHOD_CACHE, this)
+      if (isProxy(instance)) Reflect.defineProperty(instance, PROXY, { value: instance, configurable: true })
+    }
     const bindings = bindingsOf(registered)
     this.#bindings = new Map(registered.map(({ instance }) => [instance, new Map<CachedMethod, Binding>()]))
     for (const binding of bindings) this.#bindings.get(binding.instance)?.set(binding.cached, binding)
