@@ -325,9 +325,10 @@ export interface GroupcacheInit {
   store?: boolean | undefined
   /**
    * How this member finds the others: any of {@link mdns}, {@link host}, {@link dns}, {@link bootstrap} and
-   * {@link pull}. All run at the same time. With `[]`, it looks for nobody.
+   * {@link pull}. All run at the same time. With `[]`, it looks for nobody. It is required with
+   * `NODE_ENV=production` in Kubernetes, unless `membership` is `'manual'`.
    *
-   * @default [mdns()]
+   * @default multicast DNS. Without `secret` or `allow`, it dials only processes of the same deployment
    * @see docs/discovery.md
    * @example
    * import { dns } from 'groupcache'
@@ -470,7 +471,7 @@ export interface GroupcacheOptions extends GroupcacheInit {
    *
    * Of a list, the first secret is offered and all are accepted, so that you can rotate a secret without an outage.
    *
-   * @default none: whoever can reach the port, and knows the cluster's name, can join
+   * @default none: whoever reaches the port from a private network or this subnet, and knows the cluster's name, can join
    * @see docs/security.md#the-secret
    * @example
    * await createGroupcache({ secret })
@@ -652,10 +653,11 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
   setPeers (peers: Iterable<string | Multiaddr>): Promise<void>
   /**
    * Waits until this member has found the others. Call it before your server accepts requests: until a process has
-   * joined, it is a cluster of its own, and its writes reach nobody. With `{ allowAlone: true }`:
+   * joined, it loads values that the cluster has, and its writes wait. With `{ allowAlone: true }`:
    *
    * - If other members can be reached, it waits until this process has connected to each, and up to two seconds for the
-   *   values of its keys. A frozen member delays it by two seconds.
+   *   values of its keys. A frozen member delays it by two seconds. If all of them have just started too, it takes
+   *   about a second.
    * - If none can be reached, it resolves after about a second. If packets are dropped, it takes five seconds for every
    *   16 addresses. The process then runs alone, so use the alert `GroupcacheMembersDisagree` of
    *   docs/operating.md#metrics.
