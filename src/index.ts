@@ -73,6 +73,7 @@ export type {
   SetOptions,
   StaleFor,
   SignalOptions,
+  TouchOptions,
   Member,
   MemberState,
   Duration,

@@ -71,6 +71,7 @@ export const PAGES = [
       options('GetOptions', 'Options of reads'),
       everyday(options('SetOptions', 'Options of `set`', { prefix: 'set: ' }), 'ttl tags'),
       ...rare(
+        options('TouchOptions', 'Options of `touch`', { prefix: 'touch: ' }),
         options('GetOrSetOptions', 'Options of `getOrSet`', { prefix: 'getOrSet: ' }),
         object('Claim', 'A claim', 'claim.'),
         type('Located', 'The result of `locate`'),

@@ -21,13 +21,15 @@ import { claim } from './claims.js'
 import { getEntry, has } from './freshness.js'
 import { checkCallKey, isCallKey, spellingsOf } from './memoize-key.js'
 import { setMany } from './set-many.js'
+import { touch } from './touch.js'
 import { getUnshared } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker } from '../group/turns/offer.js'
 import type { MemoizedFunction } from '../group/settings.js'
 import type { Bulk } from '../invalidation/writes/bulk-sets.js'
 import type {
-  Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions
+  Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions,
+  TouchOptions
 } from '../base/types/group.js'
 import type { Verifier } from './verifier.js'
 import type { WriteScopes } from './write-scope.js'
@@ -287,6 +289,7 @@ export class GroupHandle<V> implements Group<V> {
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
     noteWritten(this.#group.reads, tags)
     if (!peers.isEnabled) return this.#remove([removalOf(newValue)], { signal: options.signal })
+    peers.touches.onSet(group, key)
     this.#host.writes.recordSet(group, newValue.key, tags)
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
@@ -296,6 +299,10 @@ export class GroupHandle<V> implements Group<V> {
 
   setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
     return setMany(this.#group, this.#set.bind(this), entries, options)
+  }
+
+  touch (key: string, options?: TouchOptions): Promise<boolean> {
+    return touch(this.#group, this, key, options)
   }
 
   async remove (key: string, options?: SignalOptions): Promise<void> {

@@ -10,7 +10,7 @@ export const MAX_LONG_KEY_BYTES = 16 * 1024 * 1024
 const KEPT = /^.{1024}/su
 
 /** The group that a key is meant for. */
-type KeysOf = NonNullable<Parameters<typeof checkKey>[1]> & { readonly takesLongKeys: boolean }
+type KeyTarget = NonNullable<Parameters<typeof checkKey>[1]> & { readonly takesLongKeys: boolean }
 
 /** Replaces a text that cannot be a key, because it is too long or has lone surrogates, with its digest. */
 export function shortened (text: string): string {
@@ -25,7 +25,7 @@ export function digestOf (text: string): string {
  * Checks a caller's key, and returns it as it is stored and sent.
  * @throws InvalidParametersError
  */
-export function storedKey (given: unknown, group: KeysOf): string {
+export function storedKey (given: unknown, group: KeyTarget): string {
   const key = withinLimit(given, group)
   checkKey(key, group)
   return key
@@ -35,7 +35,7 @@ export function storedKey (given: unknown, group: KeysOf): string {
  * Shortens a long key, if the group takes it. Anything else is returned as it is, for {@link checkKey}.
  * @throws InvalidParametersError beyond {@link MAX_LONG_KEY_BYTES}
  */
-export function withinLimit<K> (key: K, group: KeysOf): K | string {
+export function withinLimit<K> (key: K, group: KeyTarget): K | string {
   if (typeof key !== 'string' || !isLong(key) || !key.isWellFormed() || !group.takesLongKeys) return key
   if (Buffer.byteLength(key) > MAX_LONG_KEY_BYTES) refuse('key', `at most ${MAX_LONG_KEY_BYTES} bytes of UTF-8`, key)
   return `${KEPT.exec(key)?.[0]}${shortened(key)}`

@@ -84,8 +84,6 @@ export class Replication {
     const isRecent = now - history.changedAt(now) < LEASE
     const previous = isRecent ? history.previousOwners(hash, 1, now, id => view.has(id)) : []
     group.hasSent = true
-    // the set takes care of the replica
-    this.#new.get(group)?.delete(key)
     return [...placement(history.current, hash, settings.copies), ...previous]
   }
 
@@ -95,6 +93,8 @@ export class Replication {
   ): Promise<void> {
     const { clock, awake, network, view, coherence: { resync } } = this.#context
     const begin = clock.now()
+    // this call takes care of the replica
+    this.#new.get(group)?.delete(key)
     while (view.isOpen && group.settings.copies === 2 && clock.now() < begin + LEASE) {
       const ring = group.history.current
       const id = this.#holderOn(ring, hash32(key))

@@ -519,9 +519,9 @@ export interface GetOptions extends SignalOptions {
 /** The options of {@link Group.set}, {@link Group.setMany} and {@link Claim.set}. */
 export interface SetOptions extends SignalOptions {
   /**
-   * How long the value stays fresh. With 0 it replaces the old value and expires at once, so it is served only within
-   * `staleWhileRevalidate` and `staleIfError`. With `Infinity`, it never expires. `null` is refused with an
-   * InvalidParametersError.
+   * How long the value stays fresh, exactly. With 0 it replaces the old value and expires at once, so it is served only
+   * within `staleWhileRevalidate` and `staleIfError`. A negative number removes the key. With `Infinity`, the value
+   * never expires. `null` is refused with an InvalidParametersError.
    *
    * @default the group's `ttl`
    * @example
@@ -550,6 +550,19 @@ export interface SetOptions extends SignalOptions {
    * await users.set('42', changed, { wait: 'owner' })
    */
   wait?: 'all' | 'owner' | undefined
+}
+
+/** The options of {@link Group.touch}. */
+export interface TouchOptions extends SignalOptions {
+  /**
+   * How long the value stays fresh from now on. A negative number removes the key. A lifetime that would get shorter by
+   * less than 1 % of this, and less than a second, stays as it is.
+   *
+   * @default the group's `ttl`
+   * @example
+   * await users.touch('42', { ttl: '30m' })
+   */
+  ttl?: Duration | undefined
 }
 
 /** The options of {@link Group.getOrSet}. */
@@ -634,8 +647,9 @@ export type OptionsWithAbsent<V> = GroupOptions<V> & { load?: undefined } & (
  * A named set of cached values with its own loader, as {@link Groupcache.group} returns it. `V` is the type of its
  * values. `Absent` is the result for a key without a value: `undefined`, or `never` if every key has one.
  *
- * A key is any well-formed string of up to 65,535 bytes of UTF-8. Every method refuses another key, or a wrong option,
- * with an InvalidParametersError.
+ * A key is any well-formed string of up to 65,535 bytes of UTF-8. A group without a loader takes up to 16 MiB, and
+ * stores and lists a longer key as its first 1,024 characters and a digest. Every method refuses another key, or a
+ * wrong option, with an InvalidParametersError.
  */
 export interface Group<V, Absent = never> {
   /** The name that was given to `cache.group`. */
@@ -774,6 +788,19 @@ export interface Group<V, Absent = never> {
    * await users.set('42', changed, { ttl: '1m', tags: ['team:7'] })
    */
   set (key: string, value: V, options?: SetOptions): Promise<void>
+  /**
+   * Gives the value of a key a new lifetime, and resolves to whether there was a value. It never brings back one that
+   * was removed, or is stale or expired, as a get and a set could.
+   *
+   * It involves only the owner and the replica, unless it shortens the lifetime: then it costs as much as a set. It
+   * resolves to false if the owner has not answered within `maxWriteWait`.
+   *
+   * @throws OwnerUnreachableError, InvalidationIncompleteError or NotStartedError as {@link set} does
+   * @see docs/adapters.md#sessions
+   * @example
+   * const isCached = await users.touch('42', { ttl: '30m' })
+   */
+  touch (key: string, options?: TouchOptions): Promise<boolean>
   /**
    * Replaces the values of many keys. Each works as {@link set} does. If a key occurs twice, its last value counts.
    * @throws as {@link set}: the first failure, after all entries have ended

@@ -3,4 +3,5 @@
 export * from './cluster.js'
 export * from './invalidation.js'
 export * from './read.js'
+export * from './touch.js'
 export * from './transfer.js'

@@ -1,5 +1,6 @@
 // Declares the fields of a message once, for both writing and reading.
 
+import { ProtocolViolationError } from '../../base/errors.js'
 import { readTicket, type FrameBody } from './message.js'
 
 /** How a value is written and read. */
@@ -18,6 +19,16 @@ export const text = scalar<string>('text')
 
 /** A ticket, or another whole number below 2⁵³. */
 export const whole: Layout<number> = { ...f64, read: readTicket }
+
+/** Milliseconds, without the cap of `ttlCode`. */
+export const lifetime: Layout<number> = {
+  ...f64,
+  read: fields => {
+    const ttl = fields.f64()
+    if (!(ttl >= 0)) throw new ProtocolViolationError(`a ttl of ${ttl} ms, expected 0 or more`)
+    return ttl
+  }
+}
 
 /** The index of the value among `choices`, in one byte. */
 export function oneOf<T> (choices: readonly T[]): Layout<T> {

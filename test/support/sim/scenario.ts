@@ -366,6 +366,11 @@ export class Process {
     return (await this.#node.group.getEntry(key)).age
   }
 
+  /** For the calls that a script checks by itself. */
+  get group (): Group<Versioned> {
+    return this.#node.group
+  }
+
   has (key: string): Promise<boolean> {
     return this.#node.group.has(key)
   }

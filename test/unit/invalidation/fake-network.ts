@@ -151,6 +151,8 @@ export class FakeGroup implements InvalidatedGroup {
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
   checkOwner (): void {}
+  extend (): undefined {}
+  async takeOver (): Promise<'absent'> { return 'absent' }
   store ({ key }: NewValue): void { this.done.push(`store ${key}`) }
   detachAll (): void { this.done.push('detach all') }
   onLapse (): void { this.detachAll() }

@@ -100,6 +100,11 @@ interface Samples<M extends { read: (...args: never[]) => unknown, answer: { rea
 const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   STORE: { question: aSet, answer: random => random.chance(0.5) },
   FILL: { question: aSet, answer: random => random.chance(0.5) },
+  TOUCH: {
+    question: random =>
+      ({ ...aKey(random), ticket: aTicket(random), ttl: aTtl(random), patience: 125, isForwarded: random.chance(0.5) }),
+    answer: random => random.pick(['absent', 'extended', 'shortened', 'skipped'] as const)
+  },
   REPLICATING: { question: aTicket, answer: () => {} },
   FILLED: {
     question: random => ({

@@ -1,0 +1,25 @@
+// Checks a call of `touch`, and orders it after the earlier writes of this process.
+
+import { untilOwnerIsCurrent } from '../group/gets/own-writes.js'
+import { storedKey } from '../base/long-keys.js'
+import { checkOptions, valueOptions } from './call-options.js'
+import type { CacheGroup } from '../group/cache-group.js'
+import type { Group, TouchOptions } from '../base/types/group.js'
+
+/** See {@link Group.touch}. */
+export async function touch<V> (
+  group: CacheGroup<V>, handle: Pick<Group<V>, 'has' | 'remove'>, key: string, options: TouchOptions = {}
+): Promise<boolean> {
+  key = storedKey(key, group)
+  checkOptions(options, ['ttl', 'signal'])
+  const { name, peers } = group
+  const { ttl } = valueOptions(group, key, options)
+  const { signal } = options
+  group.checkOpen()
+  if (ttl < 0) return (await Promise.all([handle.has(key), handle.remove(key, { signal })]))[0]
+  if (!peers.isEnabled) return false
+  // this begins a set of the key that is still waiting
+  peers.removals.unstoredValue(name, key)
+  const touched = await peers.touches.touch({ group: name, key, ttl }, untilOwnerIsCurrent(group, key), signal)
+  return touched === 'skipped' ? handle.has(key) : touched !== undefined && touched !== 'absent'
+}

@@ -1,0 +1,145 @@
+// Gives a present value a new lifetime. The key's owner decides, in one step, so no removed value can come back.
+//
+// - A longer lifetime outdates nothing, and copies just expire early. It concerns only the owner and the replica.
+// - A shorter one must end the copies. So the owner stores the same value again as a set, which its caller broadcasts.
+
+import { GroupNotFoundError } from '../../base/errors.js'
+import { TOUCH, type Touch, type Touched } from '../../rpc/messages/touch.js'
+import { within } from '../../util/clock.js'
+import { RETRY } from '../../util/patience.js'
+import { retry } from '../../util/retry.js'
+import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
+import { PATIENTLY, type SetOwner } from './set-owner.js'
+import { SubjectIndex, type Subject } from './subjects.js'
+import type { RequestOrigin } from '../broadcast/machine.js'
+import type { CatchUp } from '../catch-up/catch-up.js'
+import type { ReadFence } from '../catch-up/read-fence.js'
+import type { Ports } from '../ports.js'
+import type { RemovalLog } from '../removal-log.js'
+import type { WriteParts } from './pending-set.js'
+import type { Caller } from './write-calls.js'
+import type { WriteOrder } from './write-order.js'
+
+type Wanted = Pick<Touch, 'group' | 'key' | 'ttl'>
+
+interface ToucherParts extends Pick<WriteParts, 'applier' | 'calls' | 'completer' | 'setter'> {
+  readonly catchUp: CatchUp
+  readonly fence: ReadFence
+  readonly order: WriteOrder
+  readonly owner: SetOwner
+  readonly removalLog: RemovalLog
+}
+
+export class Toucher {
+  readonly #ports: Ports
+  readonly #parts: ToucherParts
+  /** The touches in progress that no set of this process has followed. */
+  readonly #open = new SubjectIndex<Wanted>()
+
+  constructor (ports: Ports, parts: ToucherParts) {
+    this.#ports = ports
+    this.#parts = parts
+  }
+
+  /**
+   * @param removed - resolves when the owner has applied the earlier removals of this process
+   * @returns undefined if the owner has not answered within `maxWriteWait`
+   * @throws OwnerUnreachableError; InvalidationIncompleteError
+   */
+  async touch (
+    wanted: Wanted, removed: Promise<unknown> | undefined, signal?: AbortSignal
+  ): Promise<Touched | undefined> {
+    const { applier, calls, completer, order, setter } = this.#parts
+    const { group, key } = wanted
+    const stored = order.unstoredSet(group, key)?.stored
+    const subject: Subject = ['keys', group, key]
+    let touched: Touched | undefined
+    const work = async (caller: Caller): Promise<void> => {
+      if ((stored ?? removed) !== undefined) await Promise.all([stored, removed])
+      const ticket = setter.newTicket(caller)
+      // the caller should learn the answer even if the replica is slow
+      const patience = Math.min(INVALIDATION_TIMEOUT, Math.floor((this.#ports.maxWriteWait ?? Infinity) / 2))
+      touched = await this.#untilAnswered(wanted, { ...wanted, ticket, patience, isForwarded: false }, caller)
+      if (touched !== 'shortened') return
+      const announced = [{ ticket, removal: { kind: 'keys', group, keys: [key] } }] as const
+      applier.hear(announced)
+      await completer.complete(announced, [caller])
+    }
+    await calls.run(group, caller => {
+      this.#open.add(subject, wanted)
+      return completer.afterResync(() => work(caller)).finally(() => { this.#open.delete(subject, wanted) })
+    }, { signal })
+    return touched
+  }
+
+  /** Call this for each set. An earlier touch that is sent from now on would change the ttl of its value. */
+  onSet (group: string, key: string): void {
+    if (!this.#open.hasKeys) return
+    for (const wanted of this.#open.ofKey(group, key) ?? []) this.#open.delete(['keys', group, key], wanted)
+  }
+
+  /** If the owner has died, this waits for the ring to change: only then does the replica count. */
+  async #untilAnswered (wanted: Wanted, touch: Touch, caller: Caller): Promise<Touched> {
+    const { view, groups } = this.#ports
+    const { setter } = this.#parts
+    let asked = view.self
+    const attempt = async (): Promise<Touched> => {
+      if (this.#open.ofKey(touch.group, touch.key)?.has(wanted) !== true) return 'skipped'
+      asked = this.#ownerOf(touch)
+      if (asked !== view.self) return this.#ask(asked, touch)
+      return this.serve({ peer: asked, stream: { isClosed: false } }, touch)
+    }
+    try {
+      return await retry(this.#ports, RETRY, attempt, err => {
+        if (err instanceof GroupNotFoundError) groups.get(touch.group)?.checkOwner(touch.key)
+        return view.isOpen && groups.has(touch.group) && setter.isAwaited([caller])
+      })
+    } catch (cause) {
+      throw setter.unreachable(touch.group, touch.key, asked, cause)
+    }
+  }
+
+  async #ask (id: string, touch: Touch): Promise<Touched> {
+    const peer = this.#ports.network.peer(id)
+    return peer.speaks(TOUCH) ? peer.call(TOUCH, touch, PATIENTLY) : 'skipped'
+  }
+
+  /** Answers a TOUCH. @throws GroupNotFoundError; Error if its sender should try again */
+  async serve (from: RequestOrigin, touch: Touch): Promise<Touched> {
+    const { view, groups, clock, awake, meet } = this.#ports
+    const { catchUp, fence, owner, removalLog } = this.#parts
+    const { key, ticket } = touch
+    const group = groups.get(touch.group)
+    if (group === undefined) throw new GroupNotFoundError(touch.group)
+    // without a wait if possible, or a write that follows on the stream would overtake the touch
+    const preparing = fence.holdsUp(clock.now())
+      ? fence.resync()
+      : meet(from.peer) ?? catchUp.beforeValuesOf(from.peer)
+    if (preparing !== undefined) await preparing
+    // an earlier attempt has shortened the lifetime, and its answer was lost
+    if (removalLog.has(ticket)) return 'shortened'
+    const ownerId = this.#ownerOf(touch)
+    if (ownerId !== view.self) {
+      if (touch.isForwarded) throw new Error('the key has just got another owner')
+      return this.#ask(ownerId, { ...touch, isForwarded: true })
+    }
+    const takingOver = group.transfer.beforeSetOf(key)
+    if (takingOver !== undefined) return takingOver.then(() => this.serve(from, touch))
+    const outcome = group.extend(key, touch.ttl)
+    if (outcome === undefined) {
+      const found = await group.takeOver(key)
+      if (found === 'moving' || this.#ownerOf(touch) !== view.self) throw new Error('the value is moving')
+      return found === 'owned' ? this.serve(from, touch) : 'absent'
+    }
+    const replicating: Promise<unknown> = outcome === 'extended'
+      ? group.transfer.replicated(key, new Map(), () => {})
+      : owner.store(from, { ticket, hop: 'forwarded', newValue: outcome }, () => {})
+    await within(awake, touch.patience, replicating, () => {})
+    return outcome === 'extended' ? outcome : 'shortened'
+  }
+
+  #ownerOf ({ group, key }: Touch): string {
+    const { view } = this.#ports
+    return view.ringOf(group).owner(key) ?? view.self
+  }
+}

@@ -1,0 +1,30 @@
+// The request that gives a value a new lifetime; see invalidation/writes/toucher.ts.
+
+import { flag, lifetime, oneOf, shortText, struct, text, u32, whole } from './layout.js'
+import { answer, type Message } from './message.js'
+import type { Ticket } from '../../base/removal.js'
+
+export interface Touch {
+  /** That of the set, if the owner has to make one. */
+  readonly ticket: Ticket
+  readonly ttl: number
+  /** Milliseconds for which the answer may wait for the replica. */
+  readonly patience: number
+  /** If not, a receiver that does not own the key passes the request on. */
+  readonly isForwarded: boolean
+  readonly group: string
+  readonly key: string
+}
+
+/** 'shortened' = the sender has to broadcast the ticket. 'skipped' = no owner has applied it. */
+export type Touched = typeof OUTCOMES[number]
+const OUTCOMES = ['absent', 'extended', 'shortened', 'skipped'] as const
+
+export const TOUCH: Message<Touch, Touched> = {
+  name: 'touch',
+  type: 95,
+  since: '1.8.0',
+  ...struct<Touch>({ ticket: whole, ttl: lifetime, patience: u32, isForwarded: flag, group: shortText, key: text }),
+  answer: answer(oneOf(OUTCOMES)),
+  quota: 'requests'
+}
