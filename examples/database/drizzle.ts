@@ -19,13 +19,13 @@ export function openShop (cache: Groupcache, url: string): Shop {
   const product = cache.memoize('product', async (id: number) => {
     const rows = await db.select().from(products).where(eq(products.id, id))
     return rows.at(0) ?? null
-  }, { ttl: '5m', errors: 'original', tags: row => [row === null ? 'products' : `product:${row.id}`] })
+  }, { ttl: '5m', tags: row => [row === null ? 'products' : `product:${row.id}`] })
 
   const page = cache.memoize('page', ({ category, after }: Filter) => db.select().from(products)
     .where(and(eq(products.category, category), gt(products.id, after)))
     .orderBy(products.id)
     .limit(PAGE_SIZE),
-  { ttl: '5m', errors: 'original', tags: rows => ['products', ...rows.map(row => `product:${row.id}`)] })
+  { ttl: '5m', tags: rows => ['products', ...rows.map(row => `product:${row.id}`)] })
 
   async function setPrice (id: number, cents: number): Promise<void> {
     await cache.write(

@@ -10,14 +10,14 @@ export function openShop (cache: Groupcache, url: string): Shop {
   const prisma = new PrismaClient({ adapter: new PrismaPg({ connectionString: url }) })
 
   const product = cache.memoize('product', (id: number) => prisma.product.findUnique({ where: { id } }), {
-    ttl: '5m', errors: 'original', tags: row => [row === null ? 'products' : `product:${row.id}`]
+    ttl: '5m', tags: row => [row === null ? 'products' : `product:${row.id}`]
   })
 
   const page = cache.memoize('page', ({ category, after }: Filter) => prisma.product.findMany({
     where: { category, id: { gt: after } },
     orderBy: { id: 'asc' },
     take: PAGE_SIZE
-  }), { ttl: '5m', errors: 'original', tags: rows => ['products', ...rows.map(row => `product:${row.id}`)] })
+  }), { ttl: '5m', tags: rows => ['products', ...rows.map(row => `product:${row.id}`)] })
 
   async function setPrice (id: number, cents: number): Promise<void> {
     await cache.write(

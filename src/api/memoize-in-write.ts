@@ -4,7 +4,7 @@ import { warnOfInference } from '../base/context-option.js'
 import { noteRead } from '../group/tags/dependencies.js'
 import { GroupHandle } from './group-handle.js'
 import { getUnshared } from './uncached.js'
-import type { Call, CallMakers } from './memoize-maker.js'
+import type { MemoizedCall, CallMakers } from './memoize-maker.js'
 
 /**
  * Only a function without tags that cannot see the transaction, through its context, its `this` or an argument
@@ -12,7 +12,7 @@ import type { Call, CallMakers } from './memoize-maker.js'
  * stops waiting at their first sign: the load may be waiting for the writer's connection or locks.
  */
 export async function callInWrite<V> (
-  group: GroupHandle<V>, makers: CallMakers<V>, call: Call, signal?: AbortSignal
+  group: GroupHandle<V>, makers: CallMakers<V>, call: MemoizedCall, signal?: AbortSignal
 ): Promise<V> {
   const { key } = call
   const { keys, context } = makers.definition
@@ -38,7 +38,7 @@ export async function callInWrite<V> (
  * transaction of another write, which a queue may run in that context.
  */
 export async function callAfterWrite<V> (
-  group: GroupHandle<V>, makers: CallMakers<V>, call: Call, signal?: AbortSignal
+  group: GroupHandle<V>, makers: CallMakers<V>, call: MemoizedCall, signal?: AbortSignal
 ): Promise<V> {
   const { key } = call
   const state = GroupHandle.stateOf(group)

@@ -12,7 +12,7 @@ import type { Maker } from '../group/turns/offer.js'
 import type { KeyOf } from './memoize-call-keys.js'
 import type { Definition } from './memoize-run.js'
 
-export interface Call {
+export interface MemoizedCall {
   readonly key: string
   /** The `this` of the call. */
   readonly self: unknown
@@ -50,18 +50,18 @@ export class CallMakers<V> {
   }
 
   /** The maker of a call whose result may be cached. */
-  shared (call: Call): Maker<V> | Promise<Maker<V>> {
+  shared (call: MemoizedCall): Maker<V> | Promise<Maker<V>> {
     const { keys, context } = this.definition
     return keys === 'custom' && context === undefined ? this.#inferContext(call) : this.declared(call)
   }
 
   /** The maker of a call, with the async context that the option `context` gives it. */
-  declared (call: Call): Maker<V> {
+  declared (call: MemoizedCall): Maker<V> {
     return this.#makerOf({ ...call, args: copyOf(call.args) }, this.definition.context === 'caller')
   }
 
   /** Gives the function its caller's context if `key` needs that. */
-  async #inferContext (call: Call): Promise<Maker<V>> {
+  async #inferContext (call: MemoizedCall): Promise<Maker<V>> {
     const args = copyOf(call.args)
     // `key` may throw, as `storage.getStore().tenant` does without a store
     const isSame = await resultOutside(() => this.#keyOf(call.args) === call.key || this.#keyOf(args) === call.key)
@@ -76,7 +76,7 @@ export class CallMakers<V> {
   }
 
   /** @param call - with a copy of the arguments, because the caller may change its own while the call waits */
-  #makerOf ({ key, self, args }: Call, keepsContext: boolean): Maker<V> {
+  #makerOf ({ key, self, args }: MemoizedCall, keepsContext: boolean): Maker<V> {
     const { name, keys, errors, context: declared } = this.definition
     const signals = new CallSignals(args)
     const watcher = self === undefined || self === null ? undefined : this.#watcher

@@ -1,6 +1,6 @@
 // Runs a memoized function, and gives its result the tags and ttl that the options compute from it.
 //
-// A run may also begin with nothing but a key, for `group.get()` and the HTTP server. It decodes the arguments from that.
+// A run may also begin with nothing but a key, for `group.get()` and the HTTP server. It decodes the arguments.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { UnknownArgumentsError, show } from '../base/errors.js'

@@ -1,6 +1,6 @@
 // The signals among the arguments of a memoized call. A function that notices an abort may return what it has so far,
-// which must not be cached. One that ignores its signal must fill the cache, or a query that is slower than its callers'
-// patience would run again and again. So the function gets signals of its own, which show whether it has noticed.
+// which must not be cached. One that ignores its signal must fill the cache, or a query that is slower than its
+// callers' timeout would run again and again. So the function gets signals of its own, which show what it has noticed.
 
 import { getEventListeners } from 'node:events'
 import { isSignal } from '../base/validation.js'

@@ -6,10 +6,10 @@ import { isArrow, sourceOf } from '../util/source-text.js'
 import { warnOnce } from '../util/warnings.js'
 
 type AnyFunction = (...args: never[]) => unknown
-type Run<V> = (self: unknown) => Promise<V>
+type RunWithThis<V> = (self: unknown) => Promise<V>
 
 const COMMENT_OR_STRING = /\/\*[^]*?\*\/|\/\/.*|'.*?'|".*?"/g
-/** Finds a test for `this`, such as `this?.log`. A call without a `this` can have no proxy, and takes the other branch. */
+/** Finds a test for `this`, such as `this?.log`. A call without a `this` has no proxy, and takes the other branch. */
 const TESTS_THIS = /\bthis\s*(?:\?|&&|[!=]==?\s*(?:null|void|undefined))|(?:!|\bif\s*\(\s*)this\b(?!\s*[.[])/
 /** Finds what bypasses a proxy: a private field, also after a compiler has rewritten it, or a look-up in a WeakMap. */
 const BYPASSES_PROXY = /\bthis\s*\.\s*#|(?:private\w*|\.get|\.has)\(this\b(?!\s*[.[?])/i
@@ -61,15 +61,15 @@ export class ThisWatcher {
   /** Whether a call with this `this` has to run uncached. If so, this warns. */
   forbidsCaching (self: unknown): boolean {
     if (!this.#isUsed || self === undefined || self === null) return false
-    const message = `${show(this.#name)} uses its \`this\`, which is not part of its keys, so its calls on objects run ` +
-      'uncached. If all objects give the same results, memoize `method.bind(object)`, or set `context: \'none\'`. ' +
-      'Otherwise pass what differs, such as the tenant, as an argument'
+    const message = `${show(this.#name)} uses its \`this\`, which is not part of its keys, so its calls on objects ` +
+      'run uncached. If all objects give the same results, memoize `method.bind(object)`, or set ' +
+      "`context: 'none'`. Otherwise pass what differs, such as the tenant, as an argument"
     warnOnce('GROUPCACHE_UNCACHED_METHOD', message, this.#name)
     return true
   }
 
   /** @param unshare - called if the outcome was made from `self` */
-  async run<V> (self: unknown, run: Run<V>, unshare: () => void): Promise<V> {
+  async run<V> (self: unknown, run: RunWithThis<V>, unshare: () => void): Promise<V> {
     const state = { isUsed: false, isOver: false }
     const onUse = (): void => {
       state.isUsed = this.#isUsed = true
@@ -98,7 +98,7 @@ export class ThisWatcher {
  * @param unshare - called if the outcome is only for the caller of the get
  * @throws UnknownArgumentsError if the function needs its `this`, even if it catches that error
  */
-export async function runWithoutThis<V> (fn: AnyFunction, run: Run<V>, unshare: () => void): Promise<V> {
+export async function runWithoutThis<V> (fn: AnyFunction, run: RunWithThis<V>, unshare: () => void): Promise<V> {
   const isOptional = uses(fn, TESTS_THIS)
   const isUnobservable = isOptional || uses(fn, BYPASSES_PROXY)
   const self = { isUsed: false }

@@ -30,11 +30,9 @@ export function refuse (what: string, expected: string, value: unknown): never {
 /** The group that a key is meant for. */
 interface KeysOf { readonly hasPrivateKeys: boolean }
 
-/** As {@link refuse}, for a key or what may hold keys. Of a private one, the message has only the type. */
-export function refuseKey (what: string, expected: string, value: unknown, group?: KeysOf): never {
-  if (group?.hasPrivateKeys !== true || !['string', 'number', 'bigint'].includes(typeof value)) {
-    refuse(what, expected, value)
-  }
+/** As {@link refuse}, for a key or what may hold keys. The message has only its type. */
+export function refuseKey (what: string, expected: string, value: unknown, _group?: KeysOf): never {
+  if (!['string', 'number', 'bigint'].includes(typeof value)) refuse(what, expected, value)
   throw new InvalidParametersError(`${what}: expected ${expected}, got a ${typeof value}`)
 }
 

@@ -38,7 +38,7 @@ describe('a key', () => {
 
   it('is in no error about a wrong argument', async () => {
     const cluster = await startCluster(['a'])
-    const { a } = await cluster.group({ privateKeys: true })
+    const { a } = await cluster.group()
     const user = cluster.member('a').memoize('user', (_query: object) => 1)
     const [token, number, malformed] = ['tok4711', 4711, 'tok4711\ud800'] as [never, never, never]
     const calls: Array<() => Promise<unknown>> = [

@@ -30,7 +30,7 @@ const NAME = fc.constantFrom('a', 'b', 'id', '7', '10', 'toString', 'ä b', '')
 const SCALAR = fc.oneof(
   fc.constantFrom(undefined, null, true, false, 7, '7', '07', 7n, NaN, Infinity, ''),
   fc.integer(),
-  fc.double().filter(number => !Object.is(number, -0)),
+  fc.double(),
   fc.bigInt(),
   fc.string({ unit: 'grapheme', maxLength: 5 }),
   fc.date({ noInvalidDate: true })

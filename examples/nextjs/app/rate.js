@@ -7,4 +7,4 @@ async function fetchRate (currency) {
 // the member that instrumentation.js has started; there is none during `next build`
 const cache = await startMember()
 
-export const rate = cache?.memoize('rate', fetchRate, { ttl: '1m', errors: 'original' }) ?? fetchRate
+export const rate = cache?.memoize('rate', fetchRate, { ttl: '1m' }) ?? fetchRate

@@ -493,8 +493,8 @@ export interface GroupOptions<V> {
    */
   verify?: number | undefined
   /**
-   * Keeps the keys out of errors and the log, for example if they are email addresses. The live page and the command
-   * line of every member then list them only with `showValues`. Tags are not private.
+   * Keeps the keys off the live page and the command line, for example if they are email addresses. The HTTP server of
+   * every member then lists them only with `showValues`. Tags are not private, and errors never show a key.
    *
    * @default false; the keys of a memoized function are always private
    * @example
@@ -590,8 +590,7 @@ export interface GetOrSetOptions extends GetOptions {
    *   value in the background, and its result is cached after the caller has stopped waiting.
    * - `'caller'`: it runs in the caller's context, and only while that caller waits. A later result is discarded.
    *
-   * @default as `'caller'`, with a warning when that discards a result or makes a caller wait. A late result is kept if
-   * the caller has no async context
+   * @default as `'caller'`, with a warning when that discards a result or makes a caller wait
    * @see docs/tenants-and-transactions.md
    * @example
    * await users.getOrSet('42', () => db.findUser('42'), { context: 'none' })

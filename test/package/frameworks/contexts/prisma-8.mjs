@@ -13,7 +13,7 @@ const db = postgres({ contract, pg: pool })
 
 const shops = members.map(cache => {
   const product = cache.memoize('product', id => db.orm.public.Product.first({ id }), {
-    ttl: '5m', errors: 'original', tags: row => [row === null ? 'products' : `product:${row.id}`]
+    ttl: '5m', tags: row => [row === null ? 'products' : `product:${row.id}`]
   })
 
   const setPrice = (id, cents) => cache.write(
