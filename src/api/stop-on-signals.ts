@@ -16,6 +16,8 @@ const IGNORED_AFTER = 100
  * stopping.
  */
 const all = ofProcess('signals', () => ({ listeners: new WeakSet<object>(), stopping: 0 }))
+/** Those of the listeners that have `unlessHandled`. */
+const yielding = ofProcess('yielding signal listeners', () => new WeakSet<object>())
 
 /** What {@link stopOnSignals} stops: a cache, or a libp2p node that runs one. */
 export interface Stoppable {
@@ -48,16 +50,38 @@ export interface Stoppable {
  */
 export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals[] | StopOptions = {}): () => void {
   if (!hasMethods(node, 'stop')) refuse('stopOnSignals', 'a cache, as `await createGroupcache()` returns it', node)
-  const { signals = SIGNALS, unlessHandled, ...steps } = stopOptions(options)
+  return listen(node, stopOptions(options))
+}
+
+/**
+ * For a member that the application does not know of: as {@link stopOnSignals}, unless the application listens for the
+ * signal. Then only the hand-over begins, because the application may still use the cache.
+ *
+ * @returns a function that removes the signal listeners
+ */
+export function handOverOnSignals (node: Required<Stoppable>): () => void {
+  return listen(node, stopOptions({ unlessHandled: true }), () => { void handOver(node) })
+}
+
+/** @param onHandled - with `unlessHandled`: is called in place of the stop, also if stopOnSignals handles the signal */
+function listen (node: Stoppable, options: ReturnType<typeof stopOptions>, onHandled?: () => void): () => void {
+  const { signals = SIGNALS, unlessHandled, ...steps } = options
+  const ignored = onHandled === undefined ? all.listeners : yielding
   const removeListeners = (): void => {
     for (const signal of signals) process.off(signal, onSignal)
     process.off('message', onMessage)
   }
+  const isLeftTo = (hasOthers: boolean): boolean => {
+    if (!hasOthers || unlessHandled !== true) return false
+    removeListeners()
+    onHandled?.()
+    return true
+  }
   const onMessage = (message: unknown): void => {
     if (message !== 'shutdown') return
     process.off('message', onMessage)
-    const hasOthers = process.listeners('message').some(listener => !all.listeners.has(listener))
-    if (hasOthers && unlessHandled === true) return removeListeners()
+    const hasOthers = process.listeners('message').some(listener => !ignored.has(listener))
+    if (isLeftTo(hasOthers)) return
     stop(() => {
       // another listener may be closing the application's own resources, or may be PM2's, which never ends the process
       process.channel?.unref()
@@ -78,17 +102,14 @@ export function stopOnSignals (node: Stoppable, options: readonly NodeJS.Signals
   }
   const onSignal = stopListener(signal => {
     // counted now, because other listeners may have been added with `once`
-    const hasOthers = hasHandler(process.listeners(signal).filter(listener => !all.listeners.has(listener)))
-    if (hasOthers && unlessHandled === true) {
-      removeListeners()
-      return
-    }
-    stop(() => { endBy(signal, !hasOthers) })
+    const hasOthers = hasHandler(process.listeners(signal).filter(listener => !ignored.has(listener)))
+    if (!isLeftTo(hasOthers)) stop(() => { endBy(signal, !hasOthers) })
   }, signal => {
     removeListeners()
     endBy(signal)
   })
   all.listeners.add(onSignal).add(onMessage)
+  if (unlessHandled === true) yielding.add(onSignal).add(onMessage)
   // prepended, so that the other listeners are still registered when onSignal counts them
   for (const signal of signals) process.prependListener(signal, onSignal)
   // a listener would keep any other forked process running, and take the messages that it has not asked for yet
@@ -103,11 +124,15 @@ async function stopInOrder (node: Stoppable, steps: ReturnType<typeof stopOption
     await Promise.all([
       server && orWarn('the server could not be closed', () => closeServer(server, timeout)),
       drain && orWarn('`drain` failed', () => runDrain(drain, timeout)),
-      orWarn('the values could not be handed over', () => node.handOver?.())
+      handOver(node)
     ])
   }
   await orWarn('the node could not be stopped', () => node.stop())
   await warningsPrinted()
+}
+
+function handOver (node: Stoppable): Promise<void> {
+  return orWarn('the values could not be handed over', () => node.handOver?.())
 }
 
 async function orWarn (problem: string, step: () => unknown): Promise<void> {

@@ -83,6 +83,34 @@ describe('groupcache/keyv', () => {
     expect(await other.hasMany(['first', 'last'])).to.deep.equal([true, true])
   })
 
+  it('wrap() keeps no removed value, whatever key Keyv gives its store', async () => {
+    for (const useKeyPrefix of [true, false]) {
+      const [a, b] = atBoth(store => new Keyv({ store, namespace: 'rows', useKeyPrefix }))
+      for (const key of ['7', 'rows:8']) {
+        await wrap(a, key, () => b.delete(key))
+        expect(await b.get(key)).to.equal(undefined)
+      }
+    }
+  })
+
+  it('wrap() works with a Keyv that has no getRaw(), as before version 5.5', async () => {
+    const [keyv] = atBoth(store => Object.assign(new Keyv({ store }), { getRaw: undefined }) as never as Keyv)
+    expect([await wrap(keyv, 'k', make), await wrap(keyv, 'k', make)]).to.deep.equal([1, 1])
+  })
+
+  it('wrap() waits for no frozen member, whether that owns the key or runs the function', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const [a, b] = cluster.names.map(name => new Keyv({ store: new KeyvGroupcache(cluster.member(name)) })) as [Keyv, Keyv]
+    const keys = Array.from({ length: 24 }, (_, i) => `k${i}`)
+    await sleep(500)
+    const frozen = keys.slice(12).map(key => wrap(b, key, () => sleep(3_000)))
+    await sleep(100)
+    cluster.isolate('b')
+    expect(await duration(Promise.all(keys.map(key => wrap(a, key, () => 1))))).to.be.below(1_200)
+    cluster.heal()
+    await Promise.all(frozen)
+  })
+
   it('wrap() refuses a Keyv with another store', async () => {
     expect((await rejection(wrap(new Keyv(), 'k', make))).name).to.equal('InvalidParametersError')
   })

@@ -158,6 +158,78 @@ describe('the Next.js handlers', () => {
     expect(await b.html()).to.equal('later')
   })
 
+  it('store what `res.revalidate()` renders after a prefetch, whoever has renewed the page since', async () => {
+    await start()
+    for (const pause of [100, 6_000]) {
+      await b.setPage('first', { cacheControl: { revalidate: 1 } })
+      await sleep(1_001)
+      // the prefetch
+      await a.html()
+      await sleep(pause)
+      await b.html()
+      await sleep(10)
+      await b.setPage('renewed')
+      await sleep(10)
+      await a.html()
+      await a.setPage('edited')
+      expect([await a.html(), await b.html()]).to.deep.equal(['edited', 'edited'])
+    }
+  })
+
+  it('let a page wait for the data that another caller renews, but serve stale data to other requests', async () => {
+    await start()
+    const read = async (at: Instance, path: string): Promise<unknown[]> => {
+      const softTags = ['_N_T_/layout', `_N_T_${encodeURI(path)}`]
+      const [fetched, result] = await Promise.all([at.pages.get('menu', { ...FETCHED, softTags }), at.result('f', softTags)])
+      return [(fetched?.value as typeof FETCHED).data.body, result]
+    }
+    const store = (text: string): Promise<unknown> => Promise.all([
+      a.pages.set('menu', { ...FETCHED, data: { body: text } } as NextValue, { fetchCache: true }),
+      a.setResult(text, 'f', 60)
+    ])
+    await store('old')
+    await sleep(60_001)
+    expect(await read(a, '/renews')).to.deep.equal(['old', 'old'])
+    await Promise.all([a.html('/here'), b.html('/route-cache/APP_PAGE/0a/$/thé')])
+    const reads = Promise.all([read(a, '/here'), read(b, '/thé'), read(b, '/dynamic')])
+    await sleep(50).then(() => store('new'))
+    expect(await reads).to.deep.equal([['new', 'new'], ['new', 'new'], ['old', 'old']])
+    await sleep(500)
+  })
+
+  it('order revalidations and pages, although the clock of one instance is ahead', async () => {
+    await start()
+    for (const [ahead, behind] of [[a, b], [b, a]] as const) {
+      const { clock } = (ahead.site as Site).revalidations
+      clock.observe(clock.now() + 3_000)
+      await ahead.html()
+      await ahead.setPage('old')
+      await behind.pages.revalidateTag('tag')
+      expect(await behind.html()).to.equal(undefined)
+      await behind.setPage('new')
+      expect(await ahead.html()).to.equal('new')
+      await ahead.pages.revalidateTag('tag')
+    }
+  })
+
+  it('cache a result of "use cache" whose arguments have any length or bytes', async () => {
+    await start()
+    const keys = ['x'.repeat(65_530), 'x'.repeat(17_000_000), '\ud8ff', '\ud8fe']
+    for (const [i, key] of keys.entries()) await a.result(key).then(() => a.setResult(`${i}`, key))
+    expect(await Promise.all(keys.map(key => b.result(key)))).to.deep.equal(['0', '1', '2', '3'])
+  })
+
+  it('wait about a second for a frozen instance, even one that makes the entry', async () => {
+    const cluster = await start(startCluster<string>(['a', 'b']))
+    const keys = Array.from({ length: 12 }, (_, i) => `/${i}`)
+    await Promise.all(keys.map(key => b.result(key)))
+    cluster.isolate('b')
+    expect(await duration(Promise.all(keys.flatMap(key => [a.result(key), a.html(key)])))).to.be.below(1_500)
+    expect(await duration(Promise.all(keys.map(path => a.setPage('page', { path }))))).to.be.below(1_500)
+    cluster.heal()
+    await sleep(10_000)
+  })
+
   it('keep builds apart, and serve the pages of next build until they are revalidated', async () => {
     await start()
     const [one, two] = [await withBuild(a, 'one'), await withBuild(b, 'two')]

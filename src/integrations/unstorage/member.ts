@@ -1,11 +1,12 @@
 // The members that drivers start. The drivers of one cluster share a member, because the environment names one port
-// for the process. It stops with the last of them.
+// for the process. It stops with the last of them, or at a signal: many frameworks never dispose of a driver.
 
 import { createGroupcache } from '../../index.js'
 import { ofProcess } from '../../util/of-process.js'
+import { handOverOnSignals } from '../internals.js'
 import { memberOptions } from '../member-options.js'
 import type { Size } from '../../base/types/group.js'
-import type { Groupcache, StandaloneGroupcache } from '../../base/types/groupcache.js'
+import type { Groupcache, GroupcacheOptions, StandaloneGroupcache } from '../../base/types/groupcache.js'
 
 /** Milliseconds. A framework was written for a cache that answers at once. */
 const MAX_WRITE_WAIT = 250
@@ -17,7 +18,11 @@ export interface MemberUse {
   release? (): Promise<void>
 }
 
-interface SharedMember { readonly cache: Promise<StandaloneGroupcache>, users: number }
+interface SharedMember {
+  readonly cache: Promise<StandaloneGroupcache>
+  readonly stop: () => Promise<void>
+  users: number
+}
 
 /** By cluster. */
 const members = ofProcess('unstorage members', () => new Map<string | undefined, SharedMember>())
@@ -35,7 +40,7 @@ export function useMember (cluster: string | undefined): MemberUse {
   const { node, maxBytes } = memberOptions({ cluster })
   // with a quorum, callers must learn of a failed write
   const defaults = node.quorum === undefined && { maxWriteWait: MAX_WRITE_WAIT }
-  const member = members.get(node.cluster) ?? { cache: createGroupcache({ ...defaults, ...node }), users: 0 }
+  const member = members.get(node.cluster) ?? startMember({ ...defaults, ...node })
   members.set(node.cluster, member)
   member.users++
   return {
@@ -44,8 +49,15 @@ export function useMember (cluster: string | undefined): MemberUse {
     async release () {
       if (--member.users > 0) return
       members.delete(node.cluster)
-      // the calls that needed the member have reported a failed start
-      await member.cache.then(cache => cache.stop(), () => {})
+      await member.stop()
     }
   }
+}
+
+function startMember (options: GroupcacheOptions): SharedMember {
+  const cache = createGroupcache(options)
+  // the calls that needed the member have reported a failed start
+  const stop = (): Promise<void> => cache.then(started => started.stop(), () => {})
+  const removeListeners = handOverOnSignals({ stop, handOver: () => cache.then(started => started.handOver(), () => {}) })
+  return { cache, stop: () => stop().finally(removeListeners), users: 0 }
 }

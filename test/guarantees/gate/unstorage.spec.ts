@@ -7,6 +7,7 @@ import { watchRequests } from '../../../src/integrations/unstorage/requests.js'
 import { rejection } from '../../support/thrown.js'
 import { startCluster, useVirtualTime, type VirtualCluster } from '../../support/virtual-cluster.js'
 import { sleep } from '../../support/virtual-time.js'
+import type { InternalCache } from '../../../src/integrations/internals.js'
 import type { UnstorageDriver, UnstorageOptions } from '../../../src/integrations/unstorage/index.js'
 
 const NAMES = ['a', 'b', 'c'] as const
@@ -191,6 +192,118 @@ describe('the driver for unstorage', () => {
     expect(await timeOf(Promise.all(keys.map(key => a.getItem(key))))).to.be.below(500)
   })
 
+  it('in Nitro, stores no entry whose function began before a purge, and has one process run it again', async () => {
+    const { a, b, c } = await drivers(newBuild())
+    const purges = [() => b.clear(), () => b.clear('nitro:routes'), () => b.removeItem(PAGE), () => a.removeItem(PAGE)]
+    for (const purge of purges) {
+      for (const isRenewal of [false, true]) {
+        if (isRenewal) await sleep(60_001)
+        else await a.clear()
+        runs = 0
+        const early = call(a, PAGE)
+        await sleep(20)
+        await purge()
+        await early
+        expect(await c.hasItem(PAGE)).to.equal(false)
+        expect(await stampede({ a, b, c }, PAGE)).to.deep.equal([2, 2, 2])
+      }
+    }
+  })
+
+  it('in Nitro, stores an entry after the purge of others, and an own item after any purge', async () => {
+    const { a, b } = await drivers(newBuild())
+    await Promise.all([call(a, PAGE), sleep(20).then(() => Promise.all([b.clear('blog'), b.removeItem(FUNCTION)]))])
+    await a.getItem('cms:pages:home.json')
+    await b.clear('cms')
+    await a.setItem('cms:pages:home.json', 'own')
+    expect([await b.hasItem(PAGE), await b.getItem('cms:pages:home.json')]).to.deep.equal([true, 'own'])
+  })
+
+  it('in Nitro, knows when the request of an entry has read it, even if that was a hit', async () => {
+    const { a, b } = await drivers(newBuild())
+    const request = (work: () => Promise<unknown>): unknown => {
+      const server = { fetch: () => work().then(() => ({ status: 200 })) }
+      watchRequests(server)
+      return server.fetch()
+    }
+    await a.setItem(FUNCTION, entryOf('of the previous code'))
+    await request(() => a.getItem(FUNCTION).then(() => b.clear()).then(() => a.setItem(FUNCTION, entryOf('old'))))
+    expect(await b.hasItem(FUNCTION)).to.equal(false)
+    // the first request stores nothing, so the purge after it concerns no run
+    await request(() => a.getItem(PAGE))
+    await b.clear()
+    await request(() => call(a, PAGE))
+    expect(await b.hasItem(PAGE)).to.equal(true)
+  })
+
+  it('in Nitro, tells an own item from an entry by its value, and then waits for none under its prefix', async () => {
+    const [{ a, b }, { c: next }] = [await drivers(newBuild()), await drivers(newBuild())]
+    const [key, own] = ['cms:pages:home.json', JSON.stringify({ mtime: 1, value: { integrity: 'sha384' } })]
+    await a.setItems([{ key, value: own }])
+    expect([await next.getItem(key), await next.getItems([{ key }])]).to.deep.equal([own, [{ key, value: own }]])
+    await b.getItem('cms:pages:none.json')
+    for (const driver of [a, next]) expect(await timeOf(driver.getItem('cms:pages:none.json'))).to.be.below(50)
+    // one key has one value, whatever its kind
+    for (const value of [entryOf('entry'), own]) {
+      await a.setItem(key, value)
+      expect(await b.getItem(key)).to.equal(value)
+    }
+    await next.removeItem(key)
+    expect(await a.hasItem(key)).to.equal(false)
+    await sleep(500)
+  })
+
+  describe('in Nitro 3', () => {
+    /** A cached function with a `maxAge` of a minute. @param own - what `getMaxAge` returns */
+    async function callWith (driver: UnstorageDriver, own: object, ttl?: number): Promise<unknown> {
+      const { value, mtime = 0, maxAge = 60, staleMaxAge = Infinity, stale = false } =
+        JSON.parse(await driver.getItem(FUNCTION) ?? '{}') as Record<string, number> & { stale?: boolean }
+      const age = (Date.now() - mtime) / 1_000
+      if (!stale && age <= maxAge) return value
+      const [expires, made] = [Date.now() + maxAge * 1_000, ++runs]
+      await sleep(100)
+      await driver.setItem(FUNCTION, entryOf(made, { expires, ...own }), { ttl })
+      return ttl === 60 || age > maxAge + staleMaxAge ? made : value ?? made
+    }
+    const expire = async (driver: UnstorageDriver, ttl?: number): Promise<void> => driver.setItem(
+      FUNCTION, JSON.stringify({ ...JSON.parse(await driver.getItem(FUNCTION) ?? '') as object, stale: true }), { ttl })
+
+    for (const [how, own, ttl, makeStale, served] of [
+      ['by `getMaxAge`', { maxAge: 2 }, undefined, () => sleep(2_001), 1],
+      ['beyond `staleMaxAge`', { maxAge: 2, staleMaxAge: 2 }, undefined, () => sleep(4_001), 2],
+      ['by `expire()`', {}, undefined, expire, 1],
+      ['by `expire()` without `swr`', {}, 60, expire, 2]
+    ] as const) {
+      it(`has one process renew an entry that is stale ${how}, and the others serve what Nitro would`, async () => {
+        const all = await drivers(newBuild())
+        const round = (): Promise<unknown[]> => Promise.all(NAMES.map(name => callWith(all[name], own, ttl)))
+        await round()
+        await makeStale(all.a, ttl)
+        expect(await round()).to.deep.equal([served, served, served])
+        await sleep(100)
+        expect([...await round(), runs]).to.deep.equal([2, 2, 2, 2])
+      })
+    }
+
+    it('stores no renewal that began before `expire()`', async () => {
+      const { a, b, c } = await drivers(newBuild())
+      await callWith(a, {})
+      await sleep(60_001)
+      await Promise.all([callWith(a, {}), sleep(20).then(() => expire(b))])
+      expect([await callWith(c, {}), await callWith(c, {})]).to.deep.equal([1, 3])
+    })
+  })
+
+  it('in Nitro, counts no failed get for pages that are not stored', async () => {
+    const all = await drivers(newBuild())
+    await Promise.all(NAMES.map(name => all[name].getItem(PAGE)))
+    for (const name of NAMES) {
+      const { monitor, peerId } = cluster.member(name) as InternalCache
+      const { groups } = await monitor!.figuresOf(String(peerId), { past: false, keys: [] })
+      expect(groups.map(({ failedGets, running }) => failedGets + running)).to.deep.equal([0, 0])
+    }
+  })
+
   it('in Nitro, shares all but the pages between builds, and removes from all builds', async () => {
     const [{ a: old }, { b: next }] = [await drivers(newBuild()), await drivers(newBuild())]
     const pages = [PAGE, 'blog:_:index.json', 'nuxt:payload:index']
@@ -221,6 +334,19 @@ describe('the options of the driver for unstorage', () => {
       expect(() => configured(options)).to.throw(message)
     }
     expect(() => configured({ driver: 'redis' })).to.throw("expected a mount with the driver 'groupcache/unstorage'")
+  })
+
+  it('may be variables in Nitro, which are read when the server starts', () => {
+    const mount = configured({ maxBytes: '{{TEST_BYTES}}', ttl: '{{ TEST_TTL:-60 }}' }).storage.cache
+    expect(() => groupcacheDriver(mount)).to.throw('maxBytes: expected the variable TEST_BYTES, which is not set')
+    try {
+      process.env.TEST_BYTES = 'much'
+      expect(() => groupcacheDriver(mount)).to.throw(/^maxBytes: expected .* got "much"/)
+      process.env.TEST_BYTES = '1MB'
+      expect(groupcacheDriver(mount).name).to.equal('groupcache')
+    } finally {
+      delete process.env.TEST_BYTES
+    }
   })
 
   it('join no cluster in the development server, or while prerendering', () => {
