@@ -1,9 +1,10 @@
 // Encodes values, with errors that name the key, and decides whether this member can read the bytes of other members.
 
 import {
-  AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, adviceFor, SizeBudget
+  AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, onlyReads, adviceFor, SizeBudget
 } from '../store/codec/index.js'
 import { CodecError, ValueTooLargeError, show, type KeyErrorInit } from '../base/errors.js'
+import { DEFAULT_FORMAT } from '../util/constants.js'
 import { warnOnce } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'
 
@@ -71,6 +72,11 @@ export class Encoder<V> {
 
   private subject (key: string): KeyErrorInit {
     return { group: this.group, key, isPrivate: this.settings.privateKeys }
+  }
+
+  /** Whether the caller of a load may have its very result. Decoding a page takes as long as encoding it. */
+  decodesToItself (value: unknown): boolean {
+    return typeof value === 'string' && this.format === DEFAULT_FORMAT && onlyReads(this.codec)
   }
 
   /** Whether a value has instances of a class that this group has not learned. They decode to plain objects. */

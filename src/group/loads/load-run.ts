@@ -163,7 +163,8 @@ export class LoadRun<V> {
       const failedGroup = this.dependencies?.failedGroup
       if (failedGroup !== undefined) warnOfCaughtError(this.group.name, failedGroup)
     }
-    return { bytes, ttl: jittered(ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0 }
+    const decoded = encoder.decodesToItself(row.value) ? row.value : undefined
+    return { bytes, ttl: jittered(ttl, this.jitter), tags, took: this.took, isUncacheable, id: 0, decoded }
   }
 
   /** Call this when the loader reads the value that it renews, which it may return again. */

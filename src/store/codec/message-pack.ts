@@ -6,6 +6,7 @@ import { DEFAULT_FORMAT } from '../../util/constants.js'
 import { builtIn } from './built-in.js'
 import { fromPlain, toPlain, type ReportLoss, type RoundTrip } from './kinds.js'
 import { ClassTable, LearnedClasses } from './learned-classes.js'
+import { LONG_TEXT, packLongText, unpackLongText } from './long-text.js'
 import { isPlain, isPlainlyRead } from './plain.js'
 import { RecordShapes } from './record-shapes.js'
 import { SizeBudget } from './size-budget.js'
@@ -49,7 +50,9 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
   const encode = (value: V, report: ReportLoss, budget: SizeBudget, learns = false): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
-    if (isPlain(value, budget)) return pack(value)
+    if (isPlain(value, budget)) {
+      return typeof value === 'string' && value.length >= LONG_TEXT ? packLongText(value) : pack(value)
+    }
     const table = learns ? new ClassTable(learned) : undefined
     return pack(toPlain(value, classes, budget, report, roundTripWithin(budget), table))
   }
@@ -74,7 +77,7 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
     return encoded
   }
   const decode = (bytes: Uint8Array): V => {
-    const value = unpack(unpackr, bytes)
+    const value = unpackLongText(bytes) ?? unpack(unpackr, bytes)
     return (isPlainlyRead(value) ? value : fromPlain(value, classes, learned)) as V
   }
   return builtIn(format, { encode, decode, learned })

@@ -36,22 +36,35 @@ export function minBytes (value: unknown): number {
  * @throws RangeError as soon as the budget is exceeded
  */
 export function isPlain (value: unknown, budget: SizeBudget, ancestors: object[] = []): boolean {
+  // this part is small enough for V8 to inline it into the loops below
   budget.spend(minBytes(value))
   if (typeof value === 'string') return isPlainText(value)
-  if (typeof value === 'function' || typeof value === 'symbol') return false
-  if (typeof value !== 'object') return !Object.is(value, -0)
-  if (value === null || budget.reuse(value) !== undefined) return true
+  if (typeof value === 'object') return value === null || isPlainObject(value, budget, ancestors)
+  return typeof value !== 'function' && typeof value !== 'symbol' && !Object.is(value, -0)
+}
+
+/** The last plain name at each position of an object. The rows of a list have the same, so they need no check. */
+const plainNames = new Array<string>(32).fill('')
+
+function isPlainObject (value: object, budget: SizeBudget, ancestors: object[]): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  if (prototype === Date.prototype || budget.reuse(value) !== undefined) return true
   if (ancestors.length > MAX_DEPTH || ancestors.includes(value)) return false
   const before = budget.bytes
   ancestors.push(value)
-  const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === Object.prototype || prototype === null) {
     // the properties that it hides must not count
     if ('toJSON' in value) return false
+    let position = 0
     for (const name in value) {
       const part = (value as Record<string, unknown>)[name]
       if (part !== undefined) budget.spend(name.length)
-      if (name === '__proto__' || !isPlainText(name) || !isPlain(part, budget, ancestors)) return false
+      if (name !== plainNames[position]) {
+        if (name === '__proto__' || !isPlainText(name)) return false
+        plainNames[position] = name
+      }
+      position = (position + 1) % plainNames.length
+      if (!isPlain(part, budget, ancestors)) return false
     }
   } else if (prototype === Array.prototype) {
     const array = value as unknown[]
@@ -73,14 +86,17 @@ export function isPlain (value: unknown, budget: SizeBudget, ancestors: object[]
  * member sends.
  */
 export function isPlainlyRead (value: unknown): boolean {
-  if (typeof value === 'function') return false
-  if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return true
+  return typeof value === 'object' ? value === null || isPlainlyReadObject(value) : typeof value !== 'function'
+}
+
+function isPlainlyReadObject (value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value)
   if (prototype === Object.prototype) {
     for (const name in value) if (!isPlainlyRead((value as Record<string, unknown>)[name])) return false
     return true
   }
   if (prototype === Array.prototype) return (value as unknown[]).every(isPlainlyRead)
+  if (prototype === Date.prototype || ArrayBuffer.isView(value)) return true
   if (prototype === Set.prototype) return [...value as Set<unknown>].every(isPlainlyRead)
   return WHOLE.has(prototype)
 }

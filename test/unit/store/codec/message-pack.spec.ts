@@ -65,6 +65,14 @@ describe('messagePack()', () => {
     assert.deepEqual([codec.encode(rows), messagePack().decode(encoded)], [encoded, rows])
   })
 
+  it('exchanges long strings of any script with release 0.7, and refuses one that is cut short', () => {
+    for (const text of ['tea ', 'thé ', '茶😀'].map(word => word.repeat(20_000))) {
+      const encoded = codec.encode(text)
+      assert.deepEqual([codec.decode(encoded), codec.decode(bare.pack(text)), bare.unpack(encoded)], [text, text, text])
+      expect(() => codec.decode(encoded.subarray(0, -1))).to.throw(Error)
+    }
+  })
+
   it('writes no records for objects whose names are data', () => {
     for (const nameOf of [(i: number) => i % 3, (i: number) => `id ${i}`]) {
       const carts = Array.from({ length: 100 }, (_, i) => ({ [nameOf(i)]: 1 }))
