@@ -12,7 +12,8 @@
 import { open, writeFile } from 'node:fs/promises'
 import { runAside } from './aside/command.js'
 import { runFleet } from './fleet/command.js'
-import { runCalls } from './interfaces/command.js'
+import { runHits } from './hits/command.js'
+import { runInterfaces } from './interfaces/command.js'
 import { runService } from './service/service.js'
 import { describeMachine, machineLine } from './suite/machine.js'
 import { HELP, readOptions } from './suite/options.js'
@@ -81,9 +82,9 @@ if (process.argv[2] === 'service') await runService(process.argv.slice(3))
 else if (process.argv[2] === 'fleet') await runFleet(process.argv.slice(3))
 else if (process.argv[2] === 'aside') await runAside(process.argv.slice(3))
 else if (process.argv[2] === 'tags') await runTags(process.argv.slice(3))
-else if (process.argv[2] === 'interfaces' || process.argv[2] === 'hits') {
-  await runCalls(process.argv[2], process.argv.slice(3))
-} else {
+else if (process.argv[2] === 'interfaces') await runInterfaces(process.argv.slice(3))
+else if (process.argv[2] === 'hits') await runHits(process.argv.slice(3))
+else {
   const options = await chosenOptions()
   if (options === 'help') console.log(HELP)
   else if (options !== undefined) await run(options)

@@ -21,6 +21,7 @@ import { createGroupcache } from 'groupcache'
 import { GroupStore, MISS } from '../src/store/group-store.js'
 import { systemClock } from '../src/util/clock.js'
 import { messagePack } from '../src/store/codec/message-pack.js'
+import { catalogue } from './interfaces/catalogue.js'
 
 const MIB = 1024 * 1024
 const KEYS = 200_000
@@ -177,7 +178,10 @@ async function runCase (over: string, kind: string): Promise<Outcome> {
 
 // ---- what one entry takes ----
 
-const COST_ITEMS = 20_000
+const COST_ITEMS = 5_000
+/** A value that is read this often is kept decoded. */
+const HOT_READS = 4
+const products = (): unknown => catalogue(1)['50 rows'].make(random(1e6))
 const SHAPES: Record<string, { value: (key: string) => unknown, tags?: (key: string) => string[], isRead?: boolean }> =
   {
     '10 bytes': { value: () => text(9) },
@@ -189,6 +193,12 @@ const SHAPES: Record<string, { value: (key: string) => unknown, tags?: (key: str
     },
     '1,000 bytes, 3 tags of its own': { value: () => text(997), tags: key => [`a ${key}`, `b ${key}`, `c ${key}`] },
     'object of 8 properties, decoded': { value: key => LOADERS.object?.(key), isRead: true },
+    'list of 50 rows': { value: products },
+    'list of 50 rows, decoded': { value: products, isRead: true },
+    'Map of 20 entries, decoded': {
+      value: () => new Map(Array.from({ length: 20 }, (_, i) => [i, random(100)])),
+      isRead: true
+    },
     'array of 100 small integers, decoded': {
       value: () => Array.from({ length: 100 }, () => random(100)),
       isRead: true
@@ -228,7 +238,7 @@ async function costOf (shape: string): Promise<{ real: number, counted: number }
     for (let i = 0; i < COST_ITEMS; i++) {
       const key = `key:${i}`
       cache.put(key, { bytes: codec.encode(value(key)), ttl: Infinity, tags: tags(key) }, 0, 'owned')
-      if (isRead) cache.get(key, 0)
+      for (let reads = isRead ? HOT_READS : 1; reads > 0; reads--) cache.get(key, 0)
     }
     await nextTurn()
     return cache
@@ -241,10 +251,12 @@ async function costOf (shape: string): Promise<{ real: number, counted: number }
     const { heapUsed, arrayBuffers } = process.memoryUsage()
     return heapUsed + arrayBuffers
   }
-  await fill()
+  // warms the code up, and stays alive, or its collection would hide what the second one takes
+  const first = await fill()
   const before = await used()
   const cache = await fill()
   const real = (await used() - before) / COST_ITEMS
+  first.close()
   return { real, counted: cache.stats().bytes / COST_ITEMS }
 }
 

@@ -1,11 +1,10 @@
-// The commands `npm run bench -- interfaces` and `npm run bench -- hits`: the CPU time of single calls.
+// The command `npm run bench -- interfaces`: the CPU time of single calls. The command `hits` has the same options.
 
 import { parseArgs } from 'node:util'
 import { ServerProcess } from '../contestants/server-process.js'
 import { runCommand } from '../suite/command.js'
 import { describeMachine, machineLine } from '../suite/machine.js'
 import { wholeNumber } from '../suite/options.js'
-import { measureHits } from './hits.js'
 import { measureInterfaces } from './interfaces.js'
 
 export interface Plan { readonly only: RegExp, readonly rounds: number, readonly scale: number }
@@ -25,16 +24,23 @@ const HELP = `Measures the CPU time of a call in all processes together, and pri
 
 Both need Linux and Redis, and hits needs node-redis. On Debian:
   apt-get install redis-server
-  npm install --prefix bench/interfaces/node-redis
+  npm install --prefix bench/hits/node-redis
 `
 
-export async function runCalls (table: 'interfaces' | 'hits', args: string[]): Promise<void> {
+export function runInterfaces (args: string[]): Promise<void> {
+  return runCalls(measureInterfaces, args)
+}
+
+/** @param measure - returns a table */
+export async function runCalls (
+  measure: (plan: Plan, redisPort: number) => Promise<string>, args: string[]
+): Promise<void> {
   await runCommand(HELP, () => readOptions(args), async plan => {
     const redis = new ServerProcess('redis')
     try {
       const port = Number(await redis.ask({}))
       console.log(`${machineLine(await describeMachine())}; medians of ${plan.rounds} rounds\n`)
-      console.log(await (table === 'hits' ? measureHits : measureInterfaces)(plan, port))
+      console.log(await measure(plan, port))
     } finally {
       await redis.end()
     }

@@ -7,6 +7,7 @@
    -- the test installs these packages, so their types are unknown here */
 
 import { expect } from 'chai'
+import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { startPrivatePostgres } from '../../../scripts/private-postgres.js'
 import { stopClusters, testNodes } from '../../support/clusters.js'
@@ -129,7 +130,7 @@ describe('the objects of other packages:', () => {
     })
     after(async () => { for (const close of closers.toReversed()) await close() })
 
-    it('TypeORM entities are restored with their relations, as the warning says', async () => {
+    it('TypeORM entities are restored with their relations, listed or not', async () => {
       const { DataSource, EntitySchema } = require('typeorm')
       class Author {}
       class Book {}
@@ -143,7 +144,8 @@ describe('the objects of other packages:', () => {
       await source.initialize()
       closers.push(() => source.destroy())
       const book = await source.manager.findOneBy(Book, { id: 1 })
-      expect((await cached(book, [])).warning).to.include('List the class')
+      const find = [a, b].map(cache => cache.memoize('book', (id: number) => source.manager.findOneBy(Book, { id })))
+      for (const each of [...find, ...find]) assert.deepEqual(await each(1), book)
       expect((await restored(book, [Book, Author])).author).to.be.instanceOf(Author)
     })
 

@@ -1,12 +1,12 @@
-// What a read of a hot value costs, from a memoized function and from the client-side cache of node-redis.
+// The command `npm run bench -- hits`: a hot value, from a memoized function and from node-redis' client-side cache.
 
 import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { MissingError } from '../contestants/contestant.js'
-import { catalogue } from './catalogue.js'
-import { joinCluster } from './cluster.js'
-import { compare, costTable, type Costs, type Round } from './costs.js'
-import type { Plan } from './command.js'
+import { catalogue } from '../interfaces/catalogue.js'
+import { joinCluster } from '../interfaces/cluster.js'
+import { runCalls, type Plan } from '../interfaces/command.js'
+import { compare, costTable, type Costs, type Round } from '../interfaces/costs.js'
 
 interface Client {
   get (key: string): Promise<string>
@@ -18,9 +18,13 @@ const CONNECT = new URL('./node-redis/connect.js', import.meta.url)
 const HOT_KEYS = 20
 const CALLS = [['One row', 100_000], ['50 rows', 4_000], ['500 rows', 400]] as const
 
-export async function measureHits ({ only, rounds, scale }: Plan, redisPort: number): Promise<string> {
+export function runHits (args: string[]): Promise<void> {
+  return runCalls(measureHits, args)
+}
+
+async function measureHits ({ only, rounds, scale }: Plan, redisPort: number): Promise<string> {
   if (!existsSync(new URL('node_modules', CONNECT))) {
-    throw new MissingError('no node-redis; run: npm install --prefix bench/interfaces/node-redis')
+    throw new MissingError('no node-redis; run: npm install --prefix bench/hits/node-redis')
   }
   const { connect } = await import(CONNECT.href) as { connect: (port: number) => Promise<Client> }
   const [redis, cache] = [await connect(redisPort), await joinCluster()]
