@@ -40,6 +40,14 @@ describe('ready({ allowAlone: true })', () => {
     await node.ready({ members: 3, allowAlone: true })
   })
 
+  it("rejects, as writes do, if the other members' `allow` lacks this process", async () => {
+    const other = await createGroupcache({ cluster: 'if there', listen: ['127.0.0.1:0'], discovery: [], allow: [] })
+    nodes.push(other)
+    const node = await start(bootstrap(other.multiaddrs))
+    const errors = await Promise.all([node.removeByTag('rows'), node.ready({ allowAlone: true })].map(rejection))
+    expect(errors.map(({ name }) => name)).to.deep.equal(['HandshakeRefusedError', 'HandshakeRefusedError'])
+  })
+
   it('waits for existing members, however long a source takes to list them', async () => {
     const first = await start()
     const addresses = first.multiaddrs.map(String)

@@ -63,6 +63,22 @@ describe('stopping on a signal', () => {
     expect(killed).to.deep.equal([['kill', process.pid, 'SIGUSR2'], ['exit', 128 + constants.signals.SIGUSR2]])
   }))
 
+  it("follows PM2's message, and listens for messages only if PM2 sends that one", () => withoutKilling(async killed => {
+    const before = process.listeners('message')
+    const added = (): NodeJS.MessageListener[] => process.listeners('message').filter(each => !before.includes(each))
+    let stops = 0
+    const node = { stop: async () => { stops++ } }
+    const removeListeners = stopOnSignals(node, ['SIGUSR2'])
+    expect(added()).to.deep.equal([])
+    removeListeners()
+    process.env.shutdown_with_message = 'true'
+    stopOnSignals(node, { signals: ['SIGUSR2'], timeout: 1 })
+    delete process.env.shutdown_with_message
+    for (const message of ['something else', 'shutdown', 'shutdown']) added()[0]?.(message, undefined)
+    await until(() => killed.length > 0, { what: 'it exits' })
+    expect([stops, killed, added(), process.listenerCount('SIGUSR2')]).to.deep.equal([1, [['exit']], [], 0])
+  }))
+
   it('leaves the stop to another listener if `unlessHandled` is set', () => {
     let stops = 0
     stopOnSignals({ stop: async () => { stops++ } }, { signals: ['SIGUSR2'], unlessHandled: true })

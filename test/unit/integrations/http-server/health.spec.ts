@@ -68,6 +68,11 @@ describe('the health report', () => {
   const CASES: Array<[string, MemberFacts, string]> = [
     ['a healthy member', member('d'), ''],
     [
+      'a member that is alone against its configuration',
+      member('d', {}, { isIsolated: true }),
+      'bad: finds no member at its listed addresses, so its writes reach nobody'
+    ],
+    [
       'a member that died',
       member('d', { state: 'dead', isMissing: true, since: 12_000 }),
       'warn: died 12 s ago and is not back'

@@ -1,0 +1,182 @@
+// What a process promises before it has found the others, and when it never finds them.
+
+import { prometheusMetrics } from '@libp2p/prometheus-metrics'
+import { expect } from 'chai'
+import { Registry } from 'prom-client'
+import { HandshakeRefusedError, bootstrap, pull, type Discovery, type DiscoveryContext } from '../../src/index.js'
+import { rejection } from '../support/thrown.js'
+import { startCluster, useVirtualTime, type MemberOptions } from '../support/virtual-cluster.js'
+import { duration, isPending, sleep } from '../support/virtual-time.js'
+import { warningsOf } from '../support/warnings.js'
+
+/** A discovery source that keeps the search open until the test ends it. */
+function slowSource (): { discovery: Discovery[], context: () => DiscoveryContext } & PromiseWithResolvers<void> {
+  const asking = Promise.withResolvers<void>()
+  let context: DiscoveryContext
+  const source: Discovery = given => {
+    context = given
+    return { start: () => { given.follow?.(asking.promise).catch(() => {}) }, stop () {} }
+  }
+  return { ...asking, discovery: [source], context: () => context }
+}
+
+/** A running service that has cached `k`, and a new process that has not found it yet. */
+async function setUp (options: MemberOptions = {}) {
+  const cluster = await startCluster<'service' | 'script' | 'twin'>(['service'])
+  let row = 'old'
+  const rows = await cluster.group({ load: (_key, { setTags }) => { setTags(['rows']); return row } })
+  const sessions = await cluster.group({ load: undefined })
+  await rows.service.get('k')
+  await sessions.service.set(cluster.key('service', 'script'), 'old')
+  row = 'new'
+  // a new process applies the writes of the last seconds to its own values too
+  await sleep(20_000)
+  const source = slowSource()
+  cluster.isolate('service')
+  await cluster.add('script', { discovery: source.discovery, ...options })
+  const findService = async (): Promise<void> => {
+    cluster.heal()
+    await source.context().connect(String(cluster.member('service').multiaddrs[0]))
+  }
+  return { cluster, rows, sessions, source, findService, script: cluster.member('script') }
+}
+
+describe('a write during the first search', () => {
+  useVirtualTime()
+
+  for (const kind of ['remove', 'removeByTag', 'clear', 'write'] as const) {
+    it(`resolves when the members that are found have applied it: ${kind}`, async () => {
+      const { rows, script, findService } = await setUp()
+      const writing = {
+        remove: () => rows.script.remove('k'),
+        removeByTag: () => script.removeByTag('rows'),
+        clear: () => rows.script.clear(),
+        write: () => script.write(() => {}, { tags: ['rows'] })
+      }[kind]()
+      expect(await isPending(writing, 3_000)).to.equal(true)
+      await Promise.all([findService(), writing])
+      expect(await rows.service.get('k')).to.equal('new')
+    })
+  }
+
+  it('takes effect locally at once, and delays no get and no function of cache.write', async () => {
+    const { sessions, script, source } = await setUp()
+    let hasRun = false
+    const writes = [sessions.script.remove('a'), sessions.script.set('a', 'in'), script.write(() => { hasRun = true })]
+    await sleep(10)
+    expect([await sessions.script.get('a'), hasRun]).to.deep.equal(['in', true])
+    source.resolve()
+    await Promise.all(writes)
+    expect(await sessions.script.get('a')).to.equal('in')
+  })
+
+  it('replaces the value of a set at the members that are found, and keeps the new one', async () => {
+    const { cluster, sessions, findService } = await setUp()
+    const keys = [cluster.key('service', 'script'), cluster.key('script', 'service')]
+    const setting = Promise.all(keys.map(key => sessions.script.set(key, 'new')))
+    await sleep(100)
+    await Promise.all([findService(), setting])
+    expect(await sessions.service.getMany(keys)).to.not.include('old')
+    await sleep(5_000)
+    expect(await sessions.service.getMany(keys)).to.deep.equal(['new', 'new'])
+  })
+
+  it('is not ended by a member that is still searching too', async () => {
+    const { cluster, rows, findService } = await setUp()
+    await cluster.add('twin', { discovery: slowSource().discovery })
+    const removing = rows.script.remove('k')
+    expect(await isPending(removing, 3_000)).to.equal(true)
+    await Promise.all([findService(), removing])
+    expect(await rows.service.get('k')).to.equal('new')
+  })
+
+  it('makes ready() wait for about a second among such members, but not for a slow source', async () => {
+    const { cluster, script } = await setUp()
+    await cluster.add('twin', { discovery: slowSource().discovery })
+    expect(await duration(script.ready({ allowAlone: true }))).to.be.within(500, 1_500)
+  })
+
+  it('is waited for by stop()', async () => {
+    const { cluster, rows, findService } = await setUp()
+    const removing = rows.script.remove('k')
+    const stopping = cluster.stop('script')
+    await sleep(2_000)
+    await Promise.all([findService(), removing, stopping])
+    expect(await rows.service.get('k')).to.equal('new')
+  })
+
+  it('resolves after maxWriteWait, and goes on', async () => {
+    const { rows, findService } = await setUp({ maxWriteWait: 200 })
+    expect(await duration(rows.script.remove('k'))).to.be.within(200, 400)
+    await findService()
+    await sleep(1_000)
+    expect(await rows.service.get('k')).to.equal('new')
+  })
+
+  it('rejects if the search never ends', async () => {
+    const { rows } = await setUp()
+    expect((await rejection(rows.script.remove('k'))).name).to.equal('InvalidationIncompleteError')
+  })
+
+  it('rejects if the members refuse this process, and so do later writes until a member is found', async () => {
+    const { rows, source, findService } = await setUp()
+    const refusal = new HandshakeRefusedError('peer', 'another secret')
+    const first = rejection(rows.script.remove('k'))
+    source.reject(refusal)
+    expect([await first, await rejection(rows.script.set('k', 'set'))]).to.deep.equal([refusal, refusal])
+    await findService()
+    await rows.script.remove('k')
+    expect(await rows.service.get('k')).to.equal('new')
+  })
+})
+
+describe('a write after the first search', () => {
+  useVirtualTime()
+
+  it('does not wait, and does not reject because of a stranger who comes later', async () => {
+    const { rows, script, source } = await setUp()
+    source.resolve()
+    await script.ready({ allowAlone: true })
+    await rejection(source.context().follow?.(Promise.reject(new HandshakeRefusedError('peer', 'late'))) as Promise<void>)
+    expect(await duration(rows.script.remove('k'))).to.be.below(10)
+  })
+})
+
+describe('a process that stays alone', () => {
+  useVirtualTime()
+
+  async function afterHalfAMinute (discovery: Discovery[]): Promise<{ warnings: string[], metric: string | undefined }> {
+    const registry = new Registry()
+    const warnings = await warningsOf('GROUPCACHE_ISOLATED', async () => {
+      await startCluster(['a'], { discovery, metrics: prometheusMetrics({ registry, collectDefaultMetrics: false }) })
+      await sleep(30_000)
+    })
+    return { warnings, metric: /^groupcache_isolated (.+)/m.exec(await registry.metrics())?.[1] }
+  }
+
+  const causes: Array<[string, () => Discovery, RegExp]> = [
+    ['it listens on another port', () => bootstrap(['10.9.9.9:4999']), /listens on none of their ports.*`listen`/],
+    ['its source returns nothing', () => pull(() => []), /returns no address/]
+  ]
+  for (const [name, source, cause] of causes) {
+    it(`warns once, and sets the metric, if ${name}`, async () => {
+      const { warnings, metric } = await afterHalfAMinute([source()])
+      expect([warnings.length, metric]).to.deep.equal([1, '1'])
+      expect(warnings[0]).to.match(cause)
+    })
+  }
+
+  it('says nothing without a list, or if it is on the list itself', async () => {
+    const withSelf: Discovery = context => pull(() => ['10.9.9.9:4999', ...context.addresses()])(context)
+    for (const discovery of [[], [withSelf]]) {
+      expect(await afterHalfAMinute(discovery)).to.deep.equal({ warnings: [], metric: '0' })
+    }
+  })
+
+  it('counts the time only while it has no other member', async () => {
+    const cluster = await startCluster(['a', 'b'], name => ({ discovery: name === 'a' ? [pull(() => [])] : [] }))
+    expect(await warningsOf('GROUPCACHE_ISOLATED', () => sleep(40_000))).to.deep.equal([])
+    await cluster.stop('b')
+    expect(await warningsOf('GROUPCACHE_ISOLATED', () => sleep(31_000))).to.have.length(1)
+  })
+})

@@ -1,0 +1,130 @@
+// Who joins whom under default options, between hosts that are network namespaces. Needs root.
+
+import { expect } from 'chai'
+import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { IpcCalls, type Answer } from '../support/ipc-calls.js'
+import { leaveOut } from '../support/leave-out.js'
+import { Lan, obstacle, type Host } from '../support/namespaces.js'
+import { argumentsOf } from '../support/program.js'
+import { buildReleased, hasReleased } from '../support/released.js'
+import { rejection } from '../support/thrown.js'
+import { until } from '../support/until.js'
+
+const ENTRY = new URL('../../dist/index.js', import.meta.url)
+const MEMBER = argumentsOf(new URL('../support/lan-member.ts', import.meta.url))
+const PRODUCTION = { NODE_ENV: 'production' }
+
+interface Member { <T = void>(call: string, ...args: unknown[]): Promise<T> }
+
+describe('processes with default options', function () {
+  this.timeout(120_000)
+  const children: ChildProcess[] = []
+  let lan: Lan
+  let a: Host, b: Host
+
+  function run ({ namespace }: Host, env: object = {}, entry = ENTRY): Member {
+    const child = spawn('ip', ['netns', 'exec', namespace, process.execPath, ...MEMBER, entry.href], {
+      env: { PATH: process.env.PATH, ...env }, stdio: ['ignore', 'inherit', 'inherit', 'ipc']
+    })
+    const calls = new IpcCalls(namespace, (message, onSent) => child.send(message, onSent))
+    children.push(child.on('message', answer => { calls.onAnswer(answer as Answer) }))
+    return (call, ...args) => calls.call(call, args)
+  }
+
+  async function start (...args: Parameters<typeof run>): Promise<Member> {
+    const member = run(...args)
+    await member('start', {})
+    return member
+  }
+
+  function ip ({ namespace }: Host, ...commands: string[]): void {
+    for (const command of commands) execFileSync('ip', ['-n', namespace, ...command.split(' ')])
+  }
+
+  const sizes = (...members: Member[]): Promise<number[]> => Promise.all(members.map(member => member<number>('members')))
+  const untilWarned = (member: Member, code: string): Promise<unknown> =>
+    until(async () => (await member<string[]>('warnings')).includes(code), { what: code })
+
+  before(function () {
+    const reason = obstacle()
+    if (reason !== undefined) leaveOut(this, reason)
+  })
+  beforeEach(() => {
+    lan = new Lan('10.231.9')
+    const bridge = lan.addSwitch()
+    a = lan.addHost(bridge)
+    b = lan.addHost(bridge)
+  })
+  afterEach(async () => {
+    await Promise.all(children.splice(0).map(child => child.kill('SIGKILL') && once(child, 'exit')))
+    lan.remove()
+  })
+
+  it('keep a laptop and a test apart from a server, which its cron job joins', async () => {
+    const server = await start(a, PRODUCTION)
+    const laptop = await start(b)
+    const [job, test] = [await start(a), await start(a, { NODE_ENV: 'test' })]
+    for (const member of [server, laptop, test]) await untilWarned(member, 'GROUPCACHE_OTHER_DEPLOYMENT')
+    expect(await sizes(server, job, laptop, test)).to.deep.equal([2, 2, 1, 1])
+  })
+
+  it('warn if one of them connects two deployments', async () => {
+    await start(a, PRODUCTION)
+    await start(b, { NODE_ENV: 'development' })
+    await untilWarned(await start(b, PRODUCTION), 'GROUPCACHE_MIXED_DEPLOYMENTS')
+  })
+
+  it('find each other on a machine without a network', async () => {
+    ip(a, 'link delete eth0')
+    expect(await sizes(await start(a), await start(a))).to.deep.equal([2, 2])
+  })
+
+  for (const env of [{}, PRODUCTION, { NODE_ENV: 'test' }]) {
+    it(`stay one cluster in a rolling upgrade from the previous release, with ${JSON.stringify(env)}`, async function () {
+      if (!hasReleased()) leaveOut(this, 'the history of the repository is missing')
+      const released = new URL('dist/index.js', await buildReleased())
+      const members = [await start(a, env, released), await start(b, env, released)]
+      for (const host of [a, b]) {
+        const member = await start(host, env)
+        expect(await sizes(member)).to.deep.equal([3])
+        await members.shift()?.('stop')
+        members.push(member)
+        await until(async () => (await sizes(...members)).join() === '2,2', { what: 'two members remain' })
+      }
+    })
+  }
+
+  for (const [name, address] of [['public', '11.0.1.1'], ['private', '10.231.9.1']]) {
+    it(`refuse a public address of another network at a ${name} one, unless they have a secret`, async () => {
+      ip(a, 'address add 11.0.1.1/24 dev eth0', 'route add default dev eth0')
+      ip(b, 'address flush dev eth0', 'address add 11.0.2.1/24 dev eth0', 'route add default dev eth0')
+      const [server, outsider] = [run(a), run(b)]
+      await server('start', { listen: [`${address}:4001`], discovery: [] })
+      for (const call of ['start', 'write']) {
+        const { message } = await rejection(outsider(call, { seed: `${address}:4001` }))
+        expect(message).to.match(/HandshakeRefusedError: .*`secret`/)
+      }
+      await untilWarned(server, 'GROUPCACHE_HANDSHAKE_REFUSED')
+      await server('write')
+      const secret = 'the same on both hosts'
+      await server('start', { secret, listen: [`${address}:4002`], discovery: [] })
+      await outsider('start', { secret, seed: `${address}:4002` })
+      expect(await sizes(server, outsider)).to.deep.equal([2, 2])
+    })
+  }
+
+  it('do not start in a production pod without `discovery`, unless the membership is manual', async () => {
+    const pod = run(a, { ...PRODUCTION, KUBERNETES_SERVICE_HOST: b.address })
+    expect((await rejection(pod('start', {}))).message).to.match(/InvalidParametersError: .*dns\(.*discovery: \[\]/)
+    for (const options of [{ discovery: [] }, { membership: 'manual' }]) await pod('start', options)
+  })
+
+  it('name their variable instead if they are a command', () => {
+    const command = [process.execPath, fileURLToPath(new URL('cli/main.js', ENTRY)), 'store']
+    const env = { PATH: process.env.PATH, ...PRODUCTION, KUBERNETES_SERVICE_HOST: b.address }
+    const { status, stderr } = spawnSync('ip', ['netns', 'exec', a.namespace, ...command], { env, timeout: 30_000 })
+    expect([status, String(stderr).includes('GROUPCACHE_DISCOVERY=dns:')]).to.deep.equal([2, true])
+  })
+})

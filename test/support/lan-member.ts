@@ -1,0 +1,22 @@
+// A process with the options that a test names, and no others. Its argument is the URL of the package's entry.
+
+import { answerCalls } from './ipc-calls.js'
+import type * as Groupcache from '../../src/index.js'
+
+const { createGroupcache, bootstrap } = await import(process.argv[2] as string) as typeof Groupcache
+const warnings: string[] = []
+let cache: Groupcache.StandaloneGroupcache
+
+process.removeAllListeners('warning').on('disconnect', () => { process.exit() })
+  .on('warning', ({ code = '' }: Error & { code?: string }) => { warnings.push(code) })
+
+answerCalls({
+  async start ({ seed, ...options }: Groupcache.GroupcacheOptions & { seed?: string }) {
+    cache = await createGroupcache({ cluster: 'shop', ...options, ...seed !== undefined && { discovery: [bootstrap([seed])] } })
+    await cache.ready({ allowAlone: true })
+  },
+  stop: () => cache.stop(),
+  write: () => cache.removeByTag('rows'),
+  members: () => cache.members.length,
+  warnings: () => warnings
+})

@@ -1,0 +1,25 @@
+import { expect } from 'chai'
+import { Isolation } from '../../../src/discovery/isolation.js'
+import { parseAddress } from '../../../src/transport/addresses.js'
+import { FakeClock } from '../../support/fake-clock.js'
+import { warningsOf } from '../../support/warnings.js'
+
+describe('the warning of a member that stays alone', () => {
+  const causes: Array<[own: string, listed: string, refusal: Error | undefined, cause: string]> = [
+    ['10.0.0.1:4001', '[fdaa::2]:4001', undefined, 'set `listen` to [::]:4001'],
+    ['[fdaa::1]:4001', '10.0.0.2:4001', undefined, 'set `listen` to 0.0.0.0:4001'],
+    ['10.0.0.1:4001', '10.0.0.2:4001', undefined, 'no firewall'],
+    ['10.0.0.1:4001', '10.0.0.2:4001', new Error('another secret'), 'another secret']
+  ]
+  for (const [own, listed, refusal, cause] of causes) {
+    it(`names the likely cause: ${cause}`, async () => {
+      const clock = new FakeClock()
+      const isolation =
+        new Isolation({ clock, addresses: () => [parseAddress(own)], includesSelf: () => false, refusal: () => refusal })
+      isolation.onListed('a source', [parseAddress(listed)])
+      isolation.update(true)
+      expect(await warningsOf('GROUPCACHE_ISOLATED', () => clock.advance(30_000)))
+        .to.have.length(1).and.have.nested.property('0').that.includes(cause)
+    })
+  }
+})
