@@ -309,7 +309,8 @@ export interface GroupOptions<V> {
   maxValueBytes?: Size | undefined
   /**
    * How long a value stays fresh. A loader can override it for one value with `setTtl`. Each value expires up to 10 %
-   * earlier, which spreads the reloads. Values of one `loadMany` call with the same ttl expire together.
+   * earlier, which spreads the reloads; only a ttl that is passed to `set` or `touch` is exact. Values of one
+   * `loadMany` call with the same ttl expire together.
    *
    * - `Infinity`, `undefined` or no option: values never expire. They stay until a write or an eviction.
    * - `0`: values expire at once; it never means "no expiry". Each get loads again, but concurrent gets still share one

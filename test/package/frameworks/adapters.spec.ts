@@ -17,6 +17,7 @@ interface Member {
     delete (key: string): Promise<void>
     invalidateTags (tags: string[]): Promise<void>
   }
+  apolloCache: { set (key: string, value: string, options?: { ttl: number | null }): Promise<void> }
   /** The table of products, which all members share, and how often it was read. */
   db: { names: string[], reads: number }
   graphql (query: string, authorization?: string): Promise<unknown>
@@ -28,6 +29,7 @@ import { createSchema, createYoga } from 'graphql-yoga'
 import { db } from '../db.js'
 import { responseCache } from './graphql.js'
 export * from './adapter.js'
+export * from './apollo.js'
 export { db }
 
 const product = id => ({ id, name: db.names[id] })
@@ -64,7 +66,7 @@ describe('the guide to adapters', function () {
     const folder = join(path(), name)
     await mkdir(folder)
     for (const { code } of [...codeBlocks(readDocument('docs/adapters.md')), { code: `// member.js${MEMBER}` }]) {
-      const [, file = ''] = /^\/\/ (\w+\.js)/.exec(code) ?? []
+      const [, file = ''] = /^\/\/ ([\w-]+\.js)/.exec(code) ?? []
       // on a busy machine, the short times would turn hits into misses. guarantees/adapter.spec.ts tests them
       const patient = code.replace(/'\d+ms'/g, "'60s'")
       await writeFile(join(folder, file), patient.replace("cluster: 'shop'", `cluster: 'shop ${process.pid}'`))
@@ -93,6 +95,17 @@ describe('the guide to adapters', function () {
     await a.adapter.invalidateTags([])
     await a.adapter.invalidateTags(['t', 'other'])
     expect([await b.adapter.get('token'), await b.adapter.get('tagged')]).to.deep.equal([undefined, undefined])
+  })
+
+  it("takes Apollo's ttl in seconds, and null for no expiry", async () => {
+    const ttlOf = async (options?: { ttl: number | null }): Promise<number | undefined> => {
+      await a.apolloCache.set('query', '{}', options)
+      return (await b.cache.group('framework').getEntry('query')).ttl
+    }
+    expect(await ttlOf({ ttl: 300 })).to.be.within(240_000, 300_000)
+    expect(await ttlOf({ ttl: null })).to.equal(undefined)
+    expect(await ttlOf()).to.be.within(3_000_000, 3_600_000)
+    await a.adapter.delete('query')
   })
 
   it('shares GraphQL responses within a session, and removes those with an entity of a mutation', async () => {
