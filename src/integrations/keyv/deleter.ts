@@ -8,12 +8,20 @@ import type { InternalGroup } from '../internals.js'
 /** The most questions that are open at a time. Many more would leave no room for the gets to the same owners. */
 const MAX_QUESTIONS = MAX_BATCH_KEYS
 
+const yes = (): boolean => true
+
 export class Deleter {
   readonly #group: InternalGroup<unknown>
   #questions = 0
 
   constructor (group: InternalGroup<unknown>) {
     this.#group = group
+  }
+
+  /** Not async: cache-manager's `mdel` calls this for all its keys at once, so a call must wait cheaply. */
+  deleteOne (id: string): Promise<boolean> {
+    if (this.#questions >= MAX_QUESTIONS) return this.#group.remove(id).then(yes)
+    return this.delete([id]).then(([wasThere]) => wasThere === true)
   }
 
   /** @returns for each key, false if a get would have missed */

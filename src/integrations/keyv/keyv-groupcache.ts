@@ -157,20 +157,22 @@ export class KeyvGroupcache extends EventEmitter {
   }
 
   async get (key: string): Promise<unknown> {
-    return await this.#emittingErrors(async () => {
+    try {
       const id = this.#id(key)
-      const isLocal = this.#group.owner(id).self && this.#group.peek(id) !== undefined
+      // reading the stack costs more than a hit
       // eslint-disable-next-line @typescript-eslint/unbound-method -- it is looked for, not called
-      const isWrap = !isLocal && !this.#isForKeyv6 && isForWrap(this.get)
+      const isWrap = !this.#isForKeyv6 && this.#group.peek(id) === undefined && isForWrap(this.get)
       const { steps } = this.#group
       const ofOwnWrap = takeCounted(this, key)
       const counted = ofOwnWrap ?? (isWrap ? 'get' : undefined)
       const reading = counted === undefined || steps === undefined ? this.#group.get(id) : steps.get(id, counted)
-      if (ofOwnWrap !== undefined) return steps?.unlessStalled?.(id, reading) ?? reading
+      if (ofOwnWrap !== undefined) return await (steps?.unlessStalled?.(id, reading) ?? reading)
       const found = await reading ?? (isWrap ? await this.#claim(id) : undefined)
       if (isWrap && found === undefined) steps?.countMiss()
       return found
-    })
+    } catch (err) {
+      return this.#readFailed(err)
+    }
   }
 
   /** @returns undefined when this process is to make the value, or nobody has in time */
@@ -231,17 +233,13 @@ export class KeyvGroupcache extends EventEmitter {
   }
 
   /** Emits the error of a failed read, because Keyv 5 does not report it. */
-  async #emittingErrors<T> (read: () => Promise<T>): Promise<T> {
-    try {
-      return await read()
-    } catch (err) {
-      if (!this.#isForKeyv6 && this.listenerCount('error') > 0) this.emit('error', err)
-      throw err
-    }
+  readonly #readFailed = (err: unknown): never => {
+    if (!this.#isForKeyv6 && this.listenerCount('error') > 0) this.emit('error', err)
+    throw err
   }
 
   async getMany (keys: string[]): Promise<unknown[]> {
-    return await this.#emittingErrors(() => this.#group.getMany(keys.map(key => this.#id(key))))
+    return this.#group.getMany(keys.map(key => this.#id(key))).catch(this.#readFailed)
   }
 
   /** @param expiry - from Keyv 5 the ttl in milliseconds, from Keyv 6 the expiry time; absent = it never expires */
@@ -255,9 +253,9 @@ export class KeyvGroupcache extends EventEmitter {
     const options = this.#optionsOf(key, expiry)
     this.#noteMade(id, held)
     // a claim drops the value if the key was removed meanwhile: the value may have been made from old data
-    if (held !== undefined && held.isMade !== false) await held.claim.set(value, options)
-    else await this.#group.set(id, value, options)
-    return true
+    const isClaimed = held !== undefined && held.isMade !== false
+    // not awaited, which would keep this call in memory meanwhile
+    return (isClaimed ? held.claim.set(value, options) : this.#group.set(id, value, options)).then(() => true)
   }
 
   #optionsOf (key: string, expiry: number | undefined): SetOptions {
@@ -298,9 +296,8 @@ export class KeyvGroupcache extends EventEmitter {
    * @returns false if there was no value, or a get would have missed because of `hedge`. Otherwise the result is true,
    * also if the key's owner does not answer in time
    */
-  async delete (key: string): Promise<boolean> {
-    const [wasThere] = await this.#deleter.delete([this.#id(key)])
-    return wasThere === true
+  delete (key: string): Promise<boolean> {
+    return this.#deleter.deleteOne(this.#id(key))
   }
 
   /**
@@ -312,8 +309,8 @@ export class KeyvGroupcache extends EventEmitter {
     return this.#isForKeyv6 ? wereThere : wereThere.includes(true)
   }
 
-  async has (key: string): Promise<boolean> {
-    return await this.#emittingErrors(() => this.#group.has(this.#id(key)))
+  has (key: string): Promise<boolean> {
+    return this.#group.has(this.#id(key)).catch(this.#readFailed)
   }
 
   async hasMany (keys: string[]): Promise<boolean[]> {
