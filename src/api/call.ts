@@ -9,6 +9,7 @@
 import { AbortError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { Batch, type GetReport, type WaitOptions } from '../group/gets/batch.js'
+import { currentLoad } from '../group/loads/cycle-detector.js'
 import { isForAnother } from '../group/turns/read-once.js'
 import { MISS } from '../store/group-store.js'
 import { MakerCaller } from '../util/caller.js'
@@ -36,6 +37,10 @@ export interface PendingCall<V> {
 
 export function finishCall<V> (group: CacheGroup<V>, call: PendingCall<V>): Promise<V> {
   const { maker } = call
+  // a get is refused at once, and keeps nothing of this call until its caller hears of that
+  if (call.cached === MISS && group.budget.refusal(currentLoad() !== undefined) !== undefined) {
+    return new Batch(group.reader, [call.key], 'value').run(undefined, call.begunAt) as Promise<V>
+  }
   const caller = new MakerCaller()
   return maker instanceof Promise
     ? maker.then(maker => new RunningCall(group, call, maker, caller).finish())

@@ -43,7 +43,11 @@ export async function getEntry<V> (
 }
 
 /** See {@link Group.has}. */
-export async function has<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
+export function has<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
+  return group.backlogs.questions.ask(() => isPresent(group, key, get))
+}
+
+async function isPresent<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
   key = storedKey(key, group)
   group.checkOpen()
   const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined

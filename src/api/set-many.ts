@@ -41,6 +41,7 @@ export async function setMany<V> (
     tags: optionsOf === undefined ? shared.tags : key => limitedTags(name, tagsOption('tags', optionsFor(key).tags)),
     keys: new Set(all.keys()),
     calledAt: clock.now(),
+    encodedBytes: 0,
     set: key => set(key, entryOf(key)[1], optionsFor(key), bulk).catch((err: unknown) => failures.set(key, err)),
     setEarly: AsyncResource.bind((key: string) => bulk.set(key)),
     giveWay: () => round.giveWay(clock.now())

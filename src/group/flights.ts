@@ -5,6 +5,7 @@
 // not kept. For the removal of a tag, see tag-log.ts.
 
 import { AbortError } from '@libp2p/interface'
+import { COST, type CallBudget } from '../base/call-budget.js'
 import { coveredTags, isExpiry, type Removal } from '../base/removal.js'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
 import { TagLog } from './tags/tag-log.js'
@@ -139,7 +140,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
   join (callback: Waiter, caller?: Abortable, index = 0): Wait {
     const wait = this.list(callback, index)
     this.waiters++
-    this.table.waiting++
+    this.table.countWaiters(1)
     caller?.whenAborted(reason => { this.leave(reason, wait) })
     return wait
   }
@@ -160,7 +161,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
   leave (reason?: Error, wait?: Wait): void {
     if (this.isOver) return
     if (wait !== undefined) this.unlist(wait)
-    this.table.waiting--
+    this.table.countWaiters(-1)
     if (--this.waiters === 0) this.abandon(reason)
   }
 
@@ -185,7 +186,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
   settle (result: FlightResult | undefined, err?: unknown): void {
     if (this.isOver) return
     this.isOver = this.isDetached = true
-    this.table.waiting -= this.waiters
+    this.table.countWaiters(-this.waiters)
     this.table.delete(this)
     this.onOver()
     if (this.first !== undefined) notify(this.first, result, err)
@@ -220,6 +221,7 @@ const RENEW_AFTER = 64
 const TRIM_AFTER = 1_024
 
 interface FlightRules {
+  readonly budget: Pick<CallBudget, 'bytes'>
   /** The raised bars that may concern the value of a key. Their removals count as arriving right after its start. */
   barsOver (key: string, table: object, kind: string): readonly Bar[]
   /** While this is true, flights start detached, and nobody joins the earlier ones. */
@@ -284,12 +286,19 @@ export class Flights<F extends Flight = Flight> {
     return flights
   }
 
+  /** Called by a flight whose waiters have changed. */
+  countWaiters (more: number): void {
+    this.waiting += more
+    this.rules.budget.bytes += more * COST.waiter
+  }
+
   /** Called by a new flight. */
   add (flight: Flight): void {
     flight.older = this.byKey.get(flight.key)
     if (flight.older !== undefined) flight.older.newer = flight
     this.byKey.set(flight.key, flight)
     this.size++
+    this.rules.budget.bytes += COST.flight + flight.key.length
   }
 
   /** Called by a flight that is over. */
@@ -297,6 +306,7 @@ export class Flights<F extends Flight = Flight> {
     const { key, older, newer } = flight
     flight.older = flight.newer = undefined
     this.size--
+    this.rules.budget.bytes -= COST.flight + key.length
     if (older !== undefined) older.newer = newer
     if (newer !== undefined) newer.older = older
     else if (older !== undefined) this.byKey.set(key, older)

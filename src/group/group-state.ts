@@ -1,6 +1,8 @@
 // What all parts of a group's read path share: its settings, its store, its two tables of flights and its counters.
 
 import { NotStartedError, type Logger } from '@libp2p/interface'
+import { Backlog } from '../base/backlog.js'
+import { CallBudget } from '../base/call-budget.js'
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.js'
 import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
@@ -79,6 +81,9 @@ export class GroupState<V> {
   readonly previousReaders: PreviousReaders
   readonly reads: Reads
   readonly round: Round
+  readonly budget: CallBudget
+  /** For bursts of gets, and of questions about a key. A question may need a get, so they share no backlog. */
+  readonly backlogs: Record<'gets' | 'questions', Backlog>
   /** See {@link GroupStats}. */
   readonly counts = {
     gets: 0,
@@ -117,6 +122,8 @@ export class GroupState<V> {
     this.previousReaders = new PreviousReaders(settings, () => { host.onTerms?.() })
     this.reads = new Reads(name)
     this.round = new Round(host.clock)
+    this.budget = CallBudget.of(host.clock)
+    this.backlogs = { gets: new Backlog(this.budget), questions: new Backlog(this.budget) }
     this.memory = new GroupStore({
       ...settings,
       clock: host.clock,

@@ -1,6 +1,7 @@
 // Finds how much memory this process may use, from which the default `maxBytes` follows.
 
 import { getHeapStatistics } from 'node:v8'
+import { resourceLimits } from 'node:worker_threads'
 import { containerMemory, machineMemory } from './system-facts.js'
 import { readSystemFile } from './system-file.js'
 
@@ -34,6 +35,16 @@ export function availableMemory ({
   heap = getHeapStatistics().heap_size_limit
 } = {}): number {
   return Math.min(machine, ...[container, heap / ON_HEAP].filter(limit => limit > 0))
+}
+
+/**
+ * Bytes of V8's heap for objects that live long. V8 reports only the sum with the young generation, which is most of a
+ * small heap on newer versions of Node.js.
+ */
+export function oldSpaceLimit (flags = `${process.env.NODE_OPTIONS} ${process.execArgv.join(' ')}`): number {
+  const given = Number([...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1])
+  const mebibytes = given || (resourceLimits.maxOldGenerationSizeMb ?? Infinity)
+  return Math.min(getHeapStatistics().heap_size_limit, mebibytes * 1024 * 1024)
 }
 
 /**

@@ -3,12 +3,13 @@
 // batch is slow instead of being refused.
 
 import { TimeoutError } from '@libp2p/interface'
+import { COST } from '../../base/call-budget.js'
 import { OverloadedError, OwnerUnreachableError, isLoadFailure } from '../../base/errors.js'
 import { checkKey } from '../../base/validation.js'
 import { MISS } from '../../store/group-store.js'
 import { abortReason, onAbortOf } from '../../util/abort-signal.js'
 import { inNextRound, rightAfter, type Timer } from '../../util/clock.js'
-import { MAX_BATCH_KEYS, MAX_WAITING_GETS } from '../../util/constants.js'
+import { MAX_BATCH_KEYS, MAX_LOAD_WAIT, MAX_WAITING_GETS } from '../../util/constants.js'
 import { currentLoad } from '../loads/cycle-detector.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
 import { NOTHING, wasCached, type FlightResult, type Wait, type Waiter } from '../flights.js'
@@ -99,6 +100,9 @@ export class Batch<V> {
   private started = 0
   /** See {@link Candidate.deadline}. */
   private deadline = Infinity
+  /** What the batch counts in the budget of calls, and its place in the backlog if it has come in a burst. */
+  private cost = 0
+  private queued: (() => void) | undefined = undefined
   private timer: Timer | undefined = undefined
   private stopListening: (() => void) | undefined = undefined
   private resolve!: (result: unknown) => void
@@ -147,10 +151,42 @@ export class Batch<V> {
     this.begunAt = now
     if (options?.timeout !== undefined) this.deadline = now + options.timeout
     else if (options?.signal !== undefined) this.deadline = now
-    this.begin(this.maker === undefined ? now : this.group.clock.now())
+    const { budget, backlogs, clock } = this.group
+    const refusal = this.yields === 'value' ? budget.refusal(this.load !== undefined) : undefined
+    if (refusal !== undefined) this.refuse(refusal)
+    else if (this.isOfBurst()) backlogs.gets.add(this.queued = this.beginQueued.bind(this))
+    else this.begin(this.maker === undefined ? now : clock.now())
     if (this.isOver) return promise
+    this.cost = (this.maker === undefined ? COST.get : COST.make) + (options === undefined ? 0 : COST.limits)
+    if (this.yields === 'value') this.cost += (this.keys[0] as string).length
+    budget.bytes += this.cost
     if (options !== undefined) this.limitWait(options, asked)
     return promise
+  }
+
+  /** A get that can share a flight costs no more if it begins. Nor does a loader's wait: others may wait for its load. */
+  private isOfBurst (): boolean {
+    const { budget, gets } = this.group
+    return this.yields === 'value' && this.load === undefined && budget.isBurst() &&
+      gets.all(this.keys as string[]).length === 0
+  }
+
+  private beginQueued (): void {
+    const now = this.group.clock.now()
+    try {
+      this.group.checkOpen()
+      if (now > this.begunAt + MAX_LOAD_WAIT) throw new OverloadedError(`a get did not begin within ${MAX_LOAD_WAIT} ms`)
+    } catch (err) {
+      this.refuse(err)
+      return
+    }
+    this.begin(now)
+  }
+
+  /** Fails the only key before it has begun. */
+  private refuse (err: unknown): void {
+    this.group.times.failedGets++
+    this.fail(0, err)
   }
 
   private limitWait ({ signal, timeout }: WaitOptions, asked: number): void {
@@ -211,6 +247,8 @@ export class Batch<V> {
         if (gets.waiting >= MAX_WAITING_GETS) {
           throw new OverloadedError(`group ${group.name}: ${gets.waiting} gets wait`)
         }
+        const refusal = this.yields === 'value' ? undefined : group.budget.refusal(true)
+        if (refusal !== undefined) throw refusal
         if (isNested) cycles.check(load, key)
       } catch (err) {
         this.settle(index, undefined, err)
@@ -385,9 +423,13 @@ export class Batch<V> {
 
   /** @returns {@link Clock.now} */
   private end (): number {
-    const { clock, host } = this.group
+    const { clock, host, budget, backlogs } = this.group
     const now = clock.now()
     this.isOver = true
+    budget.bytes -= this.cost
+    if (this.queued !== undefined) backlogs.gets.end(this.queued)
+    this.cost = 0
+    this.queued = undefined
     this.stopListening?.()
     if (this.timer !== undefined) clock.clearTimeout(this.timer)
     if (this.started > 0) host.usage.waits.add(now - this.begunAt, this.started)

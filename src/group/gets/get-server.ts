@@ -80,6 +80,11 @@ export class GetServer<V> {
   ): void {
     const group = this.group
     const key = request.keys[index] as string
+    const refusal = group.budget.refusal(true)
+    if (refusal !== undefined) {
+      request.fail(index, refusal)
+      return
+    }
     const done: OnResult = (result, err) => {
       if (result === undefined) request.fail(index, err)
       else if (result === NOTHING) request.answer(index, undefined)

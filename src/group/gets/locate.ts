@@ -26,7 +26,11 @@ export function locationOf<V> ({ memory, peers }: GroupState<V>, key: string, no
 }
 
 /** See {@link Group.locate}. @param timeout - milliseconds that a member has to answer */
-export async function locate<V> (group: GroupState<V>, key: string, timeout = 1_000): Promise<Located> {
+export function locate<V> (group: GroupState<V>, key: string, timeout = 1_000): Promise<Located> {
+  return group.backlogs.questions.ask(() => askAll(group, key, timeout))
+}
+
+async function askAll<V> (group: GroupState<V>, key: string, timeout: number): Promise<Located> {
   const { name, peers, ring, clock } = group
   const [owner = peers.self, successor] = ring.owners(key, 2)
   const replicaAt: Member[] = []

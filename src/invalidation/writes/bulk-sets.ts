@@ -4,8 +4,9 @@
 import { indexOf, wideSubjectsOf } from './subjects.js'
 import type { KeyRemoval, Removal } from '../../base/removal.js'
 
-/** One `setMany` runs this many sets at a time. */
-export const MAX_SETS = 1_000
+/** One `setMany` begins no further set while this many are in progress, or their values have this many bytes. */
+const MAX_SETS = 1_000
+const MAX_BYTES = 16 * 1024 * 1024
 
 export interface Bulk {
   readonly group: string
@@ -14,6 +15,8 @@ export interface Bulk {
   /** The keys whose sets have not begun. */
   readonly keys: Set<string>
   readonly calledAt: number
+  /** The length of the values that it has encoded so far. The writer keeps it up to date. */
+  encodedBytes: number
   /** Encodes and sets the value of a key. Never rejects. */
   readonly set: (key: string) => Promise<unknown>
   /**
@@ -33,22 +36,32 @@ export class BulkSets {
     return this.#open.size === 0
   }
 
-  /** Begins the first {@link MAX_SETS} sets in this tick, and resolves when all have ended. */
+  /** Begins as many sets in this tick as the limits allow, and resolves when all have ended. */
   async run (bulk: Bulk): Promise<void> {
     const { keys, set, giveWay } = bulk
     const hurried: Array<Promise<unknown>> = []
-    const left = keys.values()
-    const setSome = async (): Promise<void> => {
-      for (const key of left) {
-        keys.delete(key)
-        await set(key)
-        const nextRound = giveWay()
-        if (nextRound !== undefined) await nextRound
+    const running = { sets: 0, bytes: 0, onEnd: () => {} }
+    const untilOneEnds = (): Promise<void> => new Promise(resolve => { running.onEnd = resolve })
+    this.#open.set(bulk, hurried)
+    for (const key of keys) {
+      keys.delete(key)
+      const before = bulk.encodedBytes
+      const setting = set(key)
+      const bytes = bulk.encodedBytes - before
+      running.sets++
+      running.bytes += bytes
+      void setting.then(() => {
+        running.sets--
+        running.bytes -= bytes
+        running.onEnd()
+      })
+      while (keys.size > 0 && (running.sets >= MAX_SETS || running.bytes >= MAX_BYTES)) {
+        await untilOneEnds()
+        await giveWay()
       }
     }
-    if (keys.size > MAX_SETS) this.#open.set(bulk, hurried)
-    await Promise.all(Array.from({ length: Math.min(MAX_SETS, keys.size) }, setSome))
     this.#open.delete(bulk)
+    while (running.sets > 0) await untilOneEnds()
     await Promise.all(hurried)
   }
 

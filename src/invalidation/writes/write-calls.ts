@@ -2,6 +2,7 @@
 // aborts, when `maxWriteWait` has passed, or when the node stops.
 
 import { NotStartedError } from '@libp2p/interface'
+import { COST, CallBudget } from '../../base/call-budget.js'
 import { InvalidationIncompleteError, messageOf, notStarted } from '../../base/errors.js'
 import { abortReason, onAbortOf } from '../../util/abort-signal.js'
 import { inNextRound, type Timer } from '../../util/clock.js'
@@ -37,6 +38,8 @@ interface WriteCallOptions {
   readonly maxWait?: number
   /** For a set: when it was called, or the `setMany` that it is part of. */
   readonly setAt?: number
+  /** What the call counts in the {@link CallBudget}. @default that of a request */
+  readonly cost?: number
 }
 
 export function isAwaited (callers: readonly Caller[], now: number): boolean {
@@ -48,6 +51,7 @@ export class WriteCalls {
   rejected = 0
   /** How many calls have resolved after `maxWriteWait`, before their writes were complete. */
   overdue = 0
+  readonly budget: CallBudget
   readonly #ports: Ports
   readonly #early: EarlyWrites
   /** The writes in progress, each with the function that ends its call. */
@@ -58,12 +62,17 @@ export class WriteCalls {
 
   constructor (ports: Ports, early: EarlyWrites) {
     this.#ports = ports
+    this.budget = CallBudget.of(ports.clock)
     this.#early = early
   }
 
   /** The writes in progress, whether or not a caller still waits for them. */
   get pending (): Array<Promise<void>> {
     return [...this.#pending.keys()]
+  }
+
+  get size (): number {
+    return this.#pending.size
   }
 
   get isIdle (): boolean {
@@ -93,7 +102,10 @@ export class WriteCalls {
     const wasInReach = this.#reachesOwner()
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     let onFailure: ((err: Error) => void) | undefined = reject
+    let { cost = COST.request } = options
     const end = (err?: Error): void => {
+      this.budget.bytes -= cost
+      cost = 0
       stopListening()
       stopTimer?.()
       if (err === undefined) resolve()
@@ -135,6 +147,7 @@ export class WriteCalls {
       this.#pending.delete(ended)
     })
     this.#pending.set(ended, end)
+    this.budget.bytes += cost
     if (signal?.aborted === true) end(abortReason(signal))
     return promise
   }

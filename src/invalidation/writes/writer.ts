@@ -1,16 +1,24 @@
 // Takes the removals and sets of this node's callers, merges the removals of one tick, and tells gets of the writes
 // that are in progress. write-order.ts carries the writes out.
 
+import { COST } from '../../base/call-budget.js'
 import { idOf, namesOf, removalOf, type KeyRemoval, type NewValue, type Removal } from '../../base/removal.js'
 import { rightAfter, within } from '../../util/clock.js'
 import { MAX_BATCH_KEYS } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
-import { BulkSets, MAX_SETS, type Bulk } from './bulk-sets.js'
+import { BulkSets, type Bulk } from './bulk-sets.js'
+import { QueuedSets } from './queued-sets.js'
 import type { Applier } from '../applier.js'
 import type { Ports } from '../ports.js'
 import type { EarlierRemovals, OwnRemovals } from './own-removals.js'
 import type { Caller, WriteCalls } from './write-calls.js'
 import type { WriteOrder } from './write-order.js'
+
+/**
+ * While this many writes are in progress, removals are merged over this many milliseconds instead of one tick. They are
+ * never refused, so they have to stay cheap.
+ */
+const BUSY = { writes: 2_048, ms: 10 }
 
 /** Removals of one tick that travel as one. */
 interface MergedRemovals {
@@ -33,6 +41,7 @@ export class ClusterWriter {
   readonly #parts: ClusterWriterParts
   readonly #order: WriteOrder
   readonly #bulks = new BulkSets()
+  readonly #queued: QueuedSets
   /** The removals that start at the end of this tick. Undefined until the first removal of a tick. */
   #merged: Map<string, MergedRemovals> | undefined
 
@@ -40,6 +49,7 @@ export class ClusterWriter {
     this.#ports = ports
     this.#parts = parts
     this.#order = parts.order
+    this.#queued = new QueuedSets(parts.calls)
   }
 
   /**
@@ -50,9 +60,9 @@ export class ClusterWriter {
    * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
    */
   remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {
-    if (this.#bulks.isEmpty) return this.#remove(removals, signal)
-    const ofBulks = this.#bulks.overtake(removals, removal => this.#remove([removal]))
-    return Promise.all([...ofBulks, this.#remove(removals, signal)]).then(() => {})
+    if (this.#bulks.isEmpty && this.#queued.isEmpty) return this.#remove(removals, signal)
+    const ofSets = [this.#bulks, this.#queued].flatMap(sets => sets.overtake(removals, each => this.#remove([each])))
+    return Promise.all([...ofSets, this.#remove(removals, signal)]).then(() => {})
   }
 
   #remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {
@@ -63,8 +73,11 @@ export class ClusterWriter {
     for (const removal of removals.slice(0, MAX_BATCH_KEYS)) applier.invalidate(removal)
     if (this.#merged === undefined) {
       this.#merged = new Map()
-      rightAfter(this.flush)
-      return calls.run(first.group, caller => this.#order.remove(removals, [caller]), { signal })
+      if (calls.size < BUSY.writes) {
+        rightAfter(this.flush)
+        return calls.run(first.group, caller => this.#order.remove(removals, [caller]), { signal })
+      }
+      this.#ports.clock.setTimeout(this.flush, BUSY.ms)
     }
     // removals that may have to wait for a set, or for a silent owner, do not hold the others up
     const kind = first.kind === 'keys' ? [first.isExpiry, this.#ownersOf(first), first.group] : []
@@ -75,7 +88,7 @@ export class ClusterWriter {
       merged.callers.push(caller)
       return merged.done.promise
     }
-    if (signal !== undefined) return calls.run(first.group, join, { signal })
+    if (signal !== undefined) return calls.run(first.group, join, { signal, cost: COST.queued })
     return (merged.sharedCall ??= calls.run(first.group, join))
   }
 
@@ -84,6 +97,7 @@ export class ClusterWriter {
    *
    * @param wait - 'owner' = wait only for the owner, not for the other members
    * @param bulk - the `setMany` that the set is part of
+   * @throws OverloadedError, after the old value has been removed
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
   set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, bulk?: Bulk): Promise<void> {
@@ -91,17 +105,25 @@ export class ClusterWriter {
     const { group, key } = newValue
     // only the copies: a value that this member owns stays until it is replaced
     applier.invalidateCopies(removalOf(newValue))
-    this.flush()
     this.#bulks.hurry(group, key, bulk)
+    const refusal = calls.budget.refusal(true)
+    if (refusal !== undefined) return rejectAfter(this.remove([removalOf(newValue)], signal), refusal)
+    if (!this.#queued.isEmpty) this.#queued.hurry(group, key)
+    if (bulk !== undefined) bulk.encodedBytes += newValue.bytes.length
     const setAt = bulk?.calledAt ?? this.#ports.clock.now()
-    return calls.run(group, caller => this.#order.set(newValue, wait, caller), { signal, setAt })
+    const begin = (): Promise<void> => {
+      this.flush()
+      const cost = COST.request + newValue.bytes.length
+      return calls.run(group, caller => this.#order.set(newValue, wait, caller), { signal, setAt, cost })
+    }
+    return signal?.aborted !== true && calls.budget.isBurst() ? this.#queued.add(newValue, signal, begin) : begin()
   }
 
   /** Resolves when the calls of all its sets are over. `maxWriteWait` applies to each of them. */
   setMany (bulk: Bulk): Promise<void> {
-    const run = (): Promise<void> => this.#bulks.run(bulk)
+    const done = this.#bulks.run(bulk)
     // a stop waits for the sets that have not begun, too
-    return bulk.keys.size > MAX_SETS ? this.#parts.calls.run(bulk.group, run, { maxWait: Infinity }) : run()
+    return bulk.keys.size > 0 ? this.#parts.calls.run(bulk.group, () => done, { maxWait: Infinity }) : done
   }
 
   get hasSets (): boolean {
@@ -113,9 +135,10 @@ export class ClusterWriter {
    * 'overtaken' = there is one, but another member has written the value since.
    */
   unstoredValue (group: string, key: string): NewValue | 'overtaken' | undefined {
-    if (!this.#order.hasSets && this.#bulks.isEmpty) return undefined
+    if (!this.#order.hasSets && this.#bulks.isEmpty && this.#queued.isEmpty) return undefined
     this.flush()
     if (!this.#bulks.isEmpty) this.#bulks.hurry(group, key)
+    this.#queued.hurry(group, key)
     const set = this.#order.unstoredSet(group, key)
     return set?.isOvertaken === true ? 'overtaken' : set?.newValue
   }
@@ -151,6 +174,11 @@ export class ClusterWriter {
     const owners = keys.map(key => ring.owner(key))
     return (owners.length > 1 ? [...new Set(owners)].sort() : owners).join()
   }
+}
+
+async function rejectAfter (work: Promise<void>, err: Error): Promise<never> {
+  await work
+  throw err
 }
 
 /** Leaves out duplicates, and merges the removals of keys into one. */

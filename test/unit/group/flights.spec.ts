@@ -11,7 +11,9 @@ describe('the single-flight table', () => {
   const start = (key: string, kind = 'plain'): Flight => new Flight(flights, key, kind)
   beforeEach(() => {
     mayJoinDiverted = true
-    flights = new Flights({ barsOver: () => [], isBypassed: false, mayJoinDiverted: () => mayJoinDiverted })
+    flights = new Flights({
+      budget: { bytes: 0 }, barsOver: () => [], isBypassed: false, mayJoinDiverted: () => mayJoinDiverted
+    })
   })
 
   it('gives all waiters the same outcome in the same tick, and then deletes the flight', () => {
@@ -80,7 +82,9 @@ describe('the single-flight table', () => {
 
   it('withholds a result that a bar covers from all who came after its flight began', () => {
     const bar = { effectOn: () => 'removed' as const }
-    flights = new Flights({ barsOver: () => [bar], isBypassed: false, mayJoinDiverted: () => true })
+    flights = new Flights({
+      budget: { bytes: 0 }, barsOver: () => [bar], isBypassed: false, mayJoinDiverted: () => true
+    })
     const before = flights.serial
     const flight = start('k')
     expect([flights.joinable('k', 'plain'), flight.mayKeep([])]).to.deep.equal([flight, false])

@@ -60,7 +60,9 @@ const INDEXES: Record<string, Index> = {
   },
   flights: {
     covers (announced, value) {
-      const flights = new Flights({ barsOver: () => [], isBypassed: false, mayJoinDiverted: () => true })
+      const flights = new Flights({
+        budget: { bytes: 0 }, barsOver: () => [], isBypassed: false, mayJoinDiverted: () => true
+      })
       const flight = new Flight(flights, value.key, 'plain')
       for (const removal of ofGroup(announced, value)) flights.detach(removal)
       return !flight.mayKeep(value.tags)

@@ -1,0 +1,83 @@
+// Paces a burst of single calls, as if they were one bulk call. A call that has not begun takes a fraction of the memory
+// of one that has, and fills no queue of a loader or a member. Other calls do not wait for a backlog, so a lasting
+// overload still reaches those queues, which refuse it.
+
+import { inNextRound } from '../util/clock.js'
+import { COST, type CallBudget } from './call-budget.js'
+
+/** The calls of one backlog that run at a time: twice the default of `maxConcurrentLoads`, which keeps its slots busy. */
+const MAX_RUNNING = 2_048
+/** The same for all backlogs together. Each may still run MIN_RUNNING, so that a hanging group blocks no other. */
+const MAX_RELEASED = 2 * MAX_RUNNING
+const MIN_RUNNING = 128
+
+export class Backlog {
+  readonly #budget: CallBudget
+  readonly #waiting = new Set<() => void>()
+  /** Is kept, because a new iterator would have to skip all deleted entries. */
+  #oldest: Iterator<() => void> | undefined
+  #running = 0
+  #isDue = false
+
+  constructor (budget: CallBudget) {
+    this.#budget = budget
+  }
+
+  /** Calls `begin` in a later round of the event loop. It must not throw, and must be followed by {@link end}. */
+  add (begin: () => void): void {
+    this.#waiting.add(begin)
+    this.#releaseSoon()
+  }
+
+  has (begin: () => void): boolean {
+    return this.#waiting.has(begin)
+  }
+
+  /** Call this once when a call has ended, or no longer needs to begin here. */
+  end (begin: () => void): void {
+    if (!this.#waiting.delete(begin)) {
+      this.#running--
+      this.#budget.released--
+    }
+    if (this.#waiting.size === 0) this.#oldest = undefined
+    else this.#releaseSoon()
+  }
+
+  /** Runs a question to other members: at once, unless it is part of a burst. @throws OverloadedError */
+  async ask<T> (question: () => Promise<T>): Promise<T> {
+    const budget = this.#budget
+    const refusal = budget.refusal()
+    if (refusal !== undefined) throw refusal
+    const turn = budget.isBurst() ? Promise.withResolvers<void>() : undefined
+    if (turn !== undefined) {
+      budget.bytes += COST.queued
+      this.add(turn.resolve)
+      await turn.promise
+      budget.bytes -= COST.queued
+    }
+    budget.bytes += COST.request
+    try {
+      return await question()
+    } finally {
+      budget.bytes -= COST.request
+      if (turn !== undefined) this.end(turn.resolve)
+    }
+  }
+
+  #releaseSoon (): void {
+    if (!this.#isDue) inNextRound(this.#budget.clock, this.#release)
+    this.#isDue = true
+  }
+
+  readonly #release = (): void => {
+    const budget = this.#budget
+    this.#isDue = false
+    while (this.#waiting.size > 0 && this.#running < (budget.released < MAX_RELEASED ? MAX_RUNNING : MIN_RUNNING)) {
+      const begin = (this.#oldest ??= this.#waiting.values()).next().value as () => void
+      this.#waiting.delete(begin)
+      this.#running++
+      budget.released++
+      begin()
+    }
+  }
+}

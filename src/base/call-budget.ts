@@ -1,0 +1,74 @@
+// Limits the memory of the calls that are in progress or wait. They live in the application's heap, so without a limit
+// a burst or a hanging database would end the process.
+
+import { oldSpaceLimit } from '../util/available-memory.js'
+import { inNextRound, type Clock } from '../util/clock.js'
+import { getOrInsert } from '../util/limits.js'
+import { OverloadedError } from './errors.js'
+
+/** Bytes of heap that each kind of work takes until it ends, as measured on Node.js 20. */
+export const COST = {
+  /** A call that waits for values, without its flights. */
+  get: 800,
+  /** The same with a function of its caller, as a memoized call has. */
+  make: 2_000,
+  /** Its timer and its listener, if it has options. */
+  limits: 500,
+  flight: 1_400,
+  waiter: 100,
+  /** A removal, a set or a question that is on its way to other members. */
+  request: 7_000,
+  /** A set or a question in a backlog, or a removal that has joined another. */
+  queued: 1_400,
+  /** Each tag of a set in a backlog, or of a call of `cache.write`. */
+  tag: 300,
+  /** A call of `cache.write`, without what its function takes. */
+  scope: 2_000
+} as const
+
+/** The rest of the heap is for the application, the cached values, and garbage. */
+const HEAP_SHARE = 2 / 3
+/** New calls may fill only this share of the budget, so that those in progress have room to finish. */
+const FOR_NEW_CALLS = 0.85
+/** A burst begins when the calls take this many bytes, and this many more come in one round of the event loop. */
+const BURST = { bytes: 8_000_000, calls: 1_024 }
+
+const budgets = new WeakMap<Clock, CallBudget>()
+
+export class CallBudget {
+  /** The owner of some work adds its {@link COST}, and subtracts it at the end. */
+  bytes = 0
+  limit = HEAP_SHARE * oldSpaceLimit()
+  /** The calls that have left any backlog, and have not ended. */
+  released = 0
+  readonly clock: Clock
+  #callsInRound = 0
+  #refusal: OverloadedError | undefined
+
+  private constructor (clock: Clock) {
+    this.clock = clock
+  }
+
+  /** The nodes of a process share their clock, and their heap. Simulated nodes share neither. */
+  static of (clock: Clock): CallBudget {
+    return getOrInsert(budgets, clock, () => new CallBudget(clock))
+  }
+
+  /**
+   * The error for more work, if there is no room for it. Refusals in a row share one, because errors take memory too.
+   * @param isStep - the work may be a step of a call that was accepted, such as a get of its loader
+   */
+  refusal (isStep = false): OverloadedError | undefined {
+    if (this.bytes < FOR_NEW_CALLS * this.limit) return (this.#refusal = undefined)
+    if (isStep && this.bytes < this.limit) return undefined
+    const problem = `the calls in progress take ${Math.round(this.bytes / 1e6)} MB, and the heap has no room for more`
+    return (this.#refusal ??= new OverloadedError(problem))
+  }
+
+  /** Counts a new call. @returns whether it is part of a burst, and so has to go through a backlog */
+  isBurst (): boolean {
+    if (this.bytes < BURST.bytes) return false
+    if (this.#callsInRound++ === 0) inNextRound(this.clock, () => { this.#callsInRound = 0 })
+    return this.#callsInRound > BURST.calls
+  }
+}
