@@ -2,6 +2,7 @@
 // nothing.
 
 import { expect } from 'chai'
+import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -84,6 +85,28 @@ describe('members of the last release and of today', function () {
     version++
     await members[0].node.removeByTag('row:7')
     expect(await Promise.all(KEYS.slice(0, 20).map(async id => old?.(id)))).to.deep.equal(Array(20).fill(2))
+  })
+
+  it('read each other\'s rows, and get plain data for instances, also for those from before', async () => {
+    class Seller { name = 'ada' }
+    const rowsOf = (seller: () => object): object[] =>
+      Array.from({ length: 20 }, (_, i) => ({ id: 60 + i, at: new Date(i), seller: seller() }))
+    const open = ({ node }: Member): Group<object[]> => node.group('rows', {
+      load: key => {
+        loads.push(key)
+        return rowsOf(() => new Seller())
+      }
+    })
+    const keys = KEYS.slice(0, 20)
+    const newer = open(await join('new', 'a'))
+    assert.deepEqual(await newer.getMany(keys), keys.map(() => rowsOf(() => new Seller())))
+    const older = open(await join('released', 'b'))
+    await until(() => [newer, older].every(group => new Set(keys.map(key => group.owner(key).name)).size === 2))
+    loads = []
+    for (const group of [older, newer]) {
+      assert.deepEqual(await group.getMany(keys), keys.map(() => rowsOf(() => ({ name: 'ada' }))))
+    }
+    expect(loads.toSorted()).to.deep.equal(keys.toSorted())
   })
 
   it('get, set and remove each other\'s values, by key and by tag', async () => {
