@@ -381,16 +381,16 @@ export interface GroupOptions<V> {
    */
   codec?: Codec<V> | ((inner: Codec<V>) => Codec<V>) | undefined
   /**
-   * Classes whose instances come back as instances, wherever they are in a value. Instances of other classes,
-   * subclasses included, become plain data. Each caller gets its own copy, unless `clone` is `false`.
+   * Classes whose instances come back as instances, wherever they are in a value. List those that have `toJSON`, and
+   * those in values that you `set`, including subclasses. Other instances keep their classes without this option.
    *
    * It needs the default codec, or a function that wraps it. Members share values only if they list classes of the same
    * names.
    *
    * @default none
-   * @see docs/values.md#class-instances
+   * @see docs/values.md#listing-classes
    * @example
-   * class Money { cents = 0 }
+   * class Money { cents = 0; toJSON () { return this.cents / 100 } }
    *
    * cache.group('balances', { load: () => new Money(), classes: [Money] })
    */
@@ -398,16 +398,15 @@ export interface GroupOptions<V> {
   /**
    * What a caller may change in a returned value.
    *
-   * - `'top'`: the outer object or array, of which each caller gets its own copy. Nested values are shared within the
-   *   process, and frozen.
-   * - `true`: everything. Each get decodes the value again, which takes as long as `JSON.parse`.
-   * - `false`: nothing.
+   * - `true`: everything, because each caller gets its own copy.
+   * - `'top'`: the outer object or array. Nested values are shared within the process, and frozen. With `classes`, this
+   *   is the same as `true`.
+   * - `false`: nothing. All callers share one frozen value, so a get takes the same time at any size.
    *
-   * @default `'top'` for lists of up to 10,000 values and objects of up to 100 properties, `false` for larger ones.
-   * With `classes`, `true`
-   * @see docs/values.md#what-a-caller-may-change
+   * @default `true`, or `false` with the codec `bytes()`
+   * @see docs/values.md#sharing-a-large-value
    * @example
-   * cache.group('users', { load, clone: true })
+   * cache.group('exchange rates', { load, clone: false })
    */
   clone?: boolean | 'top' | undefined
   /**
@@ -656,7 +655,7 @@ export interface Group<V, Absent = never> {
   readonly name: string
   /**
    * Returns the value of a key. It comes from this process's memory, or else from its owner's, or else is loaded once
-   * for the whole cluster. Its nested parts are frozen, because all callers share them; see {@link GroupOptions.clone}.
+   * for the whole cluster. Each caller gets a copy of its own, unless {@link GroupOptions.clone} says otherwise.
    *
    * @throws LoadError when the loader has failed
    * @throws CodecError or ValueTooLargeError when the value cannot be stored
