@@ -15,7 +15,8 @@ const LAYERS = [
 ]
 /** Folders whose rules are pure: nothing of libp2p but its error classes and types. */
 const PURE = ['invalidation/', 'membership/', 'ring/', 'store/', 'group/flights.ts']
-const PURE_IMPORTS = ['@libp2p/interface', 'msgpackr/pack', 'node:events', 'node:util', 'node:worker_threads']
+const PURE_IMPORTS =
+  ['@libp2p/interface', 'msgpackr/pack', 'node:buffer', 'node:events', 'node:util', 'node:worker_threads']
 
 /**
  * The parts that a reader of the core can skip. Code outside a part imports only its `index.ts`. Each folder in

@@ -5,8 +5,8 @@
 // whether it knows them all. group/gets/class-learner.ts acts if it does not.
 
 import { C1, Unpackr } from 'msgpackr/pack'
-import { createHash } from 'node:crypto'
 import { types } from 'node:util'
+import { hash32 } from '../../ring/hash-ring.js'
 import { nameOf, type ListedClass } from './classes.js'
 
 /** The first bytes of `[C1, 'classes', ids, value]`. */
@@ -123,8 +123,10 @@ function idOf (prototype: object): string {
   }
   if (sources[0] === '' || sources.some(source => EXTERNAL_STATE.test(source))) id = PLAIN
   else {
-    const digest = createHash('sha256').update(sources.join('\n')).digest('base64url').slice(0, 10)
-    id = `${encodeURIComponent(nameOf(prototype.constructor as ListedClass).toWellFormed())} ${digest}`
+    // a static member may hide the name
+    const Class = prototype.constructor as ListedClass
+    const name = typeof Class.name === 'string' ? encodeURIComponent(nameOf(Class).toWellFormed()) : ''
+    id = `${name} ${hash32(sources.join('\n')).toString(36)}`
   }
   ids.set(prototype, id)
   return id
