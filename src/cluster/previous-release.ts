@@ -2,12 +2,15 @@
 // file, and everything that reads the switch.
 
 import { VERSION, isAtLeast } from '../rpc/wire/versions.js'
+import { namesClasses } from '../store/codec/index.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { NodeContext } from './node-context.js'
 
 export class PreviousRelease {
   readonly #groups: NodeContext['groups']
   readonly #members = new Set<string>()
+  /** Those of them that have named their version. */
+  readonly #met = new Set<string>()
 
   constructor (groups: NodeContext['groups']) {
     this.#groups = groups
@@ -18,15 +21,36 @@ export class PreviousRelease {
     return this.#members.size > 0
   }
 
+  /** As {@link isPresent}, without members that are known only through others. They may be of any release. */
+  get isMet (): boolean {
+    return this.#met.size > 0
+  }
+
   /** Call this before a change of a member is reported. @param record - undefined = the member has gone */
   update (id: string, record?: MemberRecord): void {
     const wasPresent = this.isPresent
     if (record !== undefined && mayRunPreviousRelease(record)) this.#members.add(id)
     else this.#members.delete(id)
+    this.#updateMet(id, this.#members.has(id) && record?.protocol !== undefined)
     if (this.isPresent === wasPresent) return
     for (const { peers } of this.#groups.values()) {
       peers.hasPreviousRelease = this.isPresent
       for (const listener of peers.onPreviousRelease) listener()
+    }
+  }
+
+  /**
+   * Such a member cannot decode the instances of learned classes. A mere suspicion must not turn them into plain data,
+   * or a process that joins while a member is frozen would cache entities without their decorators.
+   */
+  #updateMet (id: string, isMet: boolean): void {
+    const wasMet = this.isMet
+    if (isMet) this.#met.add(id)
+    else this.#met.delete(id)
+    if (this.isMet === wasMet) return
+    for (const { peers, memory } of this.#groups.values()) {
+      peers.hasMetPreviousRelease = isMet
+      if (isMet) memory.discardIf(namesClasses)
     }
   }
 }

@@ -6,7 +6,6 @@ import { CallBudget } from '../base/call-budget.js'
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.js'
 import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
-import { namesClasses } from '../store/codec/index.js'
 import { GroupStore } from '../store/group-store.js'
 import { MAX_ASKED, UNSET_TTL } from '../util/constants.js'
 import { MOMENT } from '../util/time-windows.js'
@@ -135,8 +134,6 @@ export class GroupState<V> {
       onTooLarge: bytes => { this.times.wasTooLarge(bytes, host.clock.now()) },
       onDropped: (key, freshUntil) => { this.times.evicted.add(key, freshUntil, this.memory.size) }
     })
-    // a member of 0.7 cannot decode the instances of learned classes
-    peers.onPreviousRelease.push(() => { if (peers.hasPreviousRelease) this.memory.discardIf(namesClasses) })
   }
 
   barsOver (key: string, table: object, kind: string): readonly Bar[] {

@@ -154,7 +154,7 @@ export class LoadRun<V> {
     const { encoder, settings } = this.group
     const row = this.rows.get(key) as LoadedRow
     if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
-    const bytes = encoder.encode(key, row.value as V, !this.group.peers.hasPreviousRelease)
+    const bytes = encoder.encode(key, row.value as V, !this.group.peers.hasMetPreviousRelease)
     const tags = this.withInherited(row.tags ?? NO_TAGS)
     const isUncacheable = row.ttl === 0
     let ttl = row.ttl ?? settings.ttl

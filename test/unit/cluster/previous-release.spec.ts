@@ -18,6 +18,7 @@ describe('the switch for the previous release', () => {
       const release = new PreviousRelease(new Map())
       release.update('a', { ...OWNER, ...fields })
       expect(release.isPresent).to.equal(isPresent)
+      expect(release.isMet).to.equal(isPresent && 'protocol' in fields)
     })
   }
 
@@ -25,7 +26,8 @@ describe('the switch for the previous release', () => {
     const changes: boolean[] = []
     const record = (): void => { changes.push(peers.hasPreviousRelease) }
     const peers = { hasPreviousRelease: false, onPreviousRelease: [record] }
-    const release = new PreviousRelease(new Map([['g', { peers } as unknown as CacheGroup<unknown>]]))
+    const group = { peers, memory: { discardIf () {} } }
+    const release = new PreviousRelease(new Map([['g', group as unknown as CacheGroup<unknown>]]))
     for (const id of ['a', 'b']) release.update(id, { ...OWNER, id, protocol: OLDEST_VERSION })
     release.update('a')
     expect(changes).to.deep.equal([true])
