@@ -152,7 +152,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     this.#writes = new WriteScopes(removals => this.#remove(removals), monitor.log.warn)
     this.#registry = new GroupRegistry({ ...node, cluster, monitor, folder: this.#folder, writes: this.#writes })
     this.#readiness = new Readiness(cluster.core, this.#search)
-    this.#sources = this.#createSources(components, settings, cluster, init)
+    this.#sources = this.#createSources(init)
     this.#report(node.events, monitor)
   }
 
@@ -184,7 +184,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
     for (const event of ['member', 'ring', 'nameChecked'] as const) events.on(event, this.#readiness.recheck)
   }
 
-  #createSources (components: GroupcacheComponents, settings: Settings, cluster: Cluster, init: GroupcacheInit): Sources {
+  #createSources (init: GroupcacheInit): Sources {
+    const [components, settings, cluster] = [this.#components, this.#settings, this.#cluster]
     const { follow, onAllAnswered } = this.#search
     const deployments = new Deployments({
       cluster: this.cluster,

@@ -287,8 +287,9 @@ export class Admission {
     if (name === 'TimeoutError') return 'it did not answer in time'
     if (!isHungUp) return messageOf(err)
     // the other side's gate gives no reason
-    return 'it closed the connection right after the handshake. If this node has a public address in another network, ' +
-      `both need a \`secret\`; if it has an \`allow\` list, that must include this node, ${view.self}: ${messageOf(err)}`
+    return 'it closed the connection right after the handshake. If this node has a public address in another ' +
+      'network, both need a `secret`; if it has an `allow` list, that must include ' +
+      `this node, ${view.self}: ${messageOf(err)}`
   }
 }
 

@@ -71,7 +71,7 @@ export class Isolation {
       return `${silence}, and this member listens on none of their ports. ` +
         `Check that the members set \`listen\` or GROUPCACHE_LISTEN, such as 0.0.0.0:${portOf(first)}`
     }
-    return `${silence}. Check that the other members run, that they \`listen\` there, and that no firewall is in between`
+    return `${silence}. Check that the other members run and \`listen\` there, and that no firewall is in between`
   }
 }
 

@@ -30,7 +30,7 @@ const ANSWER_INTERVAL = 1_000
 const REPEATS = { loopback: [100, 300, 600, 1_000], network: [1_000] }
 /** Milliseconds for which a process without NODE_ENV waits for an answer from its own machine. */
 const LOCAL_ANSWER_TIME = 300
-/** Milliseconds after a new answer within which a process that was dialled is a member, and has announced any change. */
+/** Milliseconds after an answer within which its sender has become a member, and has announced any change. */
 const CHECK_DELAY = 2 * ANSWER_INTERVAL
 
 interface Origin { address?: string }

@@ -49,7 +49,8 @@ export async function handOver (core: RingCore, membership: Membership, limits: 
  * @returns undefined = there is nothing to wait for
  */
 export function finishSearch (
-  { coherence: { calls }, context: { search, clock }, view }: RingCore, scopes: { readonly pending: ReadonlySet<unknown> }
+  { coherence: { calls }, context: { search, clock }, view }: RingCore,
+  scopes: { readonly pending: ReadonlySet<unknown> }
 ): Promise<void> | undefined {
   const ending = view.isOpen && (!calls.isIdle || scopes.pending.size > 0) ? search?.ending : undefined
   return ending && within(clock, WRITES_TIMEOUT, ending, () => {})

@@ -137,7 +137,8 @@ describe('a write after the first search', () => {
     const { rows, script, source } = await setUp()
     source.resolve()
     await script.ready({ allowAlone: true })
-    await rejection(source.context().follow?.(Promise.reject(new HandshakeRefusedError('peer', 'late'))) as Promise<void>)
+    const dial = Promise.reject(new HandshakeRefusedError('peer', 'another secret'))
+    await rejection(source.context().follow?.(dial) ?? dial)
     expect(await duration(rows.script.remove('k'))).to.be.below(10)
   })
 })
@@ -145,7 +146,7 @@ describe('a write after the first search', () => {
 describe('a process that stays alone', () => {
   useVirtualTime()
 
-  async function afterHalfAMinute (discovery: Discovery[]): Promise<{ warnings: string[], metric: string | undefined }> {
+  async function afterHalfAMinute (discovery: Discovery[]): Promise<{ warnings: string[], metric: unknown }> {
     const registry = new Registry()
     const warnings = await warningsOf('GROUPCACHE_ISOLATED', async () => {
       await startCluster(['a'], { discovery, metrics: prometheusMetrics({ registry, collectDefaultMetrics: false }) })

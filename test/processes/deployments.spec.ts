@@ -43,7 +43,8 @@ describe('processes with default options', function () {
     for (const command of commands) execFileSync('ip', ['-n', namespace, ...command.split(' ')])
   }
 
-  const sizes = (...members: Member[]): Promise<number[]> => Promise.all(members.map(member => member<number>('members')))
+  const sizes = (...members: Member[]): Promise<number[]> =>
+    Promise.all(members.map(member => member<number>('members')))
   const untilWarned = (member: Member, code: string): Promise<unknown> =>
     until(async () => (await member<string[]>('warnings')).includes(code), { what: code })
 
@@ -58,7 +59,7 @@ describe('processes with default options', function () {
     b = lan.addHost(bridge)
   })
   afterEach(async () => {
-    await Promise.all(children.splice(0).map(child => child.kill('SIGKILL') && once(child, 'exit')))
+    await Promise.all(children.splice(0).map(async child => { if (child.kill('SIGKILL')) await once(child, 'exit') }))
     lan.remove()
   })
 
@@ -82,7 +83,7 @@ describe('processes with default options', function () {
   })
 
   for (const env of [{}, PRODUCTION, { NODE_ENV: 'test' }]) {
-    it(`stay one cluster in a rolling upgrade from the previous release, with ${JSON.stringify(env)}`, async function () {
+    it(`stay one cluster in an upgrade from the previous release, with ${JSON.stringify(env)}`, async function () {
       if (!hasReleased()) leaveOut(this, 'the history of the repository is missing')
       const released = new URL('dist/index.js', await buildReleased())
       const members = [await start(a, env, released), await start(b, env, released)]

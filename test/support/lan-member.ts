@@ -12,7 +12,8 @@ process.removeAllListeners('warning').on('disconnect', () => { process.exit() })
 
 answerCalls({
   async start ({ seed, ...options }: Groupcache.GroupcacheOptions & { seed?: string }) {
-    cache = await createGroupcache({ cluster: 'shop', ...options, ...seed !== undefined && { discovery: [bootstrap([seed])] } })
+    if (seed !== undefined) options.discovery = [bootstrap([seed])]
+    cache = await createGroupcache({ cluster: 'shop', ...options })
     await cache.ready({ allowAlone: true })
   },
   stop: () => cache.stop(),

@@ -63,7 +63,7 @@ describe('stopping on a signal', () => {
     expect(killed).to.deep.equal([['kill', process.pid, 'SIGUSR2'], ['exit', 128 + constants.signals.SIGUSR2]])
   }))
 
-  it("follows PM2's message, and listens for messages only if PM2 sends that one", () => withoutKilling(async killed => {
+  it("follows PM2's message, and listens only if PM2 sends that one", () => withoutKilling(async killed => {
     const before = process.listeners('message')
     const added = (): NodeJS.MessageListener[] => process.listeners('message').filter(each => !before.includes(each))
     let stops = 0

@@ -81,7 +81,8 @@ export class Gate {
     this.#handshakes.set(connection, host)
     // it is refused only after the handshake, by which the peer can tell a refusal from a process that has stopped
     if (this.#isForeign(connection)) {
-      warnOnce('GROUPCACHE_HANDSHAKE_REFUSED', `refused a connection from ${host}: ${new ForeignAddressError().message}`)
+      const { message } = new ForeignAddressError()
+      warnOnce('GROUPCACHE_HANDSHAKE_REFUSED', `refused a connection from ${host}: ${message}`)
     }
     let bytes = 0
     if (hasMembers<{ onData: (data: Uint8Array) => void }>(connection, { function: ['onData'] })) {

@@ -4,6 +4,8 @@ import { Deployments, type DeploymentInit } from '../../../src/discovery/deploym
 
 const id = peerIdFromString('12D3KooWPwGgQfBHDxjxqw3Hq4jSusLQ23EbJchZZiRHcCPt33Jg')
 const PRODUCTION = { env: { NODE_ENV: 'production' } }
+const SECRET = { isConfigured: true }
+const JEST = { NODE_ENV: 'test', JEST_WORKER_ID: '1' }
 const BOB = { user: () => 'bob' }
 
 type Init = Partial<DeploymentInit>
@@ -31,14 +33,14 @@ describe('multicast discovery', () => {
     ['two users outside production', {}, BOB, false, true],
     ['a user and an unknown one', {}, { user: () => undefined }, true, true],
     ['production and an unknown user outside it', PRODUCTION, { user: () => undefined }, false, true],
-    ['two deployments with a secret', { ...PRODUCTION, isConfigured: true }, { ...BOB, isConfigured: true }, true, true],
+    ['two deployments with a secret', { ...PRODUCTION, ...SECRET }, { ...BOB, ...SECRET }, true, true],
     ['production and a store', PRODUCTION, { ...BOB, isStore: true }, true, true],
     ['a test and a command', { env: { VITEST: 'true' } }, { ...PRODUCTION, isCommand: true }, true, true],
     ['a server and a store that a test has created', {}, { env: { VITEST: 'true' }, isStore: true }, false, false],
-    ['a test and its server', { env: { NODE_ENV: 'test' } }, { env: { ...PRODUCTION.env, JEST_WORKER_ID: '1' } }, false, true],
+    ['a test and its server', { env: JEST }, { env: { ...JEST, ...PRODUCTION.env } }, false, true],
     ...[{ NODE_ENV: 'test' }, { JEST_WORKER_ID: '1' }, { VITEST: 'true' }, { NODE_TEST_CONTEXT: 'child' }].map(
       (env): typeof pairs[number] =>
-        [`a server and a test with ${Object.keys(env)[0]}`, { isConfigured: true }, { env, isConfigured: true }, false, false]
+        [`a server and a test with ${Object.keys(env)[0]}`, SECRET, { env, ...SECRET }, false, false]
     )
   ]
   for (const [name, a, b, ...expected] of pairs) {

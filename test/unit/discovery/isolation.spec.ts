@@ -14,8 +14,9 @@ describe('the warning of a member that stays alone', () => {
   for (const [own, listed, refusal, cause] of causes) {
     it(`names the likely cause: ${cause}`, async () => {
       const clock = new FakeClock()
+      const addresses = [parseAddress(own)]
       const isolation =
-        new Isolation({ clock, addresses: () => [parseAddress(own)], includesSelf: () => false, refusal: () => refusal })
+        new Isolation({ clock, addresses: () => addresses, includesSelf: () => false, refusal: () => refusal })
       isolation.onListed('a source', [parseAddress(listed)])
       isolation.update(true)
       expect(await warningsOf('GROUPCACHE_ISOLATED', () => clock.advance(30_000)))

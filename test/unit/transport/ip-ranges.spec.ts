@@ -21,8 +21,8 @@ describe('an address of another network', () => {
 
   it('is any other public address, also one that is translated from IPv4', () => {
     const hosts = [
-      '11.0.2.10', '100.128.0.1', '172.32.0.1', '2a00:1:2:4::20', '::ffff:11.0.2.10', '64:ff9b::b00:20a', '2002:b00:20a::1',
-      '2001:0:b00:20a::1'
+      '11.0.2.10', '100.128.0.1', '172.32.0.1', '2a00:1:2:4::20', '::ffff:11.0.2.10', '64:ff9b::b00:20a',
+      '2002:b00:20a::1', '2001:0:b00:20a::1'
     ]
     expect(foreignOf(hosts)).to.deep.equal(hosts)
   })
