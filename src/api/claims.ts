@@ -43,8 +43,7 @@ export async function claim<V> (
   const batch = new Batch(group.reader, [key], 'value', report, isExclusive ? { purpose: 'lock', hold } : { hold })
   const value = await batch.run(wait, now) as V
   // such claims of one process share a get, whose turn only one of them has
-  if (!isExclusive && granted === undefined && value === undefined) return claim(group, host, key, options, report, false)
-  return granted ?? { value }
+  return granted ?? (isExclusive || value !== undefined ? { value } : claim(group, host, key, options, report, false))
 }
 
 function claimOf<V> (

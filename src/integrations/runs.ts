@@ -29,7 +29,7 @@ const STORED = 'stored'
 const FAILED = false
 const OVERDUE = true
 
-type Outcome<E> = E | typeof STORED | typeof FAILED | typeof OVERDUE
+type TurnOutcome<E> = E | typeof STORED | typeof FAILED | typeof OVERDUE
 
 /** How to wait for an entry. */
 export interface Pace {
@@ -163,7 +163,8 @@ export class Runs {
     const deadline = systemClock.now() + this.waitOf(name, pace)
     const hedged = this.#turns.steps?.hedgedGets?.()
     for (;;) {
-      const turn = await this.#turnWithin(name, Math.max(deadline - systemClock.now(), this.#hedge)) ?? { value: OVERDUE }
+      const left = Math.max(deadline - systemClock.now(), this.#hedge)
+      const turn = await this.#turnWithin(name, left) ?? { value: OVERDUE }
       if ('release' in turn) {
         const wasHedged = this.#turns.steps?.hedgedGets?.() !== hedged
         // the previous turn may have ended after the miss
@@ -175,7 +176,7 @@ export class Runs {
         else this.#hold(name, turn, pace, () => { this.#giveUp(name) }, wasHedged)
         return entry
       }
-      const outcome = turn.value as Outcome<E>
+      const outcome = turn.value as TurnOutcome<E>
       if (typeof outcome === 'object') return outcome
       if (outcome === OVERDUE) this.#overdue.set(name, true)
       const entry = await read()
@@ -185,7 +186,7 @@ export class Runs {
   }
 
   /** @returns undefined if the wait is over, or cannot begin */
-  #turnWithin (name: string, ms: number): Promise<Turn | undefined> {
+  #turnWithin (name: string, ms: number): Promise<TurnOrOutcome | undefined> {
     // not a get's `timeout`, which would count as a failure of the group's loader
     const taking = turnOf(this.#turns, name).catch((err: Error) => {
       if (err.name !== 'OverloadedError') throw err
@@ -217,15 +218,15 @@ export class Runs {
 }
 
 /** The caller's turn, or else the outcome of another's. */
-type Turn = Claim<unknown> | { readonly value: unknown }
+type TurnOrOutcome = Claim<unknown> | { readonly value: unknown }
 
 /** A turn belongs to no load or write of its caller: it must be no dependency, and its outcome is always shared. */
-function turnOf (group: InternalGroup<unknown>, name: string): Promise<Turn> {
+export function turnOf (group: InternalGroup<unknown>, name: string): Promise<TurnOrOutcome> {
   return resultOutside(() => group.steps?.turn?.(name) ?? group.claim(name), outsideButTraced())
 }
 
 /** Only the first call for a turn has an effect. @param outcome - absent: the next waiter takes the turn */
-function end (held: HeldTurn | undefined, outcome?: Outcome<object>): void {
+function end (held: HeldTurn | undefined, outcome?: TurnOutcome<object>): void {
   if (held === undefined) return
   if (outcome === undefined) held.claim.release()
   else settle(held.claim, outcome, outcome === OVERDUE ? MARKER_TTL : 0)

@@ -100,7 +100,8 @@ describe('groupcache/keyv', () => {
 
   it('wrap() waits for no frozen member, whether that owns the key or runs the function', async () => {
     const cluster = await startCluster(['a', 'b'])
-    const [a, b] = cluster.names.map(name => new Keyv({ store: new KeyvGroupcache(cluster.member(name)) })) as [Keyv, Keyv]
+    const [a, b] =
+      cluster.names.map(name => new Keyv({ store: new KeyvGroupcache(cluster.member(name)) })) as [Keyv, Keyv]
     const keys = Array.from({ length: 24 }, (_, i) => `k${i}`)
     await sleep(500)
     const frozen = keys.slice(12).map(key => wrap(b, key, () => sleep(3_000)))

@@ -180,7 +180,8 @@ describe('the Next.js handlers', () => {
     await start()
     const read = async (at: Instance, path: string): Promise<unknown[]> => {
       const softTags = ['_N_T_/layout', `_N_T_${encodeURI(path)}`]
-      const [fetched, result] = await Promise.all([at.pages.get('menu', { ...FETCHED, softTags }), at.result('f', softTags)])
+      const [fetched, result] =
+        await Promise.all([at.pages.get('menu', { ...FETCHED, softTags }), at.result('f', softTags)])
       return [(fetched?.value as typeof FETCHED).data.body, result]
     }
     const store = (text: string): Promise<unknown> => Promise.all([

@@ -56,6 +56,10 @@ function routePages (page: string): Record<string, string> {
     'app/failing/[id]/page.jsx': `${RENDER}${DATABASE}export const revalidate = ${TIMES.thing}\n` +
       'export const generateStaticParams = () => []\nexport default async function Page () { await ask(); ' +
       'return <p>{await render()}</p> }',
+    'app/price/[id]/page.jsx': `import { unstable_cache } from 'next/cache'\n${RENDER}` +
+      `const price = unstable_cache(() => render(100), ['price'], { revalidate: ${TIMES.timed} })\n` +
+      'export const generateStaticParams = () => []\n' +
+      "export default async function Page () { return <p>{await price() + '; ' + await render(0)}</p> }",
     'app/hanging/page.jsx': `${RENDER}${DATABASE}export const revalidate = 1\n` +
       'export default async function Page () { await ask(); return <p>{await render()}</p> }',
     'app/page.jsx': page.replace(/revalidate = .*/, `revalidate = ${TIMES.thing}`),

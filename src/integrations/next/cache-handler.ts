@@ -1,7 +1,8 @@
 // Next.js's `cacheHandler`: caches pages, and the responses of route handlers and of fetch.
 
 import { buildOf, builtPage } from './build-output.js'
-import { SECOND, clockOfNext, shareLifetime, ttlOf } from './lifetimes.js'
+import { SECOND, clockOfNext, ttlOf } from './lifetimes.js'
+import { findNext, shareLifetime } from './next-internals.js'
 import type { LookupOptions, Stamped } from './entries.js'
 import type { CurrentSite } from './site.js'
 import type {
@@ -38,6 +39,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
 
     constructor ({ serverDistDir }: HandlerContext = {}) {
       this.#folder = serverDistDir
+      if (serverDistDir !== undefined) findNext(serverDistDir)
     }
 
     async get (key: string, context: GetContext = {}): Promise<FoundPage | null> {
@@ -57,9 +59,10 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
       const id = await this.#id(key, isFetch)
       const isUsable = (entry: PageEntry): boolean =>
         !revalidations.isExpired(tagsOf(entry, context), entry.madeAt) && !isPast(entry, entry.cacheControl?.expire)
+      const category = isFetch ? `fetch ${folderOf(context.fetchUrl ?? '')}` : `page ${folderOf(key)}`
       const lookup: LookupOptions<PageEntry> = isFetch
-        ? { isUsable, category: `fetch ${folderOf(context.fetchUrl ?? '')}`, minWait: FETCH_WAIT }
-        : { isUsable, category: `page ${folderOf(key)}`, minWait: RENDER_WAIT, fallback: onDisk, pathTag: pathTagOf(key) }
+        ? { isUsable, category, minWait: FETCH_WAIT }
+        : { isUsable, category, minWait: RENDER_WAIT, fallback: onDisk, pathTag: pathTagOf(key) }
       const entry = await entries.get(id, lookup)
       if (entry === undefined) return null
       const lifetime = isFetch ? context.revalidate || entry.value?.revalidate : entry.cacheControl?.revalidate
@@ -73,9 +76,7 @@ export function cacheHandlerOf (current: CurrentSite): new (context?: HandlerCon
         : await entries.whileStale(id, entry, tags, context.softTags ?? [], lookup)
       const result =
         asNew === undefined ? isRevalidated ? asStale(entry, lifetime) : entry : { ...asNew, lastModified: Date.now() }
-      if (!isFetch && this.#folder !== undefined && result.cacheControl !== undefined) {
-        shareLifetime(this.#folder, key, result.cacheControl)
-      }
+      if (!isFetch && result.cacheControl !== undefined) shareLifetime(key, result.cacheControl)
       return copyOf(result)
     }
 

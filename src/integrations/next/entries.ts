@@ -5,9 +5,9 @@ import { LRUCache } from 'lru-cache'
 import { unescape } from 'node:querystring'
 import { messageOf } from '../../base/errors.js'
 import { systemClock, within } from '../../util/clock.js'
-import { getOrInsert } from '../../util/limits.js'
 import { warn } from '../../util/warnings.js'
-import { Runs, exclusively, type Pace } from '../runs.js'
+import { Runs, exclusively, turnOf, type Pace } from '../runs.js'
+import { isForCachedResult } from './next-internals.js'
 import type { Size } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 import type { InternalGroup } from '../internals.js'
@@ -38,7 +38,7 @@ export interface Stamped {
 
 export interface LookupOptions<E> extends Pace {
   readonly isUsable: (entry: E) => boolean
-  /** The tag of the path that is being rendered, if this entry is a page or the result of a function. */
+  /** For a page: the tag that Next.js gives all data that is read for it. */
   readonly pathTag?: string | undefined
   /** Present while this process is storing the entry. */
   readonly storing?: Promise<void> | undefined
@@ -71,16 +71,9 @@ export class Entries {
   readonly #group: InternalGroup<unknown>
   readonly #revalidations: Revalidations
   readonly #runs: Runs
-  /** By path tag: the keys of the pending entries. */
-  readonly #paths = new Map<string, Set<string>>()
-  readonly #pending = new LRUCache<string, PendingEntry>({
-    max: MAX_PENDING,
-    ttl: PENDING_TTL,
-    dispose: ({ pathTag = '' }, key) => {
-      const keys = this.#paths.get(pathTag)
-      if (keys?.delete(key) === true && keys.size === 0) this.#paths.delete(pathTag)
-    }
-  })
+  readonly #pending = new LRUCache<string, PendingEntry>({ max: MAX_PENDING, ttl: PENDING_TTL })
+  /** The keys of the pages that were last pending, by their path tags. */
+  readonly #pages = new LRUCache<string, string>({ max: MAX_PENDING })
 
   constructor (cache: Groupcache, revalidations: Revalidations, maxBytes?: Size) {
     // the handlers copy what Next.js changes
@@ -99,8 +92,7 @@ export class Entries {
       // a stalled owner may have a newer entry
       if (known === undefined && fallback !== undefined && this.#group.steps?.hedgedGets?.() === hedged) {
         const found = await fallback()
-        // stores the entry that was found, unless another caller has set a newer one meanwhile
-        known = found !== undefined && isUsable(found) ? await this.#group.getOrSet(idOf(key), () => found) as E : found
+        known = found !== undefined && isUsable(found) ? await this.#fill(key, found) : found
       }
       if (storing !== undefined && (known === undefined || !isUsable(known))) {
         await within(systemClock, this.#runs.waitOf(nameOf(key), lookup), storing, () => {})
@@ -155,7 +147,7 @@ export class Entries {
   ): Promise<E | undefined> {
     try {
       if (!await this.#runs.mayRenew(nameOf(key), stale.madeAt, lookup, RENEWAL_TIME)) {
-        if (!softTags.some(tag => this.#isMakingOther(key, tag))) {
+        if (!isForCachedResult() && !softTags.some(tag => this.#isRendering(tag))) {
           this.#revalidations.noteServedStale(tags, stale.madeAt)
           return stale
         }
@@ -170,12 +162,21 @@ export class Entries {
     return undefined
   }
 
-  #isMakingOther (key: string, pathTag: string): boolean {
-    return [...this.#paths.get(decoded(pathTag)) ?? []].some(other => other !== key && this.#pending.has(other))
+  #isRendering (pathTag: string): boolean {
+    const key = this.#pages.get(decoded(pathTag))
+    return key !== undefined && this.#pending.has(key)
   }
 
   #read<E> (key: string): Promise<E | undefined> {
     return this.#group.get(idOf(key)) as Promise<E | undefined>
+  }
+
+  /** Stores an entry, unless another caller has set a newer one meanwhile. @returns the one that counts */
+  async #fill<E> (key: string, entry: E): Promise<E> {
+    const turn = await turnOf(this.#group, idOf(key))
+    if ('value' in turn) return turn.value as E
+    await within(systemClock, HEDGE, turn.set(entry).finally(() => { turn.release() }), () => {})
+    return entry
   }
 
   /** @param previous - the entry that cannot be used */
@@ -215,21 +216,21 @@ export class Entries {
     const before = this.#pending.get(key)
     const { madeAt, since } =
       before === undefined || isOver(before, previous) ? { madeAt: askedAt, since: askedSince } : before
-    const pathTag = lookup.pathTag && decoded(lookup.pathTag)
-    this.#pending.set(key, { madeAt, since, askedAt, askedSince, isRenewal, category: lookup.category, pathTag })
-    if (pathTag !== undefined) getOrInsert(this.#paths, pathTag, () => new Set()).add(key)
+    const { category, pathTag } = lookup
+    this.#pending.set(key, { madeAt, since, askedAt, askedSince, isRenewal, category, pathTag })
+    if (pathTag !== undefined) this.#pages.set(decoded(pathTag), key)
   }
 }
 
 /**
- * Whether work that was begun here will set nothing, as after a prefetch. Next.js does not ask for a page again while it
- * renders it, but it may for data.
+ * Whether work that was begun here will set nothing, as after a prefetch. Next.js does not ask for a page again while
+ * it renders it, but it may for data.
  *
  * @param found - the entry that the cluster has now
  */
-function isOver ({ madeAt, askedSince, isRenewal, category }: PendingEntry, found: Stamped | undefined): boolean {
+function isOver ({ madeAt, askedSince, isRenewal, pathTag }: PendingEntry, found: Stamped | undefined): boolean {
   if (found !== undefined && found.madeAt >= madeAt) return true
-  return isRenewal && category.startsWith('page ') && performance.now() - askedSince > RENEWAL_TIME
+  return isRenewal && pathTag !== undefined && performance.now() - askedSince > RENEWAL_TIME
 }
 
 const idOf = (key: string): string => `entry ${key}`

@@ -2,7 +2,7 @@
 
 import { shortened } from '../../base/long-keys.js'
 import { SECOND, clockOfNext, ttlOf } from './lifetimes.js'
-import type { LookupOptions, Stamped } from './entries.js'
+import type { Stamped } from './entries.js'
 import type { CurrentSite } from './site.js'
 import type { UseCacheEntry, UseCacheHandler } from './types.js'
 
@@ -52,16 +52,16 @@ export function useCacheHandlerOf (current: CurrentSite): UseCacheHandler {
       const isUsable = ({ tags, madeAt, timestamp, expire }: FunctionEntry): boolean =>
         !revalidations.isExpired([...tags, ...softTags], madeAt) && timestamp + expire * SECOND >= Date.now()
       const id = idOf(key)
-      const lookup: LookupOptions<FunctionEntry> = {
-        isUsable, category: id, minWait: WAIT, waitsHere: true, storing: storing.get(key), pathTag: softTags.at(-1)
-      }
+      const lookup = { isUsable, category: id, minWait: WAIT, waitsHere: true, storing: storing.get(key) }
       const found = await entries.get(id, lookup)
       if (found === undefined) return undefined
       const tags = [...found.tags, ...softTags]
       const isRevalidated = revalidations.isStale(tags, found.madeAt)
       const lifetime = found.revalidate * SECOND
       const isFresh = !isRevalidated && found.timestamp + lifetime >= Date.now()
-      const served = lifetime <= 0 ? undefined : isFresh ? found : await entries.whileStale(id, found, tags, softTags, lookup)
+      const served = lifetime <= 0
+        ? undefined
+        : isFresh ? found : await entries.whileStale(id, found, tags, softTags, lookup)
       // Next.js serves an entry that is past its lifetime, and renews it
       if (served === undefined) return { ...resultOf(found), ...isRevalidated && { revalidate: -1 } }
       // an entry that another caller renews must look fresh too. It is not dated to now, because Next.js compares the

@@ -28,7 +28,7 @@ interface NitroOptions {
 
 /**
  * The module for Nitro. This is also the default export, so name it in `modules`. For each mount with the driver
- * `groupcache/unstorage`, the server then joins the cluster before it listens, and hands over after its last request.
+ * `groupcache/unstorage`, the server then joins the cluster before it listens, and leaves it after its last request.
  * Each build has its own pages, and one process runs a cached function or renders a page for all.
  *
  * @throws InvalidParametersError during the build, if no mount has the driver, or one has a wrong option

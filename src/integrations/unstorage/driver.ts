@@ -36,7 +36,8 @@ interface OpenStorage { readonly cache: Groupcache, readonly items: Items, reado
  *
  * Without the option `cache`, the first call starts a member with the options of {@link optionsFromEnv}, and waits
  * until it has joined. If that fails, the call rejects, and the next one tries again. `dispose()` hands over the values
- * and stops the member. The driver's `getInstance()` resolves with the cache.
+ * and stops the member. So do SIGTERM and SIGINT; if the application listens for them, only the hand-over begins. The
+ * driver's `getInstance()` resolves with the cache.
  *
  * @throws InvalidParametersError for a wrong option
  * @see docs/nuxt.md#unstorage-without-nitro

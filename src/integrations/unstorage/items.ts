@@ -37,13 +37,13 @@ export class Items {
   }
 
   set (key: string, value: unknown, ttl: number): Promise<void> {
-    return this.group.set(this.base + key, value, { ttl, tags: prefixesOf(this.base + key) })
+    return this.group.set(this.base + key, value, { ttl, tags: this.tagsOf(key) })
   }
 
   /** The group paces the sets. If they all began at once, a long list would exhaust the heap. */
   async setMany (items: readonly Item[]): Promise<void> {
     const ttls = new Map(items.map(({ key, ttl }) => [this.base + key, ttl]))
-    const optionsOf = (id: string): SetOptions => ({ ttl: ttls.get(id), tags: prefixesOf(id) })
+    const optionsOf = (id: string): SetOptions => ({ ttl: ttls.get(id), tags: this.tagsOf(id.slice(this.base.length)) })
     await (this.group.steps?.setMany(items.map(({ key, value }) => [this.base + key, value]), optionsOf) ??
       Promise.all(items.map(({ key, value, ttl }) => this.set(key, value, ttl))))
   }
@@ -64,9 +64,13 @@ export class Items {
     const tag = prefixesOf(this.base + prefixOf(base)).at(-1)
     return tag === undefined ? this.group.clear() : this.group.removeByTag(tag)
   }
+
+  protected tagsOf (key: string): string[] {
+    return prefixesOf(this.base + key)
+  }
 }
 
-export function prefixesOf (key: string): string[] {
+function prefixesOf (key: string): string[] {
   const prefixes: string[] = []
   for (let end = key.indexOf(':'); end !== -1 && prefixes.length < MAX_DEPTH; end = key.indexOf(':', end + 1)) {
     prefixes.push(key.slice(0, end + 1))

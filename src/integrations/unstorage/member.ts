@@ -58,6 +58,7 @@ function startMember (options: GroupcacheOptions): SharedMember {
   const cache = createGroupcache(options)
   // the calls that needed the member have reported a failed start
   const stop = (): Promise<void> => cache.then(started => started.stop(), () => {})
-  const removeListeners = handOverOnSignals({ stop, handOver: () => cache.then(started => started.handOver(), () => {}) })
+  const handOver = (): Promise<void> => cache.then(started => started.handOver(), () => {})
+  const removeListeners = handOverOnSignals({ stop, handOver })
   return { cache, stop: () => stop().finally(removeListeners), users: 0 }
 }

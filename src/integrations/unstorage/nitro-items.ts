@@ -9,7 +9,7 @@ import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
 import { MAX_WAIT, Runs, type Pace } from '../runs.js'
 import { HEDGE, openGroup } from './groups.js'
-import { Items, prefixesOf, type Item } from './items.js'
+import { Items, type Item } from './items.js'
 import { asFresh, entryIn, storedOf, type NitroEntry, type StoredEntry } from './nitro-entry.js'
 import { Purges } from './purges.js'
 import { currentRequest } from './requests.js'
@@ -129,6 +129,11 @@ export class NitroItems extends Items {
     return [...new Set((await super.keys(base)).map(key => key.replace(BUILD, '')))]
   }
 
+  /** An own item has the tag of its key too, because the previous release removes such a key only by that. */
+  protected override tagsOf (key: string): string[] {
+    return this.#mayBeOfBuild(key) ? [...super.tagsOf(key), this.#tagOf(key)] : super.tagsOf(key)
+  }
+
   /** Looks for an entry and for an own item, first for the kind that was last seen under the prefix. */
   async #find (key: string, prefix: string): Promise<unknown> {
     const hasEntries = this.#hasEntries.get(prefix)
@@ -187,7 +192,7 @@ export class NitroItems extends Items {
     const id = this.#idOf(key)
     const read = this.#takeRead(key)
     const isPurged = (): boolean =>
-      read !== undefined && this.#purges.concern([...this.#tagsOf(key), this.#expiryTagOf(key)], read.purges)
+      read !== undefined && this.#purges.concern([...this.tagsOf(key), this.#expiryTagOf(key)], read.purges)
     if (isPurged()) {
       this.#runs.passOn(id)
       return
@@ -206,13 +211,13 @@ export class NitroItems extends Items {
     const { count } = this.#purges
     const [present] = await Promise.all([this.#read(key), this.group.removeByTag(this.#expiryTagOf(key))])
     this.#runs.passOn(this.#idOf(key))
-    if (present?.isNeverStale === true || this.#purges.concern(this.#tagsOf(key), count)) return this.#removeEntry(key)
+    if (present?.isNeverStale === true || this.#purges.concern(this.tagsOf(key), count)) return this.#removeEntry(key)
     const { entry, ttl } = storedOf(text, fields, given, present?.took)
     await this.#store(key, entry, ttl, 'all')
   }
 
   #store (key: string, entry: StoredEntry, ttl: number, wait: 'owner' | 'all'): Promise<void> {
-    return this.group.set(this.#idOf(key), entry, { ttl, tags: this.#tagsOf(key), wait })
+    return this.group.set(this.#idOf(key), entry, { ttl, tags: this.tagsOf(key), wait })
   }
 
   #removeEntry (key: string): Promise<void> {
@@ -236,10 +241,6 @@ export class NitroItems extends Items {
   /** The key of an entry or a payload in the group. */
   #idOf (key: string): string {
     return `${this.base}${key}?build=${FUNCTION.test(key) ? 'all' : this.#mount.build}`
-  }
-
-  #tagsOf (key: string): string[] {
-    return [...prefixesOf(this.base + key), this.#tagOf(key)]
   }
 
   /** A hash, because tags are not private. */

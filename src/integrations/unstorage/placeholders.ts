@@ -19,12 +19,13 @@ export function withVariables<T extends object> (options: T): T {
 }
 
 function expanded (option: string, text: string): string {
-  return text.replace(PLACEHOLDER, (_, slashes: string, whole: string, name: string, rule?: string, fallback?: string) => {
+  return text.replace(PLACEHOLDER, (_, ...parts: [string, string, string, string?, string?]) => {
+    const [slashes, whole, name, rule, fallback] = parts
     const prefix = slashes.slice(0, Math.floor(slashes.length / 2))
     if (slashes.length % 2 === 1) return prefix + whole
     const given = process.env[name]
     const value = given === undefined || (given === '' && rule === ':-') ? fallback?.trim() : given
-    if (value === undefined) throw new InvalidParametersError(`${option}: expected the variable ${name}, which is not set`)
-    return prefix + value
+    if (value !== undefined) return prefix + value
+    throw new InvalidParametersError(`${option}: expected the variable ${name}, which is not set`)
   })
 }

@@ -1,5 +1,5 @@
-// Tells the storage which request calls it, and when that request has failed. Nitro itself calls its storage only when a
-// function has succeeded, and does not say for which request, so each request gets an async context.
+// Tells the storage which request calls it, and when that request has failed. Nitro itself calls its storage only when
+// a function has succeeded, and does not say for which request, so each request gets an async context.
 
 import { OnDemandContext } from '../../util/on-demand-context.js'
 

@@ -165,6 +165,18 @@ for (const [version, isCached] of SITES) {
     }
 
     if (version === '16' && !isCached) {
+      it('regenerate two pages from new data, if that has become stale with them', async () => {
+        const both = (): Promise<string[]> => Promise.all([a, b].map(async ({ url }, i) =>
+          /<p>(.*?)<\/p>/.exec(await (await fetch(`${url}/price/${i}`)).text())?.[1] ?? ''))
+        const old = await both()
+        const made = performance.now()
+        await until(() => performance.now() > made + 1_000 * (TIMES.timed + 1), { what: 'all is stale' })
+        let shown = old
+        await until(async () => (shown = await both()).every(page => !old.includes(page)), { timeout: 30_000 })
+        const priceOf = (page: string): unknown => page.split(';')[0]
+        expect(shown.map(priceOf).filter(price => old.map(priceOf).includes(price))).to.deep.equal([])
+      })
+
       it('do not wait for an image that the other has not found', async () => {
         for (const [status] of await atBoth(['/_next/image?url=%2Fabsent.png&w=64&q=75'])) {
           expect(status).to.be.within(400, 404)

@@ -13,7 +13,7 @@ import { until } from '../../support/until.js'
 
 const SECRET = 'known only at run time'
 const PAGES = Array.from({ length: 20 }, (_, i) => `/blog/${i}`)
-/** With `CI` or `TEST`, Nitro 3 does not shut down gracefully. An inner npx would take npm's options for its own. */
+/** With `CI` or `TEST`, Nitro 3 does not run its `close` hooks. An inner npx would take npm's options for its own. */
 const ENV = {
   ...process.env,
   CI: undefined,
@@ -38,13 +38,41 @@ export default defineEventHandler(async () => {
   await new Promise(resolve => setTimeout(resolve, 50))
   return crypto.randomUUID()
 })`
+/** The page of `/blog/purged` is purged while it is rendered. */
+const PURGED = `export default defineEventHandler(async () => {
+  await useStorage().getMount('cache').driver.clear('blog')
+  return crypto.randomUUID()
+})`
+/** Returns the item that the request before has left, under a key that looks like one of Nitro's. */
+const OWN_ITEM = `export default defineEventHandler(async () => {
+  const found = await useStorage('cache').getItem('cms/pages/home.json')
+  await useStorage('cache').setItem('cms/pages/home.json', { title: 'Home' })
+  return found?.title ?? 'none'
+})`
+const PLUGIN = `import { appendFileSync } from 'node:fs'
+export default app => app.hooks.hook('close', async () => {
+  await useStorage('cache').removeItem('online')
+  appendFileSync('closed', '.')
+})`
 const routesIn = (folder: string, imports = ''): Record<string, string> => ({
   [`${folder}routes/blog/[id].js`]: imports + PAGE,
   [`${folder}routes/blog/new/[id].js`]: imports + PAGE,
+  [`${folder}routes/blog/purged.js`]: imports + PURGED,
+  [`${folder}api/own.js`]: imports + OWN_ITEM,
+  [`${folder}plugins/close.js`]: imports + PLUGIN,
+  [`${folder}api/members.get.js`]: imports + printed('server/api/members.get.js'),
   [`${folder}api/purge.post.js`]: imports + printed('server/api/purge.post.js')
 })
 const IMPORTS = "import { defineHandler as defineEventHandler } from 'nitro'\n" +
   "import { useKV as useStorage } from 'nitro/kv'\n"
+const EXPIRING = `import { defineCachedFunction } from 'nitro/cache'
+import { appendFileSync } from 'node:fs'
+const price = defineCachedFunction(async () => {
+  appendFileSync('prices', '.')
+  await new Promise(resolve => setTimeout(resolve, 50))
+  return crypto.randomUUID()
+}, { name: 'price', swr: true, getMaxAge: () => 600 })
+export default defineEventHandler(async ({ req }) => req.method === 'POST' ? price.expire().then(() => '') : price())`
 /** The second driver shares the member, which must outlive it. */
 const USE_STORAGE = `storage.mount('other', groupcacheDriver({ base: 'other' }))
 await Promise.all(['prices:apple', 'other:pear'].map(key => storage.setItem(key, { euros: 2 })))
@@ -66,7 +94,12 @@ const FRAMEWORKS = {
   'Nitro 3': {
     packages: ['nitro@latest', 'rolldown', 'unstorage@^2.0.0-beta.0'],
     program: 'nitro/dist/cli/index.mjs',
-    files: { 'nitro.config.ts': printed('nitro.config.ts for Nitro 3'), ...routesIn('server/', IMPORTS) }
+    files: {
+      'nitro.config.ts':
+        printed('nitro.config.ts for Nitro 3').replace("/unstorage'", "/unstorage', cluster: '{{GROUPCACHE_CLUSTER}}'"),
+      'server/api/price.js': IMPORTS + EXPIRING,
+      ...routesIn('server/', IMPORTS)
+    }
   }
 }
 
@@ -128,6 +161,7 @@ for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
 
     it('run a page once in a stampede, hand it over at their end, and purge it', async () => {
       const [first, second] = [await start(), await start()]
+      expect(await text(second, '/api/members')).to.equal('2')
       await writeFile(`${path()}/runs`, '')
       const [pages, others] = await Promise.all([pagesOf(first), pagesOf(second)])
       expect(others).to.deep.equal(pages)
@@ -138,6 +172,7 @@ for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
         child.kill('SIGTERM')
         expect(await once(child, 'exit')).to.deep.equal([0, null])
       }
+      expect(await readFile(`${path()}/closed`, 'utf8')).to.equal('..')
       expect(await pagesOf(third)).to.deep.equal(pages)
       // the third has also run the page that showed its start
       expect(await readFile(`${path()}/runs`, 'utf8')).to.have.length(PAGES.length + 1)
@@ -145,11 +180,31 @@ for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
       expect((await pagesOf(third)).filter(page => pages.includes(page))).to.deep.equal([])
     })
 
+    it('store no page that was rendered during a purge', async () => {
+      const server = servers.at(-1) as Server
+      const pages = new Set<string>()
+      for (let i = 0; i < 5; i++) pages.add(await text(server, '/blog/purged'))
+      expect(pages.size).to.equal(5)
+    })
+
+    if (name === 'Nitro 3') {
+      it('renew a function once after `expire()`', async () => {
+        const both = [servers.at(-1) as Server, await start()]
+        const prices = (): Promise<string[]> => Promise.all(both.map(server => text(server, '/api/price')))
+        const old = await prices()
+        await text(both[0] as Server, '/api/price', 'POST')
+        await until(async () => (await prices()).every(price => !old.includes(price)))
+        expect(await readFile(`${path()}/prices`, 'utf8')).to.equal('..')
+      })
+    }
+
     it('share no page with another build, whose purge reaches them', async () => {
       const old = await start()
       const pages = await pagesOf(old)
+      await text(old, '/api/own')
       await build()
       const next = await start()
+      expect(await text(next, '/api/own')).to.equal('Home')
       expect((await pagesOf(next)).filter(page => pages.includes(page))).to.deep.equal([])
       expect(await pagesOf(old)).to.deep.equal(pages)
       await text(next, '/api/purge', 'POST')
