@@ -23,7 +23,7 @@ export interface Pingable {
   ping (): void
 }
 
-interface Wait {
+interface StallWait {
   readonly since: number
   readonly delay: number
   readonly onStall: () => void
@@ -33,7 +33,7 @@ interface Wait {
 
 /** The checks for waits with similar delays. */
 interface Watch {
-  readonly waits: Wait[]
+  readonly waits: StallWait[]
   /** Milliseconds between two checks. */
   readonly interval: number
   /** Silence before this time does not count. */
@@ -74,7 +74,7 @@ export class StallDetector {
 
   private add (delay: number, onStall: () => void, isHedge: boolean): () => void {
     const now = this.awake.now()
-    const wait: Wait = { since: now, delay, onStall, isHedge }
+    const wait: StallWait = { since: now, delay, onStall, isHedge }
     // the delays of one scale differ by a factor of √2 at most
     const scale = Math.round(2 * Math.log2(delay))
     const watch = this.watches.get(scale) ?? this.open(scale, Math.ceil(delay / CHECKS), now)
@@ -139,7 +139,7 @@ export class StallDetector {
     }
   }
 
-  private isOver ({ since, delay, isHedge }: Wait, watch: Watch, now: number): boolean {
+  private isOver ({ since, delay, isHedge }: StallWait, watch: Watch, now: number): boolean {
     const { silence } = this.peer
     // a load that has been running for a while is not repeated because of a shorter pause, as for garbage collection
     const loadedFor = Math.min(silence.answeredAt - since, STALL_TIME)
