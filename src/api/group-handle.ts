@@ -290,7 +290,7 @@ export class GroupHandle<V> implements Group<V> {
     noteWritten(this.#group.reads, tags)
     if (!peers.isEnabled) return this.#remove([removalOf(newValue)], { signal: options.signal })
     peers.touches.onSet(group, key)
-    this.#host.writes.recordSet(group, newValue.key, tags)
+    this.#host.writes.recordSet(group, newValue.key)
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     return tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>

@@ -2,10 +2,11 @@
 // the context of an earlier job, and such a removal is the only evidence of that. It may belong to any scope that is
 // open, so they all repeat it.
 //
-// It may just as well come from a listener that its write did not await. So a later set cancels the repeat, which would
-// otherwise reverse the order of the two calls.
+// It may just as well come from a listener that its write did not await. So a later set cancels the repeat of its key's
+// removal, which would otherwise reverse the order of the two calls. The removal of a tag or a group is repeated in any
+// case, because it also names other values.
 
-import { EVERY_GROUP, idOf, type Removal } from '../base/removal.js'
+import { idOf, type Removal } from '../base/removal.js'
 
 /**
  * A scope repeats at least this many of the newest late removals, which are the likeliest to be its own. Older ones are
@@ -30,16 +31,12 @@ export class LateRemovals {
     this.#removals.set(this.count++, removal)
   }
 
-  /** Cancels the removals that name a value which is being set. */
-  cancel (group: string, key: string, tags: readonly string[]): void {
+  /** Cancels the removal and the expiry of a key which is being set. */
+  cancel (group: string, key: string): void {
     if (this.#removals.size === 0) return
     for (const expiry of [{}, { isExpiry: true }] as const) {
       this.#delete({ kind: 'keys', group, keys: [key], ...expiry })
-      for (const tag of tags) {
-        for (const name of [group, EVERY_GROUP]) this.#delete({ kind: 'tag', group: name, tag, ...expiry })
-      }
     }
-    for (const name of [group, EVERY_GROUP]) this.#delete({ kind: 'all', group: name })
   }
 
   /**

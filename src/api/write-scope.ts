@@ -103,8 +103,8 @@ export class WriteScopes {
   }
 
   /** Call this for each set. */
-  recordSet (group: string, key: string, tags: readonly string[]): void {
-    this.#late.cancel(group, key, tags)
+  recordSet (group: string, key: string): void {
+    this.#late.cancel(group, key)
     if (this.#context.current !== undefined) this.#add([{ removal: { kind: 'keys', group, keys: [key] }, isSet: true }])
   }
 

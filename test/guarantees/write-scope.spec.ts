@@ -283,12 +283,13 @@ describe('a write scope', () => {
     })
 
     for (const [name, remove] of Object.entries(removals)) {
-      it(`does not have its late ${name} repeated after any request of its process has set the value`, async () => {
+      const isOfKeys = name === 'removeMany' || name === 'expire'
+      it(`has its late ${name} ${isOfKeys ? 'cancelled' : 'repeated'} after a set of the value`, async () => {
         const { a, b } = await cluster.group({ load: undefined })
         for (const around of [(work: () => Promise<void>) => work(), cache.write.bind(cache)]) {
           const login = AsyncResource.bind(() => around(() => a.set('1', 'new session', { tags: ['row:1'] })))
           await afterCommit(() => remove(a).then(login))
-          expect(await b.get('1')).to.equal('new session')
+          expect(await b.get('1')).to.equal(isOfKeys ? 'new session' : undefined)
         }
       })
     }
