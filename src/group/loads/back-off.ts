@@ -157,16 +157,15 @@ export class BackOff<V> {
     if (count === 0) this.succeeded(key)
     else for (const each of [kind, 'failover'] as const) this.count(each, key, error, now + OPEN_AFTER)
     this.streak.loads++
-    // the removal of the key would end its back-off and its `errorTtl`
-    if (this.group.isUnnotified) return
     const since = before?.since ?? now
     const backoff = count <= FREE_TRIES ? 0 : Math.min(MAX_BACKOFF, MIN_BACKOFF * 2 ** (count - FREE_TRIES - 1))
     putLast(this.failures, key, {
       count,
       error,
       since,
-      // `errorTtl` does not apply if the key itself was removed during the load
-      retryAt: now + Math.max(backoff, flight.mayKeep([]) ? errorTtl : 0),
+      // `errorTtl` does not apply if the key itself was removed during the load, or if no removal would end it. The
+      // back-off does, because it is short, and serves no value
+      retryAt: now + Math.max(backoff, flight.mayKeep([]) && !this.group.isUnnotified ? errorTtl : 0),
       backOffUntil: now + backoff,
       hasStale,
       removals: flight.isUntouched ? this.removals : -1,

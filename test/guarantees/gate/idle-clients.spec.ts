@@ -16,6 +16,8 @@ type Load = (key: string, context: LoadContext<number>) => number | Promise<numb
 const byName = (name: string): MemberOptions => name.startsWith('store') ? { store: true } : { weight: 0, listen: [] }
 /** Milliseconds after which a client serves copies again, once it has asked for a lease. */
 const LEASED = 6_000
+/** The most milliseconds for which a failing key is not queried. */
+const MAX_BACKOFF = 800
 
 function groupsOf (cluster: VirtualCluster<Name>, options: GroupOptions<number> = {}) {
   return cluster.group<number>(name =>
@@ -89,7 +91,22 @@ describe('a client without a lease', () => {
   })
 
   for (const [way, make] of Object.entries(WAYS)) {
-    it(`remembers no error that a removal would end: ${way}`, async () => {
+    it(`backs off from a failing database, for less than a second: ${way}`, async () => {
+      const cluster = await startCluster<Name>(['store', 'fn'], byName)
+      const database = { queries: 0, isDown: true }
+      const [options, read] = make(() => {
+        database.queries++
+        return database.isDown ? Promise.reject(new Error('connection refused')) : 1
+      })
+      const { fn } = await groupsOf(cluster, options)
+      for (let i = 0; i < 200; i++) await Promise.all([rejection(read(fn)), sleep(10)])
+      expect(database.queries).to.be.below(12)
+      database.isDown = false
+      await sleep(MAX_BACKOFF)
+      expect(await read(fn)).to.equal(1)
+    })
+
+    it(`applies no errorTtl, which a removal would end: ${way}`, async () => {
       const cluster = await startCluster<Name>(['store', 'web', 'fn'], byName)
       const rows = new Map<string, number>()
       const [options, read] = make(key => rows.get(key) ?? Promise.reject(new Error('there is no such row')))
@@ -98,6 +115,7 @@ describe('a client without a lease', () => {
       for (let i = 0; i < 6; i++) await rejection(read(fn))
       rows.set('k', 1)
       await cluster.member('web').group(fn.name).remove('k')
+      await sleep(MAX_BACKOFF)
       expect(await read(fn)).to.equal(1)
     })
 
