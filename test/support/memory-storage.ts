@@ -45,6 +45,10 @@ export class MemoryStorage implements Storage {
     }
   }
 
+  async revoke (path: string): Promise<void> {
+    this.files.set(path, Buffer.from('revoked'))
+  }
+
   async remove (path: string): Promise<void> {
     for (const each of [...this.files.keys()]) if (each === path || each.startsWith(`${path}/`)) this.files.delete(each)
   }

@@ -1,22 +1,24 @@
 // A folder on disk that only its owner can read.
 
-import { appendFile, mkdir, open, readFile, readdir, readlink, rename, rm } from 'node:fs/promises'
+import { appendFile, mkdir, open, readFile, readdir, readlink, rename, rm, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { thisMachine } from '../../cluster/machine.js'
 import type { Storage } from './sealed-file.js'
 
 const READ_BYTES = 256 * 1024
+/** The modification time of a revoked file, in seconds. No tool that resets such times chooses it. */
+const REVOKED_AT = 1_000_000_000
 
 export function diskStorage (folder: string): Storage {
   return {
-    async list () {
-      await mkdir(folder, { recursive: true, mode: 0o700 })
-      return readdir(folder)
-    },
+    list: () => readdir(folder).catch(unlessMissing([])),
     async * read (path) {
       const file = await open(join(folder, path))
       const buffer = Buffer.allocUnsafeSlow(READ_BYTES)
       try {
+        if ((await file.stat()).mtimeMs === 1_000 * REVOKED_AT) {
+          throw new Error('a process that could not write to the folder may have removed them')
+        }
         for (;;) {
           const { bytesRead } = await file.read(buffer)
           if (bytesRead === 0) return
@@ -32,6 +34,7 @@ export function diskStorage (folder: string): Storage {
     },
     async mark (name) {
       const path = join(folder, name)
+      await mkdir(folder, { recursive: true, mode: 0o700 })
       await appendFile(path, '', { mode: 0o600 })
       await syncNames(folder)
       // a full disk may have room for the name alone, and that is enough for a marker
@@ -50,7 +53,16 @@ export function diskStorage (folder: string): Storage {
     },
     async remove (path) {
       await rm(join(folder, path), { recursive: true, force: true })
-    }
+    },
+    revoke: path => utimes(join(folder, path), REVOKED_AT, REVOKED_AT).catch(unlessMissing(undefined))
+  }
+}
+
+/** Returns an error handler that gives `result` if the path does not exist, and else rethrows. */
+function unlessMissing<T> (result: T): (err: unknown) => T {
+  return err => {
+    if (!['ENOENT', 'ENOTDIR'].includes((err as NodeJS.ErrnoException).code ?? '')) throw err
+    return result
   }
 }
 

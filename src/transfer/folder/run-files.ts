@@ -2,7 +2,7 @@
 
 import { messageOf } from '../../base/errors.js'
 import { orWarn, type SavedValuesInit } from './context.js'
-import { aliveName, endedName, isEnded, partName, runsIn } from './names.js'
+import { ABOUT, aliveName, endedName, isEnded, partName, runsIn } from './names.js'
 import { nameOfRun, type Run } from './runs.js'
 import type { PeersSeen } from './peers-seen.js'
 
@@ -28,25 +28,27 @@ export class RunFiles {
   }
 
   /**
-   * Writes the marker of this run. If that fails, it deletes the values of earlier processes. Otherwise a read is
-   * outdated:
-   * 1. The disk is full.
+   * Writes the marker of this run. If that fails, it deletes or revokes the values of earlier processes. Otherwise a
+   * read is outdated:
+   * 1. The disk is full, or the folder is read-only.
    * 2. This process removes a value, and ends without a trace.
    * 3. The next one restores the removed value.
+   *
+   * @returns false = this run cannot use the folder
+   * @throws if it can do neither
    */
-  async mark (began: number): Promise<void> {
+  async mark (began: number): Promise<boolean> {
+    const { storage, warn } = this.#init
     this.#began = began
     try {
-      await this.#init.storage.mark(aliveName(this.own))
+      await storage.mark(aliveName(this.own))
+      return true
     } catch (err) {
-      await this.#removeOlder().catch((cause: unknown) => {
-        throw new Error(
-          `${messageOf(err)}. Empty the folder before a process can use it again: ` +
-            'it has values that this one may remove',
-          { cause }
-        )
+      await this.#removeOlder().catch(async () => {
+        for (const path of await this.older()) await storage.revoke(`${path}/${ABOUT}`)
       })
-      throw err
+      warn(`keeps no values: ${messageOf(err)}`)
+      return false
     }
   }
 

@@ -2,6 +2,7 @@
 // processes restore those of their own keys. They treat it as a previous owner that cannot be asked again: runs.ts
 // decides whether a removal may have happened since that nobody remembers.
 
+import { InvalidParametersError } from '@libp2p/interface'
 import { pause, within } from '../../util/clock.js'
 import { FOLDER_WINDOW, MAX_MEMBERS } from '../../util/constants.js'
 import { messageOf } from '../../base/errors.js'
@@ -13,6 +14,7 @@ import { restoreGroup } from './restore.js'
 import { RunFiles } from './run-files.js'
 import { NOTHING, RunValidator, type Restorable } from './run-validator.js'
 import { saveRun } from './save.js'
+import type { Run } from './runs.js'
 import type { Member } from '../../base/types/group.js'
 
 export class SavedValues {
@@ -34,16 +36,21 @@ export class SavedValues {
     this.#peers = new PeersSeen(init)
   }
 
-  /** Writes the marker of this run. To be called before it answers anybody. Never rejects. */
+  /**
+   * Writes the marker of this run. To be called before it answers anybody.
+   * @throws InvalidParametersError if later processes could restore values that this one has removed
+   */
   async begin (): Promise<void> {
     this.#isStopped = this.#hasFailedToRead = false
     this.#restorable = undefined
     this.#since = { now: this.#init.clock.now(), moment: this.#init.moment() }
+    const before = await this.#mark().catch((cause: unknown) => {
+      const problem = 'folder: expected a directory that this process can write to, or one without saved values, ' +
+        `but got ${messageOf(cause)}. Make it writable, or empty it`
+      throw Object.assign(new InvalidParametersError(problem), { cause })
+    })
+    if (before === undefined) return
     await orWarn(this.#init, 'keeps no values', async () => {
-      const names = await this.#init.storage.list()
-      const before = runsIn(names)
-      this.#peers.begin(names)
-      await this.#runs.mark(nextNumber(before))
       const isCleared = await this.#runs.clearAfterKills(before)
       this.#restorable = isCleared || this.#peers.fearsStrangers || !before.some(isEnded)
         ? Promise.resolve(NOTHING)
@@ -52,6 +59,14 @@ export class SavedValues {
       // restore the groups that were created before this call
       for (const group of this.#init.groups.keys()) this.restore(group)
     })
+  }
+
+  /** @returns the earlier runs; undefined = this run cannot use the folder */
+  async #mark (): Promise<Run[] | undefined> {
+    const names = await this.#init.storage.list()
+    const before = runsIn(names)
+    this.#peers.begin(names)
+    return await this.#runs.mark(nextNumber(before)) ? before : undefined
   }
 
   /** A member has come, has left, or was declared dead. */

@@ -23,7 +23,7 @@ export interface FolderKey {
 
 /** Access to the files. Paths are relative to the folder of the cluster. */
 export interface Storage {
-  /** The names at the top level of the folder. */
+  /** The names at the top level of the folder; none if it does not exist. */
   list (): Promise<string[]>
   /**
    * The next piece may overwrite the previous one: new buffers for a gigabyte would keep the garbage collector busy
@@ -38,6 +38,8 @@ export interface Storage {
   rename (from: string, to: string): Promise<void>
   /** Deletes a file, or a folder with its contents. The path need not exist. */
   remove (path: string): Promise<void>
+  /** Makes every later {@link read} of a file reject. Its owner needs no permission to write for that. */
+  revoke (path: string): Promise<void>
 }
 
 /** A file that cannot be used. The message says what was expected, and what is there. */

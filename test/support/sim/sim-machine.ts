@@ -75,7 +75,8 @@ export class SimMachine {
       async remove (path) {
         await wait()
         await files.remove(path)
-      }
+      },
+      revoke: path => files.revoke(path)
     }
   }
 }

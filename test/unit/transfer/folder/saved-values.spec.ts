@@ -4,7 +4,8 @@ import { FOLDER_PATIENCE, FOLDER_WINDOW } from '../../../../src/util/constants.j
 import { SavedValues } from '../../../../src/transfer/folder/saved-values.js'
 import { FakeClock } from '../../../support/fake-clock.js'
 import { MemoryStorage } from '../../../support/memory-storage.js'
-import { patch } from '../../../support/patch.js'
+import { all, patch } from '../../../support/patch.js'
+import { rejection } from '../../../support/thrown.js'
 import type { Announced } from '../../../../src/base/removal.js'
 
 const HOUR = 3_600_000
@@ -518,6 +519,25 @@ describe('values in a folder', () => {
     expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
     expect(machine.warnings.slice(1)).to.deep.equal(['restores no values: it was cut off'])
   })
+
+  const deny = (method: 'list' | 'mark' | 'remove' | 'revoke'): () => void =>
+    patch(MemoryStorage, method, () => () => Promise.reject(new Error('EACCES: permission denied')))
+
+  it('are not restored after a process that could neither write to the folder nor delete them', async () => {
+    await (await machine.start({ a: '1' }).run()).stop()
+    const restore = all(deny('mark'), deny('remove'))
+    await machine.start().run().then(process => process.stop()).finally(restore)
+    expect((await machine.start().run(2 * FOLDER_PATIENCE)).values.size).to.equal(0)
+  })
+
+  for (const denied of [['list'], ['mark', 'remove', 'revoke']] as const) {
+    it(`keep a process from starting that may not ${denied.join(' or ')} their files`, async () => {
+      await (await machine.start({ a: '1' }).run()).stop()
+      const restore = all(...denied.map(deny))
+      const error = await rejection(machine.start().run()).finally(restore)
+      expect(error).to.include({ name: 'InvalidParametersError' }).and.property('message').include('EACCES')
+    })
+  }
 
   it('replace the previous files on a nearly full disk, the most recently used first', async () => {
     const keys = Array.from({ length: 100 }, (_, i) => `k${i}`)
