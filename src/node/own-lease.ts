@@ -113,7 +113,7 @@ export class OwnLease {
     if (self.weight > 0) return
     const hasLostOwners = this.#hasOwner && view.ownerCount === 0
     this.#hasOwner = view.ownerCount > 0
-    if (hasLostOwners) this.#dropValues([...groups].filter(([, group]) => group.isOwnerless))
+    if (hasLostOwners) this.#dropValues([...groups.values()].filter(group => group.isOwnerless))
     // the application may create more groups in this tick
     await Promise.resolve()
     if (!this.#mayChange) return
@@ -171,7 +171,7 @@ export class OwnLease {
       group.settings.hot === false && (view.ownerCount === 0 || !group.isOwner('')))
   }
 
-  #dropValues (groups = [...this.#context.groups]): void {
-    for (const [name, group] of groups) group.invalidate({ kind: 'all', group: name })
+  #dropValues (groups = [...this.#context.groups.values()]): void {
+    for (const group of groups) group.discardAll()
   }
 }

@@ -15,7 +15,6 @@
 // 2023), but with lists in the order of use, with counts that outlast their entries, and with a share that adapts to
 // the keys that return: see ghost-table.ts.
 
-import { MAX_COPY_TTL } from '../util/time-windows.js'
 import { COPY, DELIVERED, FALLBACK, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
 import { Expiry, type ExpiryInit } from './expiry.js'
 import { GhostTable, MAX_USES } from './ghost-table.js'
@@ -62,8 +61,6 @@ const OTHERS = [PROVEN, ...HOT]
 export interface EvictionInit extends ExpiryInit {
   /** Called for each owned or moving value that is evicted. */
   onDropped?: ((key: string, freshUntil: number) => void) | undefined
-  /** Called when other members may serve copies of a value after its entry has gone, until the time `until`. */
-  onOutlived?: ((hash: number, until: number) => void) | undefined
 }
 
 /** The eviction state of one group. */
@@ -77,7 +74,6 @@ export class Eviction<V> {
   private readonly clock: Clock
   private readonly node: NodeMemory
   private readonly onDropped: EvictionInit['onDropped']
-  private readonly onOutlived: EvictionInit['onOutlived']
   private readonly alone = [this]
   private readonly ghosts = new GhostTable()
   /** The index of the decoded value that was checked last. */
@@ -98,7 +94,6 @@ export class Eviction<V> {
     this.node = node
     this.clock = init.clock
     this.onDropped = init.onDropped
-    this.onOutlived = init.onOutlived
     this.expiry = new Expiry(table, init, slot => { this.delete(slot) })
     this.onRingChange()
   }
@@ -202,17 +197,7 @@ export class Eviction<V> {
     const list = table.list[slot] as number
     if (list !== DELIVERED && list !== REPLICA) this.count++
     if (list <= PROVEN) this.onDropped?.(table.keyOf(slot), table.freshUntil[slot] as number)
-    this.reportCopies(slot)
     this.delete(slot, isForRoom)
-  }
-
-  /** Call this before an entry ends early for any reason but a removal, which reaches its copies too. */
-  reportCopies (slot: number): void {
-    const { popularUntil, freshUntil, hash } = this.table
-    // a value counts as popular for some seconds after it was last given out
-    const givenOutBy = 1_000 * (popularUntil[slot] as number)
-    if (givenOutBy === 0) return
-    this.onOutlived?.(hash[slot] as number, Math.min(freshUntil[slot] as number, givenOutBy + MAX_COPY_TTL))
   }
 
   // ---- making room ----

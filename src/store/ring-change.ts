@@ -71,7 +71,6 @@ export class RingChange<V> {
       return
     }
     if (fate === 'gone' || now >= (table.freshUntil[slot] as number) + table.maxStale) {
-      eviction.reportCopies(slot)
       eviction.delete(slot)
       return
     }

@@ -103,10 +103,7 @@ export class ValueDecoder<V> {
     try {
       value = codec.decode(bytes)
     } catch (err) {
-      if (table.slotOf(id) === slot) {
-        this.eviction.reportCopies(slot)
-        table.delete(slot)
-      }
+      if (table.slotOf(id) === slot) table.delete(slot)
       throw err
     }
     this.lacksClass = this.learned?.lacks(bytes) === true

@@ -166,10 +166,7 @@ export class Transfers {
     this.#timers.after(HANDED_OVER_TTL, () => {
       // until the new owner has sent its replicas, the delivered values are the only second copies
       const since = clock.now() - TAKE_OVER_WINDOW
-      for (const { memory, copies, fills } of groups()) {
-        // if such a key came back, this member would not know of the copies that it has given out
-        memory.dropDelivered(copies === 2 ? since : Infinity, fills.mayBeOpenElsewhere(clock.now()))
-      }
+      for (const { memory, copies } of groups()) memory.dropDelivered(copies === 2 ? since : Infinity)
     })
     this.#timers.after(TAKE_OVER_WINDOW, () => { for (const group of groups()) group.settle() })
   }

@@ -238,7 +238,7 @@ export class CatchUp {
     const { groups, network, clock, log } = this.#ports
     log('dropping everything: too much was missed')
     this.emptiedAt = clock.now()
-    for (const [name, group] of groups) group.invalidate({ kind: 'all', group: name })
+    for (const group of groups.values()) group.discardAll()
     // this node does not know either which of its peers' copies were removed
     network.endLeases(new ConnectionLostError('this node does not know what was removed'))
   }

@@ -26,7 +26,7 @@ describe('a node that catches up on missed removals', () => {
     const { network, groups, catchUp } = start()
     network.onCatchUp = async () => 'all'
     await catchUp.syncLastOrDrop('b', 5)
-    expect([groups.g.done, groups.other.done]).to.deep.equal([['invalidate all'], ['invalidate all']])
+    expect([groups.g.done, groups.other.done]).to.deep.equal([['discard all'], ['discard all']])
   })
 
   it('revokes its leases when it drops all values, and next asks only for the time since then', async () => {

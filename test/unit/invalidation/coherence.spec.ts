@@ -146,7 +146,7 @@ describe('a process that resumes after a freeze', () => {
       expect(await wakeAlone(async (clock, network) => {
         network.gone.add('b')
         await clock.sleep(FROZEN)
-      })).to.include('invalidate all')
+      })).to.include('discard all')
     })
 
     it('drops all its values if it first learns that the last other member has left', async () => {
@@ -154,7 +154,7 @@ describe('a process that resumes after a freeze', () => {
         const asleep = clock.sleep(FROZEN)
         sayGoodbye(network, coherence)
         await asleep
-      })).to.include('invalidate all')
+      })).to.include('discard all')
     })
 
     it('keeps its values if it was already alone before the freeze', async () => {

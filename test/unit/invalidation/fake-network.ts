@@ -150,6 +150,7 @@ export class FakeGroup implements InvalidatedGroup {
   mayHaveValue (): boolean { return true }
   invalidate (removal: Removal): void { this.done.push(`invalidate ${textOf(removal)}`) }
   invalidateCopies (removal: Removal): void { this.done.push(`invalidate copies ${textOf(removal)}`) }
+  discardAll (): void { this.done.push('discard all') }
   checkOwner (): void {}
   extend (): undefined {}
   async takeOver (): Promise<'absent'> { return 'absent' }
