@@ -214,6 +214,17 @@ export class RemovalLog {
     return this.#byName.last
   }
 
+  /** When the log reached a {@link position}; -Infinity = it does not remember. */
+  timeAt (position: number): number {
+    return position < this.#byName.first ? -Infinity : this.#byName.get(position, TIME)
+  }
+
+  /** The removal of a key that was active here last; 0 = none. Those of its tags and its group do not count. */
+  lastOf (group: string, key: string): Ticket {
+    const row = this.#byName.find(hashOf('keys', group, key))
+    return row > 0 ? this.#byName.get(row, VALUE) : 0
+  }
+
   /**
    * Yields the removals that were active here at `since` or later, and after `position`; the newest first. One that was
    * active several times may come more than once.

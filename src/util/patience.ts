@@ -3,7 +3,7 @@
 //
 // A wait that ends fails its request, or makes a get go elsewhere. It never ends a connection, and drops no value.
 
-import { LEASE } from './time-windows.js'
+import { LEASE, MAX_STANDSTILL } from './time-windows.js'
 
 /** The resolution of the awake clock, and the shortest pause between two attempts to connect. */
 export const TICK = LEASE / 50
@@ -34,3 +34,6 @@ export const HANDSHAKE_TIMEOUT = 6 * LEASE
 
 /** The delays between the attempts of a request that a caller waits for. */
 export const RETRY = { first: TICK / 5, max: 4 * TICK }
+
+/** The delays between the attempts of a request that no caller waits for. */
+export const BACKGROUND_RETRY = { first: STALL_TIME, max: MAX_STANDSTILL }

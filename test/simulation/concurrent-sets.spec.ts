@@ -1,6 +1,6 @@
 // In virtual time: a key is set at its previous owner and at its new one, and one of the values stays.
 
-import { BAR, REPLACE } from '../../src/rpc/messages/invalidation.js'
+import { BAR, REPLICATE } from '../../src/rpc/messages/invalidation.js'
 import { MOMENT, SETTLED, expectOutcome, type Scenario } from '../support/sim/scenario.js'
 
 for (const copies of [1, 2] as const) {
@@ -18,7 +18,7 @@ for (const copies of [1, 2] as const) {
       await world.wait(4 * SETTLED)
       await world.until(() => next.seesPositionOf(next))
       const keys = next.ownKeys
-      for (const kind of [REPLACE, BAR]) previous.delay(kind, next, 5 * MOMENT)
+      for (const kind of [REPLICATE, BAR]) previous.delay(kind, next, 5 * MOMENT)
       const first = previous.store(keys)
       await world.wait(MOMENT)
       await Promise.all([first, next.store(keys)])
@@ -50,7 +50,7 @@ for (const copies of [1, 2] as const) {
     guarantee('leave a value if the first is announced only after its owner has stopped', async world => {
       const [previous, next, writer] = await world.cluster(3)
       const keys = previous.ownKeys
-      previous.delay(REPLACE, next, 18 * MOMENT)
+      previous.delay(REPLICATE, next, 18 * MOMENT)
       writer.delay(BAR, next, 18 * MOMENT)
       const first = writer.store(keys)
       await world.wait(MOMENT / 10)

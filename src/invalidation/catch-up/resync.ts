@@ -6,16 +6,14 @@ import { NEW_OWNERS, type Report } from '../../rpc/messages/invalidation.js'
 import { pause, within } from '../../util/clock.js'
 import { MAX_MEMBERS } from '../../util/constants.js'
 import { CATCH_UP_TIMEOUT, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../util/time-windows.js'
-import { getOrInsert, putLast } from '../../util/limits.js'
-import { CLIENT_ANSWER_TIME, RETRY, STALL_TIME, TICK } from '../../util/patience.js'
+import { dropOldest, getOrInsert, putLast } from '../../util/limits.js'
+import { BACKGROUND_RETRY, CLIENT_ANSWER_TIME, RETRY, STALL_TIME, TICK } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { singleFlight } from '../../util/single-flight.js'
 import { ReadFence } from './read-fence.js'
 import type { CatchUp, CaughtUp } from './catch-up.js'
 import type { Ports } from '../ports.js'
 
-/** The delays between the attempts to ask a member in the background, once the gets go on without it. */
-const BACKGROUND_RETRY = { first: STALL_TIME, max: MAX_STANDSTILL }
 /** Milliseconds that gets wait for a returning member that owns no keys. */
 const KEYLESS_PATIENCE = 3 * TICK
 /** A member that has not answered for so long counts as gone, even without a verdict, as with manual membership. */
@@ -39,10 +37,10 @@ export class Resync {
   wokenAt = -Infinity
   readonly #ports: Ports
   readonly #catchUp: CatchUp
-  /** Owners that left the ring, and may come back with values. */
-  readonly #lost = new Map<string, true>()
-  /** When each owner last joined, or this one has started. At most MAX_MEMBERS. */
-  readonly #joins = new Map<string, number>()
+  /** Owners that left the ring, and may come back with values. Each has the time, if the fence was closed then. */
+  readonly #lost = new Map<string, number>()
+  /** Each join of an owner, and the start of this one. At most MAX_MEMBERS. */
+  readonly #joins = new Set<{ readonly id: string, readonly at: number }>()
   /** The members that this process keeps pinging after a freeze, and until when. */
   readonly #pingUntil = new Map<string, number>()
   /** One series of retries for each member. A starved process resyncs often, and they would pile up. */
@@ -74,7 +72,7 @@ export class Resync {
   start (): void {
     this.#startedAt = this.#ports.clock.now()
     const { view } = this.#ports
-    if (!view.isClient(view.self)) this.#joins.set(view.self, this.#startedAt)
+    if (!view.isClient(view.self)) this.#joins.add({ id: view.self, at: this.#startedAt })
     this.fence.start()
   }
 
@@ -94,7 +92,7 @@ export class Resync {
   /** Answers {@link NEW_OWNERS}. */
   ownersJoinedIn (elapsed: number): number[] {
     const since = this.#ports.clock.now() - elapsed
-    return [...this.#joins].flatMap(([id, at]) => at >= since ? hash32(id) : [])
+    return [...this.#joins].flatMap(({ id, at }) => at >= since ? hash32(id) : [])
   }
 
   /** Whether this process is still resyncing after a freeze, and already knew this member before the freeze. */
@@ -102,9 +100,9 @@ export class Resync {
     return this.#isResyncing() && this.#ports.view.has(id) && this.#joinedAt <= this.#frozenAt
   }
 
-  /** Whether an owner has left the ring since a time, while the fence was closed. */
-  hasLostOwnerSince (time: number): boolean {
-    return this.#lostAt >= time
+  /** The owners that have left the ring since a time, while the fence was closed, and are not back. */
+  ownersLostSince (time: number): string[] {
+    return [...this.#lost].flatMap(([id, at]) => at >= time ? id : [])
   }
 
   #isResyncing (): boolean {
@@ -120,8 +118,9 @@ export class Resync {
 
   /** An owner has left the ring. */
   onLost (id: string): void {
-    if (!this.fence.renew()) this.#lostAt = this.#ports.clock.now()
-    putLast(this.#lost, id, true, MAX_MEMBERS)
+    const isOpen = this.fence.renew()
+    if (!isOpen) this.#lostAt = this.#ports.clock.now()
+    putLast(this.#lost, id, isOpen ? -Infinity : this.#lostAt, MAX_MEMBERS)
     this.#unanswered.delete(id)
   }
 
@@ -132,7 +131,8 @@ export class Resync {
   onJoin (id: string): void {
     const { view, network, clock, awake, lacksLease, ownsNothing } = this.#ports
     if (view.isClient(id)) return
-    putLast(this.#joins, id, this.#joinedAt = clock.now(), MAX_MEMBERS)
+    this.#joinedAt = clock.now()
+    dropOldest(this.#joins.add({ id, at: this.#joinedAt }), MAX_MEMBERS)
     // if a freeze follows, the member must not seem to have restarted during it
     this.fence.renew()
     if (!this.#lost.delete(id) || !view.isOpen) return

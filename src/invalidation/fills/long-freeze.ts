@@ -1,77 +1,171 @@
-// Checks whether a process that was frozen for long can catch up on all the fills that it has missed. A witness is not
-// enough, because the other logs hear of a fill only after it has resolved. Otherwise a read is outdated:
+// Decides whether a process that was frozen can have missed a fill, and whether it can catch up on it. An owner fills a
+// key of this process only after it has had a ring without it for FILL_DELAY. A witness is not enough then, because the
+// other logs hear of a fill only after it has resolved. Otherwise a read is outdated:
 //
 // 1. This process is frozen, and declared dead. Half a minute later, the next owner fills one of its keys.
 // 2. That owner dies, or has joined meanwhile and is unknown here.
 // 3. This process wakes, catches up with members that have no notice of the fill yet, and serves its old value.
 //
-// Freezes that follow each other closely count as one, because the process may not have rejoined in between.
+// So an *absence* lasts from the beginning of a freeze until all owners have said that this process is a member. After
+// a long one, it catches up with each owner of that time itself.
 
 import { hash32 } from '../../ring/hash-ring.js'
-import { NEW_OWNERS } from '../../rpc/messages/invalidation.js'
+import { PING } from '../../rpc/messages/cluster.js'
+import { IS_MEMBER, NEW_OWNERS } from '../../rpc/messages/invalidation.js'
 import { within } from '../../util/clock.js'
-import { RETRY } from '../../util/patience.js'
+import { BACKGROUND_RETRY, RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
-import { CATCH_UP_TIMEOUT, FILL_DELAY, LEASE, MAX_STANDSTILL } from '../../util/time-windows.js'
+import { CATCH_UP_TIMEOUT, FILL_DELAY, LEASE, MAX_STANDSTILL, REJOIN_TIME } from '../../util/time-windows.js'
+import type { CatchUp, CaughtUp } from '../catch-up/catch-up.js'
 import type { Resync } from '../catch-up/resync.js'
 import type { Ports } from '../ports.js'
 
-/** Milliseconds for which an owner is asked. After a pause of the whole machine, all are slow. */
+/** Milliseconds for which an owner is asked while it is a member. After a pause of the whole machine, all are slow. */
 const ASK_TIMEOUT = 2 * LEASE
+
+/** A point in time, and the other owners that this process knew then. */
+interface KnownOwners { readonly at: number, readonly ids: readonly string[] }
+
+interface Absence {
+  readonly since: number
+  /** No value is outdated by a fill from before then. */
+  checked: KnownOwners
+}
+
+/** What an owner has said about the time of an absence. */
+interface Report extends Pick<CaughtUp, 'witnessSince'> {
+  readonly id: string
+  /** See {@link NEW_OWNERS}. Its own hash is among them if it has started in that time. */
+  readonly joined: readonly number[]
+}
 
 export class LongFreezeCheck {
   readonly #ports: Ports
-  /** When the latest series of freezes began, and when this process last woke from one of them. */
-  #frozenAt = -Infinity
+  readonly #catchUp: CatchUp
+  #absence: Absence | undefined
   #wokenAt = -Infinity
-  /** No value is outdated by a fill from before this time. */
-  #checkedUntil = -Infinity
 
-  constructor (ports: Ports) {
+  constructor (ports: Ports, catchUp: CatchUp) {
     this.#ports = ports
+    this.#catchUp = catchUp
   }
 
   /**
-   * After a long freeze, keeps the fence closed while it asks all owners. Unless all answer, and no owner has joined or
-   * gone, it drops the values of the groups that allow fills.
+   * After a long absence, keeps the fence closed while it asks all owners. If one has ended or stays silent, it drops
+   * the values of the groups that allow fills.
    *
    * @param elapsed - the milliseconds for which this process was frozen
    */
   onWoken (resync: Resync, elapsed: number): void {
     const { view, groups, clock, log } = this.#ports
-    const now = clock.now()
-    if (now - elapsed > this.#wokenAt + MAX_STANDSTILL) this.#frozenAt = now - elapsed
-    this.#wokenAt = now
-    if (now - this.#frozenAt < FILL_DELAY - LEASE || view.isClient(view.self)) return
-    const filled = [...groups].filter(([, group]) => group.transfer.mayBeFilled(now))
-    const owners = view.peers().filter(id => !view.isClient(id))
-    if (filled.length === 0) return
-    const since = Math.max(this.#frozenAt, this.#checkedUntil)
-    resync.fence.suspendFor(async () => {
-      const answers = await Promise.all(owners.map(id => knowsNoNewOwner(this.#ports, id, since)))
-      this.#checkedUntil = Math.max(this.#checkedUntil, now)
-      if (!answers.includes(false) && !resync.hasLostOwnerSince(since)) return
-      log('dropping the values that may have been filled during a freeze')
-      for (const [name, group] of filled) group.invalidate({ kind: 'all', group: name })
-      // The series ends, since no old value is left. Otherwise the wait for a silent owner, which the fence takes for
-      // another freeze, would repeat forever
-      this.#wokenAt = -Infinity
-    })
+    const now = this.#wokenAt = clock.now()
+    const filled = [...groups.values()].filter(group => group.transfer.mayBeFilled(now))
+    if (view.isClient(view.self) || filled.length === 0) {
+      this.#absence = undefined
+      return
+    }
+    const [frozenAt, owners] = [now - elapsed, this.#owners]
+    const absence = this.#absence ??= {
+      since: frozenAt, checked: { at: frozenAt, ids: [...owners, ...resync.ownersLostSince(frozenAt)] }
+    }
+    void this.#endAbsence(now)
+    if (now - absence.since < FILL_DELAY - LEASE) return
+    resync.fence.suspendFor(() => this.#catchUpWithAll(absence.checked).then(() => {
+      absence.checked = { at: now, ids: owners }
+    }, (err: unknown) => {
+      log('dropping the values that may have been filled during a freeze - %e', err)
+      for (const group of filled) group.discardAll()
+      // No old value is left. Otherwise the wait for a silent owner, which the fence takes for another freeze, would
+      // repeat forever
+      this.#absence = undefined
+    }))
   }
-}
 
-/** Never rejects. @returns false too if the owner does not answer */
-function knowsNoNewOwner (ports: Ports, id: string, since: number): Promise<boolean> {
-  const { view, network, clock, awake, log } = ports
-  const peer = network.peer(id)
-  const deadline = awake.now() + ASK_TIMEOUT
-  const ask = async (): Promise<boolean> => {
-    const joined = await peer.call(NEW_OWNERS, Math.ceil(clock.now() - since), { timeout: CATCH_UP_TIMEOUT })
-    return joined.every(hash => hash === hash32(view.self))
+  get #owners (): string[] {
+    const { view } = this.#ports
+    return view.peers().filter(id => !view.isClient(id))
   }
-  const asking = retry(ports, RETRY, ask, err => {
-    log('%s did not say which owners have joined - %e', id, err)
-    return view.isOpen && view.has(id) && !peer.isGone && awake.now() < deadline
-  })
-  return within(awake, ASK_TIMEOUT, asking, () => false).catch(() => false)
+
+  /** Asks the owners until all say that this process is a member, or it is frozen again. Never rejects. */
+  async #endAbsence (wokenAt: number): Promise<void> {
+    const { view, clock, awake, log } = this.#ports
+    const deadline = awake.now() + REJOIN_TIME
+    const isLatest = (): boolean => this.#wokenAt === wokenAt
+    const ask = async (): Promise<KnownOwners> => {
+      const known = { at: clock.now(), ids: this.#owners }
+      const answers = await Promise.all(known.ids.map(id => this.#isMemberAt(id)))
+      if (answers.includes(false)) throw new Error('an owner has declared this process dead')
+      return known
+    }
+    const known = await retry(this.#ports, BACKGROUND_RETRY, ask, err => {
+      log('this process may not have rejoined yet - %e', err)
+      return view.isOpen && isLatest() && awake.now() < deadline
+    }).catch(() => undefined)
+    if (isLatest()) this.#absence = undefined
+    else if (known !== undefined && known.at > (this.#absence?.since ?? Infinity)) {
+      this.#absence = { since: known.at, checked: known }
+    }
+  }
+
+  async #isMemberAt (id: string): Promise<boolean> {
+    const { network, clock } = this.#ports
+    const peer = network.peer(id)
+    if (peer.speaks(IS_MEMBER)) return peer.call(IS_MEMBER, undefined, { timeout: CATCH_UP_TIMEOUT })
+    // an owner of the previous release cannot say so, but a verdict would have ended its streams
+    await peer.call(PING, undefined, { timeout: CATCH_UP_TIMEOUT })
+    return peer.openSince <= (this.#absence?.since ?? Infinity) || clock.now() > this.#wokenAt + MAX_STANDSTILL
+  }
+
+  /** Catches up with the owners that were known, and with those that they name. Rejects if a fill may be missing. */
+  async #catchUpWithAll (known: KnownOwners): Promise<void> {
+    const reports: Report[] = []
+    const asked = new Set([hash32(this.#ports.view.self)])
+    let named = [...known.ids, ...this.#owners].map(id => hash32(id))
+    while (named.length > 0) {
+      const hashes = named.filter(hash => !asked.has(hash) && asked.add(hash))
+      const round = await Promise.all(hashes.map(hash => this.#ask(hash, known)))
+      reports.push(...round)
+      named = round.flatMap(({ joined }) => joined)
+    }
+    // an owner that has started meanwhile knows nothing of the fills of an earlier process with its id
+    await Promise.all(reports.filter(({ id, joined }) => joined.includes(hash32(id))).map(async started => {
+      const others = reports.filter(other => other !== started)
+      const answers = await Promise.all(others.map(other => this.#mayHaveMetEarlierRun(other, started)))
+      if (known.ids.includes(started.id) || answers.includes(true)) throw new Error(`${started.id} may have restarted`)
+    }))
+  }
+
+  /** Whether an owner has seen another one's id join before that process started. */
+  async #mayHaveMetEarlierRun ({ id, joined }: Report, started: Report): Promise<boolean> {
+    const { network, clock } = this.#ports
+    const peer = network.peer(id)
+    // the previous release remembers only the last join of an id
+    if (!peer.speaks(IS_MEMBER)) return true
+    const elapsed = Math.ceil(clock.now() - started.witnessSince + LEASE)
+    const countIn = (hashes: readonly number[]): number => hashes.filter(hash => hash === hash32(started.id)).length
+    return countIn(await peer.call(NEW_OWNERS, elapsed, { timeout: CATCH_UP_TIMEOUT })) < countIn(joined)
+  }
+
+  /** Catches up with the owner whose id has this hash. An owner that has joined lately may have to be met first. */
+  #ask (hash: number, known: KnownOwners): Promise<Report> {
+    const { view, network, clock, awake } = this.#ports
+    const begin = awake.now()
+    const find = (): string | undefined => [...known.ids, ...this.#owners].find(id => hash32(id) === hash)
+    const ask = async (): Promise<Report> => {
+      const id = find()
+      if (id === undefined) throw new Error('an owner has joined that this process has not met')
+      const elapsed = Math.ceil(clock.now() - known.at)
+      const [joined, { witnessSince }] = await Promise.all([
+        network.peer(id).call(NEW_OWNERS, elapsed, { timeout: CATCH_UP_TIMEOUT }),
+        this.#catchUp.syncLastOrDrop(id, elapsed)
+      ])
+      return { id, joined, witnessSince }
+    }
+    const asking = retry(this.#ports, RETRY, ask, () => {
+      const id = find()
+      const patience = id !== undefined && view.has(id) ? ASK_TIMEOUT : CATCH_UP_TIMEOUT
+      return view.isOpen && (id === undefined || !network.peer(id).isGone) && awake.now() < begin + patience
+    })
+    return within(awake, ASK_TIMEOUT, asking, () => { throw new Error('an owner stays silent') })
+  }
 }

@@ -1,13 +1,15 @@
-// Stores the value of a set: at the key's owner, and at the members that answer for the key if the owner does not.
+// Stores the value of a set at the key's owner, and sends it to the members that answer for the key if the owner does
+// not. set-holder.ts is the other end.
 
 import { GroupNotFoundError } from '../../base/errors.js'
-import { FILL, HEARD, REPLACE, STORE, type Setting } from '../../rpc/messages/invalidation.js'
-import { concerns, removalOf, type Announced, type NewValue, type Ticket } from '../../base/removal.js'
+import { FILL, HEARD, REPLACE, REPLICATE, STORE, type Replica, type Setting } from '../../rpc/messages/invalidation.js'
+import { removalOf, type Announced, type NewValue, type Ticket } from '../../base/removal.js'
+import { MAX_MEMBERS } from '../../util/constants.js'
+import { dropOldest } from '../../util/limits.js'
 import { ANSWER_TIME, TICK } from '../../util/patience.js'
-import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
+import { INVALIDATION_TIMEOUT, MAX_STANDSTILL } from '../../util/time-windows.js'
 import { mayCallerLeave } from './set-ticket.js'
 import type { Applier } from '../applier.js'
-import type { Bars } from '../broadcast/bars.js'
 import type { Broadcaster } from '../broadcast/broadcaster.js'
 import type { RequestOrigin } from '../broadcast/machine.js'
 import type { FillCheck } from '../fills/fill-check.js'
@@ -29,7 +31,6 @@ const SLOW_REPLICA = TICK / 4
 interface SetOwnerParts {
   readonly removalLog: RemovalLog
   readonly applier: Applier
-  readonly bars: Bars
   readonly broadcaster: Broadcaster
   readonly fills: FillCheck
   readonly notices: FillNotices
@@ -38,6 +39,8 @@ interface SetOwnerParts {
 export class SetOwner {
   readonly #ports: Ports
   readonly #parts: SetOwnerParts
+  /** The last checkpoint of each member that was sent a value. */
+  readonly #checkpoints = new Map<string, number>()
 
   constructor (ports: Ports, parts: SetOwnerParts) {
     this.#ports = ports
@@ -71,6 +74,8 @@ export class SetOwner {
     }
     const wasHeard = removalLog.has(ticket)
     const isFill = owner === view.self && !wasHeard && fills.replacesNothing(group, newValue)
+    const holder = group.transfer.holderOf(key)
+    const previous = holder === undefined ? 0 : removalLog.lastOf(name, key)
     if (wasHeard) {
       // 1. The owner sends this member the value, and dies.
       // 2. This member begins to load the key.
@@ -82,8 +87,7 @@ export class SetOwner {
     else broadcaster.expect(announced, from)
     group.store(newValue)
     removalLog.setPart(ticket, 'stored')
-    const holder = group.transfer.holderOf(key)
-    const backingUp = this.#backUp(group, announced, newValue, holder, isFill)
+    const backingUp = this.#backUp(group, announced, newValue, holder, isFill, previous)
     // A caller that may leave needs to know at once, because its set would end as a removal. So would the next set of
     // the key, which may have a deadline and waits for this one
     let timer
@@ -107,7 +111,7 @@ export class SetOwner {
    */
   async #backUp (
     { transfer }: InvalidatedGroup, announced: Announced, newValue: NewValue, holder: string | undefined,
-    isFill: boolean
+    isFill: boolean, previous: Ticket
   ): Promise<boolean> {
     const { view, network, clock, log } = this.#ports
     const { key, bytes } = newValue
@@ -119,7 +123,9 @@ export class SetOwner {
     const holderAnswer = { hasCome: false }
     for (const id of isLarge ? [] : backups) {
       if (id === view.self || answers.has(id)) continue
-      answers.set(id, network.peer(id).call(isFill && id === holder ? FILL : REPLACE, setting).then(isKept => {
+      const checkpoint = this.#checkpoints.get(id) ?? 0
+      const replica = { checkpoint, previous, isFill: isFill && id === holder, setting }
+      answers.set(id, this.#send(id, replica).then(isKept => {
         if (id === holder) holderAnswer.hasCome = true
         return isKept
       }, (err: unknown) => {
@@ -138,51 +144,28 @@ export class SetOwner {
     return false
   }
 
+  /**
+   * Sends a value that was stored in this tick. If the receiver cannot tell whether a removal is older, this member
+   * can: the removal has ended there, so this member has acknowledged it, unless it was silent for MAX_STANDSTILL. The
+   * value then goes again, with the new checkpoint.
+   *
+   * @returns whether the receiver keeps it
+   */
+  async #send (id: string, replica: Replica): Promise<boolean> {
+    const { network, clock } = this.#ports
+    const { ticket, newValue } = replica.setting
+    const peer = network.peer(id)
+    if (!peer.speaks(REPLICATE)) return peer.call(replica.isFill ? FILL : REPLACE, replica.setting)
+    const deadline = clock.now() + MAX_STANDSTILL
+    const { outcome, checkpoint } = await peer.call(REPLICATE, replica)
+    dropOldest(this.#checkpoints.set(id, checkpoint), MAX_MEMBERS)
+    if (outcome !== 'unordered') return outcome === 'kept'
+    return clock.now() < deadline && this.#parts.removalLog.isLatest(ticket, newValue) &&
+      (await peer.call(REPLICATE, { ...replica, checkpoint })).outcome === 'kept'
+  }
+
   async #hasHeard (id: string, { ticket }: Announced): Promise<boolean> {
     const heard = await this.#ports.network.peer(id).tryCall(HEARD, { tickets: [ticket], ago: 0 }, ANSWER_TIME, [])
     return heard.length > 0
-  }
-
-  /** Answers a FILL. The holder sends a notice too, or nobody would if the owner died. */
-  onFill (from: string, setting: Setting): boolean {
-    const { ticket, newValue } = setting
-    const isKept = this.onReplace(from, setting)
-    const mark = this.#ports.groups.get(newValue.group)?.transfer.steadyMark() ?? 0
-    this.#parts.notices.add({ ticket, removal: removalOf(newValue) }, mark)
-    return isKept
-  }
-
-  /** Answers a REPLACE. @returns whether the value is kept */
-  onReplace (from: string, { ticket, newValue }: Setting): boolean {
-    const { removalLog, applier, bars } = this.#parts
-    const { group, key } = newValue
-    applier.hear([{ ticket, removal: removalOf(newValue) }])
-    if (!['invalidated', 'replaced'].includes(removalLog.partOf(ticket))) return false
-    removalLog.setPart(ticket, 'replaced')
-    // the owner may hear of such a removal after the set, and then the value must not survive here
-    const isContested = bars.all(key).some(({ ticket, removal }) =>
-      concerns(removal, newValue) && removalLog.partOf(ticket) !== 'replaced')
-    // Missed writes count too. Otherwise a read is outdated:
-    // 1. This member is frozen, and the value waits at its sender for a stream.
-    // 2. The set resolves, and the key is removed.
-    // 3. This member wakes, hears of the set from a third member, and catches up on the removal.
-    // 4. The value arrives, and is back.
-    return !isContested && removalLog.isLatest(ticket, newValue) && !this.#mayBeOvertaken(ticket, newValue) &&
-      this.#ports.groups.get(group)?.transfer.keep(from, newValue) === true
-  }
-
-  /**
-   * Whether a removal that this member has heard before a set may be the later write. The replica is then sent with a
-   * check of its own. Otherwise a read is outdated:
-   * 1. The owner stores a value, whose REPLACE is held up. The caller leaves.
-   * 2. The key is removed, and this member hears of that from a third one.
-   * 3. The value arrives, and seems to be the latest.
-   */
-  #mayBeOvertaken (ticket: Ticket, { group, key, tags }: NewValue): boolean {
-    const { removalLog } = this.#parts
-    const since = this.#ports.clock.now() - INVALIDATION_TIMEOUT
-    // the values of sets arrive in the owner's order
-    const isEarlierSet = (other: Ticket): boolean => removalLog.partOf(other) === 'replaced'
-    return mayCallerLeave(ticket) && !removalLog.isCurrent(group, key, tags, since, isEarlierSet)
   }
 }

@@ -1,9 +1,7 @@
-// The random runs with fills find each way in which an owner's empty entry proves too little. A process that was frozen
-// serves no value that a fill has replaced meanwhile.
+// The random runs with fills find each way in which an owner's empty entry proves too little.
 
 import { expect } from 'chai'
 import { FILL_MUTATIONS } from '../../support/sim/mutations/fills.js'
-import { expectOutcome, type World } from '../../support/sim/scenario.js'
 import { simulate } from '../../support/sim/simulate.js'
 
 /** Each mutation usually fails one of the first twenty runs. */
@@ -34,35 +32,6 @@ describe('simulated clusters that are used through get, set and remove', () => {
         undo()
       }
       expect(failure).to.match(new RegExp(`^${expected}`))
-    })
-  }
-})
-
-describe('a process that has missed a fill, whose owner has died before it told anybody', () => {
-  for (const freezes of [[39], [20, 19], [8, 31], [13, 13, 13], [31, 8]]) {
-    it(`drops its old value after freezes of ${freezes.join(' and ')} seconds`, () => {
-      const script = async (world: World): Promise<void> => {
-        const [frozen, next, witness] = await world.cluster(3)
-        const { ownKeys } = frozen
-        await frozen.set(ownKeys)
-        let wake = frozen.freeze()
-        for (const [i, seconds] of freezes.entries()) {
-          if (i > 0) {
-            wake()
-            await world.wait(1)
-            wake = frozen.freeze()
-          }
-          await world.wait(seconds * 1_000)
-        }
-        const keys = ownKeys.filter(key => next.owns(key))
-        expect(keys).to.not.deep.equal([])
-        world.hold(next, witness)
-        await next.set(keys)
-        next.crash()
-        wake()
-        expect(await Promise.all(keys.map(key => frozen.has(key)))).to.not.include(true)
-      }
-      return expectOutcome({ guardsAgainst: 'stale read', makers: 'callers', script }, 1, 'no violation')
     })
   }
 })

@@ -1,7 +1,7 @@
 // In virtual time: what is kept and what is removed when writes overlap with freezes, restarts and joins.
 
 import { expect } from 'chai'
-import { BAR, CATCH_UP, REPLACE, STORE } from '../../../src/rpc/messages/invalidation.js'
+import { BAR, CATCH_UP, REPLICATE, STORE } from '../../../src/rpc/messages/invalidation.js'
 import { OFFER } from '../../../src/rpc/messages/transfer.js'
 import { MAX_LOGGED_REMOVALS } from '../../../src/util/constants.js'
 import { CATCH_UP_TIMEOUT, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
@@ -544,7 +544,7 @@ describe('a set whose caller has left while its replica is held up', () => {
   guarantee('is not brought back by that replica after a removal', async world => {
     const [owner, holder] = await world.cluster(2)
     const keys = owner.ownKeys.slice(0, 1)
-    owner.delay(REPLACE, holder, 3 * MOMENT)
+    owner.delay(REPLICATE, holder, 3 * MOMENT)
     owner.delay(BAR, holder, 4 * MOMENT)
     const abort = owner.beginSet(keys[0] as string)
     await world.wait(1).then(abort)

@@ -105,6 +105,12 @@ const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
       ({ ...aKey(random), ticket: aTicket(random), ttl: aTtl(random), patience: 125, isForwarded: random.chance(0.5) }),
     answer: random => random.pick(['absent', 'extended', 'shortened', 'skipped'] as const)
   },
+  REPLICATE: {
+    question: random =>
+      ({ checkpoint: aTicket(random), previous: aTicket(random), isFill: random.chance(0.5), setting: aSet(random) }),
+    answer: random => ({ outcome: random.pick(['refused', 'kept', 'unordered'] as const), checkpoint: aTicket(random) })
+  },
+  IS_MEMBER: { question: () => undefined, answer: random => random.chance(0.5) },
   REPLICATING: { question: aTicket, answer: () => {} },
   FILLED: {
     question: random => ({

@@ -1,6 +1,6 @@
 // Scenarios in which a freeze overlaps with a join or a late message.
 
-import { REPLACE } from '../../../../src/rpc/messages/invalidation.js'
+import { REPLICATE } from '../../../../src/rpc/messages/invalidation.js'
 import { MOMENT, SETTLED, type Scenario } from '../scenario.js'
 
 /**
@@ -33,7 +33,7 @@ export const valueArrivesAfterMissedRemoval: Scenario = {
   async script (world) {
     const [owner, holder] = await world.cluster(2)
     const [other = '', ...keys] = owner.ownKeys
-    const deliverAgain = owner.record(REPLACE, holder)
+    const deliverAgain = owner.record(REPLICATE, holder)
     await owner.set(keys)
     const wake = holder.freeze()
     await world.wait(SETTLED)

@@ -1,0 +1,96 @@
+// Takes the value of a set from its owner: at the holder of its replica, and at members that may own its key.
+//
+// The value may arrive after a removal that has come by another way. Without a check, a read is outdated:
+// 1. The owner stores a value, whose message is held up. The call ends, as it does with `wait: 'owner'`.
+// 2. The key is removed, and this member hears of that from a third one.
+// 3. The value arrives, and seems to be the latest.
+//
+// So each answer has a *checkpoint*, which stands for the present end of this member's log. With a value, the owner
+// sends the last checkpoint that it had when it stored the value. The removals up to there are older than the value,
+// and only the few after it need a look, however long the log is.
+
+import { REPLICATE, type ReplicaReceipt, type Replica, type Setting } from '../../rpc/messages/invalidation.js'
+import { concerns, removalOf } from '../../base/removal.js'
+import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
+import { repetitionOf } from '../broadcast/machine.js'
+import { mayCallerLeave } from './set-ticket.js'
+import type { Applier } from '../applier.js'
+import type { Bars } from '../broadcast/bars.js'
+import type { FillNotices } from '../fills/fill-notices.js'
+import type { Ports } from '../ports.js'
+import type { IsOlder, RemovalLog } from '../removal-log.js'
+
+interface SetHolderParts {
+  readonly removalLog: RemovalLog
+  readonly applier: Applier
+  readonly bars: Bars
+  readonly notices: FillNotices
+}
+
+export class SetHolder {
+  readonly #ports: Ports
+  readonly #parts: SetHolderParts
+  /** The checkpoint of the empty log. It is random, so that those of an earlier process with this id do not count. */
+  #origin: number | undefined
+
+  constructor (ports: Ports, parts: SetHolderParts) {
+    this.#ports = ports
+    this.#parts = parts
+  }
+
+  /** Answers a REPLICATE. */
+  onReplicate (from: string, replica: Replica): ReplicaReceipt {
+    const outcome = this.#take(from, replica, true)
+    this.#origin ??= Math.ceil(this.#ports.random() * 2 ** 52)
+    return { outcome, checkpoint: this.#origin + this.#parts.removalLog.position }
+  }
+
+  /**
+   * Answers a REPLACE or a FILL, which have no checkpoint. An owner of the previous release does not send a value
+   * again, so only those sets of it are checked whose callers may have left.
+   *
+   * @returns whether the value is kept
+   */
+  onReplace (from: string, setting: Setting, isFill: boolean): boolean {
+    const isChecked = mayCallerLeave(setting.ticket) || this.#ports.network.peer(from).speaks(REPLICATE)
+    return this.#take(from, { setting, isFill, checkpoint: 0, previous: 0 }, isChecked) === 'kept'
+  }
+
+  #take (from: string, replica: Replica, isChecked: boolean): ReplicaReceipt['outcome'] {
+    const { removalLog, applier, bars, notices } = this.#parts
+    const { ticket, newValue } = replica.setting
+    const announced = { ticket, removal: removalOf(newValue) }
+    const transfer = this.#ports.groups.get(newValue.group)?.transfer
+    // the holder sends a notice too, or nobody would if the owner died
+    if (replica.isFill && !removalLog.has(ticket)) notices.add(announced, transfer?.steadyMark() ?? 0)
+    applier.hear([announced])
+    if (!['invalidated', 'replaced'].includes(removalLog.partOf(ticket))) return 'refused'
+    removalLog.setPart(ticket, 'replaced')
+    // the owner may hear of such a removal after the set, and then the value must not survive here
+    const isContested = bars.all(newValue.key).some(({ ticket, removal }) =>
+      concerns(removal, newValue) && removalLog.partOf(ticket) !== 'replaced')
+    // a set that was discarded may have been stored after its call was over, and so after any removal
+    const isDiscarded = removalLog.has(repetitionOf(announced).ticket)
+    // Missed writes count too. Otherwise a read is outdated:
+    // 1. This member is frozen, and the value waits at its sender for a stream.
+    // 2. The set resolves, and the key is removed.
+    // 3. This member wakes, hears of the set from a third member, and catches up on the removal.
+    // 4. The value arrives, and is back.
+    if (isContested || isDiscarded || !removalLog.isLatest(ticket, newValue)) return 'refused'
+    if (isChecked && !this.#followsAllRemovals(replica)) return 'unordered'
+    return transfer?.keep(from, newValue) === true ? 'kept' : 'refused'
+  }
+
+  /** Whether each removal of a value that this member has heard of is known to be older than it. */
+  #followsAllRemovals ({ setting: { newValue: { group, key, tags } }, checkpoint, previous }: Replica): boolean {
+    const { removalLog } = this.#parts
+    const offset = checkpoint - (this.#origin ?? Infinity)
+    const position = offset <= removalLog.position ? Math.max(0, offset) : 0
+    // no message is held up for longer
+    const since = Math.max(removalLog.timeAt(position), this.#ports.clock.now() - INVALIDATION_TIMEOUT)
+    // the values of sets arrive in the owner's order
+    const isOlder: IsOlder = (other, at) =>
+      at <= position || other === previous || removalLog.partOf(other) === 'replaced'
+    return removalLog.isCurrent(group, key, tags, since, isOlder)
+  }
+}

@@ -1,0 +1,81 @@
+// The replica of a set is ordered against removals by what its owner knew when it stored the value.
+
+import { expect } from 'chai'
+import { RemovalLog } from '../../../src/invalidation/removal-log.js'
+import { MAX_RECENT_REMOVALS } from '../../../src/util/constants.js'
+import { patch } from '../../support/patch.js'
+import { startCluster, useVirtualTime, type MemberOptions } from '../../support/virtual-cluster.js'
+import { sleep } from '../../support/virtual-time.js'
+import type { Group } from '../../../src/index.js'
+
+async function threeMembers (options: MemberOptions = {}) {
+  const cluster = await startCluster(['owner', 'holder', 'third'], options)
+  const groups = await cluster.group({ load: undefined, copies: 2, hot: false })
+  const [first = '', ...keys] = cluster.keys(10, 'owner', 'holder')
+  await groups.owner.set(first, 'first')
+  await sleep(1_000)
+  return { cluster, ...groups, keys }
+}
+
+const REMOVALS: Record<string, (group: Group<string>, keys: string[]) => Promise<void>> = {
+  removeMany: (group, keys) => group.removeMany(keys),
+  removeByTag: group => group.removeByTag('t'),
+  clear: group => group.clear()
+}
+
+describe('the replica of a set', () => {
+  useVirtualTime()
+
+  for (const [name, remove] of Object.entries(REMOVALS)) {
+    for (const end of ['stop', 'kill'] as const) {
+      it(`does not come back at the owner's ${end} if it has arrived after ${name}`, async () => {
+        const { cluster, owner, third, keys } = await threeMembers()
+        const release = cluster.hold('owner', 'holder')
+        await Promise.all(keys.map(key => owner.set(key, 'set', { tags: ['t'], wait: 'owner' })))
+        await remove(third, keys)
+        await sleep(10)
+        release()
+        await sleep(1_000)
+        await cluster[end]('owner')
+        expect(await third.getMany(keys)).to.deep.equal(keys.map(() => undefined))
+      })
+    }
+
+    it(`is there when the set resolves, if that follows ${name}`, async () => {
+      const { cluster, third, keys } = await threeMembers()
+      await remove(third, keys)
+      await Promise.all(keys.map(key => third.set(key, 'set', { tags: ['t'] })))
+      await cluster.kill('owner')
+      expect(await third.getMany(keys)).to.deep.equal(keys.map(() => 'set'))
+    })
+  }
+
+  for (const where of ['another', 'the same']) {
+    it(`is there when a set with a deadline resolves, after a bulk removal in ${where} group`, async () => {
+      const { cluster, third, keys } = await threeMembers({ maxWriteWait: '10s' })
+      const bulk = where === 'another' ? (await cluster.group({ load: undefined })).third : third
+      for (let from = 0; from <= MAX_RECENT_REMOVALS; from += 20_000) {
+        await bulk.removeMany(Array.from({ length: 20_000 }, (_, i) => `row ${from + i}`))
+        await sleep(1)
+      }
+      await Promise.all(keys.map(key => third.set(key, 'set')))
+      await cluster.kill('owner')
+      expect(await third.getMany(keys)).to.deep.equal(keys.map(() => 'set'))
+    })
+  }
+
+  it('costs as many lookups in the log after many sets of its key as after a few', async () => {
+    const { owner, keys: [key = ''] } = await threeMembers({ maxWriteWait: '10s' })
+    const lookups: number[] = []
+    for (let i = 0; i < 100; i++) {
+      let count = 0
+      await owner.set(key, 'set').finally(patch(RemovalLog, 'partOf', partOf => function (this: RemovalLog, ticket) {
+        count++
+        return partOf.call(this, ticket)
+      }))
+      lookups.push(count)
+      await sleep(1)
+    }
+    expect(lookups[99]).to.equal(lookups[9])
+  })
+})
