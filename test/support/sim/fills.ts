@@ -1,11 +1,12 @@
 // A run in which callers use a group through get, set and remove, as frameworks do. Its faults are half a minute apart,
 // so that most sets of missing keys are fills. In many runs the owners evict all the time.
 //
-// No read may be outdated. With at most one fault, no set may be lost either, also if its caller has a deadline.
+// No read may be outdated. With at most one fault, no set may be lost either, also if its caller has a deadline. At each
+// fill, no other process may be able to serve the key.
 
 import { TIMINGS } from '../../../src/membership/timings.js'
 import { pause } from '../../../src/util/clock.js'
-import { FILL_DELAY, INVALIDATION_TIMEOUT } from '../../../src/util/time-windows.js'
+import { FILL_DELAY, INVALIDATION_TIMEOUT, LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import { seeded } from '../seeds.js'
 import { History, type Fault, type Period } from './history.js'
 import { IDS } from './ids.js'
@@ -17,6 +18,8 @@ import type { Versioned } from './origin.js'
 import type { Outcome } from './simulate.js'
 
 const KEYS = Array.from({ length: 32 }, (_, i) => `k${i}`)
+/** Keys that are set before each episode, and not written during it. */
+const RESTING = Array.from({ length: 6 }, (_, i) => `r${i}`)
 /** Milliseconds after which `maxWriteWait` or a signal ends a call. */
 const DEADLINE = 400
 /** An owner with this limit has room for about four values. */
@@ -27,13 +30,21 @@ const IN_BACKGROUND = 15_000
 const LONGEST_STALL = 1_900
 const TIME_LIMIT = 400_000
 
-/** In a 'stall', the messages from one process to another are held up. An 'absence' is a freeze of 40 seconds. */
-type Step = 'freeze' | 'absence' | 'stall' | 'crash' | 'restart' | 'leave' | 'replace' | 'join'
+/**
+ * In a 'stall', the messages from one process to another are held up. An 'absence' is a freeze of 40 seconds. A 'job'
+ * is a series of freezes that are each too short for a verdict. In a 'pause', two processes of a machine are frozen
+ * together.
+ */
+type Step = 'freeze' | 'absence' | 'job' | 'pause' | 'stall' | 'crash' | 'restart' | 'leave' | 'replace' | 'join'
 
-/** Each further step begins as the first one ends. */
+/**
+ * Each further step begins as the first one ends, or in the course of a 'job' or a 'pause'. After a 'stall', it befalls
+ * the process whose messages were held up.
+ */
 const EPISODES: ReadonlyArray<readonly Step[]> = [
   [], ['freeze'], ['freeze'], ['stall'], ['stall'], ['crash'], ['restart'], ['leave'], ['replace'], ['join'],
-  ['absence'], ['absence', 'crash'], ['join', 'crash']
+  ['absence'], ['absence', 'crash'], ['join', 'crash'], ['job', 'join'], ['job', 'join'], ['job', 'replace'], ['pause'],
+  ['pause', 'join'], ['stall', 'leave'], ['stall', 'leave']
 ]
 
 /** A write, or the making of a value. */
@@ -66,6 +77,8 @@ export class FillsRun {
   /** The checks of gets, which need to know how the writes have ended. */
   readonly #reads: Array<() => void> = []
   readonly #counts = { sets: 0, fills: 0, losses: 0 }
+  /** The keys that were set and removed while their replicas may have been held up. */
+  readonly #removed: string[] = []
   #ids = 0
   #keys = KEYS.length
   #failure: string | undefined
@@ -117,21 +130,42 @@ export class FillsRun {
     await this.#keepBusy(1_000)
     for (const steps of [...episodes, []]) {
       await this.#wait(FILL_DELAY + 1_000)
+      await this.#setResting()
       const busy = this.#keepBusy(2_000)
       await this.#wait(500 + 1_000 * this.#random())
       await Promise.all([busy, this.#take(steps)])
       await this.#keepBusy(1_000)
-      await Promise.all(KEYS.map(key => this.#get(this.#pick(this.#awake), key)))
+      await Promise.all([...KEYS, ...this.#removed].map(key => this.#get(this.#pick(this.#awake), key)))
+      if (steps[0] === 'job' || steps[0] === 'pause') await this.#checkResting()
+    }
+  }
+
+  /** Sets the resting keys, and has every process take its copies. */
+  async #setResting (): Promise<void> {
+    await Promise.all(RESTING.map(key => this.#set(this.#pick(this.#awake), key, 'all')))
+    await Promise.all(this.#awake.flatMap(node => RESTING.map(key => this.#get(node, key))))
+  }
+
+  async #checkResting (): Promise<void> {
+    const { evicts, ttl } = this.#plan
+    if (evicts || ttl !== undefined) return
+    await this.#wait(LEASE)
+    for (const key of RESTING) {
+      const node = this.#pick(this.#awake)
+      const isLost = await this.#get(node, key) === undefined
+      if (isLost) this.#reads.push(() => { this.#fail('lost value: no process has failed', `${node.name}, ${key}`) })
     }
   }
 
   // ---- faults ----
 
-  async #take ([step, ...more]: readonly Step[]): Promise<void> {
+  async #take ([step, ...more]: readonly Step[], node = this.#pick(this.#awake)): Promise<void> {
     if (step === undefined) return
-    const node = this.#pick(this.#awake)
     const mayEnd = this.#awake.filter(other => other !== node && !other.isClient).length > 0
-    if (step === 'stall') return this.#stall(node, this.#pick(this.#awake.filter(other => other !== node)))
+    const other = this.#pick(this.#awake.filter(other => other !== node))
+    if (step === 'stall') return this.#stall(node, other).then(() => this.#take(more, node))
+    if (step === 'job') return this.#runJob(node, more)
+    if (step === 'pause') return this.#pause(this.#awake.length > 2 ? [node, other] : [node], more)
     if (step === 'freeze' || step === 'absence') return this.#freeze(node, step === 'absence', more)
     if (step === 'join' || step === 'replace') await this.#start(false)
     if (step !== 'join' && mayEnd && this.#awake.length > 2) {
@@ -159,8 +193,7 @@ export class FillsRun {
       await this.#keepBusy(1_000)
       void this.#take(more)
     }
-    this.#trace.add(node.name, 'wakes')
-    node.thaw(this.#pick(['as it came', 'timers first', 'io first'] as const))
+    this.#wake(node)
     fault.end = this.#now
     for (const key of isLong ? ownKeys : []) node.run(() => { void this.#get(node, key) })
     // the verdict may still fall while the process wakes
@@ -168,9 +201,50 @@ export class FillsRun {
     if (this.#nodes.some(other => (other.lostAt.get(node.id) ?? 0) > fault.begin)) fault.orphanedKeys = ownKeys
   }
 
+  async #runJob (node: SimNode, more: readonly Step[]): Promise<void> {
+    const trouble = { node, begin: this.#now, end: Infinity }
+    // a write ends the streams of a frozen process, and with them the copies of its values
+    const hasCallers = this.#random() < 0.5
+    this.#troubles.push(trouble)
+    this.#ready.delete(node)
+    const meanwhile = this.#wait(3_000 + 15_000 * this.#random()).then(() => this.#take(more))
+    while (this.#now < trouble.begin + FILL_DELAY) {
+      const ms = MAX_STANDSTILL + 700 * this.#random()
+      this.#trace.add(node.name, 'is busy')
+      node.freeze()
+      await (hasCallers ? this.#keepBusy(ms, 4) : this.#wait(ms))
+      this.#wake(node)
+      await this.#wait(100 + 400 * this.#random())
+    }
+    await meanwhile
+    this.#ready.add(node)
+    trouble.end = this.#now
+  }
+
+  /** Values whose owner and holder are both paused are missing meanwhile, so only the resting keys show a loss. */
+  async #pause (nodes: readonly SimNode[], more: readonly Step[]): Promise<void> {
+    const faults = nodes.map(node => Object.assign(this.#note('freeze', node), { hasReplicas: false }))
+    for (const node of nodes) node.freeze()
+    await this.#keepBusy(1_000)
+    await this.#wait(2 * LEASE)
+    await Promise.all([this.#take(more), this.#wait(15_000 + 20_000 * this.#random())])
+    await this.#keepBusy(1_000)
+    for (const node of nodes) {
+      this.#wake(node)
+      await this.#wait(600 * this.#random())
+    }
+    for (const fault of faults) fault.end = this.#now
+    await this.#keepBusy(1_500)
+  }
+
+  #wake (node: SimNode): void {
+    this.#trace.add(node.name, 'wakes')
+    node.thaw(this.#pick(['as it came', 'timers first', 'io first'] as const))
+  }
+
   /** It ends before anybody is declared dead. */
   async #stall (from: SimNode, to: SimNode): Promise<void> {
-    const ms = LONGEST_STALL * (1 - 0.6 * this.#random())
+    const ms = LONGEST_STALL * (1 - 0.9 * this.#random())
     this.#trace.add(from.name, `does not reach ${to.name}`)
     for (const node of [from, to]) this.#troubles.push({ node, begin: this.#now, end: this.#now + ms })
     this.#network.cut(from.id, to.id)
@@ -178,8 +252,19 @@ export class FillsRun {
       void this.#setDuringRead(to, from, false)
       if (this.#plan.hasMaker) void this.#setDuringRead(from, to, true)
     }
+    const removed = Array.from({ length: 3 }, () => this.#newKeyOf(from, to))
+    const remover = this.#awake.find(node => node !== from && node !== to) ?? to
+    const removing = removed.map(async key => {
+      await this.#set(from, key, 'owner')
+      await this.#remove(remover, key, 'key')
+    })
     await this.#keepBusy(ms)
     this.#network.heal(from.id, to.id)
+    await Promise.all(removing)
+    this.#removed.push(...removed)
+    await this.#wait(LONGEST_STALL)
+    const kept = removed.find(key => to.cacheGroup.memory.describe(key, to.clock.now(), 'replica') !== undefined)
+    if (kept !== undefined) this.#fail(`removed replica: ${kept} is back`, to.name)
   }
 
   #note (kind: Fault['kind'], node: SimNode): Fault {
@@ -239,13 +324,17 @@ export class FillsRun {
     return node
   }
 
-  /** Counts the fills of a process, and notes its evictions. */
+  /** Checks and counts the fills of a process, and notes its evictions. */
   #watch ({ name, core: { coherence: { fills } }, cacheGroup: { times: { evicted } } }: SimNode): void {
     const replacesNothing = fills.replacesNothing.bind(fills)
     fills.replacesNothing = (group, newValue) => {
       if (!replacesNothing(group, newValue)) return false
       this.#trace.add(name, 'fills', newValue.key)
       this.#counts.fills++
+      for (const other of this.#network.processes.values()) {
+        const entry = other.cacheGroup.memory.describe(newValue.key, other.clock.now(), 'servable')
+        if (entry !== undefined) this.#fail(`unsafe fill: ${other.name} can serve ${newValue.key}`, name)
+      }
       return true
     }
     const add = evicted.add.bind(evicted)
@@ -259,8 +348,8 @@ export class FillsRun {
   // ---- callers ----
 
   /** Spreads calls over the next milliseconds. A frozen process makes its calls when it wakes. */
-  #keepBusy (ms: number): Promise<void> {
-    for (let left = 20; left > 0; left--) {
+  #keepBusy (ms: number, calls = 20): Promise<void> {
+    for (let left = calls; left > 0; left--) {
       this.#scheduler.after(this.#random() * ms, () => {
         const key = KEYS[Math.floor(this.#random() ** 1.5 * KEYS.length)] as string
         this.#atAny(node => this.#call(node, key))
@@ -306,11 +395,19 @@ export class FillsRun {
     }
   }
 
+  /** Returns any new key if none has that owner and that successor, as for a client. */
+  #newKeyOf (owner: SimNode, successor?: SimNode): string {
+    const ring = owner.core.view.ringOf('g')
+    for (;;) {
+      const key = `k${this.#keys++}`
+      const fits = ring.owner(key) === owner.id && (successor === undefined || ring.successor(key) === successor.id)
+      if (fits || this.#keys % 100 === 0) return key
+    }
+  }
+
   /** A reader wants a new key of an owner. While their messages are held up, a third process sets it. */
   async #setDuringRead (reader: SimNode, owner: SimNode, makes: boolean): Promise<void> {
-    let key: string
-    do key = `k${this.#keys++}`
-    while (reader.group.owner(key).peerId.toString() !== owner.id && this.#keys % 100 !== 0)
+    const key = this.#newKeyOf(owner)
     const make = async (): Promise<Versioned> => {
       const source = this.#sources.push({ key, begin: this.#now, born: this.#now, complete: Infinity }) - 1
       await pause(reader.clock, 5)
@@ -322,12 +419,13 @@ export class FillsRun {
     await this.#get(reader, key)
   }
 
-  async #set (node: SimNode, key: string): Promise<void> {
+  /** @param plainly - what the call waits for, without a signal. By default both are random */
+  async #set (node: SimNode, key: string, plainly?: 'all' | 'owner'): Promise<void> {
     const value = { key, version: 0, source: this.#sources.length, padding: PADDING }
     const owner = this.#network.processes.get(node.group.owner(key).peerId.toString())
-    const controller = this.#random() < 0.2 ? new AbortController() : undefined
+    const controller = plainly === undefined && this.#random() < 0.2 ? new AbortController() : undefined
     const timer = controller && node.clock.setTimeout(() => { controller.abort() }, DEADLINE)
-    const wait = this.#random() < 0.2 ? 'owner' : 'all'
+    const wait = plainly ?? (this.#random() < 0.2 ? 'owner' : 'all')
     const entry = { kind: 'set' as 'set' | 'removal', group: 'g', keys: [key], begin: this.#now, end: Infinity }
     this.#history.writes.push(entry)
     this.#ownerAtSet.set(entry, owner?.id)
