@@ -57,8 +57,8 @@ export const MAX_LOAD_WAIT = DEFAULT_LOAD_TIMEOUT
 export const OVERLOADED_WAIT = 500
 /**
  * Calls of one group at one node that wait for a value; each key of a batch counts as one. One more is refused with
- * OverloadedError. A waiting call takes up to 1 KiB, so all take 64 MiB. The number equals the requests that may wait
- * for four other members.
+ * OverloadedError. This keeps a hanging group from using up the budget that all groups share (base/call-budget.ts).
+ * The number equals the requests that may wait for four other members.
  */
 export const MAX_WAITING_GETS = 65_536
 /**

@@ -781,6 +781,7 @@ export interface Group<V, Absent = never> {
    * @throws OwnerUnreachableError when neither the owner nor its replacement could be reached in 30 seconds
    * @throws InvalidationIncompleteError when this member lacks its `quorum`, or is client-only and reaches no member
    * that owns keys
+   * @throws OverloadedError when too many calls are in progress. The old value is removed then
    * @throws NotStartedError when the cache is not running, or stops meanwhile
    * @see docs/coherence.md
    * @example
@@ -802,6 +803,7 @@ export interface Group<V, Absent = never> {
   touch (key: string, options?: TouchOptions): Promise<boolean>
   /**
    * Replaces the values of many keys. Each works as {@link set} does. If a key occurs twice, its last value counts.
+   * Many or large values are encoded a part at a time, so do not change them before the call has resolved.
    * @throws as {@link set}: the first failure, after all entries have ended
    * @example
    * await users.setMany([['42', changed]], { ttl: '1m' })

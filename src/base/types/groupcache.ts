@@ -607,6 +607,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    *   `AsyncResource.bind()`.
    *
    * @throws NotStartedError, without calling `fn`, if the cache has stopped or is about to
+   * @throws OverloadedError, without calling `fn`, if too many calls are in progress
    * @throws what `fn` throws
    * @throws otherwise as {@link removeByTag}
    * @see docs/tenants-and-transactions.md
