@@ -6,9 +6,11 @@
 // it also removes the values that were set in it. A call belongs to a scope only if it has that scope's async context.
 // For a removal in the context of a scope that has ended, see late-removals.ts.
 
+import { COST, CallBudget } from '../base/call-budget.js'
 import { messageOf, notStarted } from '../base/errors.js'
 import { functionOption, optionsObject, tagOption } from '../base/validation.js'
 import { EVERY_GROUP, idOf, isExpiry, type Removal } from '../base/removal.js'
+import { systemClock } from '../util/clock.js'
 import { getOrInsert } from '../util/limits.js'
 import { OnDemandContext } from '../util/on-demand-context.js'
 import { deduplicated, warn, type Warn } from '../util/warnings.js'
@@ -39,6 +41,7 @@ export class WriteScopes {
   readonly pending = new Set<Promise<void>>()
   /** The oldest first. */
   readonly #open = new Set<Scope>()
+  readonly #budget = CallBudget.of(systemClock)
   readonly #late = new LateRemovals()
   readonly #remove: (removals: readonly Removal[]) => Promise<void>
   readonly #log: Warn
@@ -65,30 +68,36 @@ export class WriteScopes {
     const { tags = [] } = optionsObject('options', options, ['tags'])
     let own = typeof tags === 'function' ? [] : removalsOfTags('tags', EVERY_GROUP, tags, this.#log)
     if (!this.isAccepting && this.position === undefined) throw notStarted()
+    const refusal = this.#budget.refusal(this.position === 'inside')
+    if (refusal !== undefined) throw refusal
+    const cost = COST.scope + COST.tag * own.length
     const scope: Scope = { due: new Map(), since: this.#late.count, outer: this.#nearestOpen(this.#context.current) }
     const { promise: ended, resolve: onEnd } = Promise.withResolvers<void>()
-    const end = (hasFailed: boolean): Promise<void> => this.#end(scope, own, hasFailed).finally(() => {
-      this.pending.delete(ended)
-      onEnd()
-    })
     let result: T
     this.pending.add(ended)
     this.#open.add(scope)
     this.#context.retain()
+    this.#budget.bytes += cost
     try {
-      // the query of an ORM is a thenable that begins when it is awaited, which has to happen inside the scope
-      result = await this.#context.run(scope, async () => await write())
-      if (typeof tags === 'function') own = removalsOfTags('the result of tags', EVERY_GROUP, tags(result), this.#log)
-    } catch (err) {
-      // the function may have committed before it failed
-      await end(true).catch((failure: unknown) => {
-        const problem = 'a write failed, and so did the removal after it. If it committed, reads may be outdated'
-        this.#log('GROUPCACHE_WRITE_NOT_REMOVED', `${problem}: ${messageOf(failure)}`)
-      })
-      throw err
+      try {
+        // the query of an ORM is a thenable that begins when it is awaited, which has to happen inside the scope
+        result = await this.#context.run(scope, async () => await write())
+        if (typeof tags === 'function') own = removalsOfTags('the result of tags', EVERY_GROUP, tags(result), this.#log)
+      } catch (err) {
+        // the function may have committed before it failed
+        await this.#end(scope, own, true).catch((failure: unknown) => {
+          const problem = 'a write failed, and so did the removal after it. If it committed, reads may be outdated'
+          this.#log('GROUPCACHE_WRITE_NOT_REMOVED', `${problem}: ${messageOf(failure)}`)
+        })
+        throw err
+      }
+      await this.#end(scope, own, false)
+      return result
+    } finally {
+      this.#budget.bytes -= cost
+      this.pending.delete(ended)
+      onEnd()
     }
-    await end(false)
-    return result
   }
 
   /** Checks the argument of `removeByTag`. */
@@ -130,11 +139,13 @@ export class WriteScopes {
   }
 
   /** Runs in the context of the scope's caller. @throws the first failure, once all removals have ended */
-  async #end (scope: Scope, own: readonly Removal[], hasFailed: boolean): Promise<void> {
+  #end (scope: Scope, own: readonly Removal[], hasFailed: boolean): Promise<void> {
     const all: Due[] = [...scope.due.values(), ...own.map(removal => ({ removal }))]
     this.#open.delete(scope)
-    const [oldest] = this.#open
-    const late = this.#late.take(scope.since, oldest?.since)
+    // a Set finds its first entry only after skipping the deleted ones
+    const late = this.#late.count === scope.since
+      ? []
+      : this.#late.take(scope.since, this.#open.values().next().value?.since)
     // a timer that was set inside keeps the scope alive
     scope.due.clear()
     scope.outer = this.#nearestOpen(scope.outer)
@@ -142,8 +153,8 @@ export class WriteScopes {
     this.#add(all)
     const due = all.flatMap(({ removal, isSet }) => hasFailed || isSet !== true ? [removal] : [])
     const removing = merged([...due, ...late]).map(list => this.#remove(withinTagLimit(list, this.#log)))
-    await Promise.allSettled(removing)
-    await Promise.all(removing)
+    if (removing.length <= 1) return removing[0] ?? Promise.resolve()
+    return Promise.allSettled(removing).then(async () => { await Promise.all(removing) })
   }
 }
 

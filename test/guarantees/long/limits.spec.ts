@@ -86,7 +86,10 @@ describe('limits:', () => {
       const { a, b } = await cluster.group({ maxConcurrentLoads: 1, load: () => new Promise<string>(() => {}) })
       const keys = cluster.keys(MAX_QUEUED_LOADS + 5, 'b')
       const extra = keys.splice(-4) as [string, ...string[]]
-      const waiting = Promise.allSettled(keys.map(key => b.get(key)))
+      const lists = []
+      // a burst would wait before the queue
+      while (keys.length > 0) lists.push(b.getManySettled(keys.splice(0, 1_000)))
+      const waiting = Promise.all(lists)
       await sleep()
       for (const group of [a, b]) {
         expect(await rejection(group.get(extra[0]))).to.be.instanceOf(OverloadedError)
