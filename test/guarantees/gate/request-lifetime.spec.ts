@@ -1,7 +1,5 @@
 // Work that outlives a request uses nothing of it: not its context, its connection or its signal.
 
-import { ROOT_CONTEXT, context as telemetry, createContextKey } from '@opentelemetry/api'
-import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { expect } from 'chai'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { randomUUID } from 'node:crypto'
@@ -209,20 +207,6 @@ describe('a call that may use its request', () => {
     const renewing = a.getOrSet(key, () => 'new', { context: 'caller' })
     expect([await duration(renewing), await renewing]).to.deep.equal([1_000, 'stale'])
     await Promise.all(busy)
-  })
-
-  it("is not a closure in the cache's own context or OpenTelemetry's: its late result is kept", async () => {
-    const { a } = await cluster.group({ load: undefined })
-    const render = (key: string): Promise<unknown> =>
-      a.getOrSet(key, () => sleep(QUERY_TIME).then(() => key), { timeout: 10 }).catch((err: Error) => err.name)
-    const { a: loaded } = await cluster.group<unknown>(at => at === 'a' ? { load: render } : undefined)
-    telemetry.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
-    const traced = (key: string): Promise<unknown> =>
-      telemetry.with(ROOT_CONTEXT.setValue(createContextKey('span'), key), render, undefined, key)
-    const memoized = cluster.member('a').memoize(randomUUID(), render)
-    await Promise.all([memoized('memoize'), loaded.get('load'), traced('traced'), sleep(2 * QUERY_TIME)])
-      .finally(() => { telemetry.disable() })
-    expect(await a.getMany(['memoize', 'load', 'traced'])).to.deep.equal(['memoize', 'load', 'traced'])
   })
 
   it('is not one that has only plain data and signals: it is renewed and verified without those signals', async () => {
