@@ -75,6 +75,18 @@ describe('members of the last release and of today', function () {
     for (const { group } of members) expect(await group.getMany(keys)).to.deep.equal(expected)
   }
 
+  it('extend a lifetime only at an owner of today, and set a ttl of any length at both', async () => {
+    const nodes = [await join('released', 'a'), await join('new', 'b'), await join('new', 'c')].map(({ node }) => node)
+    const group = nodes.map(node => node.group<string>('sessions', { copies: 2 }))[2] as Group<string>
+    for (const key of KEYS.slice(0, 30)) {
+      expect(await group.touch(key, { ttl: '1h' })).to.equal(false)
+      await group.set(key, 'ada', { ttl: '100d' })
+      await group.set(key, 'ada', { ttl: '10m' })
+      expect(await group.touch(key, { ttl: '1h' })).to.equal(true)
+      expect((await group.getEntry(key)).ttl as number > 600_000).to.equal(group.owner(key).name !== 'a')
+    }
+  })
+
   it('remove a value whose tags are too many by any of them', async () => {
     const members = [await join('released', 'a'), await join('new', 'b')] as const
     let version = 1

@@ -5,7 +5,7 @@ import { KeyvGroupcache } from '../../src/integrations/keyv/index.js'
 import groupcacheDriver from '../../src/integrations/unstorage/index.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
-import type { Groupcache } from '../../src/index.js'
+import type { Claim, Group, Groupcache } from '../../src/index.js'
 
 interface Store {
   get (key: string): Promise<unknown>
@@ -67,7 +67,7 @@ describe('the ttl of a set', () => {
       expect(await count()).to.equal(KEYS.length)
       await write(-1_500)
       expect(await count()).to.equal(0)
-      for (const ttl of [DAY]) {
+      for (const ttl of [DAY, 100 * DAY, 50 * 365 * DAY]) {
         await write(ttl)
         cluster.age(ttl - 1_000)
         expect(await count(), `before ${ttl} ms`).to.equal(KEYS.length)
@@ -76,6 +76,20 @@ describe('the ttl of a set', () => {
       }
     })
   }
+
+  it('is exact for a claim too, and lasts through a join and a kill', async () => {
+    const cluster = await startCluster<string>(['a', 'b'])
+    const groups = await cluster.group({ load: undefined, copies: 2 })
+    const a = groups.a as Group<string>
+    for (const key of KEYS.slice(10)) await (await a.claim(key) as Claim<string>).set('v', { ttl: 100 * DAY })
+    await a.setMany(KEYS.slice(0, 10).map(key => [key, 'v']), { ttl: 100 * DAY })
+    for (const change of [() => cluster.add('c'), () => cluster.kill('b')]) {
+      await change()
+      await a.getMany(KEYS)
+      await sleep(5_000)
+      for (const key of KEYS) expect((await a.getEntry(key)).ttl).to.be.within(100 * DAY - 60_000, 100 * DAY)
+    }
+  })
 
   it("is spread if it is the group's", async () => {
     const { a } = await (await startCluster(['a'])).group({ load: undefined, ttl: DAY })

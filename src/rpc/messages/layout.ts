@@ -1,6 +1,7 @@
 // Declares the fields of a message once, for both writing and reading.
 
 import { ProtocolViolationError } from '../../base/errors.js'
+import { ttlCode, ttlOf } from '../wire/frames.js'
 import { readTicket, type FrameBody } from './message.js'
 
 /** How a value is written and read. */
@@ -20,7 +21,18 @@ export const text = scalar<string>('text')
 /** A ticket, or another whole number below 2⁵³. */
 export const whole: Layout<number> = { ...f64, read: readTicket }
 
-/** Milliseconds, without the cap of `ttlCode`. */
+/** See {@link ttlCode}. */
+export const cappedTtl: Layout<number> = {
+  write: (fields, ttl) => { fields.u32(ttlCode(ttl)) },
+  read: fields => ttlOf(fields.u32())
+}
+
+/** Whether {@link cappedTtl} would take more than a fraction of a millisecond off a ttl. */
+export function isCapped (ttl: number): boolean {
+  return ttl - ttlOf(ttlCode(ttl)) >= 1
+}
+
+/** Milliseconds, without a cap. */
 export const lifetime: Layout<number> = {
   ...f64,
   read: fields => {

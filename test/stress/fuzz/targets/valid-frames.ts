@@ -99,6 +99,9 @@ interface Samples<M extends { read: (...args: never[]) => unknown, answer: { rea
  */
 const SAMPLES: { readonly [K in KindName]: Samples<Declared[K]> } = {
   STORE: { question: aSet, answer: random => random.chance(0.5) },
+  LONG_STORE: { question: aSet, answer: random => random.chance(0.5) },
+  LONG_SETTLE: { question: random => SAMPLES.SETTLE.question(random), answer: () => 'here' },
+  LONG_HOW_OLD: { question: aKey, answer: random => SAMPLES.HOW_OLD.answer(random) },
   FILL: { question: aSet, answer: random => random.chance(0.5) },
   TOUCH: {
     question: random =>
