@@ -59,8 +59,8 @@ describe('the documents', () => {
       expect(parts.filter(part => !sources.includes(part)), name).to.deep.equal([])
     }
     const codes = new Set([...sources.matchAll(/'(GROUPCACHE_\w+)'/g)].map(([, code]) => code as string))
-    // an environment variable
-    codes.delete('GROUPCACHE_ZONE')
+    // environment variables
+    for (const variable of ['GROUPCACHE_ZONE', 'GROUPCACHE_DISCOVERY']) codes.delete(variable)
     expect(codes.size).to.be.greaterThan(20)
     // these need no action, so they are printed without a link
     const [notices = ''] = /^Five codes need no action.*/m.exec(manual) ?? []
