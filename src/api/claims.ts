@@ -31,7 +31,7 @@ export async function claim<V> (
   host.onMake()
   const now = group.clock.now()
   const isCounted = report?.counted !== 'nothing'
-  const held = unstoredValue(group, key) ?? group.memory.describe(key, now, 'fresh')
+  const held = unstoredValue(group, key) ?? group.memory.describe(group.memory.resolve(key, now, false), now, 'fresh')
   if (typeof held === 'object' && held.ttl > 0) {
     return { value: (isCounted ? group.reader.lookUp(key, now, currentDependencies()) : peek(group, key)) as V }
   }

@@ -30,6 +30,7 @@ export function optionsOf (config: Config): GroupcacheOptions {
     cluster: config.string('cluster'),
     name: config.string('name'),
     zone: config.string('zone'),
+    release: config.string('release'),
     enabled: config.boolean('enabled'),
     weight: config.number('weight'),
     quorum: config.number('quorum'),

@@ -34,7 +34,7 @@ export async function getEntry<V> (
   const isFresh = report.found !== 'stale'
   // the value has arrived, so wait only briefly for an owner that hangs
   const left = begunAt + durationOption('timeout', options?.timeout, Infinity, 0) - foundAt
-  const asking = isFresh ? ageOf(group, key) : Promise.resolve(before)
+  const asking = isFresh ? ageOf(group, report.key ?? key) : Promise.resolve(before)
   const patience = Math.max(0, Math.min(AGE_TIMEOUT, left))
   const known = await untilAborted(options?.signal, within(clock, patience, asking, () => undefined))
   // a value of unknown age counts as stale

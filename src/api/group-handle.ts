@@ -217,12 +217,13 @@ export class GroupHandle<V> implements Group<V> {
     if (typeof load !== 'function') refuseKey('load', 'a function', load, this.#group)
     const wait = waitOptions(options, ['ttl', 'tags', 'context'])
     const context = contextOption(options?.context)
+    this.#group.noteClosure()
     const makerOf = (): Maker<V> => {
       const make: Maker<V>['make'] = loadContext => load(loadContext)
       this.#host.onMake()
       this.#group.previousReaders.noteClosure(load)
       return {
-        ttl: options?.ttl === undefined ? this.#group.defaultTtl(key) : lifetime('ttl', options.ttl),
+        ttl: options?.ttl === undefined ? this.#group.closureTtl(key) : lifetime('ttl', options.ttl),
         tags: tagsOption('tags', options?.tags),
         keepsContext: context !== 'none',
         inference: context === undefined ? () => inferenceOfClosure('getOrSet', this.name, load) : undefined,

@@ -9,6 +9,7 @@ import { groupSettings, type GroupSettings, type MemoizedFunction } from '../gro
 import { HTTP_SERVER_GROUPS } from '../util/constants.js'
 import { DuplicateGroupError } from '../base/errors.js'
 import { GroupHandle } from './group-handle.js'
+import { defaultVersionOf, isNext } from './memoize-version.js'
 import { Verifier } from './verifier.js'
 import { nameOption } from '../base/validation.js'
 import { deduplicated, warn } from '../util/warnings.js'
@@ -53,6 +54,7 @@ export class GroupRegistry {
     nameOption('group name', name)
     const settings = groupSettings(options === undefined ? {} : options)
     settings.memoized = memoized
+    settings.version ??= this.#node.settings.release ?? (memoized && defaultVersionOf(memoized.source))
     if (memoized !== undefined) Object.assign(settings, { source: memoized.source, privateKeys: true })
     const isOnlyNamed = options === undefined || Object.values(options).every(value => value === undefined)
     const existing = groups.get(name) as CacheGroup<V> | undefined
@@ -126,6 +128,7 @@ export class GroupRegistry {
       memory,
       hasPrivateKeys: monitor.hasPrivateKeys,
       onTerms: cluster.announceGroups,
+      isRemovedByWrite: sources => this.#node.writes.hasRemoved(sources),
       onStale: monitor.staleReporter(name),
       usage: HTTP_SERVER_GROUPS.includes(name) ? new Usage() : monitor.figures.usage
     })
@@ -186,7 +189,5 @@ export class GroupRegistry {
  */
 function isSecondCopy<V> (first: MemoizedFunction<V> | undefined, second: MemoizedFunction<V> | undefined): boolean {
   if (first === undefined || second === undefined || first.source === second.source) return false
-  // `next start` sets the first variable, and the server of a standalone build the second
-  const isNext = (process.env.NEXT_RUNTIME ?? process.env.__NEXT_PRIVATE_STANDALONE_CONFIG) !== undefined
-  return isNext && first.source.length === second.source.length
+  return isNext() && first.source.length === second.source.length
 }

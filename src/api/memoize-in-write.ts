@@ -10,6 +10,7 @@ import type { MemoizedCall, CallMakers } from './memoize-maker.js'
  * Only a function without tags that cannot see the transaction, through its context, its `this` or an argument
  * that `key` ignores, takes the cached route in a write scope. Inherited tags show only when it runs, so the writer
  * stops waiting at their first sign: the load may be waiting for the writer's connection or locks.
+ * Nor does a function take it if the write has removed keys of a group that it reads.
  */
 export async function callInWrite<V> (
   group: GroupHandle<V>, makers: CallMakers<V>, call: MemoizedCall, signal?: AbortSignal
@@ -20,8 +21,9 @@ export async function callInWrite<V> (
   const { reads } = state
   const maker = makers.declared(call)
   const mayHoldTransaction = context !== 'none' && keys === 'custom'
-  noteRead(reads, undefined, state.memory.describe(key, state.clock.now(), 'servable'))
-  if (reads.hasTags || mayHoldTransaction || maker.makeInBackground === undefined) {
+  noteRead(reads, undefined, key, state.memory.describe(key, state.clock.now(), 'servable'))
+  const mayBeRemoved = (): boolean => state.host.isRemovedByWrite?.(state.presumedSources(key)) === true
+  if (reads.hasTags || mayHoldTransaction || mayBeRemoved() || maker.makeInBackground === undefined) {
     return getUnshared(state, key, maker, reads.hasTags ? 'none' : 'untagged', { signal })
   }
   const { promise, resolve } = Promise.withResolvers<{ value: V } | void>()
@@ -30,7 +32,9 @@ export async function callInWrite<V> (
   GroupHandle.getOrMake(group, key, signal, () => maker).then(value => { resolve({ value }) }, () => { resolve() })
   const cached = await promise
   reads.onTags.delete(resolve)
-  return cached === undefined ? getUnshared(state, key, maker, 'none', { signal }) : cached.value
+  // its first run shows what the function reads
+  if (cached !== undefined && !mayBeRemoved()) return cached.value
+  return getUnshared(state, key, maker, cached === undefined ? 'none' : 'untagged', { signal })
 }
 
 /**

@@ -19,7 +19,7 @@ import {
   oneOf,
   optionsObject,
   refuse,
-  sizeOption
+  sizeOption, versionOption
 } from '../base/validation.js'
 import type {
   Discovery,
@@ -40,6 +40,9 @@ const OPTIONS = {
   enabled: value => booleanOption('enabled', value, true),
   weight: weightOption,
   zone: zoneOption,
+  release: value => value === undefined
+    ? versionOption('GROUPCACHE_RELEASE', process.env.GROUPCACHE_RELEASE || undefined)
+    : versionOption('release', value),
   store: value => booleanOption('store', value, false),
   discovery: discoveryOption,
   membership: membershipOption,

@@ -3,9 +3,10 @@
 
 import { TimeoutError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
-import { lifetime, tagsOption } from '../base/validation.js'
+import { sourcesOf } from '../base/removal.js'
+import { isValidKey, lifetime, tagsOption } from '../base/validation.js'
 import { unstoredValue } from '../group/gets/own-writes.js'
-import { currentDependencies, noteRead } from '../group/tags/dependencies.js'
+import { currentDependencies, hasTags, noteRead } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { MakerCaller } from '../util/caller.js'
 import { within } from '../util/clock.js'
@@ -24,6 +25,13 @@ const LOOK_UP_TIMEOUT = 1_000
  * does an answer that may be older than a write of this process.
  */
 export async function findCached<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
+  const found = await findAnyVersion(group, key)
+  const variant = found && group.versions.variantFor(key, found.tags, true)
+  if (variant === undefined) return found
+  return isValidKey(variant) ? findCached(group, variant) : undefined
+}
+
+async function findAnyVersion<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
   const { name, memory, clock, peers, encoder, host } = group
   const unstored = unstoredValue(group, key)
   if (unstored !== undefined) return unstored !== 'overtaken' && unstored.ttl > 0 ? unstored : undefined
@@ -47,16 +55,17 @@ export async function findCached<V> (group: GroupState<V>, key: string): Promise
  * @throws what the maker throws; TimeoutError after `loadTimeout`
  */
 export async function makeUncached<V> (
-  group: GroupState<V>, maker: Maker<V>, unshare: () => void = () => {}
+  group: GroupState<V>, key: string, maker: Maker<V>, unshare: () => void = () => {}
 ): Promise<V> {
   const { clock, reads, settings: { loadTimeout } } = group
   const controller = new AbortController()
   const dependencies = currentDependencies()
-  noteRead(reads, dependencies, { tags: maker.tags ?? [] })
+  noteRead(reads, dependencies, key, undefined)
+  noteRead(reads, dependencies, key, { tags: maker.tags ?? [] })
   const context: LoadContext<V> = {
     signal: controller.signal,
     setTtl (ttl) { lifetime('setTtl', ttl) },
-    setTags (tags) { noteRead(reads, dependencies, { tags: tagsOption('setTags', tags) }) }
+    setTags (tags) { noteRead(reads, dependencies, key, { tags: tagsOption('setTags', tags) }) }
   }
   return within(clock, loadTimeout, Promise.resolve(maker.make(context, unshare)), () => {
     controller.abort(new TimeoutError(`the loader did not settle within ${loadTimeout} ms`))
@@ -82,18 +91,22 @@ export function getUnshared<V> (
     const dependencies = currentDependencies()
     const cached = cachedValues === 'none' ? undefined : await findCached(group, key)
     const isWhole = cached !== undefined && !group.encoder.lacksClass(cached.bytes)
-    if (isWhole && (cachedValues === 'all' || cached.tags.length === 0)) {
-      noteRead(group.reads, dependencies, cached)
+    if (isWhole && (cachedValues === 'all' || isUntouchedByWrite(group, cached.tags))) {
+      noteRead(group.reads, dependencies, key, cached)
       return decodeResult(group, key, cached)
     }
     onMake?.()
     try {
-      return await makeUncached(group, { ...maker, make })
+      return await makeUncached(group, key, { ...maker, make })
     } catch (cause) {
       throw maker.errors === 'original' ? cause : new LoadError({ ...group.subject(key), cause })
     }
   }
   return patiently(group, get(), wait).finally(() => { caller.isWaiting = false })
+}
+
+function isUntouchedByWrite<V> ({ host }: GroupState<V>, tags: readonly string[]): boolean {
+  return !hasTags(tags) && host.isRemovedByWrite?.(sourcesOf(tags)) !== true
 }
 
 /** Waits for `work` until the caller's timeout or signal. The work goes on. */

@@ -2,6 +2,7 @@
 // removal follows. A check stores nothing. Its caller waits only for a maker that may use the request; see call.ts.
 
 import { isMap, isNativeError } from 'node:util/types'
+import { withoutDependencies } from '../base/dependencies.js'
 import { LoadError, isAnswer } from '../base/errors.js'
 import { recording } from '../group/tags/dependencies.js'
 import { ageOf } from '../group/gets/locate.js'
@@ -62,7 +63,8 @@ export class Verifier {
   async #check<V> (group: GroupState<V>, key: string, maker: Maker<V>, onMade: () => void): Promise<void> {
     const { name, clock, counts } = group
     const hitAt = clock.now()
-    const cached = await cachedSince(group, key, hitAt)
+    const stored = group.memory.resolve(key, hitAt, true)
+    const cached = await cachedSince(group, stored, hitAt)
     if (cached === undefined) return
     // a caller that does not wait gets its answer first
     await untilNextRound(clock)
@@ -74,13 +76,13 @@ export class Verifier {
     counts.verified++
     if (path === undefined) return
     await pause(clock, GRACE_PERIOD)
-    const survivor = await cachedSince(group, key, hitAt)
+    const survivor = await cachedSince(group, stored, hitAt)
     // other bytes mean that the hit was on a local copy whose removal was already under way
     if (survivor === undefined || Buffer.compare(survivor.bytes, cached.bytes) !== 0) return
     // a local copy knows only when it was copied
-    const age = Math.max(survivor.age, (await ageOf(group, key))?.age ?? 0)
+    const age = Math.max(survivor.age, (await ageOf(group, stored))?.age ?? 0)
     counts.mismatches++
-    this.#report({ group: name, tags: [...cached.tags], age: Math.round(age), path })
+    this.#report({ group: name, tags: withoutDependencies(cached.tags), age: Math.round(age), path })
   }
 }
 
@@ -109,7 +111,7 @@ async function compareWithSource<V> (
   const unshare = (): never => { throw new Error('the caller has left, or changed its arguments') }
   let value: V
   try {
-    value = await recording(undefined, () => makeUncached(group, maker, unshare))
+    value = await recording(undefined, () => makeUncached(group, key, maker, unshare))
   } catch (cause) {
     // the database says that the value no longer exists
     if (isAnswer(new LoadError({ ...group.subject(key), cause }))) return ''

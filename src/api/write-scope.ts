@@ -9,7 +9,7 @@
 import { COST, CallBudget } from '../base/call-budget.js'
 import { messageOf, notStarted } from '../base/errors.js'
 import { functionOption, optionsObject, tagOption } from '../base/validation.js'
-import { EVERY_GROUP, idOf, isExpiry, type Removal } from '../base/removal.js'
+import { EVERY_GROUP, idOf, isExpiry, removedSources, type Removal } from '../base/removal.js'
 import { systemClock } from '../util/clock.js'
 import { getOrInsert } from '../util/limits.js'
 import { OnDemandContext } from '../util/on-demand-context.js'
@@ -27,6 +27,8 @@ interface Due {
 
 interface Scope {
   readonly due: Map<string, Due>
+  /** What it has removed or set, as {@link removedSources} names it. */
+  readonly sources: Set<string>
   /** The number of late removals before the scope began. */
   readonly since: number
   /** The scope around it. */
@@ -71,7 +73,9 @@ export class WriteScopes {
     const refusal = this.#budget.refusal(this.position === 'inside')
     if (refusal !== undefined) throw refusal
     const cost = COST.scope + COST.tag * own.length
-    const scope: Scope = { due: new Map(), since: this.#late.count, outer: this.#nearestOpen(this.#context.current) }
+    const scope: Scope = {
+      due: new Map(), sources: new Set(), since: this.#late.count, outer: this.#nearestOpen(this.#context.current)
+    }
     const { promise: ended, resolve: onEnd } = Promise.withResolvers<void>()
     let result: T
     this.pending.add(ended)
@@ -100,6 +104,15 @@ export class WriteScopes {
     }
   }
 
+  /** Whether a scope around the current call has removed one of these sources of a value. */
+  hasRemoved (sources: readonly string[]): boolean {
+    for (let scope = this.#context.current; scope !== undefined; scope = scope.outer) {
+      const removed = scope.sources
+      if (sources.some(source => removed.has(source))) return true
+    }
+    return false
+  }
+
   /** Checks the argument of `removeByTag`. */
   removalsOf (group: string, tag: unknown): Removal[] {
     if (Array.isArray(tag)) return removalsOfTags('the array', group, tag, this.#log)
@@ -124,6 +137,7 @@ export class WriteScopes {
     const nearest = this.#nearestOpen(scope)
     for (const due of all) {
       if (nearest !== undefined) put(nearest.due, due)
+      for (const source of removedSources(due.removal)) nearest?.sources.add(source)
       // a late set is no evidence of a lost context
       if (!isOpen && due.isSet !== true) this.#late.add(due.removal)
     }
@@ -148,6 +162,7 @@ export class WriteScopes {
       : this.#late.take(scope.since, this.#open.values().next().value?.since)
     // a timer that was set inside keeps the scope alive
     scope.due.clear()
+    scope.sources.clear()
     scope.outer = this.#nearestOpen(scope.outer)
     this.#context.release()
     this.#add(all)

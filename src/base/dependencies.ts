@@ -80,6 +80,17 @@ export function sourceOf (tag: string): string | undefined {
   return isDependency(tag) && kindOf(tag) !== 'family' ? tag.slice(2, GROUP_END) : undefined
 }
 
+/** Equal for the dependencies of one kind on one group. */
+export function kindAndSourceOf (dependency: string): string {
+  return dependency.slice(0, GROUP_END)
+}
+
+/** Whether a tag is a dependency on one key of a group, or on any. */
+export function isOnKeys (tag: string): boolean {
+  const kind = kindOf(tag)
+  return kind === 'key' || kind === 'any key'
+}
+
 /** The version in a {@link versionDependency}. */
 export function versionOf (tag: string): string {
   return tag.slice(GROUP_END)

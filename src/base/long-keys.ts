@@ -3,6 +3,7 @@
 import { hash } from 'node:crypto'
 import { MAX_KEY_BYTES } from '../util/constants.js'
 import { checkKey, refuse } from './validation.js'
+import { isVariant } from './variants.js'
 
 /** Bytes of UTF-8 in the longest key that a group shortens. Hashing it blocks the event loop for tens of ms. */
 export const MAX_LONG_KEY_BYTES = 16 * 1024 * 1024
@@ -14,7 +15,7 @@ type KeyTarget = NonNullable<Parameters<typeof checkKey>[1]> & { readonly takesL
 
 /** Replaces a text that cannot be a key, because it is too long or has lone surrogates, with its digest. */
 export function shortened (text: string): string {
-  return !isLong(text) && text.isWellFormed() ? text : `<#>"${digestOf(text)}"`
+  return !isLong(text) && text.isWellFormed() && !isVariant(text) ? text : `<#>"${digestOf(text)}"`
 }
 
 export function digestOf (text: string): string {

@@ -33,6 +33,7 @@ export interface ValueName {
  * test/unit/invalidation/concerns.spec.ts checks them against it.
  */
 export function concerns (removal: Removal, { group, key, tags }: ValueName): boolean {
+  if (sourcesOf(tags).some(source => removedSources(removal).includes(source))) return true
   if (removal.group !== group && removal.group !== EVERY_GROUP) return false
   switch (removal.kind) {
     case 'all': return true

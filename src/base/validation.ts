@@ -8,6 +8,7 @@ import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAG_BYTES } from '../util/
 import { detached } from '../util/strings.js'
 import { isDependency } from './dependencies.js'
 import { show } from './errors.js'
+import { isVariant } from './variants.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/units.js'
 import { deduplicated, warn } from '../util/warnings.js'
 
@@ -15,6 +16,8 @@ import { deduplicated, warn } from '../util/warnings.js'
 const MAX_HOSTNAME = 254
 /** The edit distance up to which a name counts as misspelled. Two swapped letters are two edits. */
 const MAX_TYPOS = 2
+/** Enough for the SHA-256 of a commit. */
+const MAX_VERSION_BYTES = 64
 /** The characters that a long tag keeps. At four bytes each, they leave room for the digest. */
 const TAG_PREFIX = /^.{48}/su
 /** What a template string makes of a missing property, an object or a promise. */
@@ -43,6 +46,7 @@ export function refuseKey (what: string, expected: string, value: unknown, _grou
 export function checkKey (key: unknown, group?: KeysOf): asserts key is string {
   // UTF-8 needs at most three bytes for a UTF-16 unit, so short keys need not be measured
   if (typeof key !== 'string' || key.length * 3 > MAX_KEY_BYTES || !key.isWellFormed()) checkUnusualKey(key, group)
+  else if (isVariant(key)) refuseKey('key', 'one that does not end as the cache marks its versions', key)
 }
 
 /** Whether {@link checkKey} accepts a string. */
@@ -239,6 +243,14 @@ export function oneOf<T extends string> (what: string, value: unknown, choices: 
   if (value === undefined) return fallback
   if (!choices.includes(value as T)) refuse(what, choices.map(choice => JSON.stringify(choice)).join(' or '), value)
   return value as T
+}
+
+/** A version or release. It travels with each result, so a long one is shortened with a digest. */
+export function versionOption (what: string, value: unknown): string | undefined {
+  if (value === undefined) return undefined
+  const text = typeof value === 'number' && Number.isFinite(value) ? String(value) : value
+  if (!isText(text)) refuse(what, 'a well-formed, non-empty string, or a number', value)
+  return Buffer.byteLength(text) > MAX_VERSION_BYTES ? hash('sha256', text, 'base64url') : text
 }
 
 /** A name that is sent to other members: not empty, well-formed, at most 255 bytes of UTF-8. */

@@ -51,6 +51,9 @@ export class GroupRing {
   private wasPreviousRead = false
   private last: LastTerms | undefined
   private othersAllowFills = false
+  private hadMakers = false
+  private wasSource = false
+  private loaderVersions: readonly string[] = []
 
   constructor (view: RingSource, group: string) {
     this.view = view
@@ -96,6 +99,24 @@ export class GroupRing {
   get readsPrevious (): boolean {
     if (this.version !== this.view.version) this.update()
     return this.wasPreviousRead
+  }
+
+  /** See {@link KeyOwners.hasMakers}. It stays when the member leaves, because its values stay. */
+  get hasMakers (): boolean {
+    if (this.version !== this.view.version) this.update()
+    return this.hadMakers
+  }
+
+  /** See {@link GroupTerms.isSource}. It stays when the member leaves, because its values stay. */
+  get isSource (): boolean {
+    if (this.version !== this.view.version) this.update()
+    return this.wasSource || this.termsOf(this.view.self)?.isSource === true
+  }
+
+  /** See {@link KeyOwners.versions}. */
+  get versions (): readonly string[] {
+    if (this.version !== this.view.version) this.update()
+    return this.loaderVersions
   }
 
   /** Whether no member loads the group, or has announced {@link GroupTerms.forbidsFills}. */
@@ -239,6 +260,9 @@ export class GroupRing {
     this.othersAllowFills = view.others().every((id, i) =>
       allowFills(all[i + 1]) && (all[i + 1] !== undefined || view.groupsOf(id)?.announced?.has(this.digest) !== true))
     const loaders = all.filter(terms => terms?.hasLoader)
+    this.hadMakers ||= [...all, ...adopted].some(terms => terms?.hasLoader === true || terms?.hasClosures)
+    this.wasSource ||= [...all, ...adopted].some(terms => terms?.isSource)
+    this.loaderVersions = [...new Set(loaders.map(terms => terms?.version ?? ''))].sort()
     if (loaders.length > 0) this.lastMemoized = loaders.find(terms => terms?.memoized)?.memoized
     else this.lastMemoized ??= adopted[0]?.memoized
     const next = view.subRing(

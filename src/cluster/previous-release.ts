@@ -2,7 +2,6 @@
 // file, and everything that reads the switch.
 
 import { VERSION, isAtLeast } from '../rpc/wire/versions.js'
-import { namesClasses } from '../store/codec/index.js'
 import type { MemberRecord } from '../membership/member-record.js'
 import type { NodeContext } from './node-context.js'
 
@@ -41,16 +40,17 @@ export class PreviousRelease {
 
   /**
    * Such a member cannot decode the instances of learned classes. A mere suspicion must not turn them into plain data,
-   * or a process that joins while a member is frozen would cache entities without their decorators.
+   * or a process that joins while a member is frozen would cache entities without their decorators. The same holds
+   * for versions, which a suspicion must not turn off.
    */
   #updateMet (id: string, isMet: boolean): void {
     const wasMet = this.isMet
     if (isMet) this.#met.add(id)
     else this.#met.delete(id)
     if (this.isMet === wasMet) return
-    for (const { peers, memory } of this.#groups.values()) {
-      peers.hasMetPreviousRelease = isMet
-      if (isMet) memory.discardIf(namesClasses)
+    for (const group of this.#groups.values()) {
+      group.peers.hasMetPreviousRelease = isMet
+      if (isMet) group.discardUnknownToPrevious()
     }
   }
 }

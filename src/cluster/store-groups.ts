@@ -52,6 +52,7 @@ export function storeSettings (terms: LastTerms | undefined, before?: GroupSetti
       loadTimeout,
       hedge
     }),
+    hasTtl: false,
     privateKeys: before?.privateKeys ?? false,
     maxBytes: before?.maxBytes ?? Infinity,
     codec: isSame ? codec : new AnyCodec(isExpected)

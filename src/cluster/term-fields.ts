@@ -70,7 +70,13 @@ const FIELDS: readonly Field[] = [
     read: text => text === PRIVATE_KEYS ? { privateKeys: true } : {}
   },
   flag('readsPrevious', 'r'),
-  flag('forbidsFills', 'b')
+  flag('forbidsFills', 'b'),
+  flag('hasClosures', 'c'),
+  flag('isSource', 's'),
+  {
+    write: ({ version }) => version ?? '',
+    read: version => version === '' ? {} : { version }
+  }
 ]
 
 /** Leaves out the defaults at the end. @returns '' if all fields are defaults */

@@ -2,14 +2,15 @@
 // for waiting callers (get-flight.ts) and one for loads (load-flight.ts); see group-state.ts.
 //
 // A removal of keys detaches their flights: the waiters still get the result, but nobody joins them, and the result is
-// not kept. For the removal of a tag, see tag-log.ts.
+// not kept. For the removal of a tag, see tag-log.ts, and for that of a source, invalidation/dependents.ts.
 
 import { AbortError } from '@libp2p/interface'
 import { COST, type CallBudget } from '../base/call-budget.js'
-import { coveredTags, isExpiry, type Removal } from '../base/removal.js'
+import { coveredTags, isExpiry, sourcesOf, type Removal } from '../base/removal.js'
 import { Cancellation, type Abortable } from '../util/cancellation.js'
 import { TagLog } from './tags/tag-log.js'
 import type { Bar } from '../invalidation/broadcast/bars.js'
+import type { Dependents, Effect } from '../invalidation/dependents.js'
 import type { Content } from '../store/types.js'
 
 /** The encoded value that a flight completes with. */
@@ -80,6 +81,9 @@ export class Flight<Kind extends string = string> extends Cancellation {
   /** The table's serial and the raised bars when the work began. */
   serial = 0
   private bars!: readonly Bar[]
+  /** {@link Dependents.position} when the work began, and when the last waiter joined. */
+  private position = 0
+  private joinedAt = 0
   /** The table's log, which a flight keeps until all its waiters have the outcome. */
   log = NO_LOG
 
@@ -99,18 +103,41 @@ export class Flight<Kind extends string = string> extends Cancellation {
     this.isExpired = false
     this.log = this.table.log
     this.serial = this.log.startedAt = ++this.table.serial
+    this.position = this.table.rules.dependents.position
     this.bars = this.table.rules.barsOver(this.key, this.table, this.kind)
   }
 
-  /** Whether no removal can have affected this flight, whatever tags its result has. */
+  /** Whether no removal can have affected this flight, unless its result turns out to have new sources. */
   get isUntouched (): boolean {
+    return this.isUnnamed && this.effectOfSources(undefined) === undefined
+  }
+
+  /** Whether no removal can have named the result itself, whatever tags it has. */
+  private get isUnnamed (): boolean {
     return !this.isDetached && !this.isExpired && !this.log.hasAfter(this.serial) && this.bars.length === 0
+  }
+
+  /**
+   * What has happened to the sources of a result.
+   * @param tags - undefined = there is no result, so the sources are those that the group is known to read
+   */
+  private effectOfSources (tags: readonly string[] | undefined, by?: number): Effect | undefined {
+    const { rules } = this.table
+    if (rules.dependents.isQuietSince(this.position)) return undefined
+    return rules.dependents.effectOn(tags ? sourcesOf(tags) : rules.presumedSources(this.key), this.position, by)
+  }
+
+  /** Whether some waiter has joined after the removal of a source of the outcome. */
+  hasOldSource (result: FlightResult | undefined, err?: unknown): boolean {
+    return (result !== undefined && this.effectOfSources(result.tags, this.joinedAt) !== undefined) ||
+      ((result === undefined || err !== undefined) && this.effectOfSources(undefined, this.joinedAt) !== undefined)
   }
 
   /** What the removals so far mean for a result with these tags. */
   fateOf (tags: readonly string[]): 'fresh' | 'stale' | 'removed' {
-    if (this.isUntouched) return 'fresh'
-    const effects = [this.log.effectOn(this.serial, tags), ...this.bars.map(bar => bar.effectOn(tags))]
+    const ofSources = this.effectOfSources(tags)
+    if (this.isUnnamed) return ofSources ?? 'fresh'
+    const effects = [ofSources, this.log.effectOn(this.serial, tags), ...this.bars.map(bar => bar.effectOn(tags))]
     if (this.isDetached || effects.includes('removed')) return 'removed'
     return this.isExpired || effects.includes('stale') ? 'stale' : 'fresh'
   }
@@ -129,8 +156,9 @@ export class Flight<Kind extends string = string> extends Cancellation {
    */
   isTooOldFor (arrival: number, result: FlightResult | undefined, err?: unknown): boolean {
     const tags = result?.ttl === 0 && err === undefined ? undefined : result?.tags
-    return arrival >= this.serial &&
-      (this.log.hasBetween(this.serial, arrival, tags) || this.bars.some(bar => bar.effectOn(tags) !== undefined))
+    if (arrival < this.serial) return false
+    return this.hasOldSource(result, err) ||
+      this.log.hasBetween(this.serial, arrival, tags) || this.bars.some(bar => bar.effectOn(tags) !== undefined)
   }
 
   /**
@@ -139,6 +167,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
    */
   join (callback: Waiter, caller?: Abortable, index = 0): Wait {
     const wait = this.list(callback, index)
+    this.joinedAt = this.table.rules.dependents.position
     this.waiters++
     this.table.countWaiters(1)
     caller?.whenAborted(reason => { this.leave(reason, wait) })
@@ -221,6 +250,9 @@ const RENEW_AFTER = 64
 const TRIM_AFTER = 1_024
 
 interface FlightRules {
+  readonly dependents: Dependents
+  /** The sources that the value of a key may have, as far as earlier loads show. */
+  presumedSources (key: string): readonly string[]
   readonly budget: Pick<CallBudget, 'bytes'>
   /** The raised bars that may concern the value of a key. Their removals count as arriving right after its start. */
   barsOver (key: string, table: object, kind: string): readonly Bar[]

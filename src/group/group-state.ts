@@ -3,11 +3,14 @@
 import { NotStartedError, type Logger } from '@libp2p/interface'
 import { Backlog } from '../base/backlog.js'
 import { CallBudget } from '../base/call-budget.js'
+import { groupId, isOnKeys, keyDependency, kindOf, sourceOf } from '../base/dependencies.js'
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.js'
+import { isVariant, plainKey } from '../base/variants.js'
 import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
+import { namesClasses } from '../store/codec/index.js'
 import { GroupStore } from '../store/group-store.js'
-import { MAX_ASKED, UNSET_TTL } from '../util/constants.js'
+import { DEFAULT_TTL, MAX_ASKED, UNSET_TTL } from '../util/constants.js'
 import { MOMENT } from '../util/time-windows.js'
 import { CycleDetector } from './loads/cycle-detector.js'
 import { Encoder } from './encoder.js'
@@ -16,6 +19,9 @@ import { Hedging } from './hedging.js'
 import { PreviousReaders } from './previous-readers.js'
 import { Reads } from './tags/reads.js'
 import { Round } from './round.js'
+import { Versions } from './versions.js'
+import type { Removal } from '../base/removal.js'
+import type { Dependents } from '../invalidation/dependents.js'
 import type { Member } from '../base/types/group.js'
 import type { Observer } from '../base/tracing.js'
 import type { NodeMemory } from '../store/node-memory.js'
@@ -46,6 +52,8 @@ interface GroupHost {
   readonly hasPrivateKeys?: (group: string) => boolean
   /** Called when the group has changed its terms by itself. */
   readonly onTerms?: () => void
+  /** Whether the `cache.write` that makes the current call has removed one of these sources. */
+  readonly isRemovedByWrite?: (sources: readonly string[]) => boolean
   /** The limit for all groups of the node. */
   readonly memory?: NodeMemory | undefined
   /** Called when the group begins to answer with stale values because loading fails, and with undefined at the end. */
@@ -79,6 +87,8 @@ export class GroupState<V> {
   readonly hedging: Hedging = new Hedging(this)
   readonly previousReaders: PreviousReaders
   readonly reads: Reads
+  readonly versions: Versions<V>
+  readonly dependents: Dependents
   readonly round: Round
   readonly budget: CallBudget
   /** For bursts of gets, and of questions about a key. A question may need a get, so they share no backlog. */
@@ -104,10 +114,15 @@ export class GroupState<V> {
   }
 
   readonly times = new LoadTimes()
+  /** Another member's loader has failed for a get, perhaps before that member has announced the group. */
+  isLoadedElsewhere = false
   /** The group was closed for good. */
   isEnded = false
   /** A caller of this node has offered to make a value; see {@link GroupTerms.forbidsFills}. */
   protected hasMakers = false
+  /** See {@link GroupTerms.hasClosures} and {@link GroupTerms.isSource}. */
+  protected hasClosures = false
+  protected isSource = false
 
   constructor (name: string, settings: GroupSettings<V>, peers: Peers, host: GroupHost) {
     this.name = name
@@ -119,7 +134,10 @@ export class GroupState<V> {
     this.encoder = new Encoder(name, settings)
     this.cycles = new CycleDetector(this)
     this.previousReaders = new PreviousReaders(settings, () => { host.onTerms?.() })
-    this.reads = new Reads(name)
+    this.versions = new Versions(this)
+    this.reads = new Reads(this)
+    this.dependents = peers.bars.dependents
+    peers.groupsById.set(groupId(name), this)
     this.round = new Round(host.clock)
     this.budget = CallBudget.of(host.clock)
     this.backlogs = { gets: new Backlog(this.budget), questions: new Backlog(this.budget) }
@@ -130,10 +148,81 @@ export class GroupState<V> {
       fence: peers.fence,
       keepsExpired: () => this.previousReaders.mayExist || this.ring.readsPrevious,
       onOutlived: (hash, until) => { if (!this.hasLoader) peers.evicted.add(name, hash, until, host.clock.now()) },
+      variantFor: (key, versions, canMake) => this.versions.variantFor(key, versions, canMake),
+      // a member of 0.7 gives its results no ttl by default
+      endlessTtl: () => peers.hasMetPreviousRelease ? this.endlessTtl : Infinity,
+      onSource: dependency => {
+        const id = sourceOf(dependency) as string
+        this.dependents.add(id, this)
+        if (isOnKeys(dependency)) peers.groupsById.get(id)?.noteDependent()
+      },
       onOwned: key => { this.transfer.stored(key) },
       onTooLarge: bytes => { this.times.wasTooLarge(bytes, host.clock.now()) },
       onDropped: (key, freshUntil) => { this.times.evicted.add(key, freshUntil, this.memory.size) }
     })
+  }
+
+  /** A member of 0.7 cannot decode the instances of learned classes, and would not remove these other values. */
+  discardUnknownToPrevious (): void {
+    this.loads.detach()
+    this.memory.discardIf((bytes, key, tags) =>
+      namesClasses(bytes) || this.ownDependencies(key).length > 0 || tags.some(tag => kindOf(tag) === 'family'))
+  }
+
+  /** The dependencies that each value of a key has, whatever it was built from. */
+  ownDependencies (key: string): readonly string[] {
+    return isVariant(key) ? [keyDependency(this.name, plainKey(key))] : []
+  }
+
+  presumedSources (key: string): readonly string[] {
+    return [...this.reads.knownSources, ...this.ownDependencies(key)]
+  }
+
+  invalidateDependents (removal: Removal): void {
+    this.memory.invalidateDependents(removal)
+  }
+
+  /** Call this when a value depends on a key of this group. */
+  noteDependent (): void {
+    if (this.isSource) return
+    this.isSource = true
+    this.host.onTerms?.()
+  }
+
+  /** Call this at each `getOrSet`. */
+  noteClosure (): void {
+    if (this.hasClosures || this.hasLoader) return
+    this.hasClosures = true
+    this.host.onTerms?.()
+  }
+
+  /**
+   * Whether a load that reads a key depends on it. A group that only `set` fills holds tokens and quotas, which
+   * functions read and set at each call, and its fills are not broadcast.
+   */
+  passesOnKey (key: string): boolean {
+    const { ring } = this
+    return this.hasLoader || this.hasClosures || ring.hasMakers || ring.mayLoad().includes(ring.owner(key) ?? '')
+  }
+
+  /** The ttl for a result that has none because an earlier release has made it. */
+  get endlessTtl (): number {
+    return this.settings.ttl === DEFAULT_TTL && this.ring.hasMakers ? DEFAULT_TTL : Infinity
+  }
+
+  /** As {@link defaultTtl}, for the result of a closure. The owner settles {@link UNSET_TTL}, unless it is of 0.7. */
+  closureTtl (key: string): number {
+    const ttl = this.defaultTtl(key)
+    if (ttl !== UNSET_TTL) return ttl
+    return this.settings.hasTtl || this.peers.hasMetPreviousRelease ? this.settledTtl : ttl
+  }
+
+  /** What {@link UNSET_TTL} means for the result of a closure. It stays if the group has a ttl elsewhere, or may have. */
+  get settledTtl (): number {
+    const { ttl, hasTtl } = this.settings
+    if (hasTtl || ttl < Infinity) return ttl
+    const isKnownElsewhere = this.isLoadedElsewhere || (this.ring.termsElsewhere()?.ttl ?? Infinity) < Infinity
+    return isKnownElsewhere ? UNSET_TTL : DEFAULT_TTL
   }
 
   barsOver (key: string, table: object, kind: string): readonly Bar[] {
@@ -207,7 +296,7 @@ export class GroupState<V> {
 
   /** How an error names a key. */
   subject (key: string): KeyErrorInit {
-    return { group: this.name, key, isPrivate: this.hasPrivateKeys }
+    return { group: this.name, key: plainKey(key), isPrivate: this.hasPrivateKeys }
   }
 
   /** Whether a value may be answered after its ttl. */

@@ -12,11 +12,12 @@ import {
   DEFAULT_MAX_BATCH,
   DEFAULT_MAX_BYTES,
   DEFAULT_MAX_CONCURRENT_LOADS,
+  DEFAULT_TTL,
   MAX_VALUE_BYTES
 } from '../util/constants.js'
 import {
   booleanOption, durationOption, lifetime, lifetimeOption, methodOption, nameOption, numberOption, objectOption, oneOf,
-  optionsObject, refuse, sizeOption
+  optionsObject, refuse, sizeOption, versionOption
 } from '../base/validation.js'
 import { messageOf } from '../base/errors.js'
 import { deduplicated, warn } from '../util/warnings.js'
@@ -50,10 +51,14 @@ export interface GroupSettings<V> {
   maxBytes: number
   maxValueBytes: number
   ttl: number
+  /** The option `ttl` was given. */
+  hasTtl: boolean
+  version: string | undefined
   staleWhileRevalidate: number | StaleFor<V>
   staleIfError: number | StaleFor<V>
   errorTtl: number
-  inheritTags: boolean
+  /** Absent by default for a loader or closure, which then keeps its ttl whatever its reads come to. */
+  inheritTags: boolean | undefined
   verify: number
   privateKeys: boolean
   hot: false | { maxItems: number, ttl: number, promote: 'always' | 'popular' }
@@ -77,6 +82,7 @@ export const GROUP_OPTIONS: ReadonlyArray<keyof GroupOptions<unknown>> = [
   'maxBytes',
   'maxValueBytes',
   'ttl',
+  'version',
   'staleWhileRevalidate',
   'staleIfError',
   'errorTtl',
@@ -102,6 +108,7 @@ export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
     throw new InvalidParametersError('loadMany: expected one loader, got load and loadMany')
   }
   const classes = classesOption(known.classes)
+  const hasLoader = known.load !== undefined || known.loadMany !== undefined
   return {
     load: known.load === undefined ? undefined : methodOption(known, 'load'),
     // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
@@ -117,11 +124,13 @@ export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
       min: 1,
       max: MAX_VALUE_BYTES
     }),
-    ttl: lifetimeOption('ttl', known.ttl, Infinity),
+    ttl: lifetimeOption('ttl', known.ttl, hasLoader ? DEFAULT_TTL : Infinity),
+    hasTtl: known.ttl !== undefined,
+    version: versionOption('version', known.version),
     staleWhileRevalidate: staleOption('staleWhileRevalidate', known.staleWhileRevalidate),
     staleIfError: staleOption('staleIfError', known.staleIfError),
     errorTtl: lifetimeOption('errorTtl', known.errorTtl, 0),
-    inheritTags: booleanOption('inheritTags', known.inheritTags, false),
+    inheritTags: known.inheritTags === undefined ? undefined : booleanOption('inheritTags', known.inheritTags, true),
     verify: numberOption('verify', known.verify, { fallback: 0, min: 0, max: 1 }),
     privateKeys: booleanOption('privateKeys', known.privateKeys, false),
     hot: hotSettings(known.hot),

@@ -3,18 +3,21 @@
 
 import { ConnectionLostError } from '../base/errors.js'
 import { EVERY_GROUP, type Announced, type Removal } from '../base/removal.js'
+import type { Dependents } from './dependents.js'
 import type { InvalidatedGroup, Ports } from './ports.js'
 import type { Part, RemovalLog } from './removal-log.js'
 
 export class Applier {
   readonly #ports: Ports
   readonly #removalLog: RemovalLog
+  readonly #dependents: Dependents
   readonly #onNew: (announced: Announced) => void
 
   /** @param onNew - is called for each removal that drops this member's own values */
-  constructor (ports: Ports, removalLog: RemovalLog, onNew: (announced: Announced) => void) {
+  constructor (ports: Ports, removalLog: RemovalLog, dependents: Dependents, onNew: (announced: Announced) => void) {
     this.#ports = ports
     this.#removalLog = removalLog
+    this.#dependents = dependents
     this.#onNew = onNew
   }
 
@@ -51,11 +54,13 @@ export class Applier {
   /** Drops what this member holds of the removed values, without logging the removal. */
   invalidate (removal: Removal): void {
     for (const group of this.#groupsOf(removal)) group.invalidate(removal)
+    this.#dependents.invalidate(removal)
   }
 
-  /** Drops only the local copies of the removed values. */
+  /** Drops only the local copies of the removed values, and what was built from those values. */
   invalidateCopies (removal: Removal): void {
     for (const group of this.#groupsOf(removal)) group.invalidateCopies(removal)
+    this.#dependents.invalidate(removal)
   }
 
   #groupsOf (removal: Removal): Iterable<InvalidatedGroup> {

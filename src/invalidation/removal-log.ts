@@ -6,6 +6,7 @@
 //
 // The indexes hold only numbers, so they reach much further back than the text.
 
+import { groupId, keyDependency, kindOf, sourceOf } from '../base/dependencies.js'
 import { hash32 } from '../ring/hash-ring.js'
 import {
   EVERY_GROUP, bytesOf, namesOf, type Announced, type NewValue, type Removal, type Ticket
@@ -35,8 +36,6 @@ export type Part = typeof PARTS[number]
 /** Stands in the index for a removal of which only the ticket is known, and which may have named any value. */
 const ANY_VALUE: Removal = { kind: 'keys', group: EVERY_GROUP, keys: [''] }
 
-/** A key, a tag and a group of the same name hash differently. */
-const SEEDS = { all: 0, keys: 1, tag: 2 }
 /** Added to the hash of a tag, so that its row shows what kind of removal it is. */
 const TAG_HASHES = 2 ** 32
 const MAX_WALKED_ROWS = 1_024
@@ -115,7 +114,11 @@ export class RemovalLog {
 
   /** Notes that a removal is active here now: another member may not have applied it until a moment ago. */
   touch ({ ticket, removal }: Announced, now = this.#clock.now()): void {
-    for (const name of namesOf(removal)) this.#byName.append(hashOf(removal.kind, removal.group, name), now, ticket)
+    const id = groupId(removal.group)
+    const hashes = removal.kind === 'keys'
+      ? removal.keys.map(key => hashOfKey(removal.group, key))
+      : [hashOf(id, removal.kind === 'tag' ? removal.tag : undefined)]
+    for (const hash of hashes) this.#byName.append(hash, now, ticket)
   }
 
   /** Notes that this member has missed removals, and nobody can say which. */
@@ -174,32 +177,44 @@ export class RemovalLog {
   }
 
   /**
-   * Whether a value is newer than all its removals, by key, tag or group, that were active here at `since` or later.
+   * Whether a value is newer than all its removals, and those of what it was built from, that were active here at
+   * `since` or later.
    * @param isOlder - whether a removal, which was active at a {@link position}, is known to be older than the value
    */
   isCurrent (group: string, key: string, tags: readonly string[], since: number, isOlder: IsOlder): boolean {
-    const areOlder = (kind: Removal['kind'], group: string, name: string): boolean => {
+    const areOlder = (hash: number): boolean => {
       const rows = this.#byName
-      const hash = hashOf(kind, group, name)
       for (let row = rows.find(hash); row > 0 && rows.get(row, TIME) >= since; row = rows.find(hash, row)) {
         if (!isOlder(rows.get(row, VALUE), row)) return false
       }
       return true
     }
-    if (tags.includes(ANY_TAG) && !this.#areTagsOlder(since, isOlder)) return false
-    return this.isCompleteSince(since) && areOlder('keys', group, key) && [group, EVERY_GROUP].every(scope =>
-      areOlder('all', scope, scope) && tags.every(tag => areOlder('tag', scope, tag)))
+    const keys = [keyDependency(group, key)]
+    const scopes = [groupId(group), groupId(EVERY_GROUP)]
+    const named: string[] = []
+    let wide: 'tags' | 'all' | undefined
+    for (const tag of tags) {
+      const kind = kindOf(tag)
+      if (kind === 'key') keys.push(tag)
+      else if (kind === 'group') scopes.push(sourceOf(tag) as string)
+      else if (kind === 'any key') wide = 'all'
+      else if (kind === 'family' || tag === ANY_TAG) wide ??= 'tags'
+      else if (kind === undefined) named.push(tag)
+    }
+    if (wide !== undefined && !this.#areAllOlder(wide, since, isOlder)) return false
+    return this.isCompleteSince(since) && keys.every(each => areOlder(hash32(each))) &&
+      scopes.every(id => areOlder(hashOf(id)) && named.every(tag => areOlder(hashOf(id, tag))))
   }
 
   /**
-   * As {@link isCurrent}, for the removals of all tags in all groups. The index cannot find them, so this walks its
-   * newest rows, and returns false if there are too many.
+   * As {@link isCurrent}, for the removals of all tags, or for all removals. The index cannot find them, so this walks
+   * its newest rows, and returns false if there are too many.
    */
-  #areTagsOlder (since: number, isOlder: IsOlder): boolean {
+  #areAllOlder (which: 'tags' | 'all', since: number, isOlder: IsOlder): boolean {
     const rows = this.#byName
     for (let row = rows.last; row >= rows.first && rows.get(row, TIME) >= since; row--) {
       if (rows.last - row >= MAX_WALKED_ROWS) return false
-      if (rows.get(row, KEY) >= TAG_HASHES && !isOlder(rows.get(row, VALUE), row)) return false
+      if ((which === 'all' || rows.get(row, KEY) >= TAG_HASHES) && !isOlder(rows.get(row, VALUE), row)) return false
     }
     return true
   }
@@ -221,7 +236,7 @@ export class RemovalLog {
 
   /** The removal of a key that was active here last; 0 = none. Those of its tags and its group do not count. */
   lastOf (group: string, key: string): Ticket {
-    const row = this.#byName.find(hashOf('keys', group, key))
+    const row = this.#byName.find(hashOfKey(group, key))
     return row > 0 ? this.#byName.get(row, VALUE) : 0
   }
 
@@ -314,6 +329,11 @@ export class RemovalLog {
   }
 }
 
-function hashOf (kind: Removal['kind'], group: string, name: string): number {
-  return hash32(name, hash32(group, SEEDS[kind])) + (kind === 'tag' ? TAG_HASHES : 0)
+function hashOfKey (group: string, key: string): number {
+  return hash32(keyDependency(group, key))
+}
+
+/** The row's key for the removal of a tag in the group with this id, or else of the whole group. */
+function hashOf (id: string, tag?: string): number {
+  return tag === undefined ? hash32(id) : hash32(tag, hash32(id)) + TAG_HASHES
 }

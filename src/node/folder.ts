@@ -1,6 +1,7 @@
 // Connects the values in a folder to a member of a cluster: to the members that it knows, the removals that it has
 // heard of, and the keys that it owns.
 
+import { kindOf } from '../base/dependencies.js'
 import { RecordReader } from '../store/records.js'
 import { SavedValues, type SavedValuesInit } from '../transfer/folder/index.js'
 import type { RingCore } from './ring-core.js'
@@ -47,7 +48,9 @@ export function valuesOfMember (core: RingCore, { hasSearched, ...folder }: Memb
       const readable = current.filter(({ bytes }) => group?.encoder.isReadable(format, bytes))
       for (const value of readable) {
         if (group === undefined || group.memory.describe(value.key, now, 'owned') !== undefined) continue
-        group.memory.put(value.key, value, now, 'owned')
+        const hasNoEnd = value.ttl === Infinity && !value.tags.some(tag => kindOf(tag) === 'version')
+        const ttl = hasNoEnd ? groups.get(name)?.endlessTtl ?? Infinity : value.ttl
+        group.memory.put(value.key, { ...value, ttl }, now, 'owned')
         group.takenOver++
       }
       // a group that was only asked for by name may still be given its codec

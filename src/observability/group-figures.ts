@@ -1,5 +1,6 @@
 // The figures that the live page shows of one group.
 
+import { withoutDependencies } from '../base/dependencies.js'
 import { ageOfOwned, tierOf } from '../group/gets/locate.js'
 import {
   prefixesOf, shownKey, type GroupFigures, type GroupHoldings, type HeldKey, type RecentCounts
@@ -58,5 +59,5 @@ export function heldOf (group: CacheGroup<unknown> | undefined, key: string): He
   const entry = group?.memory.describe(key, group.clock.now(), 'servable')
   if (group === undefined || entry === undefined) return undefined
   const { age, ttl } = ageOfOwned(group, key) ?? { age: 0, ttl: entry.ttl }
-  return { where: tierOf(entry), bytes: entry.length, age, ttl, tags: entry.tags }
+  return { where: tierOf(entry), bytes: entry.length, age, ttl, tags: withoutDependencies(entry.tags) }
 }

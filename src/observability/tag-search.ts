@@ -1,5 +1,6 @@
 // Finds the values that have a tag, at all members, so that an operator can see what a removal of it would cover.
 
+import { plainKey } from '../base/variants.js'
 import { TAGGED, type TaggedKey, type TaggedPage, type TaggedQuestion } from '../rpc/messages/cluster.js'
 import { within } from '../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_BATCH_UNITS } from '../util/constants.js'
@@ -26,7 +27,7 @@ export function taggedPage (
     if (only !== '' && only !== group) continue
     for (const key of memory.keysWithTag(tag)) {
       if (!key.startsWith(prefix) || position++ < from) continue
-      values.push({ group, key })
+      values.push({ group, key: plainKey(key) })
       units += group.length + key.length
       if (values.length === MAX_BATCH_KEYS || units >= MAX_BATCH_UNITS) return { values, next: position }
     }

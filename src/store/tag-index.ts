@@ -4,7 +4,7 @@
 // The tags of an entry are one JSON text. The index is a hash table in a typed array, with a posting for each tag of
 // each entry. Versions are never looked up, and are read at each hit, so they are in lists that entries share.
 
-import { kindOf, sourceOf } from '../base/dependencies.js'
+import { kindAndSourceOf, kindOf, sourceOf } from '../base/dependencies.js'
 import { hash32 } from '../util/hash32.js'
 import { dropOldest } from '../util/limits.js'
 import { heapColumn, setIn } from './heap-column.js'
@@ -59,8 +59,8 @@ export class TagIndex {
   size = 0
   /** By slot: the entry's versions. Equal lists are usually the same object. */
   readonly versions = heapColumn<readonly string[]>()
-  /** Called with the id of each group on which a new entry depends. */
-  onSource: ((id: string) => void) | undefined = undefined
+  /** Called with a dependency of a new entry, at least once for each kind and group. */
+  onSource: ((dependency: string) => void) | undefined = undefined
   readonly #texts = heapColumn<string>()
   readonly #versionLists = new Map<string, readonly string[]>()
   #lastJson = { versions: NO_TAGS, json: '[]' }
@@ -124,8 +124,9 @@ export class TagIndex {
       this.#cells[at * WIDTH + SLOT] = slot
       this.#cells[at * WIDTH + SIBLING] = sibling
       this.#link(sibling = at)
-      const source = sourceOf(tag)
-      if (source !== undefined && source !== reported) this.onSource?.(reported = source)
+      if (sourceOf(tag) === undefined || (reported !== undefined && tag.startsWith(reported))) continue
+      reported = kindAndSourceOf(tag)
+      this.onSource?.(tag)
     }
     this.#firsts[slot] = sibling
     this.size += tags.length

@@ -66,7 +66,9 @@ export const MAX_WAITING_GETS = 65_536
  * Until then the value does not expire. Adding or subtracting a time leaves this number unchanged.
  */
 export const UNSET_TTL = Number.MAX_VALUE
-/** Tags of one value. */
+/** Milliseconds for which a value is fresh by default, if the cache can make it again. */
+export const DEFAULT_TTL = 3_600_000
+/** Tags and dependencies of one value. */
 export const MAX_TAGS = 1_024
 /** A tag travels with an 8-bit length. */
 export const MAX_TAG_BYTES = 255

@@ -33,8 +33,8 @@ describe('expiry:', () => {
   }
 
   describe('a value', () => {
-    it('lives forever by default', async () => {
-      const { b } = await createGroups()
+    it('lives forever with a ttl of Infinity', async () => {
+      const { b } = await createGroups({ ttl: Infinity })
       await b.get(key)
       cluster.age(1e12)
       expect(await b.get(key)).to.equal('v1')

@@ -71,7 +71,7 @@ describe('a group', () => {
       cluster.age(80_000)
       expect(await group.getEntry('k')).to.include({ age: 110_000, ttl: 0 })
     }
-    expect(await (await cluster.group()).a.getEntry('k')).to.have.property('ttl', undefined)
+    expect(await (await cluster.group({ ttl: Infinity })).a.getEntry('k')).to.have.property('ttl', undefined)
   })
 
   it('is loaded by the other members once its owner has closed it, and can be created again', async () => {

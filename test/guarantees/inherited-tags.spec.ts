@@ -89,7 +89,7 @@ describe('inherited tags', () => {
       }
       for (const page of pages) await page('1', 'a')
       await update('1')
-      expect(await Promise.all(pages.map(page => page('1', 'b')))).to.deep.equal([2, 1, way === 'memoize' ? 2 : 1])
+      expect(await Promise.all(pages.map(page => page('1', 'b')))).to.deep.equal([2, 1, 2])
     })
 
     it(`bring no ttl, but what is built from a stale value of ${way} is cached for only a second`, async () => {
@@ -356,17 +356,17 @@ describe('inherited tags', () => {
     expect(await page.a('last')).to.equal(2)
   })
 
-  it('stand for any tag, with a warning, if the value would have more than 1,024', async () => {
+  it('collapse to their family if the value would have more than 1,024', async () => {
     const list = memoizeAll(cluster, () => version, {
       tags: (_value, count) => Array.from({ length: Number(count) }, (_, i) => `row:${i}`)
     })
     const page = memoizeAll(cluster, count => list.a(count), { tags: ['row:own'] })
     const read = (): Promise<number[]> => Promise.all([page.a('1023'), page.a('1024')])
-    expect(await warningsOf('GROUPCACHE_TOO_MANY_TAGS', read)).to.have.length(1)
+    expect(await warningsOf('GROUPCACHE_TOO_MANY_TAGS', read)).to.have.length(0)
     await update('0')
     expect(await read()).to.deep.equal([2, 2])
-    await update('other')
-    expect([await read(), await read(), page.runs]).to.deep.equal([[2, 2], [2, 2], 5])
+    await cluster.member('a').removeByTag('user:0')
+    expect([await read(), page.runs]).to.deep.equal([[2, 2], 4])
   })
 
   it('take memory in proportion to the keys of a batch', async () => {

@@ -26,6 +26,8 @@ export interface RowWay {
   discardsLate?: 'always' | 'with a context'
   /** A load is cancelled when its caller aborts, as a store does it. That is an exception too. */
   cancelsAborted?: boolean
+  /** The group has neither a loader nor closures, so pages do not depend on its keys. */
+  isOnlySet?: boolean
   /** Each value has its id as its tag. */
   open (cache: Groupcache, name: string, query: Query, options: GroupOptions<number>): Rows
 }
@@ -73,6 +75,7 @@ export const ROW_WAYS: Readonly<Record<string, RowWay>> = {
   getOrSet: { open: closures(), discardsLate: 'with a context' },
   "getOrSet with context: 'none'": { open: closures('none') },
   claim: {
+    isOnlySet: true,
     open (cache, name, query, options) {
       const group = cache.group<number>(name, options)
       async function get (id: string): Promise<number> {
@@ -236,6 +239,11 @@ export class Visit {
     for (const [key, { tags }] of this.#cached) if (tags.includes(id)) this.#cached.delete(key)
   }
 
+  #dropPagesOf (id: string): void {
+    if (this.#way.isOnlySet === true) return
+    for (const [key, { tags }] of this.#cached) if (key.startsWith('page') && tags.includes(id)) this.#cached.delete(key)
+  }
+
   #expire (prefix: string): void {
     for (const [key, entry] of this.#cached) if (key.startsWith(prefix)) entry.isStale = true
   }
@@ -285,10 +293,12 @@ export class Visit {
       remove: async ({ rows }, id) => {
         await rows.group.remove(id)
         this.#cached.delete(`row ${id}`)
+        this.#dropPagesOf(id)
       },
       expire: async ({ rows }, id) => {
         await rows.group.expire(id)
         this.#expire(`row ${id}`)
+        this.#dropPagesOf(id)
       },
       ttl: async () => {
         this.#cluster.age(TTL + 1)

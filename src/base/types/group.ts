@@ -482,6 +482,16 @@ export interface GroupOptions<V> {
    */
   inheritTags?: boolean | undefined
   /**
+   * Names the code that makes the group's values. A result is used only by processes with the same version, and
+   * versions are cached side by side. A removal reaches all of them. What `set` or a claim stores has no version.
+   *
+   * @default the cache's `release`; else, for a memoized function, a digest of its source; else none
+   * @see docs/deploying.md#when-the-code-changes
+   * @example
+   * cache.group('users', { load: id => db.user(id), version: 2 })
+   */
+  version?: string | number | undefined
+  /**
    * The share of hits, from 0 to 1, that are compared with the database, to find forgotten removals. For such a hit,
    * the value is loaded again. If it differs, and no write reaches it within two seconds, the cache warns and emits
    * `group:mismatch`. Callers still get the cached value.

@@ -289,6 +289,18 @@ export interface GroupcacheInit {
    */
   zone?: string | undefined
   /**
+   * Names the deployed code, such as its commit. It is the {@link GroupOptions.version} of every group that has none,
+   * so a result is used only by the release that made it. Each deploy then loads all results again. Values that were
+   * stored with `set` stay.
+   *
+   * @default the environment variable `GROUPCACHE_RELEASE`. Without either, the version of a memoized function is a
+   * digest of its source, which does not show changes in the code that it calls
+   * @see docs/deploying.md#when-the-code-changes
+   * @example
+   * await createGroupcache({ release: process.env.GIT_COMMIT })
+   */
+  release?: string | number | undefined
+  /**
    * The number of members that this one must reach to use the cache, which keeps writes reliable in a network
    * partition. Members of weight above 0 count, including this one. While it reaches fewer, it serves and stores
    * nothing: its gets run the loader, and its writes reject with an InvalidationIncompleteError.

@@ -5,7 +5,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { COST } from '../../base/call-budget.js'
 import { OverloadedError, OwnerUnreachableError, isLoadFailure } from '../../base/errors.js'
-import { checkKey } from '../../base/validation.js'
+import { checkKey, isValidKey } from '../../base/validation.js'
 import { MISS } from '../../store/group-store.js'
 import { abortReason, onAbortOf } from '../../util/abort-signal.js'
 import { inNextRound, rightAfter, type Timer } from '../../util/clock.js'
@@ -14,7 +14,7 @@ import { currentLoad } from '../loads/cycle-detector.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
 import { NOTHING, wasCached, type FlightResult, type Wait, type Waiter } from '../flights.js'
 import { GetFlight } from './get-flight.js'
-import { Unshared } from '../turns/makers.js'
+import { NO_TURN, Unshared } from '../turns/makers.js'
 import { MakeOffer, contextOf, type Candidate, type Taker } from '../turns/offer.js'
 import { decodeResult } from '../decode-result.js'
 import type { SignalOptions } from '../../base/types/group.js'
@@ -25,6 +25,9 @@ import type { GroupReader } from './group-reader.js'
 
 /** A caller that has waited less than this many milliseconds runs its closure, however many others have failed. */
 const SHORT_WAIT = 50
+
+/** A reader that has refused this many versions of a value makes its own, and keeps it nowhere. */
+const MAX_REFUSALS = 8
 
 export interface WaitOptions extends SignalOptions {
   /** Milliseconds. */
@@ -44,6 +47,8 @@ export interface GetReport {
   found?: 'fresh' | 'stale' | 'nothing'
   /** The value is stale, and was served although nobody has tried to renew it. */
   isRenewable?: boolean | undefined
+  /** The key under which the value was found, which may be a variant. */
+  key?: string
 }
 
 /** Gets one valid key. Only a miss needs a batch, which would add half the cost of a hit. @throws CodecError */
@@ -57,7 +62,8 @@ export function getOne<V> (reader: GroupReader<V>, key: string, options?: WaitOp
 }
 
 /** Describes the value that was just found in memory. */
-export function reportHit<V> (report: GetReport, { memory: { hit } }: GroupState<V>): void {
+export function reportHit<V> (report: GetReport, { memory: { hit, hitKey } }: GroupState<V>): void {
+  report.key = hitKey
   if (report.trace !== undefined) report.trace.from = hit === 'copy' ? 'hot' : 'main'
   report.isRenewable = hit === 'stale'
   report.found = hit === 'stale' ? 'stale' : 'fresh'
@@ -83,6 +89,8 @@ export class Batch<V> {
   /** Whether the statistics count the get. False for a renewal, and when the batch's only key is retried. */
   private isCounted: boolean
   private readonly values: V[]
+  /** By index: the variant that is sought in place of a key, and how many answers were refused. */
+  private variants: Map<number, { readonly key: string, readonly refusals: number }> | undefined = undefined
   private failures: Map<number, unknown> | undefined = undefined
   /** Holds, at a key's index, the batch's place in the flight that it is waiting for. */
   private readonly waits: Array<Wait | undefined>
@@ -213,6 +221,7 @@ export class Batch<V> {
         checkKey(key, this.group)
         const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, this.dependencies, isReadThrough)
         if (value === MISS) {
+          if (this.group.versions.hasRefused) this.skipRefused(index, key, now)
           missing.push(index)
           this.underWay++
         } else this.values[index] = value
@@ -229,17 +238,17 @@ export class Batch<V> {
    * Joins the flight of each missing key, or starts one. The new flights leave together.
    * @param isRepeated - the keys were counted before, and any flight that they can join has begun after this call
    */
-  private fetch (missing: readonly number[], now: number, isRepeated = false): void {
+  private fetch (missing: readonly number[], now: number, isRepeated = false, counts = !isRepeated): void {
     const group = this.group
     const { gets, cycles } = group
     const resyncing = group.resync(now)
     const { load, maker, purpose } = this
     const kind = purpose === 'retry' ? 'make' : purpose ?? 'plain'
     const started: GetFlight[] = []
-    const isCounted = this.isCounted && !isRepeated
+    const isCounted = this.isCounted && counts
     const waiter: Waiter = (result, err, index) => { this.settle(index, result, err) }
     for (const index of missing) {
-      const key = this.keys[index] as string
+      const key = this.keyAt(index)
       // if no member loads the group, a get waits for no load and cannot close a cycle
       const isNested = load !== undefined &&
         (purpose !== undefined || group.isReadThrough || group.ring.loadedUnder(key) !== undefined)
@@ -269,7 +278,8 @@ export class Batch<V> {
         if (maker !== undefined) flight.offer?.propose(this.candidate(maker))
       }
       const isLate = flight.request !== undefined && kind === 'plain' && !isRepeated && group.transfer.mayBeFilled(now)
-      const wait = this.waits[index] = flight.join(isLate ? this.lateWaiter(flight, now) : waiter, undefined, index)
+      const callback = isLate || (mayJoin && !isRepeated) ? this.lateWaiter(flight, isLate ? now : -Infinity) : waiter
+      const wait = this.waits[index] = flight.join(callback, undefined, index)
       if (isNested) cycles.follow(load, wait)
     }
     if (this.report?.trace !== undefined) this.report.trace.from ??= started.length === 0 ? 'joined' : 'begun'
@@ -289,10 +299,13 @@ export class Batch<V> {
    * 1. The owner answers with a miss, which is held up.
    * 2. Another process sets the key.
    * 3. A get begins here, and shares that miss.
+   * It also asks again if the outcome turns out to be built from a value that was removed before it joined.
    */
   private lateWaiter (flight: GetFlight, joinedAt: number): Waiter {
     return (result, err, index) => {
-      if (result === undefined || joinedAt < flight.validUntil || this.isOver) this.settle(index, result, err)
+      const isOld = (result !== undefined && joinedAt >= flight.validUntil) ||
+        (flight.reason === undefined && !(err instanceof Unshared) && flight.hasOldSource(result, err))
+      if (!isOld || this.isOver) this.settle(index, result, err)
       else this.fetch([index], this.group.clock.now(), true)
     }
   }
@@ -315,11 +328,12 @@ export class Batch<V> {
       else (err as Unshared).retry(this.group.clock, again)
       return
     }
+    if (result !== undefined && mayLearn && this.refusesVersion(index, result)) return
     if (result === undefined && err instanceof Unshared) ({ result, err } = err)
     if (result !== undefined && mayLearn && this.learnsClassOf(index, result)) return
     if (result !== undefined) {
       if (this.window < MAX_BATCH_KEYS) this.window++
-      noteRead(this.group.reads, this.dependencies, result)
+      noteRead(this.group.reads, this.dependencies, this.keyAt(index), result)
       if (result === NOTHING && this.report?.counted === undefined) this.group.times.emptyGets++
       if (wasCached(result) && maker?.purpose !== 'renew' && this.report?.counted !== 'nothing') {
         this.group.times.fetchedHits++
@@ -327,9 +341,10 @@ export class Batch<V> {
       if (this.report !== undefined) {
         this.report.found = result === NOTHING ? 'nothing' : result.ttl > 0 ? 'fresh' : 'stale'
         this.report.isRenewable = result.isRenewable
+        this.report.key = this.keyAt(index)
       }
       try {
-        this.values[index] = decodeResult(this.group, this.keys[index] as string, result)
+        this.values[index] = decodeResult(this.group, this.keyAt(index), result)
       } catch (err) {
         this.fail(index, err)
       }
@@ -347,6 +362,40 @@ export class Batch<V> {
     }
   }
 
+  private keyAt (index: number): string {
+    return this.variants?.get(index)?.key ?? this.keys[index] as string
+  }
+
+  /** Seeks a variant at once if memory has another version of a key, unless a set of this process may replace that. */
+  private skipRefused (index: number, plain: string, now: number): void {
+    const { memory, peers } = this.group
+    const key = peers.removals.hasSets ? plain : memory.resolve(plain, now, this.maker?.make !== undefined)
+    if (key !== plain && isValidKey(key)) (this.variants ??= new Map()).set(index, { key, refusals: 0 })
+  }
+
+  /** Waits for a variant if a result is of another version. @returns whether it does */
+  private refusesVersion (index: number, result: FlightResult): boolean {
+    const { group, maker } = this
+    const key = group.versions.variantFor(this.keyAt(index), result.tags, maker?.make !== undefined)
+    const refusals = (this.variants?.get(index)?.refusals ?? 0) + 1
+    if (key === undefined || refusals === Infinity) return false
+    const isSought = refusals <= MAX_REFUSALS && isValidKey(key)
+    if (!isSought && maker === undefined && !group.hasLoader) return false
+    this.variants ??= new Map()
+    this.variants.set(index, isSought ? { key, refusals } : { key: this.keyAt(index), refusals: Infinity })
+    this.underWay++
+    if (isSought) this.fetch([index], group.clock.now(), false, false)
+    else {
+      const flight = new GetFlight(group.gets, this.keyAt(index), 'make')
+      flight.isDetached = true
+      flight.isCounted = false
+      flight.offer = new MakeOffer(maker ?? {}, 'make', maker && this.candidate(maker))
+      this.waits[index] = flight.join((made, err) => { this.settle(index, made, err) })
+      this.reader.onTurn(flight, NO_TURN)
+    }
+    return true
+  }
+
   /** Waits again if a result has a class that this process can learn by making it. @returns whether it does */
   private learnsClassOf (index: number, result: FlightResult): boolean {
     const { group, maker, load } = this
@@ -354,7 +403,7 @@ export class Batch<V> {
     const candidate = maker?.make === undefined ? undefined : this.candidate(maker)
     if (candidate === undefined && !group.isReadThrough) return false
     const offer = new MakeOffer(candidate?.maker ?? {}, 'make', candidate)
-    const flight = this.reader.learner.start(this.keys[index] as string, result, offer, load !== undefined)
+    const flight = this.reader.learner.start(this.keyAt(index), result, offer, load !== undefined)
     const wait = this.waits[index] = flight.join((learned, err) => { this.settle(index, learned, err) })
     this.underWay++
     if (load !== undefined) group.cycles.follow(load, wait)
@@ -365,6 +414,7 @@ export class Batch<V> {
   private triesAgain (maker: Taker<V>, result: FlightResult | undefined, err: unknown): boolean {
     if (this.purpose === undefined) {
       this.purpose = maker.purpose ?? 'make'
+      this.group.isLoadedElsewhere ||= isLoadFailure(err)
       if (result === undefined) return isLoadFailure(err) || err instanceof OwnerUnreachableError
       return result.ttl > 0 ? result === NOTHING : this.purpose === 'lock'
     }
@@ -378,7 +428,8 @@ export class Batch<V> {
 
   /** When the first failure rejects the batch, the flights of the other keys go on, and their values are kept. */
   private fail (index: number, err: unknown): void {
-    this.dependencies?.readFailed(this.group.reads, err)
+    const key = this.keys[index]
+    this.dependencies?.readFailed(this.group.reads, typeof key === 'string' ? key : undefined, err)
     if (this.yields === 'outcomes') (this.failures ??= new Map()).set(index, err)
     else {
       this.end()

@@ -13,6 +13,7 @@ import {
   messageOf
 } from '../../base/errors.js'
 import { LOAD, RPC } from '../../base/tracing.js'
+import { isVariant } from '../../base/variants.js'
 import { MISS } from '../../store/group-store.js'
 import { rightAfter } from '../../util/clock.js'
 import { DEFAULT_HEDGE, MAX_ASKED, MAX_BATCH_KEYS, VERDICTS_WITHIN } from '../../util/constants.js'
@@ -80,21 +81,21 @@ export class GroupReader<V> implements ReadHandler<V> {
     const isWatched = dependencies !== undefined
     let value
     try {
-      value = memory.get(key, now, isWatched)
+      value = memory.get(key, now, isWatched, canMake)
     } catch (cause) {
       throw new CodecError({ action: 'decode', ...group.subject(key), cause })
     }
     if (value === MISS || (memory.hitLacksClass && canMake)) {
-      dependencies?.read(reads)
+      dependencies?.beginRead(reads)
       return MISS
     }
     if (memory.hit === 'copy') counts.hotHits++
     else counts.mainHits++
     if (memory.hit === 'stale') {
       counts.staleHits++
-      if (isWatched) noteRead(reads, dependencies, { tags: memory.hitTags, ttl: 0 })
-      if (!group.isMemoized) this.loads.refresh(key)
-    } else if (isWatched) noteRead(reads, dependencies, { tags: memory.hitTags })
+      if (isWatched) noteRead(reads, dependencies, key, { tags: memory.hitTags, ttl: 0, age: 0 })
+      if (!group.isMemoized) this.loads.refresh(memory.hitKey)
+    } else if (isWatched) noteRead(reads, dependencies, key, { tags: memory.hitTags })
     return value
   }
 
@@ -104,16 +105,24 @@ export class GroupReader<V> implements ReadHandler<V> {
   ): V | typeof MISS {
     const { group } = this
     if (unstored === 'overtaken') {
-      dependencies?.read(group.reads)
+      dependencies?.beginRead(group.reads)
       return MISS
     }
     group.counts.hotHits++
+    group.memory.hitKey = key
     group.memory.hit = unstored.ttl > 0 ? 'copy' : 'stale'
-    noteRead(group.reads, dependencies, unstored)
+    noteRead(group.reads, dependencies, key, unstored)
     return decodeResult(group, key, unstored)
   }
 
-  /** The offer of a get with `loadAt: 'caller'`. */
+  /** Whether a get offers to run this process's loader: by option, or because its owner may have another version. */
+  private loadsAsCaller (key: string, owner: string | undefined): boolean {
+    const { isReadThrough, settings, versions } = this.group
+    if (!isReadThrough) return false
+    return settings.loadAt === 'caller' || (owner !== undefined && (isVariant(key) || versions.differsAt(owner)))
+  }
+
+  /** The offer of such a get. */
   private offerLoader (): MakeOffer {
     const { clock, settings: { loadMany, hedge } } = this.group
     const offer = new MakeOffer({}, 'make')
@@ -143,13 +152,12 @@ export class GroupReader<V> implements ReadHandler<V> {
     const half = Math.max(this.lastWaiting, group.gets.waiting) / 2
     const maySplit = this.lastWaiting >= 2 * MIN_HALF && group.settings.loadMany === undefined
     if (this.unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
-    const loadsHere = group.settings.loadAt === 'caller' && group.isReadThrough
     const earlierRemovals = group.peers.removals.earlierRemovals()
     for (const flight of flights) {
       if (this.waitsForSet(flight)) continue
       flight.earlierRemovals = earlierRemovals
-      if (loadsHere) flight.offer ??= this.offerLoader()
       const owner = group.remoteOwner(flight.key)
+      if (this.loadsAsCaller(flight.key, owner)) flight.offer ??= this.offerLoader()
       if (owner === undefined) {
         this.loadHere(flight)
         continue

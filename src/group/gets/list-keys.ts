@@ -8,6 +8,7 @@
 import { TimeoutError } from '@libp2p/interface'
 import { isDeepStrictEqual } from 'node:util'
 import { ConnectionLostError, GroupNotFoundError, PeerUnreachableError } from '../../base/errors.js'
+import { plainKey } from '../../base/variants.js'
 import { LIST, type ListQuestion, type ListedKeys } from '../../rpc/messages/read.js'
 import { pause, untilNextRound } from '../../util/clock.js'
 import { TICK } from '../../util/patience.js'
@@ -72,7 +73,7 @@ export class KeyListing<V> {
       // the caller's loop may never wait for anything either, so yield to the event loop between pages
       if (from > 0) await untilNextRound(this.#group.clock)
       const page = await this.#ask(id, from, mark)
-      for (const key of page?.keys ?? []) {
+      for (const key of page?.keys.map(plainKey) ?? []) {
         if (this.#listed.has(key)) continue
         if (this.#listed.size < MAX_REMEMBERED) this.#listed.add(key)
         yield key

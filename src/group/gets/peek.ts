@@ -8,14 +8,15 @@ import type { Entry } from '../../store/types.js'
 import type { GroupState } from '../group-state.js'
 
 /** See {@link Group.peek}. */
-export function peek<V> (group: GroupState<V>, key: string): V | undefined {
+export function peek<V> (group: GroupState<V>, plain: string): V | undefined {
   const { memory } = group
   const now = group.clock.now()
-  const unstored = unstoredValue(group, key)
+  const unstored = unstoredValue(group, plain)
+  const key = unstored === undefined ? memory.resolve(plain, now, false) : plain
   const dependencies = currentDependencies()
   if (dependencies !== undefined) {
     const held = unstored ?? memory.describe(key, now, 'servable') ?? memory.describe(key, now, 'replica')
-    noteRead(group.reads, dependencies, held === 'overtaken' ? undefined : held)
+    noteRead(group.reads, dependencies, key, held === 'overtaken' ? undefined : held)
   }
   if (unstored === 'overtaken') return undefined
   if (unstored !== undefined) return decodeResult(group, key, unstored)
@@ -27,7 +28,8 @@ export function peek<V> (group: GroupState<V>, key: string): V | undefined {
   const replica = memory.peek(key, now, 'replica')
   const { lease } = replica ?? {}
   const isValid = lease !== undefined && now < lease.notifiedUntil && lease.peer === group.ring.owner(key)
-  return replica !== undefined && isValid ? decodeWhole(group, key, replica) : undefined
+  const isUsable = replica !== undefined && group.versions.variantFor(key, replica.tags, false) === undefined
+  return isUsable && isValid ? decodeWhole(group, key, replica) : undefined
 }
 
 /** A process that can make a value never hands it out without its classes. */

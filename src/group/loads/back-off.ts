@@ -73,6 +73,8 @@ interface FailedKey {
   /** The counts of tag removals and of successes at the time of the failure. */
   readonly removals: number
   readonly successes: number
+  /** {@link Dependents.position} at that time. */
+  readonly position: number
 }
 
 export class BackOff<V> {
@@ -169,7 +171,8 @@ export class BackOff<V> {
       backOffUntil: now + backoff,
       hasStale,
       removals: flight.isUntouched ? this.removals : -1,
-      successes: this.successes
+      successes: this.successes,
+      position: this.group.dependents.position
     }, MAX_REMEMBERED_FAILURES)
     if (hasStale && !this.isStale && (count > 1 || this.openBreaker(kind, now) !== undefined)) {
       this.isStale = true
@@ -234,7 +237,10 @@ export class BackOff<V> {
     const failure = this.failures.get(key)
     if (failure === undefined) return undefined
     const isDown = failure.count > 1 && failure.successes === this.successes
-    if (failure.removals !== this.removals && !isDown) failure.retryAt = Math.min(failure.retryAt, failure.backOffUntil)
+    const { group } = this
+    const mayBeOld = failure.removals !== this.removals ||
+      group.dependents.effectOn(group.presumedSources(key), failure.position) !== undefined
+    if (mayBeOld && !isDown) failure.retryAt = Math.min(failure.retryAt, failure.backOffUntil)
     return now < failure.retryAt + (failure.count > 0 ? MEMORY : 0) ? failure : undefined
   }
 

@@ -1,11 +1,14 @@
 // One run of a loader: its timeout, its signal, its values, and what is measured of it.
 
 import { TimeoutError } from '@libp2p/interface'
+import { withoutDependencies } from '../../base/dependencies.js'
 import { LoadError, rootCauseOf, show } from '../../base/errors.js'
-import { MAX_TAGS, UNSET_TTL } from '../../util/constants.js'
+import { plainKey } from '../../base/variants.js'
+import { UNSET_TTL } from '../../util/constants.js'
 import { outside } from '../../util/outside.js'
-import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
+import { BRIEF_TAG } from '../../util/reserved-tags.js'
 import { Dependencies, recording } from '../tags/dependencies.js'
+import { tagsOfLoaded } from '../tags/limit.js'
 import { warnOfCaughtError, warnOfLoader } from './loader-warnings.js'
 import type { Abortable } from '../../util/cancellation.js'
 import type { WatchedLoad } from './cycle-detector.js'
@@ -16,12 +19,6 @@ import type { GroupState } from '../group-state.js'
 const TTL_JITTER = 0.1
 /** Milliseconds for which a value is cached if it was built from a stale one, or from an error. */
 const BRIEF_TTL = 1_000
-/**
- * Each key of a run inherits all tags that the run has read. So that its memory does not grow with the square of its
- * keys, each inherits at most max(MIN_INHERITED, INHERITED_PER_RUN / keys).
- */
-const MIN_INHERITED = 16
-const INHERITED_PER_RUN = 8_192
 
 /** The ttl and tags that a loader last set for a value. Calls after the loader has settled come too late. */
 export interface ValueOptions { ttl?: number | undefined, tags?: readonly string[] | undefined }
@@ -39,7 +36,9 @@ export function jittered (ttl: number, random: number): number {
 export class LoadRun<V> {
   abortedWith: Error | undefined = undefined
   readonly group: GroupState<V>
+  /** As the loader knows them: the variants in one run all have the same suffix. */
   readonly keys: readonly string[]
+  private readonly version: string | undefined
   private readonly rows = new Map<string, LoadedRow>()
   private readonly callers: Abortable
   private readonly onSignal: () => void
@@ -61,10 +60,13 @@ export class LoadRun<V> {
    */
   constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable, onSignal: () => void) {
     this.group = group
-    this.keys = keys
+    this.keys = keys.map(plainKey)
+    this.version = group.versions.own
     this.callers = callers
     this.onSignal = onSignal
-    for (const key of keys) this.rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
+    for (const key of this.keys) {
+      this.rows.set(key, { value: undefined, isError: false, ttl: undefined, tags: undefined })
+    }
     this.begunAt = group.clock.now()
     this.jitter = group.host.random()
     this.isNew = group.memory.roleOf(keys[0] as string) === undefined
@@ -104,7 +106,8 @@ export class LoadRun<V> {
    */
   call<T> (watched: WatchedLoad | undefined, loader: () => T | Promise<T>): Promise<T> {
     const { abortedRuns, clock, cycles, reads, settings: { loadTimeout, inheritTags } } = this.group
-    const dependencies = this.dependencies = inheritTags ? new Dependencies(reads) : undefined
+    const dependencies = this.dependencies =
+      inheritTags === false ? undefined : new Dependencies(reads, inheritTags === true)
     let isOver = false
     let hasBegun = false
     return new Promise<T>((resolve, reject) => {
@@ -152,12 +155,14 @@ export class LoadRun<V> {
   /** @throws CodecError | ValueTooLargeError; LoadError if the loader has returned an error for the key */
   encode (key: string): FlightResult {
     const { encoder, settings } = this.group
-    const row = this.rows.get(key) as LoadedRow
+    const row = this.rows.get(plainKey(key)) as LoadedRow
     if (row.isError === true) throw new LoadError({ ...this.group.subject(key), cause: row.value })
     const bytes = encoder.encode(key, row.value as V, !this.group.peers.hasMetPreviousRelease)
-    const tags = this.withInherited(row.tags ?? NO_TAGS)
-    const isUncacheable = row.ttl === 0
-    let ttl = row.ttl ?? settings.ttl
+    const loaded = { key, tags: row.tags ?? NO_TAGS, version: this.version }
+    const all = tagsOfLoaded(this.group, loaded, this.dependencies, this.keys.length)
+    const tags = all ?? NO_TAGS
+    const isUncacheable = row.ttl === 0 || all === undefined
+    let ttl = isUncacheable ? 0 : row.ttl ?? settings.ttl
     if (tags[0] === BRIEF_TAG && ttl > BRIEF_TTL) {
       ttl = BRIEF_TTL
       const failedGroup = this.dependencies?.failedGroup
@@ -169,22 +174,8 @@ export class LoadRun<V> {
 
   /** Call this when the loader reads the value that it renews, which it may return again. */
   reuse (row: LoadedRow, tags: readonly string[]): void {
-    row.tags ??= tags
+    row.tags ??= withoutDependencies(tags)
     this.dependencies?.inherit(tags)
-  }
-
-  /** Adds the inherited tags to a value's own. If there are too many, one reserved tag stands for them. */
-  private withInherited (own: readonly string[]): readonly string[] {
-    const { tags: inherited = [], isBrief = false } = this.dependencies ?? {}
-    const first = isBrief ? [BRIEF_TAG] : []
-    const count = this.dependencies?.tags.size ?? 0
-    if (count <= Math.max(MIN_INHERITED, INHERITED_PER_RUN / this.keys.length)) {
-      const all = count === 0 ? own : [...new Set([...first, ...own, ...inherited])]
-      if (all.length <= MAX_TAGS) return all
-    }
-    const problem = 'made a value with too many tags, its own or inherited, so the removal of any tag removes it'
-    warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', this.group.name, problem)
-    return [...new Set([...first, ANY_TAG, ...own.length < MAX_TAGS - 1 ? own : []])]
   }
 
   /** @param hasValues - the run has brought some values in spite of its failure */

@@ -4,6 +4,7 @@
 
 import { LoadError } from '../../base/errors.js'
 import { lifetime, tagsOption } from '../../base/validation.js'
+import { plainKey, suffixOf } from '../../base/variants.js'
 import { inNextRound } from '../../util/clock.js'
 import { BRIEF_TAG } from '../../util/reserved-tags.js'
 import { BackOff } from './back-off.js'
@@ -55,11 +56,12 @@ export class Loader<V> {
   load (task: LoadTask): void {
     const { load, loadMany, source, maxBatch } = this.group.settings
     const { key } = task.flight
-    if (load !== undefined) this.make(task, context => load(key, context), {}, source)
+    if (load !== undefined) this.make(task, context => load(plainKey(key), context), {}, source)
     else if (loadMany === undefined) task.done(NOTHING)
     else if (this.admit(task)) {
       const call = this.gathering
-      const hasRoom = call?.isOpen === true && call.tasks.size < maxBatch && !call.tasks.has(key)
+      const hasRoom = call?.isOpen === true && call.tasks.size < maxBatch && !call.tasks.has(key) &&
+        suffixOf(key) === suffixOf(call.tasks.keys().next().value ?? key)
       this.batches.add(hasRoom ? call : this.gather(task, loadMany), task)
     }
   }
@@ -75,7 +77,7 @@ export class Loader<V> {
     const { key } = task.flight
     const call = this.singles.create(task, false, {
       invoke: run => {
-        const row = run.rowOf(key)
+        const row = run.rowOf(plainKey(key))
         row.ttl = options.ttl
         row.tags = options.tags
         const context: LoadContext<V> = run.context({
@@ -89,6 +91,7 @@ export class Loader<V> {
         if (entry === undefined || entry.tags[0] === BRIEF_TAG) return make(context)
         // the loader may return the previous value, which would then lose its classes for everybody
         if (group.encoder.lacksClass(entry.bytes)) return make(context)
+        if (group.versions.variantFor(key, entry.tags, true) !== undefined) return make(context)
         const previous = {
           age: entry.age,
           get value () {
@@ -100,7 +103,7 @@ export class Loader<V> {
       },
       collect: (run, value) => {
         if (value === undefined && source !== undefined) warnOfMissingReturn(group.name, source)
-        run.rowOf(key).value = value
+        run.rowOf(plainKey(key)).value = value
       }
     })
     this.singles.add(call, task)

@@ -44,7 +44,7 @@ export class NestedLoads<V> {
    */
   begin (call: QueuedLoad, keys: readonly string[]): WatchedLoad | undefined {
     const { cycles, settings: { inheritTags, maxConcurrentLoads } } = this.group
-    const watchesAll = inheritTags && maxConcurrentLoads < DEFAULT_MAX_CONCURRENT_LOADS
+    const watchesAll = inheritTags === true && maxConcurrentLoads < DEFAULT_MAX_CONCURRENT_LOADS
     const load = cycles.begin(keys, watchesAll || this.queue.isBusy)
     if (load === undefined) return undefined
     this.running.set(call, load)

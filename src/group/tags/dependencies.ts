@@ -1,16 +1,20 @@
-// Records which cached values a load reads, so that its result can inherit their tags. An async context tells each read
-// which load it belongs to, and a result inherits only what is read in its own context.
+// Records which cached values a load reads, so that its result depends on them and inherits their tags. An async context
+// tells each read which load it belongs to, and a result inherits only what is read in its own context.
 //
 // A shared queue may run a read in the async context of another caller. The only evidence of that is a late read: one
 // that ends after the load of its context has succeeded. The read may really belong to any running load, so all of them
-// inherit its tags. A load that has caught a failed read gives no such evidence, because `Promise.all` leaves the other
-// reads running.
+// inherit its tags, but not its key. A load that has caught a failed read gives no such evidence, because `Promise.all`
+// leaves the other reads running.
 
+import {
+  groupDependency, groupId, isOnKeys, isTagLike, keyDependency, kindOf, sourceOf
+} from '../../base/dependencies.js'
 import { isAnswer, show } from '../../base/errors.js'
-import { MAX_TAGS } from '../../util/constants.js'
+import { plainKey } from '../../base/variants.js'
 import { OnDemandContext } from '../../util/on-demand-context.js'
 import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
 import { warnOnce } from '../../util/warnings.js'
+import { Inherited } from './inherited.js'
 import type { Reads } from './reads.js'
 
 /**
@@ -36,18 +40,27 @@ export function recording<R> (dependencies: Dependencies | undefined, work: () =
   return context.run(dependencies, work)
 }
 
+/** A value as it was read. With a `ttl` of 0 it is stale if it has an age, and was not cached otherwise. */
+export interface ReadValue {
+  readonly tags: readonly string[]
+  readonly ttl?: number
+  readonly age?: number | undefined
+}
+
+/** Whether a value has tags that an application's removal can name. */
+export function hasTags (tags: readonly string[]): boolean {
+  return tags.some(tag => tag !== BRIEF_TAG && isTagLike(tag))
+}
+
 /**
  * Call this for every value that the application reads from a group.
- * @param value - undefined if there is none, or none yet. Its `ttl` is what remains
+ * @param value - undefined if there is none, or none yet
  */
 export function noteRead (
-  source: Reads, reader: Dependencies | undefined, value: { tags: readonly string[], ttl?: number } | undefined
+  source: Reads, reader: Dependencies | undefined, key: string, value: ReadValue | undefined
 ): void {
-  const tags = value?.tags ?? []
-  if (!source.hasTags && tags.length > 0 && tags.at(-1) !== BRIEF_TAG) source.noteTags()
-  if (value?.ttl !== 0) reader?.read(source, tags)
-  // a result that is not to be cached need not name its tags
-  else reader?.read(source, [BRIEF_TAG, ...tags.length === 0 && source.hasTags ? [ANY_TAG] : tags])
+  if (!source.hasTags && value !== undefined && hasTags(value.tags)) source.noteTags()
+  reader?.read(source, key, value)
 }
 
 /** Call this for every value that the application gives to a group. */
@@ -62,48 +75,86 @@ export class Dependencies {
   isBrief = false
   /** The first group of which a read has failed, other than with an answer such as "not found". */
   failedGroup: string | undefined = undefined
-  /** The tags of the values that were read. It stops growing when there are too many for one value. */
-  readonly tags = new Set<string>()
+  /** Undefined while there is nothing to inherit, as in most loads. */
+  inherited: Inherited | undefined = undefined
   /** The record of reads of the group whose value is loaded. */
   readonly #own: Reads
+  readonly #isStrict: boolean
   readonly #serial = ++serial
   #isRunning = true
   /** The load or one of its reads has failed, which often leaves other reads running. */
   #hasFailure = false
 
-  /** The caller must call {@link end} once. */
-  constructor (own: Reads) {
+  /**
+   * The caller must call {@link end} once.
+   * @param isStrict - a read that has failed or was not cached limits how long the result is kept
+   */
+  constructor (own: Reads, isStrict: boolean) {
     this.#own = own
+    this.#isStrict = isStrict
     running++
     context.retain()
   }
 
-  /** Records a read in this load's context. */
-  read (source: Reads, tags: readonly string[] = []): void {
-    if (this.#isRunning) {
-      this.#own.addSource(source)
-      this.inherit(tags)
-    } else if (!this.#hasFailure && tags.length > 0) noteLateRead(source, tags, this.#own.group)
+  /** Records that a read has begun in this load's context, and has found nothing in memory. */
+  beginRead (source: Reads): void {
+    if (this.#isRunning) this.#own.addSource(source)
+  }
+
+  /** Records a read that has ended in this load's context. */
+  read (source: Reads, key: string, value: ReadValue | undefined): void {
+    let tags = value?.tags ?? []
+    if (value?.ttl === 0 && !this.#isStrict && value.age === undefined) {
+      tags = tags.filter(tag => tag !== BRIEF_TAG && tag !== ANY_TAG)
+    } else if (value?.ttl === 0) {
+      // a result that is not to be cached need not name its tags
+      tags = [BRIEF_TAG, ...tags, ...this.#isStrict && source.hasTags && !hasTags(tags) ? [ANY_TAG] : []]
+    }
+    if (!this.#isRunning) {
+      const late = this.#hasFailure ? [] : tags.filter(isTagLike)
+      if (late.length > 0) noteLateRead(source, late, this.#own.group.name)
+      return
+    }
+    const { group } = source
+    const own = [groupDependency(groupId(group.name))]
+    if (group.passesOnKey(key)) {
+      own.push(keyDependency(group.name, plainKey(key)))
+      group.noteDependent()
+    }
+    if (value === undefined && group.versions.own !== undefined) own.push(group.versions.own)
+    this.#own.addSource(source)
+    this.inherit(own)
+    this.inherit(tags)
   }
 
   /**
    * Records a read that has failed. The load may catch the error and cache a result, but an error has no tags to
-   * inherit. After an answer such as a 404, the result gets every tag, since any write may insert the row. Other
-   * failures are temporary, so the result is cached only briefly. They never shorten the life of another load's result.
+   * inherit. After an answer such as a 404, a strict load's result gets every tag, since any write may insert the row.
+   * Other failures are temporary, so it is cached only briefly. They never shorten the life of another load's result.
+   *
+   * @param key - undefined if it is invalid
    */
-  readFailed (source: Reads, err: unknown): void {
-    if (isAnswer(err)) this.read(source, [ANY_TAG])
-    else if (this.#isRunning) {
-      this.read(source, [BRIEF_TAG])
-      this.failedGroup ??= source.group
+  readFailed (source: Reads, key: string | undefined, err: unknown): void {
+    if (key !== undefined) this.read(source, key, undefined)
+    if (this.#isStrict && isAnswer(err)) {
+      if (this.#isRunning) this.inherit([ANY_TAG])
+      else if (!this.#hasFailure) noteLateRead(source, [ANY_TAG], this.#own.group.name)
+    } else if (this.#isStrict && this.#isRunning) {
+      this.isBrief = true
+      this.failedGroup ??= source.group.name
     }
     this.#hasFailure ||= this.#isRunning
   }
 
   inherit (tags: readonly string[]): void {
     if (!this.#isRunning) return
-    this.isBrief ||= tags[0] === BRIEF_TAG
-    if (this.tags.size <= MAX_TAGS) for (const tag of tags) this.tags.add(tag)
+    for (const tag of tags) {
+      if (tag === BRIEF_TAG) this.isBrief = true
+      else if (kindOf(tag) !== 'version' || this.#own.group.versions.inherits(tag)) {
+        (this.inherited ??= new Inherited()).add(tag)
+        if (isOnKeys(tag)) this.#own.addKeySource(sourceOf(tag) as string)
+      }
+    }
   }
 
   end (hasFailed: boolean): void {
@@ -123,7 +174,7 @@ export class Dependencies {
 
 /** @param reader - the group of the load whose context the read has */
 function noteLateRead (source: Reads, tags: readonly string[], reader: string): void {
-  const message = `a read of ${show(source.group)} has outlived its async context, a load of ${show(reader)}, so all ` +
+  const message = `a read of ${show(source.group.name)} has outlived its async context, a load of ${show(reader)}, so all ` +
     'running loads inherit its tags. If a shared queue or pool makes the read, wrap its tasks in ' +
     'AsyncResource.bind(). If Promise.race() has left it running, give the read a timeout or signal instead'
   warnOnce('GROUPCACHE_FOREIGN_CONTEXT', message, reader)

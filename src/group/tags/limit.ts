@@ -1,14 +1,65 @@
-// Keeps the tags of a value that is set within the limit of the wire format. Loads do so in loads/load-run.ts.
+// Keeps the tags and dependencies of a value within the limit of the wire format.
 
+import { familyDependency, isDependency, kindOf } from '../../base/dependencies.js'
 import { show } from '../../base/errors.js'
 import { MAX_TAGS } from '../../util/constants.js'
-import { ANY_TAG } from '../../util/reserved-tags.js'
+import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
 import { warnOnce } from '../../util/warnings.js'
+import { warnOfLoader } from '../loads/loader-warnings.js'
+import type { Dependencies } from './dependencies.js'
+import type { GroupState } from '../group-state.js'
 
-/** Returns the tags, or one reserved tag that stands for them if there are too many. */
+/**
+ * Each key of a run inherits all that the run has read. So that its memory does not grow with the square of its keys,
+ * each inherits at most max(MIN_INHERITED, INHERITED_PER_RUN / keys) dependencies.
+ */
+const MIN_INHERITED = 16
+const INHERITED_PER_RUN = 8_192
+/** What a template string makes of an object. No write can name such a tag. */
+const OBJECT_IN_TAG = /\[object (?:Object|Promise)\]/
+
+/** Returns the tags of a value that is set, or one reserved tag that stands for them if there are too many. */
 export function limitedTags (group: string, tags: string[]): string[] {
   if (tags.length <= MAX_TAGS) return tags
   const problem = `has too many tags, ${tags.length} of at most ${MAX_TAGS}, so the removal of any tag removes it`
   warnOnce('GROUPCACHE_TOO_MANY_TAGS', `a value that is set in group ${show(group)} ${problem}`, group)
   return [ANY_TAG]
+}
+
+interface LoadedValue {
+  readonly key: string
+  /** Those that the loader has given it. */
+  readonly tags: readonly string[]
+  /** The dependency on the version that has made it. */
+  readonly version: string | undefined
+}
+
+/**
+ * Returns all tags and dependencies of a value that was loaded.
+ *
+ * @param keys - the number of keys in its run
+ * @returns undefined if it was built from so many groups that even those do not fit
+ */
+export function tagsOfLoaded<V> (
+  group: GroupState<V>, { key, tags, version }: LoadedValue, read: Dependencies | undefined, keys: number
+): readonly string[] | undefined {
+  const fixed = [...read?.isBrief === true ? [BRIEF_TAG] : [], ...group.ownDependencies(key)]
+  if (version !== undefined) fixed.push(version)
+  if (tags.length === 0 && read?.inherited === undefined) return fixed
+  if (tags.length > MAX_TAGS) {
+    const problem = 'made a value with too many tags, so the removal of any tag removes it'
+    warnOfLoader('GROUPCACHE_TOO_MANY_TAGS', group.name, problem)
+    tags = [ANY_TAG]
+  } else if (tags.some(tag => OBJECT_IN_TAG.test(tag))) tags = [...new Set([...tags, ANY_TAG])]
+  const room = Math.min(Math.max(MIN_INHERITED, INHERITED_PER_RUN / keys), MAX_TAGS - fixed.length - tags.length)
+  const inherited = read?.inherited?.list(room)
+  let all = inherited === undefined ? [...fixed, ...tags] : [...new Set([...fixed, ...tags, ...inherited])]
+  if (all.length > MAX_TAGS) all = [...new Set(all.map(collapsed))]
+  // a member of 0.7 knows no families
+  if (group.peers.hasMetPreviousRelease) all = [...new Set(all.map(tag => kindOf(tag) === 'family' ? ANY_TAG : tag))]
+  return all.length > MAX_TAGS ? undefined : all
+}
+
+function collapsed (tag: string): string {
+  return isDependency(tag) || tag === ANY_TAG || tag === BRIEF_TAG ? tag : familyDependency(tag)
 }

@@ -1,6 +1,9 @@
 // The owner's side of a turn: a load whose value a request makes. The request's side is in makers.ts.
 
+import { isVariant } from '../../base/variants.js'
+import { MAX_TAGS, UNSET_TTL } from '../../util/constants.js'
 import { FAILED, RELEASED, type LoadRequest } from '../loads/load-request.js'
+import { jittered } from '../loads/load-run.js'
 import type { GroupState } from '../group-state.js'
 import type { LoadSteps } from '../loads/load-steps.js'
 import type { Turn } from '../../rpc/turns.js'
@@ -9,7 +12,7 @@ import type { Turn } from '../../rpc/turns.js'
 export function grant<V> (
   group: GroupState<V>, steps: LoadSteps<V>, request: LoadRequest, onTurn: (turn: Turn) => void
 ): void {
-  const { memory, encoder, clock, times } = group
+  const { memory, encoder, clock, times, host } = group
   const { key, mode, asker, isHedge = false } = request
   const now = clock.now()
   const held = memory.peek(key, now, 'fresh')
@@ -31,6 +34,11 @@ export function grant<V> (
     else steps.finish({ flight, contact }, undefined, failure === 'private' ? FAILED : failure)
   }
   const settle: Turn['settle'] = made => {
+    if (mode !== 'lock' && made.ttl === UNSET_TTL) made = { ...made, ttl: jittered(group.settledTtl, host.random()) }
+    // the holder of a claim knows only the plain key
+    const tags = mode === 'lock' && isVariant(key) ? [...made.tags, ...group.ownDependencies(key)] : made.tags
+    if (tags.length > MAX_TAGS) release()
+    else if (tags !== made.tags) made = { ...made, tags }
     if (asker !== undefined && !encoder.isReadable(made.format, made.bytes)) release('private')
     const isKept = group.isOwner(key) && flight.mayKeep(made.tags)
     if (flight.isOver) return 'no'

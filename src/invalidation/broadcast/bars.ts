@@ -4,9 +4,7 @@
 
 import { EVERY_GROUP, coveredTags, type Announced } from '../../base/removal.js'
 import { addTo, deleteFrom, getOrInsert } from '../../util/limits.js'
-
-/** What a removal does to a value: an expiry makes it stale. */
-export type Effect = 'stale' | 'removed'
+import { Dependents, type Effect } from '../dependents.js'
 
 /** A bar, as far as it concerns one flight. */
 export interface Bar {
@@ -30,6 +28,8 @@ class GroupBar implements Bar {
 }
 
 export class Bars {
+  /** Each bar also covers the values that were built from what it names. */
+  readonly dependents = new Dependents()
   /** The bars of tags and groups, each with its index by group. An index is built when a flight first needs it. */
   readonly #wide = new Map<readonly Announced[], Map<string, GroupBar> | undefined>()
   /** The barred removals of keys, by key. There may be thousands of bars, since each set has its own at the owner. */
@@ -52,7 +52,9 @@ export class Bars {
     const copies = removals.map(({ ticket, removal }) => ({ ticket, removal }))
     if (wide.length > 0) this.#wide.set(wide, undefined)
     this.#indexKeys(copies, addTo)
+    const liftOverDependents = this.dependents.raise(removals)
     return () => {
+      liftOverDependents()
       this.#wide.delete(wide)
       this.#indexKeys(copies, deleteFrom)
     }
@@ -68,6 +70,7 @@ export class Bars {
   clear (): void {
     this.#wide.clear()
     this.#byKey.clear()
+    this.dependents.clear()
   }
 
   /** Bars all values. A member that no removal waits for must keep none. @returns a function that lifts the bar */

@@ -162,7 +162,7 @@ export class Completer {
     return new InvalidationIncompleteError({ group, members: [], target: 'a quorum', cause })
   }
 
-  /** The members that have not acknowledged a broadcast, and may own values that it has removed. */
+  /** The members that have not acknowledged a broadcast, and may own values that it covers. */
   #silentOwners (
     removals: readonly Announced[], members: readonly string[], acknowledged: readonly number[]
   ): string[] {
@@ -171,7 +171,7 @@ export class Completer {
     return silent.filter(id => this.#mayServe(id) && removals.some(({ removal }) => {
       if (removal.kind !== 'keys') return true
       const ring = view.ringOf(removal.group)
-      return removal.keys.some(key => ring.owner(key) === id)
+      return ring.isSource === true || removal.keys.some(key => ring.owner(key) === id)
     }))
   }
 

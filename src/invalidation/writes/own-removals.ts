@@ -12,7 +12,7 @@ import { within } from '../../util/clock.js'
 import { getOrInsert } from '../../util/limits.js'
 import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
-import { SubjectIndex, indexOf, subjectsOf, subjectsOfValue } from './subjects.js'
+import { SubjectIndex, indexOf, subjectsOfValue, subjectsWithSources } from './subjects.js'
 import type { NewValue, Removal, Ticket } from '../../base/removal.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
@@ -164,7 +164,7 @@ export class OwnRemovals {
   #listed (): SubjectIndex<OwnRemoval> {
     if (this.#unlisted.size === 0) return this.#index
     for (const own of this.#unlisted) {
-      for (const subject of subjectsOf(own.removals)) {
+      for (const subject of subjectsWithSources(own.removals)) {
         const removals = this.#index.add(subject, own)
         if (removals === undefined || own.appliedBy !== undefined) continue
         this.#ends.set(removals, this.#ends.get(removals)?.then(() => own.ended) ?? own.ended)
@@ -177,7 +177,9 @@ export class OwnRemovals {
   #end (own: OwnRemoval): void {
     if (!this.#open.delete(own)) return
     if (own.appliedBy === undefined) this.#awaitedBySets--
-    if (!this.#unlisted.delete(own)) for (const subject of subjectsOf(own.removals)) this.#index.delete(subject, own)
+    if (!this.#unlisted.delete(own)) {
+      for (const subject of subjectsWithSources(own.removals)) this.#index.delete(subject, own)
+    }
     if (this.#lastEnded === undefined) return
     const link: Ended['next'] = { own }
     this.#lastEnded.next = link

@@ -1,7 +1,7 @@
 // A subject is a key, a tag or a whole group. A removal covers a value exactly if they have a subject in common, so an
 // index by subject finds the one from the other. `concerns` in base/removal.ts is the rule itself.
 
-import { EVERY_GROUP, coveredTags, type Removal } from '../../base/removal.js'
+import { EVERY_GROUP, coveredTags, removedSources, sourcesOf, type Removal } from '../../base/removal.js'
 import { deleteFrom, getOrInsert } from '../../util/limits.js'
 
 export type Subject = readonly [kind: Removal['kind'], group: string, name: string]
@@ -18,6 +18,15 @@ export function subjectsOf (removals: readonly Removal[]): Subject[] {
   return subjects
 }
 
+/** As {@link subjectsOf}, and the subjects by which the removals cover what was built from their values. */
+export function subjectsWithSources (removals: readonly Removal[]): Subject[] {
+  return subjectsOf(removals).concat(removals.flatMap(removedSources).map(ofSource))
+}
+
+function ofSource (source: string): Subject {
+  return ['keys', EVERY_GROUP, source]
+}
+
 /** The subjects of a value, apart from its key. */
 export function wideSubjectsOf (group: string, tags: readonly string[]): Subject[] {
   const subjects: Subject[] = [['all', group, ''], ['all', EVERY_GROUP, '']]
@@ -26,7 +35,7 @@ export function wideSubjectsOf (group: string, tags: readonly string[]): Subject
 }
 
 export function subjectsOfValue (group: string, key: string, tags: readonly string[]): Subject[] {
-  return [['keys', group, key], ...wideSubjectsOf(group, tags)]
+  return [['keys', group, key], ...wideSubjectsOf(group, tags), ...sourcesOf(tags).map(ofSource)]
 }
 
 /** Lists items under subjects, in the order in which they were added. A lookup builds no string. */
@@ -82,6 +91,6 @@ export class SubjectIndex<T> {
 
 export function indexOf (removals: readonly Removal[]): SubjectIndex<true> {
   const index = new SubjectIndex<true>()
-  for (const subject of subjectsOf(removals)) index.add(subject, true)
+  for (const subject of subjectsWithSources(removals)) index.add(subject, true)
   return index
 }

@@ -13,9 +13,10 @@
 // 3. Both start again. B's removals show which of A's values are outdated.
 
 import { getOrInsert } from '../../util/limits.js'
-import { ANY_TAG } from '../../util/reserved-tags.js'
 import { MISSED_MARGIN } from '../../util/time-windows.js'
-import { EVERY_GROUP, concerns, namesOf, type Announced, type Ticket } from '../../base/removal.js'
+import {
+  EVERY_GROUP, concerns, coveredTags, namesOf, removedSources, sourcesOf, type Announced, type Ticket
+} from '../../base/removal.js'
 
 /** One run of a process. Starts and ends are numbered in their order, because clocks may be set. */
 export interface Run {
@@ -186,14 +187,15 @@ type KnownRemoval = Announced & { readonly by: EndedRun, readonly ago: number }
 
 /** What was removed, as far as those knew that have stopped. */
 export class Removed {
-  /** By each key or tag that they name; by the group if they remove all of it. */
+  /** By each key, tag or source that they cover; by the group if they remove all of it. */
   readonly #byName = new Map<string, KnownRemoval[]>()
   readonly #heard = new Map<EndedRun, ReadonlySet<Ticket>>()
 
   constructor (ended: readonly EndedRun[]) {
     for (const by of ended) {
       for (const [i, { ticket, removal }] of by.removals.entries()) {
-        for (const name of namesOf(removal)) {
+        const names = removal.kind === 'tag' ? coveredTags(removal) : namesOf(removal)
+        for (const name of [...names, ...removedSources(removal)]) {
           getOrInsert(this.#byName, name, () => []).push({ ticket, removal, by, ago: by.removedAgo?.[i] ?? 0 })
         }
       }
@@ -215,8 +217,7 @@ export class Removed {
     run: EndedRun,
     heard: ReadonlySet<Ticket>
   ): boolean {
-    // the index cannot list the removals of all tags
-    return tags.includes(ANY_TAG) || [group, EVERY_GROUP, key, ...tags].some(name =>
+    return [group, EVERY_GROUP, key, ...tags, ...sourcesOf(tags)].some(name =>
       this.#byName.get(name)?.some(known =>
         !heard.has(known.ticket) && concerns(known.removal, { group, key, tags }) && mayHaveMissed(run, known)))
   }

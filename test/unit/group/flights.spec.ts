@@ -2,6 +2,9 @@ import { expect } from 'chai'
 import { Flight, Flights, NOTHING, resultOf } from '../../../src/group/flights.js'
 import { Cancellation } from '../../../src/util/cancellation.js'
 import { rejection } from '../../support/thrown.js'
+import { Dependents } from '../../../src/invalidation/dependents.js'
+
+const NO_SOURCES = { dependents: new Dependents(), presumedSources: () => [] }
 
 const failureOf = (flight: Flight): Promise<Error> => rejection(resultOf(done => { flight.join(done) }))
 
@@ -12,7 +15,7 @@ describe('the single-flight table', () => {
   beforeEach(() => {
     mayJoinDiverted = true
     flights = new Flights({
-      budget: { bytes: 0 }, barsOver: () => [], isBypassed: false, mayJoinDiverted: () => mayJoinDiverted
+      ...NO_SOURCES, budget: { bytes: 0 }, barsOver: () => [], isBypassed: false, mayJoinDiverted: () => mayJoinDiverted
     })
   })
 
@@ -83,7 +86,7 @@ describe('the single-flight table', () => {
   it('withholds a result that a bar covers from all who came after its flight began', () => {
     const bar = { effectOn: () => 'removed' as const }
     flights = new Flights({
-      budget: { bytes: 0 }, barsOver: () => [bar], isBypassed: false, mayJoinDiverted: () => true
+      ...NO_SOURCES, budget: { bytes: 0 }, barsOver: () => [bar], isBypassed: false, mayJoinDiverted: () => true
     })
     const before = flights.serial
     const flight = start('k')

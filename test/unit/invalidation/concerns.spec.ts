@@ -13,6 +13,9 @@ import { FakeClock } from '../../support/fake-clock.js'
 import { SEED, seeded } from '../../support/seeds.js'
 import { content, start } from '../store/store-fixture.js'
 import type { Ports } from '../../../src/invalidation/ports.js'
+import { Dependents } from '../../../src/invalidation/dependents.js'
+
+const NO_SOURCES = { dependents: new Dependents(), presumedSources: () => [] }
 
 const ROUNDS = 300
 /** Groups, keys and tags have the same names, which no index may confuse. */
@@ -61,7 +64,7 @@ const INDEXES: Record<string, Index> = {
   flights: {
     covers (announced, value) {
       const flights = new Flights({
-        budget: { bytes: 0 }, barsOver: () => [], isBypassed: false, mayJoinDiverted: () => true
+        ...NO_SOURCES, budget: { bytes: 0 }, barsOver: () => [], isBypassed: false, mayJoinDiverted: () => true
       })
       const flight = new Flight(flights, value.key, 'plain')
       for (const removal of ofGroup(announced, value)) flights.detach(removal)

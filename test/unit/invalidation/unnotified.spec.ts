@@ -3,6 +3,7 @@
 import { expect } from 'chai'
 import { View } from '../../../src/cluster/view.js'
 import { Applier } from '../../../src/invalidation/applier.js'
+import { Dependents } from '../../../src/invalidation/dependents.js'
 import { RemovalLog } from '../../../src/invalidation/removal-log.js'
 import { LEASE } from '../../../src/util/time-windows.js'
 import { FAR, NEAR, startRpcPair } from '../../support/rpc-pair.js'
@@ -18,7 +19,7 @@ async function setUp (): Promise<{ pair: RpcPair, view: View, remove: () => void
   await pair.near.network.peer(FAR).call(PING, undefined)
   const { clock, near: { network } } = pair
   const ports = { view, network, clock, groups: new Map() } as never
-  const applier = new Applier(ports, new RemovalLog(clock, () => true), () => {})
+  const applier = new Applier(ports, new RemovalLog(clock, () => true), new Dependents(), () => {})
   return { pair, view, remove: () => { applier.hear([{ ticket: 1, removal: { kind: 'all', group: 'g' } }]) } }
 }
 

@@ -1,0 +1,85 @@
+// Decides whether this process may use a result, given the versions of the code that made it, and else under which key
+// it seeks its own. See docs/internals/dependencies.md.
+
+import { groupId, kindOf, sourceOf, versionDependency, versionOf } from '../base/dependencies.js'
+import { isVariant, variantOf } from '../base/variants.js'
+import { hash32 } from '../util/hash32.js'
+import type { GroupState } from './group-state.js'
+
+/** Stands for a version in the terms of a group; '' for none. */
+export function digestOfVersion (version: string | undefined): string {
+  return version === undefined ? '' : hash32(version).toString(36).slice(-4)
+}
+
+export class Versions<V> {
+  /** A value has been refused, so there may be variants. */
+  hasRefused = false
+  readonly #group: GroupState<V>
+  readonly #id: string
+  #known: { version: string | undefined, dependency: string | undefined } = { version: undefined, dependency: undefined }
+
+  constructor (group: GroupState<V>) {
+    this.#group = group
+    this.#id = groupId(group.name)
+  }
+
+  /** The dependency of the results that this process makes now. */
+  get own (): string | undefined {
+    const { name, settings: { version }, peers } = this.#group
+    if (version !== this.#known.version) {
+      this.#known = { version, dependency: version === undefined ? undefined : versionDependency(name, version) }
+    }
+    return peers.hasMetPreviousRelease ? undefined : this.#known.dependency
+  }
+
+  /**
+   * Whether a result of this group keeps a version that it has inherited. Nobody checks those of a loader's result, and
+   * this process would refuse its own result for a function that it has only read by key.
+   */
+  inherits (dependency: string): boolean {
+    return !this.#group.isReadThrough && dependency === this.#ownOf(sourceOf(dependency) as string)
+  }
+
+  /** Whether a member would load a value in another version than this process. */
+  differsAt (member: string): boolean {
+    const { ring, settings, peers } = this.#group
+    const terms = ring.versions.length > 1 && !peers.hasMetPreviousRelease ? ring.termsOf(member) : undefined
+    return terms?.hasLoader === true && (terms.version ?? '') !== digestOfVersion(settings.version)
+  }
+
+  /**
+   * @param canMake - the reader has a closure or a function for the value
+   * @returns undefined if the reader may use a value with these tags; else the key that it gets instead
+   */
+  variantFor (key: string, tags: readonly string[], canMake: boolean): string | undefined {
+    const { own } = this
+    const group = this.#group
+    if (tags.length === 0 || (tags.length === 1 && tags[0] === own) || group.peers.hasMetPreviousRelease) return undefined
+    const runs = group.hasLoader || (canMake && group.ring.versions.length === 0)
+    let wanted: string | undefined
+    for (const tag of tags) {
+      if (tag === own || kindOf(tag) !== 'version') continue
+      const id = sourceOf(tag) as string
+      if (id === this.#id) wanted = runs ? digestOfVersion(group.settings.version) : this.#wantedByKey(key, tag)
+      else if (runs && !group.isReadThrough && tag !== this.#ownOf(id)) wanted ??= this.#ownOf(id) ?? id
+    }
+    this.hasRefused ||= wanted !== undefined
+    return wanted === undefined ? undefined : variantOf(key, wanted)
+  }
+
+  /**
+   * A reader that cannot make the value prefers its own version, and else takes any that a running member has. It has
+   * no say in who loads a variant, so it takes whatever it finds there.
+   */
+  #wantedByKey (key: string, found: string): string | undefined {
+    const { ring: { versions, memoized }, settings: { version } } = this.#group
+    const own = digestOfVersion(version)
+    if (isVariant(key)) return undefined
+    if (version !== undefined && (versions.length === 0 ? memoized === undefined : versions.includes(own))) return own
+    return versions.includes(digestOfVersion(versionOf(found))) ? undefined : versions[0]
+  }
+
+  #ownOf (id: string): string | undefined {
+    return this.#group.peers.groupsById.get(id)?.versions.own
+  }
+}
