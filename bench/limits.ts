@@ -2,7 +2,8 @@
 // and with a hanging source. It fails unless each call ends with its result or a typed error, and its CPU time and peak
 // memory grow at most fifteenfold.
 //
-//   npm run build && node --import tsx bench/limits.ts [--heap 256] [--source healthy|hanging] [--factors 1,10] [CALL…]
+//   npm run build && node --import tsx bench/limits.ts [--heap 256] [--source healthy|hanging]
+//     [--factors 1,10] [CALL…]
 
 import { fork, type ChildProcess } from 'node:child_process'
 import { parseArgs } from 'node:util'
@@ -15,7 +16,9 @@ const MAX_GROWTH = 15
 const LEAST = { cpu: 50, memory: 10e6 }
 const TIMEOUT = 120_000
 /** The ways in which a call may end while its source hangs. With a healthy source, all have to succeed. */
-const TYPED = ['ok', 'OverloadedError', 'TimeoutError', 'LoadError', 'OwnerUnreachableError', 'InvalidationIncompleteError']
+const TYPED = [
+  'ok', 'OverloadedError', 'TimeoutError', 'LoadError', 'OwnerUnreachableError', 'InvalidationIncompleteError'
+]
 
 const { values: options, positionals: chosen } = parseArgs({
   allowPositionals: true,
@@ -38,7 +41,9 @@ async function measure (job: Job, hanging: string): Promise<Measured> {
   const start = (...args: string[]): ChildProcess => {
     const execArgv = [...process.execArgv, '--no-warnings', `--max-old-space-size=${options.heap}`]
     const file = new URL('limits/limits-server.ts', import.meta.url)
-    const member = fork(file, [hanging, ...args], { execArgv, stdio: 'ignore', timeout: TIMEOUT, killSignal: 'SIGKILL' })
+    const member = fork(file, [hanging, ...args], {
+      execArgv, stdio: 'ignore', timeout: TIMEOUT, killSignal: 'SIGKILL'
+    })
     members.push(member)
     return member
   }

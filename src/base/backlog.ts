@@ -1,11 +1,11 @@
-// Paces a burst of single calls, as if they were one bulk call. A call that has not begun takes a fraction of the memory
-// of one that has, and fills no queue of a loader or a member. Other calls do not wait for a backlog, so a lasting
-// overload still reaches those queues, which refuse it.
+// Paces a burst of single calls, as if they were one bulk call. A call that has not begun takes a fraction of the
+// memory of one that has, and fills no queue of a loader or a member. Other calls do not wait for a backlog, so a
+// lasting overload still reaches those queues, which refuse it.
 
 import { inNextRound } from '../util/clock.js'
 import { COST, type CallBudget } from './call-budget.js'
 
-/** The calls of one backlog that run at a time: twice the default of `maxConcurrentLoads`, which keeps its slots busy. */
+/** The calls of one backlog that run at a time: twice the default of `maxConcurrentLoads`, to keep its slots busy. */
 const MAX_RUNNING = 2_048
 /** The same for all backlogs together. Each may still run MIN_RUNNING, so that a hanging group blocks no other. */
 const MAX_RELEASED = 2 * MAX_RUNNING

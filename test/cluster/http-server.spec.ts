@@ -149,7 +149,7 @@ describe('the HTTP server', () => {
     let loads = 0
     const load = (): Uint8Array => {
       loads++
-      return new Uint8Array(4_000_000)
+      return Buffer.alloc(4_000_000, 'x')
     }
     const pages = a.cache.group('large', { load, maxConcurrentLoads: 1, maxBytes: 2_000 })
     const server = await openAt(a.cache, { groups: { pages } })
