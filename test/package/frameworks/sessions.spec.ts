@@ -47,7 +47,8 @@ describe('the store for express-session in the manual', function () {
     const first = await fetch(`http://127.0.0.1:${ports[0]}/page`)
     await first.text()
     const headers = { cookie: first.headers.getSetCookie()[0]?.split(';')[0] as string }
-    return async (process, route) => (await fetch(`http://127.0.0.1:${ports[process % 3]}/${route}`, { headers })).text()
+    return async (process, route) =>
+      (await fetch(`http://127.0.0.1:${ports[process % 3]}/${route}`, { headers })).text()
   }
 
   it('misses no login, and lets no request in flight undo a logout', async () => {
