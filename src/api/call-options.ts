@@ -37,7 +37,7 @@ export function valueOptions<V> (
 ): { ttl: number, tags: string[] } {
   return {
     ttl: ttl === undefined ? jittered(group.defaultTtl(key), group.host.random()) : givenTtl(ttl),
-    tags: limitedTags(group.name, tagsOption('tags', tags))
+    tags: limitedTags(group.name, tagsOption('tags', tags), group.ownDependencies(key))
   }
 }
 

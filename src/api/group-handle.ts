@@ -20,6 +20,7 @@ import { SET_OPTIONS, checkKeys, checkOptions, valueOptions, waitOptions } from 
 import { claim } from './claims.js'
 import { getEntry, has } from './freshness.js'
 import { checkCallKey, isCallKey, spellingsOf } from './memoize-key.js'
+import { OpenSpellings } from './open-spellings.js'
 import { setMany } from './set-many.js'
 import { touch } from './touch.js'
 import { getUnshared } from './uncached.js'
@@ -49,6 +50,7 @@ interface HandleHost {
 export class GroupHandle<V> implements Group<V> {
   readonly #group: CacheGroup<V>
   readonly #host: HandleHost
+  readonly #spellings = new OpenSpellings()
 
   constructor (group: CacheGroup<V>, host: HandleHost) {
     this.#group = group
@@ -114,8 +116,9 @@ export class GroupHandle<V> implements Group<V> {
     return traced(GET, async () => handle.#getOrMake(key, makerOf, wait, { trace }), trace)
   }
 
-  static removeExactly<V> (handle: GroupHandle<V>, key: string): Promise<void> {
-    return handle.#remove([{ kind: 'keys', group: handle.name, keys: [detached(key)] }])
+  /** Removes all spellings of a call, whose key needs no check. */
+  static removeCall<V> (handle: GroupHandle<V>, key: string): Promise<void> {
+    return handle.#remove([{ kind: 'keys', group: handle.name, keys: handle.#spellings.namesOf(key).map(detached) }])
   }
 
   // ---- reading ----
@@ -141,7 +144,7 @@ export class GroupHandle<V> implements Group<V> {
   async #getByKey (key: string, wait?: WaitOptions, report?: GetReport): Promise<V> {
     const make: Maker<V>['make'] = (context, unshare) =>
       (this.#group.settings.memoized as MemoizedFunction<V>).runByKey(key, context, unshare)
-    return this.#getOrMake(key, () => ({ make, makeInBackground: make }), wait, report)
+    return this.#getOrMake(this.#group.sharedSpelling(key), () => ({ make, makeInBackground: make }), wait, report)
   }
 
   /** Gets a key, fills in `report`, and publishes a trace if gets are traced. */
@@ -279,7 +282,7 @@ export class GroupHandle<V> implements Group<V> {
 
   /** @param bulk - see {@link ClusterWriter.set} */
   async #set (key: string, value: V, options: SetOptions = {}, bulk?: Bulk): Promise<void> {
-    key = storedKey(key, this.#group)
+    key = this.#group.sharedSpelling(storedKey(key, this.#group))
     checkOptions(options, SET_OPTIONS)
     const { name: group, encoder, peers } = this.#group
     const { ttl, tags } = valueOptions(this.#group, key, options)
@@ -290,12 +293,16 @@ export class GroupHandle<V> implements Group<V> {
     const newValue = { group, key: detached(key), bytes: encoder.encode(key, value), ttl, tags, format: encoder.format }
     noteWritten(this.#group.reads, tags)
     if (!peers.isEnabled) return this.#remove([removalOf(newValue)], { signal: options.signal })
+    // the new value depends on the other spellings. Their removal names its key too, so the set waits for that
+    const keys = this.#group.ring.memoized === undefined ? [] : this.#spellings.namesOf(newValue.key)
+    const removing = keys.length > 1 && this.#remove([{ kind: 'keys', group, keys }], { signal: options.signal })
     peers.touches.onSet(group, key)
     this.#host.writes.recordSet(group, newValue.key)
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
-    return tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
+    const setting = tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
       peers.removals.set(newValue, wait, options.signal, bulk))
+    return removing === false ? setting : this.#spellings.during(key, Promise.all([removing, setting]))
   }
 
   setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
@@ -338,8 +345,10 @@ export class GroupHandle<V> implements Group<V> {
     keys = Array.from(keys, key => storedKey(key, this.#group))
     if (areCalls) for (const key of keys) checkCallKey(name, key)
     const mayBeCalls = isOnlyNamed && !makesValues && ring.termsElsewhere() === undefined && ring.mayLoad().length > 0
+    if (areCalls || mayBeCalls) keys = keys.flatMap(spellingsOf)
+    if (ring.memoized !== undefined || mayBeCalls) keys = keys.flatMap(this.#spellings.namesOf)
     // the log of removals keeps the keys
-    const all = (areCalls || mayBeCalls ? keys.flatMap(spellingsOf) : keys).map(detached)
+    const all = keys.map(detached)
     return { kind: 'keys', group: name, keys: all.length > 1 ? [...new Set(all)] : all }
   }
 

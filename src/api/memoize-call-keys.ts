@@ -2,9 +2,10 @@
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { show } from '../base/errors.js'
+import { shortened } from '../base/long-keys.js'
 import { functionOption } from '../base/validation.js'
 import { warnOnce } from '../util/warnings.js'
-import { shortened, type KeyEncoder } from './memoize-key.js'
+import type { KeyEncoder } from './memoize-key.js'
 
 export type KeyOf = (args: unknown[]) => string
 

@@ -41,7 +41,7 @@ export function omittedBy (value: WithToJSON, json: unknown): object | 'nothing'
     // the JSON may be the only property itself
     .filter(([, part]) => names.length > 1 || !isShownAs(part, json))
   if (omitted.length === 0 || isRebuiltFrom(json, value)) return 'nothing'
-  return isData(omitted, new Set()) ? Object.fromEntries(omitted) : 'unknown'
+  return isData(omitted, new Set()) ? Object.fromEntries(omitted.sort(([a], [b]) => a < b ? -1 : 1)) : 'unknown'
 }
 
 /** The time zone and locale of a date. Its properties would not do: they include caches that change with use. */

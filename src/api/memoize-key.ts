@@ -1,14 +1,16 @@
 // Encodes the arguments of a memoized call as a key, and interprets keys that come without arguments.
 //
-// A key is the arguments as JSON, separated by commas, with properties in sorted order. Values that JSON lacks are
+// A key is the arguments as JSON, separated by commas, with properties in their order. Values that JSON lacks are
 // written as undefined, NaN, Infinity, -0, 1n and Date(2030-01-01T00:00:00.000Z). Any other object is written as its
 // class and its data, as in <Decimal>"1.5", or as <User+>[json,"digest"] with a digest of what its JSON leaves out.
 // A registered symbol is <@>"name", an object with such symbols as keys is <@>[{…},{…}], and a part that is too long is
-// <#>"digest". Members of different versions and values in a folder depend on this format, so it must not change.
+// <#>"digest", or <#>["digest",…] with its canonical spelling; see base/key-spellings.ts. Members of different
+// versions and values in a folder depend on this format, so it must not change.
 
 import { InvalidParametersError } from '@libp2p/interface'
 import { MAX_KEY_BYTES } from '../util/constants.js'
 import { show } from '../base/errors.js'
+import { shortenedCall, sortedSpelling } from '../base/key-spellings.js'
 import { digestOf, shortened } from '../base/long-keys.js'
 import { isSignal } from '../base/validation.js'
 import { warnOnce } from '../util/warnings.js'
@@ -37,16 +39,18 @@ export class KeyEncoder {
   hasSeenSignal = false
   /** The class of an argument of the last call that its key does not identify. Such a call must not be cached. */
   ambiguousClass: string | undefined
+  /** While a member of 0.7 is present, keys are written as it writes them: default ones with sorted properties. */
+  peers = { hasMetPreviousRelease: false }
   readonly #name: string
-  readonly #keepsOrder: boolean
+  readonly #isCustom: boolean
   /** The source text of each class that was seen, by its name, which is all that a key has of it. */
   readonly #classes = new Map<string, string>()
   /** The digests of this call's long parts: a structure that shares parts may be exponentially larger than it seems. */
   #digests: WeakMap<object, string> | undefined
 
-  /** @param keepsOrder - whether the order of properties counts */
-  constructor (name: string, keepsOrder = false) {
-    this.#keepsOrder = keepsOrder
+  /** @param isCustom - it encodes the results of the option `key` */
+  constructor (name: string, isCustom = false) {
+    this.#isCustom = isCustom
     this.#name = name
   }
 
@@ -71,7 +75,11 @@ export class KeyEncoder {
       }
     }
     // the encoding escapes lone surrogates, so a short key needs no further check
-    return key.length * 3 <= MAX_KEY_BYTES ? key : shortened(key)
+    return key.length * 3 <= MAX_KEY_BYTES ? key : this.#shortened(key)
+  }
+
+  #shortened (text: string): string {
+    return this.peers.hasMetPreviousRelease ? shortened(text) : shortenedCall(text)
   }
 
   #isSignal (value: unknown): boolean {
@@ -90,7 +98,7 @@ export class KeyEncoder {
     if (depth === MAX_DEPTH) throw new Unidentifiable(`a circular structure, or one of more than ${MAX_DEPTH} levels`)
     const text = this.#digests?.get(value) ?? this.#object(value, depth)
     if (text.length <= MAX_KEY_BYTES) return text
-    const digest = shortened(text)
+    const digest = this.#shortened(text)
     this.#digests ??= new WeakMap()
     this.#digests.set(value, digest)
     return digest
@@ -150,7 +158,8 @@ export class KeyEncoder {
   }
 
   #properties (value: object, kind: 'object' | 'array', depth: number): string {
-    const names = kind === 'array' ? undefined : this.#keepsOrder ? Object.keys(value) : sorted(Object.keys(value))
+    const names = kind === 'array' ? undefined : Object.keys(value)
+    if (this.peers.hasMetPreviousRelease && !this.#isCustom) names?.sort()
     const { length } = names ?? value as unknown[]
     let text = ''
     for (let i = 0; i < length; i++) {
@@ -184,21 +193,15 @@ function nameOf (symbol: symbol): string {
   return name
 }
 
-/** Sorts only if it has to, because sort() is slow even for two names. */
-function sorted (names: string[]): string[] {
-  return names.some((name, i) => i > 0 && name < (names[i - 1] as string)) ? names.sort() : names
-}
-
-export { shortened }
-
 /** @returns undefined if no call has this key, or if the key has an instance or a digest in it */
 export function decodeArguments (key: string): unknown[] | undefined {
   // with each scalar wrapped in a string, the key is JSON
   const json = key.replace(TOKEN, token => token.endsWith(':') ? token : JSON.stringify(token))
   try {
     const args = decode(JSON.parse(`[${json}]`)) as unknown[]
-    // another spelling of the same arguments would be cached under a key that `remove` never names
-    return new KeyEncoder('').encode(args) === key ? args : undefined
+    // a key such as 7.0 would be cached, and `remove` would never name it
+    const encoded = new KeyEncoder('').encode(args)
+    return encoded === key || sortedSpelling(encoded) === sortedSpelling(key) ? args : undefined
   } catch {
     return undefined
   }
@@ -227,7 +230,7 @@ export function checkCallKey (group: string, key: string): void {
   if (isCallKey(key)) return
   throw new InvalidParametersError(
     `key: ${show(group)} is a memoized function, so expected its arguments as JSON without spaces, with strings in ` +
-    'quotes and properties sorted, such as "ada" or 7,"USD", got a key that no call has'
+    'quotes, such as "ada" or 7,"USD", got a key that no call has'
   )
 }
 

@@ -54,6 +54,7 @@ export function memoize<V> (
     load: (key, context: LoadContext<V>) => runner.runByKey(key, context, () => {})
   }, runner)
   const state = GroupHandle.stateOf(group)
+  encoder.peers = state.peers
   if (typeof definition.tags === 'function' || definition.tags.length > 0) state.reads.noteTags()
   const makers = new CallMakers(definition, keyOf, () => {
     const { replace, memoized = runner } = state.settings
@@ -81,7 +82,7 @@ export function memoize<V> (
   return Object.assign(memoized, {
     group,
     key: (...args) => keyOf(args),
-    remove: async (...args) => GroupHandle.removeExactly(group, keyOf(args)),
+    remove: async (...args) => GroupHandle.removeCall(group, keyOf(args)),
     clear: options => group.clear(options)
   } satisfies Pick<Memoized<unknown[], V>, keyof Memoized<unknown[], V>>)
 }

@@ -5,6 +5,7 @@ import { Backlog } from '../base/backlog.js'
 import { CallBudget } from '../base/call-budget.js'
 import { groupId, isOnKeys, keyDependency, kindOf, sourceOf } from '../base/dependencies.js'
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.js'
+import { aliasesOf, sortedSpelling } from '../base/key-spellings.js'
 import { isVariant, plainKey } from '../base/variants.js'
 import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
@@ -171,7 +172,14 @@ export class GroupState<V> {
 
   /** The dependencies that each value of a key has, whatever it was built from. */
   ownDependencies (key: string): readonly string[] {
-    return isVariant(key) ? [keyDependency(this.name, plainKey(key))] : []
+    const keys = this.ring.memoized === undefined && !this.isMemoized ? [] : aliasesOf(plainKey(key))
+    if (isVariant(key)) keys.push(plainKey(key))
+    return keys.map(each => keyDependency(this.name, each))
+  }
+
+  /** While a member of 0.7 is present, the key of a memoized call is the one that it would remove. */
+  sharedSpelling (key: string): string {
+    return this.peers.hasMetPreviousRelease && this.ring.memoized === 'arguments' ? sortedSpelling(key) : key
   }
 
   presumedSources (key: string): readonly string[] {

@@ -123,6 +123,24 @@ describe('in a cluster with a member of the last release,', function () {
     }
   })
 
+  it('a removal by 0.7 reaches a result from before it joined, whatever the order of its properties', async () => {
+    const cluster = randomUUID()
+    const node = await startNode({ cluster, name: 'new' })
+    let runs = 0
+    const fn = node.memoize('fn', (_query: object) => ++runs)
+    const queries = Array.from({ length: 10 }, (_, id) => ({ page: String(id), category: 'tea' }))
+    await Promise.all(queries.map(query => fn(query)))
+    const discovery = [bootstrap(node.multiaddrs.map(String))]
+    const { createGroupcache } = await importReleased()
+    released = await createGroupcache({ cluster, name: 'old', discovery, listen: ['127.0.0.1:0'] })
+    const old = released.memoize('fn', (_query: object) => ++runs)
+    await Promise.all([node, released].map(each => each.ready({ members: 2 })))
+    for (const query of queries) await old.remove(query)
+    await released.stop()
+    await until(() => node.members.length === 1)
+    for (const query of queries) expect(await fn(query)).to.be.above(queries.length)
+  })
+
   it('concurrent callers of both releases load each key once, and renew it after an expiry', async () => {
     const cluster = randomUUID()
     const node = await startNode({ cluster, name: 'new' })

@@ -126,13 +126,13 @@ describe('a memoized function', () => {
     }))
   })
 
-  it('has readable keys that depend neither on the order of properties nor on the realm', async () => {
+  it('has readable keys that keep the order of properties, and do not depend on the realm', async () => {
     const { a } = await memoized()
     expect(a.key(7, 3n, 'USD', undefined)).to.equal('7,3n,"USD",undefined')
     const key = '{"from":Date(1970-01-01T00:00:00.000Z),"ids":[1,{"x":null,"y":-0}]}'
-    expect(a.key({ ids: [1, { y: -0, x: null }], from: new Date(0) })).to.equal(key)
+    expect(a.key({ from: new Date(0), ids: [1, { x: null, y: -0 }] })).to.equal(key)
     expect(a.key(runInNewContext('({ from: new Date(0), ids: [1, { x: null, y: -0 }] })'))).to.equal(key)
-    expect(a.key(parse('b=2&a=1'))).to.equal('{"a":"1","b":"2"}')
+    expect(a.key(parse('b=2&a=1'))).to.equal('{"b":"2","a":"1"}')
     let doubling: unknown[] = []
     for (let i = 0; i < 60; i++) doubling = [doubling, doubling]
     expect(a.key(doubling)).to.have.length.below(65_536)
@@ -166,7 +166,7 @@ describe('a memoized function', () => {
 
   it('does not run for a key that no arguments have', async () => {
     const { a, runs } = await memoized()
-    for (const key of ['USD', ' 7', '07', '{"b":1,"a":2}', '[1', '1],[2', '"', 'n', 'toString']) {
+    for (const key of ['USD', ' 7', '07', '{"a":1,"a":2}', '[1', '1],[2', '"', 'n', 'toString']) {
       expect((await rejection(a.group.get(key))).message, key).to.include('expected the encoded arguments')
     }
     expect(runs).to.deep.equal([])

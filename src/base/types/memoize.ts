@@ -9,7 +9,7 @@ export interface MemoizeOptions<Args extends unknown[], V>
   extends Omit<GroupOptions<V>, 'load' | 'loadMany' | 'loadAt' | 'maxBatch' | 'privateKeys' | 'ttl'> {
   /**
    * Returns the key of a call, also for `remove`. Calls with the same key share their result. An array is encoded as
-   * arguments are, except that the order of properties counts.
+   * arguments are.
    *
    * @default the encoded arguments, such as `7,3,"USD"`
    * @example
@@ -80,7 +80,8 @@ export interface Memoized<Args extends unknown[], V> {
    */
   (...args: Args): Promise<V>
   /**
-   * Removes the result for these arguments from every member, as {@link Group.remove} does.
+   * Removes the result for these arguments from every member, as {@link Group.remove} does. That includes the results
+   * of their other spellings, such as `'7'` for `7`, or another order of properties.
    * @throws as {@link Group.remove}
    * @example
    * await quote.remove(7, 3, 'USD')

@@ -18,12 +18,15 @@ const INHERITED_PER_RUN = 8_192
 /** What a template string makes of an object. No write can name such a tag. */
 const OBJECT_IN_TAG = /\[object (?:Object|Promise)\]/
 
-/** Returns the tags of a value that is set, or one reserved tag that stands for them if there are too many. */
-export function limitedTags (group: string, tags: string[]): string[] {
-  if (tags.length <= MAX_TAGS) return tags
+/**
+ * Returns the tags of a value that is set, or one reserved tag that stands for them if there are too many.
+ * @param own - the dependencies that follow from its key
+ */
+export function limitedTags (group: string, tags: string[], own: readonly string[] = []): string[] {
+  if (tags.length + own.length <= MAX_TAGS) return own.length === 0 ? tags : [...own, ...tags]
   const problem = `has too many tags, ${tags.length} of at most ${MAX_TAGS}, so the removal of any tag removes it`
   warnOnce('GROUPCACHE_TOO_MANY_TAGS', `a value that is set in group ${show(group)} ${problem}`, group)
-  return [ANY_TAG]
+  return [...own, ANY_TAG]
 }
 
 interface LoadedValue {
