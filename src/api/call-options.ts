@@ -41,6 +41,6 @@ export function valueOptions<V> (
   }
 }
 
-export function checkKeys<V> (keys: unknown, group: CacheGroup<V>): asserts keys is readonly unknown[] {
-  if (!Array.isArray(keys)) refuseKey('keys', 'an array of strings', keys, group)
+export function checkKeys (keys: unknown): asserts keys is readonly unknown[] {
+  if (!Array.isArray(keys)) refuseKey('keys', 'an array of strings', keys)
 }

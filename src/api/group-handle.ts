@@ -165,7 +165,7 @@ export class GroupHandle<V> implements Group<V> {
     const { reader, settings, clock } = this.#group
     return traced(GET_MANY, () => {
       try {
-        checkKeys(keys, this.#group)
+        checkKeys(keys)
         const wait = waitOptions(options)
         const all = Array.from(keys, key => withinLimit(key, this.#group))
         if (this.#group.isMemoized) {
@@ -198,7 +198,7 @@ export class GroupHandle<V> implements Group<V> {
 
   async * keys (options?: { prefix?: string | undefined }): AsyncGenerator<string> {
     const { prefix = '' } = optionsObject('options', options, ['prefix'])
-    if (typeof prefix !== 'string') refuseKey('prefix', 'a string', prefix, this.#group)
+    if (typeof prefix !== 'string') refuseKey('prefix', 'a string', prefix)
     this.#group.checkOpen()
     yield * new KeyListing(this.#group, prefix).keys()
   }
@@ -217,7 +217,7 @@ export class GroupHandle<V> implements Group<V> {
     key: string, load: (context: LoadContext<V>) => V | Promise<V>, options?: GetOrSetOptions
   ): V | Promise<V> {
     key = storedKey(key, this.#group)
-    if (typeof load !== 'function') refuseKey('load', 'a function', load, this.#group)
+    if (typeof load !== 'function') refuseKey('load', 'a function', load)
     const wait = waitOptions(options, ['ttl', 'tags', 'context'])
     const context = contextOption(options?.context)
     this.#group.noteClosure()
@@ -326,7 +326,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   async removeMany (keys: readonly string[], options?: SignalOptions): Promise<void> {
-    checkKeys(keys, this.#group)
+    checkKeys(keys)
     keys = Array.from(keys, key => storedKey(key, this.#group))
     // one misspelt key must not leave the others outdated
     const misspelt = new Set(this.#group.ring.memoized === 'arguments' ? keys.filter(key => !isCallKey(key)) : [])

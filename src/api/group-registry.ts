@@ -126,7 +126,6 @@ export class GroupRegistry {
       log,
       observer: monitor.metrics,
       memory,
-      hasPrivateKeys: monitor.hasPrivateKeys,
       onTerms: cluster.announceGroups,
       isRemovedByWrite: sources => this.#node.writes.hasRemoved(sources),
       onStale: monitor.staleReporter(name),

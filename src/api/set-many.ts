@@ -21,13 +21,13 @@ export async function setMany<V> (
     typeof (entries as Partial<Iterable<unknown>> | null | undefined)?.[Symbol.iterator] !== 'function' ||
     typeof entries === 'string'
   ) {
-    refuseKey('entries', 'pairs of key and value, such as a Map', entries, group)
+    refuseKey('entries', 'pairs of key and value, such as a Map', entries)
   }
   // if a key occurs twice, its last value counts
   const all = new Map<string, readonly [key: string, value: V]>()
   for (const entry of entries) {
     const isPair = Array.isArray(entry) && entry.length === 2
-    if (!isPair) refuseKey('entries', 'pairs of key and value', entry, group)
+    if (!isPair) refuseKey('entries', 'pairs of key and value', entry)
     all.set(storedKey(entry[0], group), [entry[0], entry[1]])
   }
   const failures = new Map<string, unknown>()

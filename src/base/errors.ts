@@ -7,7 +7,6 @@ import { InvalidParametersError, NotStartedError, type PeerId } from '@libp2p/in
 export interface KeyErrorInit {
   group: string
   key: string
-  isPrivate?: boolean | undefined
   cause?: unknown
   /** The member at which it happened; absent = this one. */
   peerId?: PeerId | undefined

@@ -11,7 +11,7 @@ export const MAX_LONG_KEY_BYTES = 16 * 1024 * 1024
 const KEPT = /^.{1024}/su
 
 /** The group that a key is meant for. */
-type KeyTarget = NonNullable<Parameters<typeof checkKey>[1]> & { readonly takesLongKeys: boolean }
+interface KeyTarget { readonly takesLongKeys: boolean }
 
 /** Replaces a text that cannot be a key, because it is too long or has lone surrogates, with its digest. */
 export function shortened (text: string): string {
@@ -28,7 +28,7 @@ export function digestOf (text: string): string {
  */
 export function storedKey (given: unknown, group: KeyTarget): string {
   const key = withinLimit(given, group)
-  checkKey(key, group)
+  checkKey(key)
   return key
 }
 

@@ -30,11 +30,8 @@ export function refuse (what: string, expected: string, value: unknown): never {
   throw new InvalidParametersError(`${what}: expected ${expected}, got ${show(value)}`)
 }
 
-/** The group that a key is meant for. */
-interface KeysOf { readonly hasPrivateKeys: boolean }
-
 /** As {@link refuse}, for a key or what may hold keys. The message has only its type. */
-export function refuseKey (what: string, expected: string, value: unknown, _group?: KeysOf): never {
+export function refuseKey (what: string, expected: string, value: unknown): never {
   if (!['string', 'number', 'bigint'].includes(typeof value)) refuse(what, expected, value)
   throw new InvalidParametersError(`${what}: expected ${expected}, got a ${typeof value}`)
 }
@@ -43,9 +40,9 @@ export function refuseKey (what: string, expected: string, value: unknown, _grou
  * A key is any well-formed string of up to 65,535 bytes of UTF-8, the empty one included.
  * Lone surrogates are refused: UTF-8 would fold them all into one character, and two keys into one.
  */
-export function checkKey (key: unknown, group?: KeysOf): asserts key is string {
+export function checkKey (key: unknown): asserts key is string {
   // UTF-8 needs at most three bytes for a UTF-16 unit, so short keys need not be measured
-  if (typeof key !== 'string' || key.length * 3 > MAX_KEY_BYTES || !key.isWellFormed()) checkUnusualKey(key, group)
+  if (typeof key !== 'string' || key.length * 3 > MAX_KEY_BYTES || !key.isWellFormed()) checkUnusualKey(key)
   else if (isVariant(key)) refuseKey('key', 'one that does not end as the cache marks its versions', key)
 }
 
@@ -54,10 +51,10 @@ export function isValidKey (key: string): boolean {
   return key.isWellFormed() && Buffer.byteLength(key) <= MAX_KEY_BYTES
 }
 
-function checkUnusualKey (key: unknown, group?: KeysOf): void {
-  if (typeof key !== 'string') refuseKey('key', 'a string', key, group)
+function checkUnusualKey (key: unknown): void {
+  if (typeof key !== 'string') refuseKey('key', 'a string', key)
   if (Buffer.byteLength(key) > MAX_KEY_BYTES) refuse('key', `at most ${MAX_KEY_BYTES} bytes of UTF-8`, key)
-  if (!key.isWellFormed()) refuseKey('key', 'a well-formed string (no lone surrogates)', key, group)
+  if (!key.isWellFormed()) refuseKey('key', 'a well-formed string (no lone surrogates)', key)
 }
 
 /** An options object that may be missing; unknown names are refused, because they are most often typing errors. */
@@ -67,8 +64,8 @@ export function optionsObject<T extends object> (
   known: ReadonlyArray<keyof T & string>
 ): T {
   if (value === undefined) return {} as T
-  // a string here may be a private key, as in `remove(first, second)`
-  if (typeof value === 'string' && what === 'options') refuseKey(what, 'an object', value, { hasPrivateKeys: true })
+  // a string here may be a key, as in `remove(first, second)`
+  if (typeof value === 'string' && what === 'options') refuseKey(what, 'an object', value)
   if (isSignal(value)) refuse(what, 'an object of options, such as { signal }', value)
   for (const name of Object.keys(objectOption(what, value))) {
     if ((known as readonly string[]).includes(name)) continue

@@ -8,7 +8,7 @@ import { DEFAULT_FORMAT } from '../util/constants.js'
 import { warnOnce } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'
 
-type EncoderSettings<V> = Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'> & { privateKeys?: boolean }
+type EncoderSettings<V> = Pick<GroupSettings<V>, 'codec' | 'maxValueBytes'>
 
 export class Encoder<V> {
   /** Names the format in which this group writes values. The name travels with each value. */
@@ -71,7 +71,7 @@ export class Encoder<V> {
   }
 
   private subject (key: string): KeyErrorInit {
-    return { group: this.group, key, isPrivate: this.settings.privateKeys }
+    return { group: this.group, key }
   }
 
   /** Whether the caller of a load may have its very result. Decoding a page takes as long as encoding it. */

@@ -49,8 +49,6 @@ interface GroupHost {
   readonly log: Logger
   readonly usage: Usage
   readonly observer?: Observer | undefined
-  /** Whether the group of this name has private keys. */
-  readonly hasPrivateKeys?: (group: string) => boolean
   /** Called when the group has changed its terms by itself. */
   readonly onTerms?: () => void
   /** Whether the `cache.write` that makes the current call has removed one of these sources. */
@@ -304,7 +302,7 @@ export class GroupState<V> {
 
   /** How an error names a key. */
   subject (key: string): KeyErrorInit {
-    return { group: this.name, key: plainKey(key), isPrivate: this.hasPrivateKeys }
+    return { group: this.name, key: plainKey(key) }
   }
 
   /** Whether a value may be answered after its ttl. */

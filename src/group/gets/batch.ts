@@ -218,7 +218,7 @@ export class Batch<V> {
       if (index === undefined) break
       try {
         const key = this.keys[index]
-        checkKey(key, this.group)
+        checkKey(key)
         const value = this.yields === 'value' ? MISS : this.reader.lookUp(key, now, this.dependencies, isReadThrough)
         if (value === MISS) {
           if (this.group.versions.hasRefused) this.skipRefused(index, key, now)

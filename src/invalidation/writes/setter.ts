@@ -144,7 +144,6 @@ export class Setter {
   unreachable (group: string, key: string, id: string, cause: unknown): Error {
     const { view, network } = this.#ports
     const { peerId } = network.peer(id)
-    const isPrivate = view.ringOf(group).hasPrivateKeys
-    return new OwnerUnreachableError({ group, key, isPrivate, peerId, displayName: view.get(id)?.displayName, cause })
+    return new OwnerUnreachableError({ group, key, peerId, displayName: view.get(id)?.displayName, cause })
   }
 }
