@@ -12,6 +12,8 @@ const MAX_RELEASED = 2 * MAX_RUNNING
 const MIN_RUNNING = 128
 
 export class Backlog {
+  /** {@link Clock.now} when one of its calls last had a result, if its users record that. */
+  succeededAt = -Infinity
   readonly #budget: CallBudget
   readonly #waiting = new Set<() => void>()
   /** Is kept, because a new iterator would have to skip all deleted entries. */

@@ -172,7 +172,7 @@ export class Batch<V> {
     return promise
   }
 
-  /** A get that can share a flight costs no more if it begins. Nor does a loader's wait: others may wait for its load. */
+  /** A get that can share a flight begins at once. So does a loader's get, because others may wait for its load. */
   private isOfBurst (): boolean {
     const { budget, gets } = this.group
     return this.yields === 'value' && this.load === undefined && budget.isBurst() &&
@@ -183,7 +183,9 @@ export class Batch<V> {
     const now = this.group.clock.now()
     try {
       this.group.checkOpen()
-      if (now > this.begunAt + MAX_LOAD_WAIT) throw new OverloadedError(`a get did not begin within ${MAX_LOAD_WAIT} ms`)
+      if (now > Math.max(this.begunAt, this.group.backlogs.gets.succeededAt) + MAX_LOAD_WAIT) {
+        throw new OverloadedError(`a get did not begin, and none before it has succeeded for ${MAX_LOAD_WAIT} ms`)
+      }
     } catch (err) {
       this.refuse(err)
       return
@@ -448,6 +450,7 @@ export class Batch<V> {
   }
 
   private finish (): void {
+    if (this.queued !== undefined) this.group.backlogs.gets.succeededAt = this.group.clock.now()
     const now = this.end()
     const values = this.values
     if (this.yields === 'value') {

@@ -17,11 +17,11 @@ export function framesForHits (hits: number, bytes: number): number {
 }
 
 /** Works on a stream's waiting requests for one turn. @returns whether something is left */
-type Backlog = () => boolean
+type BacklogReader = () => boolean
 
 export class FairTurns {
   /** In the order of their turns. */
-  private readonly backlogs: Backlog[] = []
+  private readonly backlogs: BacklogReader[] = []
   private isScheduled = false
 
   /** How many streams have something waiting: one of them has a turn in each round of the event loop. */
@@ -30,7 +30,7 @@ export class FairTurns {
   }
 
   /** Queues a backlog for a later turn. */
-  wait (backlog: Backlog): void {
+  wait (backlog: BacklogReader): void {
     this.backlogs.push(backlog)
     this.schedule()
   }
@@ -40,7 +40,7 @@ export class FairTurns {
     this.isScheduled = true
     nextRound(() => {
       this.isScheduled = false
-      const backlog = this.backlogs.shift() as Backlog
+      const backlog = this.backlogs.shift() as BacklogReader
       if (backlog()) this.backlogs.push(backlog)
       this.schedule()
     })

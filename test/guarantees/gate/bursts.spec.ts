@@ -23,8 +23,8 @@ describe('a burst of calls', () => {
     expect([budget.bytes, budget.released]).to.deep.equal([before, 0])
   })
 
-  it('succeeds although it has more gets than may wait for a load', async () => {
-    const { a } = await (await sharedCluster('a')).group({ load: key => sleep(1).then(() => key) })
+  it('succeeds although it has more gets than may wait for a load, and takes longer', async () => {
+    const { a } = await (await sharedCluster('a')).group({ load: key => sleep(3_000).then(() => key) })
     const keys = numbers(18_000)
     expect((await Promise.all(keys.map(key => a.get(key)))).join()).to.equal(keys.join())
   })
