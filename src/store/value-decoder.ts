@@ -17,7 +17,7 @@ import type { NodeMemory } from './node-memory.js'
  */
 const FILLING_READS = 3
 /**
- * From this read on, an object is kept decoded although each caller gets its own. Earlier callers get what the codec
+ * From this read on, a value is kept decoded although each caller gets its own. Earlier callers get what the codec
  * returns, which costs neither a copy nor memory.
  */
 const COPIED_READS = 3
@@ -110,14 +110,13 @@ export class ValueDecoder<V> {
     // the user's codec may have used the cache
     const isUnchanged = table.slotOf(id) === slot && table.decoded[slot] === undefined
     const reads = isUnchanged ? this.countRead(slot, usedAt) : NEVER_KEPT
-    const isCopied = clone === true && typeof value === 'object' && value !== null
-    if (isCopied && (reads < COPIED_READS || reads === NEVER_KEPT)) return value
+    if (clone === true && (reads < COPIED_READS || reads === NEVER_KEPT)) return value
     const decoded = new DecodedValue(value, clone, this.isData, bytes, (table.keyForm[slot] as number) >>> 1)
     decoded.lacksClass = this.lacksClass
     if (reads === NEVER_KEPT) return decoded.read()
     if (decoded.cost === Infinity) table.reads[slot] = NEVER_KEPT
     else if (this.makeRoomFor(decoded, slot, reads)) table.keepDecoded(slot, key, decoded)
-    else if (isCopied) {
+    else if (clone === true) {
       // or each read would examine a value that is too large to keep
       if (reads === HOT_READS) table.reads[slot] = 0
       return value

@@ -113,7 +113,7 @@ describe('a decoded value', () => {
     const { store, putOwned, get } = start({ staleWhileRevalidate: 1_000 })
     putOwned('k', encoded('x'.repeat(5_000)))
     const before = store.stats().bytes
-    get('k')
+    for (let i = 0; i < 3; i++) get('k')
     expect(store.stats().bytes - before).to.be.within(5_000, 16_000)
     store.invalidate({ kind: 'keys', keys: ['k'], isExpiry: true })
     expect(store.stats().bytes).to.equal(before)
