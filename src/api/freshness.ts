@@ -2,10 +2,12 @@
 
 import { ageOf } from '../group/gets/locate.js'
 import { unstoredValue, untilOwnerIsCurrent } from '../group/gets/own-writes.js'
+import { currentDependencies } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
 import { storedKey } from '../base/long-keys.js'
 import { durationOption } from '../base/validation.js'
+import { findCached } from './uncached.js'
 import type { GetReport } from '../group/gets/batch.js'
 import type { GroupState } from '../group/group-state.js'
 import type { GetOptions } from '../base/types/group.js'
@@ -44,7 +46,13 @@ export async function getEntry<V> (
 
 /** See {@link Group.has}. */
 export function has<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
-  return group.backlogs.questions.ask(() => isPresent(group, key, get))
+  const dependencies = currentDependencies()
+  const asking = group.backlogs.questions.ask(() => isPresent(group, key, get))
+  if (dependencies === undefined) return asking
+  return asking.then(isThere => {
+    dependencies.read(group.reads, storedKey(key, group), undefined)
+    return isThere
+  })
 }
 
 async function isPresent<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
@@ -52,6 +60,8 @@ async function isPresent<V> (group: GroupState<V>, key: string, get: Get<V>): Pr
   group.checkOpen()
   const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined
   if (current !== undefined && !await current) return false
+  // the age of a value does not show its version
+  if (group.versions.mayDiffer(key)) return await findCached(group, key) !== undefined
   const known = await ageOf(group, key)
   if (known !== undefined) return known.ttl > 0
   // a get also finds a value whose owner cannot be asked. But it would run a loader, even one whose announcement has

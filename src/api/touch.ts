@@ -20,6 +20,7 @@ export async function touch<V> (
   if (!peers.isEnabled) return false
   // this begins a set of the key that is still waiting
   peers.removals.unstoredValue(name, key)
-  const touched = await peers.touches.touch({ group: name, key, ttl }, untilOwnerIsCurrent(group, key), signal)
+  const stored = peers.removals.hasSets ? key : group.memory.resolve(key, group.clock.now(), false)
+  const touched = await peers.touches.touch({ group: name, key: stored, ttl }, untilOwnerIsCurrent(group, key), signal)
   return touched === 'skipped' ? handle.has(key) : touched !== undefined && touched !== 'absent'
 }

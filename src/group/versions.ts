@@ -40,6 +40,12 @@ export class Versions<V> {
     return !this.#group.isReadThrough && dependency === this.#ownOf(sourceOf(dependency) as string)
   }
 
+  /** Whether anything suggests that a key has a value of another version. */
+  mayDiffer (key: string): boolean {
+    const { ring, memory, clock } = this.#group
+    return this.hasRefused || ring.versions.length > 1 || memory.resolve(key, clock.now(), false) !== key
+  }
+
   /** Whether a member would load a value in another version than this process. */
   differsAt (member: string): boolean {
     const { ring, settings, peers } = this.#group

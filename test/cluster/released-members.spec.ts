@@ -13,7 +13,7 @@ import { hasReleased, importReleased } from '../support/released.js'
 import { rejection } from '../support/thrown.js'
 import { until } from '../support/until.js'
 import { warningsOf } from '../support/warnings.js'
-import type { Group, GroupcacheOptions, StandaloneGroupcache } from '../../src/index.js'
+import type { Group, GroupcacheOptions, Memoized, StandaloneGroupcache } from '../../src/index.js'
 
 type Version = 'released' | 'new'
 interface Member { node: StandaloneGroupcache, group: Group<string> }
@@ -119,6 +119,23 @@ describe('members of the last release and of today', function () {
       assert.deepEqual(await group.getMany(keys), keys.map(() => rowsOf(() => ({ name: 'ada' }))))
     }
     expect(loads.toSorted()).to.deep.equal(keys.toSorted())
+  })
+
+  it('share exact keys without versions, and give their endless results the default ttl', async () => {
+    const [first, second] = [await join('new', 'first'), await join('new', 'second')]
+    const keys = KEYS.slice(0, 40)
+    const define = ({ node }: Member, fn: (key: string) => string): Memoized<[string], string> => node.memoize('f', fn)
+    const older = define(first, key => `${origin.get(key)} in the first`)
+    const newer = define(second, key => `${origin.get(key)} in the second`)
+    for (const fn of [older, newer]) await Promise.all(keys.map(key => fn(key)))
+    const released = define(await join('released', 'released'), key => `${origin.get(key)}`)
+    for (const key of keys) origin.set(key, 'changed')
+    await Promise.all(keys.map(key => released.remove(key)))
+    for (const fn of [released, older, newer]) {
+      expect(new Set(await Promise.all(keys.map(key => fn(key))))).to.deep.equal(new Set(['changed']))
+    }
+    await leave(members.at(-1) as Member)
+    for (const key of keys) expect((await newer.group.getEntry(newer.key(key))).ttl).to.be.within(1, 3_600_000)
   })
 
   it('get, set and remove each other\'s values, by key and by tag', async () => {

@@ -78,6 +78,7 @@ export class OverlapsRun {
     this.#trace = new Trace(isTraced, () => this.#now)
     if (!hasPages) return
     this.#pages = new Pages({
+      isByKey: seed % 4 === 2,
       network: this.#network,
       random: this.#random,
       trace: this.#trace,

@@ -1,5 +1,6 @@
-// Memoized values three levels deep: a page is built from a list, and the list from a row. All have one tag, which is
-// removed while they are being built. A value is the version of the row that it was built from.
+// Memoized values three levels deep: a page is built from a list, and the list from a row. They are removed while
+// they are being built: by one tag that all have, or else by the keys of the rows. In that case the processes that start
+// later have another release of the row. A value is the version of the row that it was built from, and its release.
 
 import { EVERY_GROUP } from '../../../src/base/removal.js'
 import { pause } from '../../../src/util/clock.js'
@@ -13,6 +14,8 @@ const LEVELS = ['rows', 'lists', 'pages']
 /** The keys of each level. Most rows are cached, and most pages are not. */
 const KEYS = [2, 4, 8]
 const TAG = 'page'
+/** This many processes have the first release. */
+const FIRST_RELEASE = 3
 /** Calls before and during each removal, and again after it. */
 const CALLS = 8
 /** Milliseconds by which streams are served late. Nobody hedges within that time. */
@@ -22,7 +25,11 @@ const MAX_DELAY = 50
 export const PAGE_GROUPS: Record<string, GroupOptions<Versioned>> =
   Object.fromEntries(LEVELS.map(name => [name, { load: () => { throw new Error('it is only announced') } }]))
 
+type Page = [version: number, release: number]
+
 interface PagesInit {
+  /** No value has a tag. */
+  isByKey: boolean
   network: SimNetwork
   random: () => number
   trace: Trace
@@ -36,7 +43,8 @@ interface PagesInit {
 export class Pages {
   checkedReads = 0
   readonly #init: PagesInit
-  readonly #functions = new Map<SimNode, Array<(id: number) => Promise<number>>>()
+  readonly #functions = new Map<SimNode, Array<(id: number) => Promise<Page>>>()
+  readonly #releases = new Map<SimNode, number>()
   /** The process of each call that has not settled. */
   readonly #pending = new Set<{ node: SimNode }>()
   #version = 0
@@ -53,20 +61,25 @@ export class Pages {
 
   /** Call it before the process starts. */
   add (node: SimNode): void {
-    const functions: Array<(id: number) => Promise<number>> = []
+    const { isByKey } = this.#init
+    const functions: Array<(id: number) => Promise<Page>> = []
+    const release = isByKey && this.#releases.size >= FIRST_RELEASE ? 2 : 1
+    this.#releases.set(node, release)
     for (const [level, name] of LEVELS.entries()) {
       const below = functions.at(-1)
       functions.push(node.memoize(name, async (id: number) => {
         // another key, so that the level below is often at another member
-        const version = below === undefined ? this.#version : await below((id + 1) % (KEYS[level - 1] as number))
+        const page: Page = below === undefined
+          ? [this.#version, release]
+          : await below((id + 1) % (KEYS[level - 1] as number))
         await pause(node.clock, this.#init.random() * 5)
-        return version
-      }, { tags: [TAG], inheritTags: false }))
+        return page
+      }, isByKey ? { version: level === 0 ? release : 1 } : { tags: [TAG], inheritTags: false }))
     }
     this.#functions.set(node, functions)
   }
 
-  /** Changes the row and removes the tag after `ms` milliseconds, with calls all around that. */
+  /** Changes the row and removes its values after `ms` milliseconds, with calls all around that. */
   writeAfter (ms: number): void {
     const { random, network: { weather } } = this.#init
     const span = 6 * (weather.latency + weather.jitter) + 10
@@ -109,12 +122,14 @@ export class Pages {
   }
 
   async #write (node: SimNode): Promise<void> {
-    const { trace, watch } = this.#init
+    const { trace, watch, isByKey } = this.#init
     const version = ++this.#version
     const coversAll = watch(node)
     trace.add(node.name, `removes the pages before v${version}`)
     try {
-      await node.core.coherence.writer.remove([{ kind: 'tag', group: EVERY_GROUP, tag: TAG }])
+      await node.core.coherence.writer.remove([
+        isByKey ? { kind: 'keys', group: 'rows', keys: ['0', '1'] } : { kind: 'tag', group: EVERY_GROUP, tag: TAG }
+      ])
     } catch (err) {
       // the checks of the main group say when a removal may fail
       if ((err as Error).name === 'InvalidationIncompleteError') return
@@ -130,7 +145,8 @@ export class Pages {
     const id = Math.floor(random() * (KEYS[level] as number))
     const what = `${LEVELS[level]}(${id}) at ${node.name}, begun at ${scheduler.now.toFixed(2)},`
     const least = this.#removedUpTo
-    const version = await this.#functions.get(node)?.[level]?.(id) as number
+    const [version, release] = await this.#functions.get(node)?.[level]?.(id) as Page
+    if (release !== this.#releases.get(node)) fail(`${what} was built by release ${release}`)
     trace.add(what, `finds v${version}`)
     this.checkedReads++
     if (node.isUp && !(version >= least)) fail(`stale read: ${what} was built from v${version}, not v${least}`)

@@ -222,6 +222,7 @@ class Run {
     })
     if (seed % 5 !== 2 || kind === 'restarts' || makers === 'others') return
     this.#pages = new Pages({
+      isByKey: seed % 2 === 1,
       network,
       random: forPlaces,
       trace,

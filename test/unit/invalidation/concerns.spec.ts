@@ -1,9 +1,13 @@
 // `concerns` says when a removal covers a value. Each index that answers the same question is checked against it.
 
 import { expect } from 'chai'
-import { EVERY_GROUP, concerns, type Announced, type Removal, type ValueName } from '../../../src/base/removal.js'
+import {
+  anyKeyDependency, familyDependency, groupDependency, groupId, keyDependency, kindOf
+} from '../../../src/base/dependencies.js'
+import { EVERY_GROUP, concerns, sourcesOf, type Announced, type Removal, type ValueName } from '../../../src/base/removal.js'
 import { Flight, Flights } from '../../../src/group/flights.js'
 import { Bars } from '../../../src/invalidation/broadcast/bars.js'
+import { Dependents } from '../../../src/invalidation/dependents.js'
 import { RemovalLog } from '../../../src/invalidation/removal-log.js'
 import { OwnRemovals } from '../../../src/invalidation/writes/own-removals.js'
 import { indexOf, subjectsOfValue } from '../../../src/invalidation/writes/subjects.js'
@@ -13,18 +17,18 @@ import { FakeClock } from '../../support/fake-clock.js'
 import { SEED, seeded } from '../../support/seeds.js'
 import { content, start } from '../store/store-fixture.js'
 import type { Ports } from '../../../src/invalidation/ports.js'
-import { Dependents } from '../../../src/invalidation/dependents.js'
 
-const NO_SOURCES = { dependents: new Dependents(), presumedSources: () => [] }
-
-const ROUNDS = 300
+const ROUNDS = 1_000
 /** Groups, keys and tags have the same names, which no index may confuse. */
 const NAMES = ['a', 'b', 'ab']
+const DEPENDENCIES = NAMES.flatMap(name => [
+  groupDependency(groupId(name)), anyKeyDependency(groupId(name)), keyDependency(name, 'a'), familyDependency(name)
+])
 
 interface Index {
   covers: (announced: readonly Announced[], value: ValueName) => boolean | Promise<boolean>
-  /** It cannot list the removals of a group's tags. If this holds, it takes each value with ANY_TAG for removed. */
-  refusesAnyTag?: (announced: readonly Announced[]) => boolean
+  /** It cannot list all removals that cover a collapsed dependency, so it takes the value for removed if this holds. */
+  refuses?: (announced: readonly Announced[], value: ValueName) => boolean
 }
 
 /** A group's memory and flights get only the removals that the applier passes to that group. */
@@ -58,16 +62,24 @@ const INDEXES: Record<string, Index> = {
     covers (announced, { group, key, tags }) {
       const bars = new Bars()
       bars.raise(announced)
-      return bars.over(group, key).some(bar => bar.effectOn(tags) !== undefined)
+      return bars.over(group, key).some(bar => bar.effectOn(tags) !== undefined) ||
+        bars.dependents.effectOn(sourcesOf(tags), bars.dependents.position) !== undefined
     }
   },
   flights: {
     covers (announced, value) {
+      const dependents = new Dependents()
       const flights = new Flights({
-        ...NO_SOURCES, budget: { bytes: 0 }, barsOver: () => [], isBypassed: false, mayJoinDiverted: () => true
+        dependents,
+        presumedSources: () => [],
+        budget: { bytes: 0 },
+        barsOver: () => [],
+        isBypassed: false,
+        mayJoinDiverted: () => true
       })
       const flight = new Flight(flights, value.key, 'plain')
       for (const removal of ofGroup(announced, value)) flights.detach(removal)
+      for (const { removal } of announced) dependents.invalidate(removal)
       return !flight.mayKeep(value.tags)
     }
   },
@@ -76,11 +88,13 @@ const INDEXES: Record<string, Index> = {
       const { store, putOwned, peek } = start({ maxBytes: 10_000, hot: false })
       putOwned(value.key, content(1, { tags: value.tags }))
       for (const removal of ofGroup(announced, value)) store.invalidate(removal)
+      for (const { removal } of announced) store.invalidateDependents(removal)
       return peek(value.key, 'fresh') === undefined
     }
   },
   'the log': {
-    refusesAnyTag: announced => announced.some(({ removal }) => removal.kind === 'tag'),
+    refuses: (announced, { tags }) => tags.some(tag => kindOf(tag) === 'any key' ||
+      ((tag === ANY_TAG || kindOf(tag) === 'family') && announced.some(({ removal }) => removal.kind === 'tag'))),
     covers (announced, { group, key, tags }) {
       const clock = new FakeClock()
       const log = new RemovalLog(clock, () => true)
@@ -89,7 +103,6 @@ const INDEXES: Record<string, Index> = {
     }
   },
   'the removals in a folder': {
-    refusesAnyTag: () => true,
     covers (removals, value) {
       const at = { time: 0, uptime: 0 }
       const run: EndedRun = { id: 'a', began: 1, ended: 2, others: [], removals, completeFor: Infinity, groups: [], at }
@@ -109,7 +122,7 @@ function randomCase (random: () => number): { announced: Announced[], value: Val
   }
   return {
     announced: Array.from({ length: pick([1, 2, 3]) }, (_, i) => ({ ticket: i + 1, removal: removalOf() })),
-    value: { group: pick(NAMES), key: pick(NAMES), tags: some([...NAMES, ANY_TAG]) }
+    value: { group: pick(NAMES), key: pick(NAMES), tags: [...some([...NAMES, ANY_TAG]), ...some(some(DEPENDENCIES))] }
   }
 }
 
@@ -128,13 +141,13 @@ describe('whether a removal covers a value', () => {
     expect(concerns({ kind: 'tag', group: 'g', tag: 'u' }, { ...value, tags: [ANY_TAG] })).to.equal(true)
   })
 
-  for (const [name, { covers, refusesAnyTag }] of Object.entries(INDEXES)) {
+  for (const [name, { covers, refuses }] of Object.entries(INDEXES)) {
     it(`is decided in the same way by ${name} (seed ${SEED})`, async () => {
       const random = seeded(SEED)
       for (let round = 0; round < ROUNDS; round++) {
         const { announced, value } = randomCase(random)
         const expected = announced.some(({ removal }) => concerns(removal, value)) ||
-          (refusesAnyTag?.(announced) === true && value.tags.includes(ANY_TAG))
+          refuses?.(announced, value) === true
         expect(await covers(announced, value), JSON.stringify({ announced, value })).to.equal(expected)
       }
     })

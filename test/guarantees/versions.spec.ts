@@ -1,0 +1,139 @@
+// A result is used only by the code that made it.
+
+import { expect } from 'chai'
+import { rejection } from '../support/thrown.js'
+import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
+import { sleep } from '../support/virtual-time.js'
+import type { Group, GroupOptions, Groupcache } from '../../src/index.js'
+
+type Name = 'old' | 'new' | 'worker'
+type Open = (cache: Groupcache, make: (key: string) => string, options?: GroupOptions<string>) => Reader
+interface Reader { group: Group<string>, get: (key: string) => Promise<string> }
+
+const KEYS = ['k1', 'k2', 'k3', 'k4', 'k5', 'k6', 'k7', 'k8']
+
+const WAYS: Record<string, Open> = {
+  load (cache, load, options) {
+    const group = cache.group<string>('g', { ...options, load })
+    return { group, get: key => group.get(key) }
+  },
+  loadMany (cache, make, options) {
+    const group = cache.group<string>('g', { ...options, loadMany: keys => keys.map(key => make(key)) })
+    return { group, get: key => group.get(key) }
+  },
+  getOrSet (cache, make, options) {
+    const group = cache.group<string>('g', { ...options }) as Group<string>
+    return { group, get: key => group.getOrSet(key, () => make(key)) }
+  },
+  memoize (cache, make, options) {
+    const fn = cache.memoize('g', (key: string) => make(key), { ...options as object, key: key => key })
+    return { group: fn.group, get: key => fn(key) }
+  }
+}
+
+describe('versions', () => {
+  useVirtualTime()
+  let cluster: VirtualCluster<Name>
+  let runs: number
+  beforeEach(() => { runs = 0 })
+
+  const maker = (name: string) => (key: string): string => { runs++; return `${key} ${name}` }
+  const getAll = ({ get }: Pick<Reader, 'get'>): Promise<string[]> => Promise.all(KEYS.map(key => get(key)))
+  const madeBy = (name: string): string[] => KEYS.map(key => `${key} ${name}`)
+
+  async function openBoth (open: Open): Promise<[Reader, Reader]> {
+    cluster = await startCluster<Name>(['old', 'new', 'worker'], name => name === 'worker' ? {} : { release: name })
+    const readers = (['old', 'new'] as const).map(name => open(cluster.member(name), maker(name)))
+    await sleep(500)
+    return readers as [Reader, Reader]
+  }
+
+  for (const [way, open] of Object.entries(WAYS)) {
+    it(`are cached side by side, also after the first has left: ${way}`, async () => {
+      const [old, next] = await openBoth(open)
+      for (let round = 0; round < 3; round++) {
+        expect([await getAll(old), await getAll(next)]).to.deep.equal([madeBy('old'), madeBy('new')])
+      }
+      await cluster.stop('old')
+      expect([await getAll(next), runs]).to.deep.equal([madeBy('new'), 2 * KEYS.length])
+      const listed: string[] = []
+      for await (const key of next.group.keys()) listed.push(key)
+      expect(listed).to.have.members(KEYS)
+    })
+
+    it(`all end with a removal from any process, and all get what is set: ${way}`, async () => {
+      const readers = await openBoth(open)
+      const script = cluster.member('worker').group<string>('g')
+      for (const write of [() => script.removeMany(KEYS), () => readers[0].group.clear(), async () => {}]) {
+        runs = 0
+        for (const reader of readers) await getAll(reader)
+        expect(runs).to.equal(2 * KEYS.length)
+        await write()
+        await sleep(50)
+      }
+      await readers[0].group.setMany(KEYS.map(key => [key, `${key} set`]))
+      for (const reader of readers) expect(await getAll(reader)).to.deep.equal(madeBy('set'))
+    })
+
+    it(`follow the group's option before the release: ${way}`, async () => {
+      const [old, next] = await openBoth((cache, make) => open(cache, make, { version: 1 }))
+      expect(await getAll(old)).to.deep.equal(await getAll(next))
+      expect(runs).to.equal(KEYS.length)
+    })
+
+    it(`hide another version's value from peek and has: ${way}`, async () => {
+      const [old, next] = await openBoth(open)
+      const key = cluster.key('new')
+      await old.get(key)
+      expect([next.group.peek(key), await next.group.has(key)]).to.deep.equal([undefined, false])
+      await next.get(key)
+      expect(await next.group.has(key)).to.equal(true)
+    })
+  }
+
+  it('of a process that has ended are not given to a reader without the loader', async () => {
+    const [old] = await openBoth(WAYS['load'] as Open)
+    const worker = cluster.member('worker').group<string>('g')
+    await getAll(old)
+    await cluster.stop('old')
+    await sleep(500)
+    expect(await worker.getMany(KEYS)).to.deep.equal(madeBy('new'))
+  })
+
+  it('of a function follow its source, and those of the functions that it calls', async () => {
+    cluster = await startCluster<Name>(['old', 'new'])
+    const pageOf = (name: Name, row: (key: string) => Promise<string>): Pick<Reader, 'get'> => {
+      const page = cluster.member(name).memoize('page', (key: string) => { runs++; return row(key) })
+      return { get: key => page(key) }
+    }
+    const old = pageOf('old', cluster.member('old').memoize('row', (key: string) => `${key} old`))
+    const next = pageOf('new', cluster.member('new').memoize('row', (key: string) => `${key} new`))
+    for (let round = 0; round < 3; round++) {
+      expect([await getAll(old), await getAll(next)]).to.deep.equal([madeBy('old'), madeBy('new')])
+    }
+    expect(runs).to.equal(2 * KEYS.length)
+  })
+
+  it('cost a process one query for a function that it defines at its first use', async () => {
+    cluster = await startCluster<Name>(['old', 'new'])
+    const pages = cluster.names.map(name => {
+      const cache = cluster.member(name)
+      let row: ((key: string) => Promise<string>) | undefined
+      return cache.memoize('page', (key: string) => { runs++; return (row ??= cache.memoize('row', String))(key) })
+    })
+    for (const page of pages) for (const key of KEYS) await page(key)
+    expect(runs).to.equal(KEYS.length + 1)
+  })
+
+  it('are told apart for a key that leaves no room for a variant', async () => {
+    const readers = await openBoth(WAYS['load'] as Open)
+    const key = 'k'.repeat(65_535)
+    const found = [await readers[0].get(key), await readers[1].get(key)]
+    expect(found.map(value => value.slice(-3))).to.deep.equal(['old', 'new'])
+  })
+
+  it('cannot be named by a key', async () => {
+    const [old] = await openBoth(WAYS['load'] as Open)
+    expect(await rejection(old.get('k\0\x7fvariant0000000'))).to.have.property('name', 'InvalidParametersError')
+  })
+})
