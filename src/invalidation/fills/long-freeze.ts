@@ -33,7 +33,7 @@ interface Absence {
 }
 
 /** What an owner has said about the time of an absence. */
-interface Report extends Pick<CaughtUp, 'witnessSince'> {
+interface OwnerReport extends Pick<CaughtUp, 'witnessSince'> {
   readonly id: string
   /** See {@link NEW_OWNERS}. Its own hash is among them if it has started in that time. */
   readonly joined: readonly number[]
@@ -118,7 +118,7 @@ export class LongFreezeCheck {
 
   /** Catches up with the owners that were known, and with those that they name. Rejects if a fill may be missing. */
   async #catchUpWithAll (known: KnownOwners): Promise<void> {
-    const reports: Report[] = []
+    const reports: OwnerReport[] = []
     const asked = new Set([hash32(this.#ports.view.self)])
     let named = [...known.ids, ...this.#owners].map(id => hash32(id))
     while (named.length > 0) {
@@ -136,7 +136,7 @@ export class LongFreezeCheck {
   }
 
   /** Whether an owner has seen another one's id join before that process started. */
-  async #mayHaveMetEarlierRun ({ id, joined }: Report, started: Report): Promise<boolean> {
+  async #mayHaveMetEarlierRun ({ id, joined }: OwnerReport, started: OwnerReport): Promise<boolean> {
     const { network, clock } = this.#ports
     const peer = network.peer(id)
     // the previous release remembers only the last join of an id
@@ -147,11 +147,11 @@ export class LongFreezeCheck {
   }
 
   /** Catches up with the owner whose id has this hash. An owner that has joined lately may have to be met first. */
-  #ask (hash: number, known: KnownOwners): Promise<Report> {
+  #ask (hash: number, known: KnownOwners): Promise<OwnerReport> {
     const { view, network, clock, awake } = this.#ports
     const begin = awake.now()
     const find = (): string | undefined => [...known.ids, ...this.#owners].find(id => hash32(id) === hash)
-    const ask = async (): Promise<Report> => {
+    const ask = async (): Promise<OwnerReport> => {
       const id = find()
       if (id === undefined) throw new Error('an owner has joined that this process has not met')
       const elapsed = Math.ceil(clock.now() - known.at)
