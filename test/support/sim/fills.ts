@@ -1,8 +1,8 @@
 // A run in which callers use a group through get, set and remove, as frameworks do. Its faults are half a minute apart,
 // so that most sets of missing keys are fills. In many runs the owners evict all the time.
 //
-// No read may be outdated. With at most one fault, no set may be lost either, also if its caller has a deadline. At each
-// fill, no other process may be able to serve the key.
+// No read may be outdated. With at most one fault, no set may be lost either, also if its caller has a deadline. At
+// each fill, no other process may be able to serve the key.
 
 import { TIMINGS } from '../../../src/membership/timings.js'
 import { pause } from '../../../src/util/clock.js'

@@ -492,6 +492,8 @@ export class Process {
     for (let level = 1; level <= (this.#world.scenario.derivedGroups ?? 0); level++) {
       const source: Group<Versioned> = this.#derived ?? node.group
       this.#derived = node.addGroup<Versioned>(`derived ${level}`, {
+        // only the tag ties these values to their sources
+        inheritTags: false,
         load: (key, { setTags }) => {
           setTags([TAG])
           // another key, so that the source is often at another member. All keys change together

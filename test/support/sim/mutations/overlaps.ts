@@ -3,7 +3,7 @@
 import { Applier } from '../../../../src/invalidation/applier.js'
 import { RemovalLog } from '../../../../src/invalidation/removal-log.js'
 import { TransferGroup } from '../../../../src/transfer/transfer-group.js'
-import { patch } from '../../patch.js'
+import { all, patch } from '../../patch.js'
 import * as overlaps from '../scenarios/overlaps.js'
 import type { Mutation } from '../scenario.js'
 
@@ -34,8 +34,10 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'the value of a late notification is kept although a missed removal has followed it',
     scenario: overlaps.valueArrivesAfterMissedRemoval,
-    apply: () => patch(RemovalLog, 'isLatest', () => function (this: RemovalLog, ...args) {
-      return !this.isSuperseded(...args)
-    })
+    apply: () => all(
+      patch(RemovalLog, 'isLatest', () => function (this: RemovalLog, ...args) { return !this.isSuperseded(...args) }),
+      // the checkpoint would catch it too
+      patch(RemovalLog, 'timeAt', () => () => Infinity)
+    )
   }
 ]
