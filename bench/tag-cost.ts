@@ -1,5 +1,5 @@
-// Measures what inherited tags cost: the memory of a tag, and the CPU time of a memoized miss with and without
-// `inheritTags`, in turns. One member runs alone and its functions do no work, so nothing hides the difference.
+// Measures what dependencies cost: the memory of a tag, and the CPU time of a miss with and without `inheritTags`, in
+// turns. One member runs alone and its functions do no work, so nothing hides the difference.
 //
 //   npm run build && node --expose-gc --import tsx bench/tag-cost.ts
 
@@ -19,43 +19,51 @@ async function callAll (fn: (id: number) => Promise<unknown>): Promise<void> {
   await Promise.all(Array.from({ length: IN_FLIGHT }, async () => { while (next < VALUES) await fn(next++) }))
 }
 
-function heapUsed (): number {
+function memoryUsed (): number {
   gc?.()
-  return process.memoryUsage().heapUsed
+  gc?.()
+  const { heapUsed, arrayBuffers } = process.memoryUsage()
+  return heapUsed + arrayBuffers
 }
 
-/** The bytes that a full group uses on the heap, and counts towards `maxBytes`. */
+/** The bytes that a full group uses, and counts towards `maxBytes`. */
 async function memoryOf (name: string, fn: (id: number) => unknown, tags?: (id: number) => string[]) {
   const memoized = cache.memoize(name, fn, { maxBytes: '200MB', tags: (_value, id) => tags?.(id) ?? [] })
-  const before = heapUsed()
+  const before = memoryUsed()
   await callAll(memoized)
-  return { memoized, used: heapUsed() - before, counted: memoized.group.stats().bytes }
+  return { memoized, used: memoryUsed() - before, counted: memoized.group.stats().bytes }
 }
 
 const median = (numbers: number[]): number => numbers.toSorted((a, b) => a - b)[numbers.length >> 1] as number
 
 const row = cache.memoize('row', (id: number) => id, { tags: id => [`product:${id}`] })
 await callAll(row)
-for (const reads of [0, 1, 10]) {
+for (const [kind, reads] of [['loader', 0], ['loader', 10], ['function', 0], ['function', 10]] as const) {
   const [plain, inheriting] = [[], []] as [number[], number[]]
-  const variants = [plain, inheriting].map((times, variant) => ({
-    times,
-    page: cache.memoize(`page ${reads} ${variant}`, async (id: number) => {
-      for (let i = 0; i < reads; i++) await row((id + i) % VALUES)
-      return id
-    }, { inheritTags: times === inheriting })
-  }))
+  async function build (id: number): Promise<number> {
+    for (let i = 0; i < reads; i++) await row((id + i) % VALUES)
+    return id
+  }
+  const variants = [plain, inheriting].map((times, variant) => {
+    const [name, inheritTags] = [`${kind} ${reads} ${variant}`, times === inheriting ? undefined : false]
+    if (kind === 'function') {
+      const page = cache.memoize(name, build, { inheritTags })
+      return { times, page, group: page.group }
+    }
+    const group = cache.group(name, { load: key => build(Number(key)), inheritTags })
+    return { times, page: (id: number) => group.get(String(id)), group }
+  })
   for (let round = 0; round < ROUNDS; round++) {
-    for (const { page, times } of variants) {
+    for (const { page, group, times } of variants) {
       const before = process.cpuUsage()
       await callAll(page)
       const { user, system } = process.cpuUsage(before)
       times.push((user + system) / VALUES)
-      await page.clear()
+      await group.clear()
     }
   }
   const [without, withTags] = [median(plain), median(inheriting)]
-  console.log(`a miss that reads ${reads} values: ${withTags.toFixed(1)} µs, and ${without.toFixed(1)} µs without ` +
+  console.log(`a miss of a ${kind} that reads ${reads} values: ${withTags.toFixed(1)} µs, and ${without.toFixed(1)} µs without ` +
     `inheritTags (ratio ${(withTags / without).toFixed(2)})`)
 }
 

@@ -378,7 +378,8 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
 
   get monitor (): Pick<
     Monitor,
-    'figuresOf' | 'searchTag' | 'hasPrivateKeys' | 'ownerOf' | 'shares' | 'wideRemovals' | 'dismiss' | 'setHttpAddress'
+    'figuresOf' | 'inspect' | 'searchTag' | 'hasPrivateKeys' | 'ownerOf' | 'shares' | 'wideRemovals' | 'dismiss' |
+    'setHttpAddress'
   > {
     return this.#monitor
   }

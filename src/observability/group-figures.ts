@@ -1,9 +1,9 @@
 // The figures that the live page shows of one group.
 
-import { withoutDependencies } from '../base/dependencies.js'
+import { groupId, kindOf, sourceOf, versionOf, withoutDependencies } from '../base/dependencies.js'
 import { ageOfOwned, tierOf } from '../group/gets/locate.js'
 import {
-  prefixesOf, shownKey, type GroupFigures, type GroupHoldings, type HeldKey, type RecentCounts
+  prefixesOf, shownKey, type GroupFigures, type GroupHoldings, type HeldKey, type MissingKey, type RecentCounts
 } from '../usage/index.js'
 import type { GroupStats } from '../base/types/group.js'
 import type { CacheGroup } from '../group/cache-group.js'
@@ -59,5 +59,29 @@ export function heldOf (group: CacheGroup<unknown> | undefined, key: string): He
   const entry = group?.memory.describe(key, group.clock.now(), 'servable')
   if (group === undefined || entry === undefined) return undefined
   const { age, ttl } = ageOfOwned(group, key) ?? { age: 0, ttl: entry.ttl }
-  return { where: tierOf(entry), bytes: entry.length, age, ttl, tags: withoutDependencies(entry.tags) }
+  const { name, peers: { groupsById } } = group
+  const versions = entry.tags.filter(tag => kindOf(tag) === 'version')
+  const own = versions.find(tag => sourceOf(tag) === groupId(name))
+  const sources = entry.tags.filter(tag => kindOf(tag) === 'group').map(tag => sourceOf(tag) as string)
+  return {
+    where: tierOf(entry),
+    bytes: entry.length,
+    age,
+    ttl,
+    tags: withoutDependencies(entry.tags),
+    version: own && versionOf(own),
+    builtFrom: sources.map(id => groupsById.get(id)?.name ?? '(a group that this member lacks)').sort(),
+    versions
+  }
+}
+
+/** Says why this member has no value for a key. */
+export function missingOf (group: CacheGroup<unknown> | undefined, key: string): MissingKey | undefined {
+  if (group === undefined) return undefined
+  const now = group.clock.now()
+  const ended = group.memory.endOf(key, now)
+  if (ended === undefined) return undefined
+  const { at, source, ...cause } = ended
+  // a variant and another spelling of a call depend on a key of their own group
+  return { ...cause, source: source === group.name ? undefined : source, ago: Math.max(0, now - at) }
 }

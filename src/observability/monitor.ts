@@ -2,6 +2,7 @@
 
 import { rootCauseOf, show } from '../base/errors.js'
 import { DAY, DISMISS, FIGURES, TAGGED, type TaggedQuestion } from '../rpc/messages/cluster.js'
+import { inspect, type Inspection } from './inspection.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
 import { nodeMetrics, type NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
@@ -154,6 +155,13 @@ export class Monitor {
     const { view, core } = this.#node.cluster()
     if (id === view.self) return this.figures.report(question)
     return core.network.peer(id).call(FIGURES, question)
+  }
+
+  /** Describes the value of a key, or why it is missing. @param member - one that has the value, or else its owner */
+  inspect (group: string, key: string, member: string): Promise<Inspection> {
+    // a member that has just left reports no figures
+    return inspect(this.#node.groups.get(group), key, member, (id, asked) =>
+      this.figuresOf(id, { past: false, keys: [{ group, key: asked }] }).catch(() => undefined))
   }
 
   /** The member that is responsible for a key, in whichever group. */

@@ -8,7 +8,7 @@ import { Timers } from '../util/timers.js'
 import {
   Day, MAX_GROUPS, RateSum, totalOf, Usage, type Figures, type GroupFigures, type PastFigures
 } from '../usage/index.js'
-import { figuresOf, heldOf, holdingsOf } from './group-figures.js'
+import { figuresOf, heldOf, holdingsOf, missingOf } from './group-figures.js'
 import { MemberEvents } from './member-events.js'
 import { Recent, RECENT_SAMPLES, SAMPLE_INTERVAL, type RecentlyServed } from './recent.js'
 import type { GroupStats } from '../base/types/group.js'
@@ -137,6 +137,7 @@ export class NodeFigures {
       hottest: usage.keys.top(MAX_HOTTEST)
         .map(({ group, key, gets }) => ({ group, key, rate: Usage.rateOf(gets, this.#ticks / TICKS) })),
       held: keys.map(({ group, key }) => heldOf(groups.get(group), key)),
+      missing: keys.map(({ group, key }) => missingOf(groups.get(group), key)),
       past: past ? this.#records.map(({ at, ...record }) => ({ ...record, ago: now - at })) : [],
       ...news && {
         news: {

@@ -18,6 +18,7 @@
 import { COPY, DELIVERED, FALLBACK, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
 import { Expiry, type ExpiryInit } from './expiry.js'
 import { GhostTable, MAX_USES } from './ghost-table.js'
+import { EVICTED, EXPIRED, History, type Cause } from './history.js'
 import type { NodeMemory } from './node-memory.js'
 import type { StoreSettings } from './types.js'
 import type { Clock } from '../util/clock.js'
@@ -71,6 +72,7 @@ export class Eviction<V> {
   settings!: Omit<StoreSettings<never>, 'codec'>
   readonly table: EntryTable<V>
   readonly expiry: Expiry
+  readonly history: History
   private readonly clock: Clock
   private readonly node: NodeMemory
   private readonly onDropped: EvictionInit['onDropped']
@@ -94,7 +96,11 @@ export class Eviction<V> {
     this.node = node
     this.clock = init.clock
     this.onDropped = init.onDropped
-    this.expiry = new Expiry(table, init, slot => { this.delete(slot) })
+    this.history = new History(node, () => this.capacity)
+    this.expiry = new Expiry(table, init, slot => {
+      this.noteEnd(slot, EXPIRED, table.freshUntil[slot])
+      this.delete(slot)
+    })
     this.onRingChange()
   }
 
@@ -197,7 +203,14 @@ export class Eviction<V> {
     const list = table.list[slot] as number
     if (list !== DELIVERED && list !== REPLICA) this.count++
     if (list <= PROVEN) this.onDropped?.(table.keyOf(slot), table.freshUntil[slot] as number)
+    this.noteEnd(slot, EVICTED)
     this.delete(slot, isForRoom)
+  }
+
+  /** Remembers why an entry ends, if this member owns it. */
+  noteEnd (slot: number, cause: Cause, at?: number): void {
+    const { table } = this
+    if (table.lease[slot] === undefined) this.history.add(table.hash[slot] as number, cause, at ?? this.clock.now())
   }
 
   // ---- making room ----
@@ -205,8 +218,8 @@ export class Eviction<V> {
   /** Whether `bytes` more fit into the part `fraction` of the limits of both the group and the process. */
   hasRoom (bytes: number, fraction = 1): boolean {
     const node = this.node
-    return this.table.bytes + bytes <= fraction * this.settings.maxBytes &&
-      node.bytes + bytes <= fraction * node.maxBytes
+    return this.table.bytes + this.history.bytes + bytes <= fraction * this.settings.maxBytes &&
+      node.bytes + node.historyBytes + bytes <= fraction * node.maxBytes
   }
 
   /**
@@ -219,7 +232,9 @@ export class Eviction<V> {
     let hasRoom
     while (!(hasRoom = this.hasRoom(bytes))) {
       const groups =
-        this.table.bytes + bytes > this.settings.maxBytes ? this.alone : this.node.groups as Set<Eviction<V>>
+        this.table.bytes + this.history.bytes + bytes > this.settings.maxBytes
+          ? this.alone
+          : this.node.groups as Set<Eviction<V>>
       if (!this.dropExpired(groups) && !this.dropOne(groups, victims)) break
     }
     this.pinned = NONE

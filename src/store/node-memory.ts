@@ -29,6 +29,8 @@ export class NodeMemory {
   /** The entries and bytes of all groups, which keep these sums up to date. */
   size = 0
   bytes = 0
+  /** The bytes of all groups' histories; see history.ts. */
+  historyBytes = 0
   /** The Eviction of each group. */
   readonly groups = new Set<{ readonly table: ArenaUser }>()
   private readonly given: number | undefined

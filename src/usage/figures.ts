@@ -108,7 +108,24 @@ export type PastFigures = Figures['past'][number]
  * copy; `ttl` the time for which it is still fresh, Infinity = no end.
  */
 export type HeldKey = Valid<typeof isHeld>
-const isHeld = object(['bytes', 'age', 'ttl'], { where: text as Validator<'main' | 'stale' | 'hot'>, tags: list(text) })
+const isHeld = object(['bytes', 'age', 'ttl'], {
+  where: text as Validator<'main' | 'stale' | 'hot'>,
+  tags: list(text),
+  version: optional(text),
+  /** The groups and functions that it was built from, at any depth. */
+  builtFrom: optional(list(text)),
+  /** Its dependencies on versions. */
+  versions: optional(list(text))
+})
+
+/** Why the last value of a key has ended at its owner, `ago` milliseconds ago; see store/history.ts. */
+export type MissingKey = Valid<typeof isMissing>
+const isMissing = object(['ago'], {
+  reason: text as Validator<'removed' | 'expired' | 'evicted'>,
+  by: optional(text as Validator<'key' | 'tag' | 'clear'>),
+  tag: optional(text),
+  source: optional(text)
+})
 
 /** Something that a member saw happen to another one, `ago` milliseconds ago. */
 export type MemberEvent = Valid<typeof isEvent>
@@ -163,6 +180,8 @@ export const isFigures = object([], {
   hottest: list(object(['rate'], { group: text, key: text })),
   /** What the member holds for each key of the question, in the same order. */
   held: list(optional(isHeld)),
+  /** The same for the keys that it lacks. A member of 0.7 does not say. */
+  missing: optional(list(optional(isMissing))),
   /** The oldest first. */
   past: list(object(OF_PAST, { waits })),
   /** Present if the question asked for news. */

@@ -108,6 +108,40 @@ describe('the command line', () => {
     expect(await output('remove users absent')).to.equal('found nothing for absent of users\n')
   })
 
+  it('inspect says why a value is missing, and what a present one was built from', async () => {
+    const cluster = await testCluster(2)
+    const [here, there] = cluster.nodes.map((cache, release) => {
+      const price = cache.memoize('price', (id: number) => id, { tags: (_price, id) => [`price:${id}`] })
+      return {
+        price,
+        total: cache.memoize('total', (id: number) => price(id), { version: 'v7' }),
+        page: cache.memoize('page', (id: number) => id, { version: release }),
+        blobs: cache.group('blobs', { maxBytes: '50kB', hot: false, load: () => 'x'.repeat(20_000) })
+      }
+    })
+    const server = await openAt(cluster.nodes[0]!, { groups: 'all', token: TOKEN })
+    const inspect = (what: string): Promise<string> => output(`inspect ${what} -u ${server.url}`)
+    const ids = [1, 2, 3, 4, 5]
+    await Promise.all([...ids.map(id => here!.total(id)), there!.page(1)])
+    expect(await inspect('total 1')).to.include('tags       "price:1"\n').and.include('version    v7\nbuilt from "price"')
+    await Promise.all([cluster.nodes[1]!.removeByTag('price:1'), there!.price.remove(2), there!.total.group.expire('3')])
+    const blobs = Array.from({ length: 20 }, (_, i) => String(i))
+    for (const key of blobs) await here!.blobs.get(key)
+    const reasons: Record<string, RegExp> = {
+      'price 1': /removed .+ ago by the tag "price:1"/,
+      'price 2': /removed .+ ago by its key/,
+      'total 2': /removed .+ ago by a key of "price", which/,
+      'total 3': /expired .+ ago by its key/,
+      'total 9': /not known/,
+      'page 1': /of another version.+\(1\)/
+    }
+    for (const [what, reason] of Object.entries(reasons)) expect(await inspect(what), what).to.match(reason)
+    expect((await Promise.all(blobs.map(key => inspect(`blobs ${key}`)))).join()).to.match(/evicted .+ ago/)
+    await Promise.all([here!.price.clear(), here!.page(1)])
+    expect(await inspect('total 5')).to.match(/removed .+ ago by clear of "price"/)
+    expect(await inspect('page 1')).to.include('version    0')
+  })
+
   it('inspect and owner find a memoized key without its quotes, and these and get explain the quotes', async () => {
     const { cache } = await openServer()
     const { url } = await openAt(cache, { groups: 'all', token: TOKEN })

@@ -155,6 +155,7 @@ describe('a full cache', () => {
     await readAll(scanned, keys(25, 0))
     await readAll(used, keys(75, 0))
     await readAll(scanned, keys(700, 200))
-    expect([used.stats().items, scanned.stats().items]).to.deep.equal([75, 25])
+    // the history of evictions takes the room of two entries
+    expect([used.stats().items, scanned.stats().items]).to.deep.equal([75, 23])
   })
 })

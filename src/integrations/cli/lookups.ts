@@ -2,6 +2,7 @@
 
 import { pathOf } from '../http-server/page/events.js'
 import { CliError } from './cli-error.js'
+import type { Missing } from '../http-server/page/format.js'
 import type { Client } from './client.js'
 
 export interface NamedMember { displayName: string, peerId: string }
@@ -19,7 +20,10 @@ export interface KeyLocation {
 
 export interface Inspection extends KeyLocation {
   /** A ttl of null has no end. */
-  held: { bytes: number, age: number, ttl: number | null, tags: string[] } | null
+  held: {
+    bytes: number, age: number, ttl: number | null, tags: string[], version?: string, builtFrom?: string[]
+  } | null
+  missing?: Missing | null
   value?: { text: string | null, isWhole: boolean } | null
 }
 

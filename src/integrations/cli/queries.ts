@@ -4,7 +4,7 @@ import { escaped } from '../../util/text.js'
 import { bodyAsJson } from '../http-server/envelope.js'
 import { MAX_LISTED_KEYS } from '../../util/constants.js'
 import { pathOf } from '../http-server/page/events.js'
-import { NONE, duration, percent, plural, size } from '../http-server/page/format.js'
+import { NONE, duration, percent, plural, size, whyMissing } from '../http-server/page/format.js'
 import { CliError } from './cli-error.js'
 import { CLIENT_FLAGS, clientOf } from './client.js'
 import {
@@ -109,24 +109,28 @@ export const inspect = query(
   {
     name: 'inspect',
     args: '<group> <key>',
-    summary: "Shows a value's tags, age and size, and which members have it. Loads nothing.",
+    summary: "Shows a value's tags, age, size and members, or why it is missing. Loads nothing.",
     details: CALL_KEYS
   },
   (client, { args }) => locateKey<Inspection>(client, 'look', args),
-  ({ held, value, ...location }, parsed) => [
+  ({ held, missing, value, ...location }, parsed) => [
     ...keyLines(location, parsed),
-    ...held === null ? [] : heldLines(held),
+    ...held === null ? [`missing    ${escaped(whyMissing(missing))}`] : heldLines(held),
     ...locationLines(location),
     ...typeof value?.text === 'string' ? [`value      ${escaped(value.text)}${value.isWhole ? '' : '…'}`] : []
   ]
 )
 
-function heldLines ({ tags, age, ttl, bytes }: NonNullable<Inspection['held']>): string[] {
+function heldLines (
+  { tags, age, ttl, bytes, version, builtFrom = [] }: NonNullable<Inspection['held']>
+): string[] {
   const freshness = ttl === null ? 'never expires' : ttl > 0 ? `expires in ${duration(ttl)}` : 'expired'
   return [
     `tags       ${tags.map(jsonOf).join(', ') || 'none'}`,
     `age        ${duration(age)}, ${freshness}`,
-    `size       ${size(bytes)}`
+    `size       ${size(bytes)}`,
+    ...version === undefined ? [] : [`version    ${escaped(version)}`],
+    ...builtFrom.length === 0 ? [] : [`built from ${builtFrom.map(jsonOf).join(', ')}`]
   ]
 }
 

@@ -161,15 +161,13 @@ async function inspectKey (request: KeyRequest): Promise<Response> {
   const located = await locateKey(request)
   const { key, cachedAt, replicaAt } = located
   const holder = (cachedAt.find(({ where }) => where !== 'hot') ?? cachedAt[0])?.member ?? replicaAt[0]
-  const question = { past: false, keys: [{ group: group.name, key }] }
-  // a member that has just left reports no figures
-  const figures = holder &&
-    await server.cache.monitor?.figuresOf(String(holder.peerId), question).catch(() => undefined)
-  const held = figures?.held[0] ?? null
+  const { held = null, missing = null } =
+    await server.cache.monitor?.inspect(group.name, key, String((holder ?? located.owner).peerId)) ?? {}
   return c.json({
     ...locationOf(request, located),
     // JSON turns a ttl of Infinity into null
     held,
+    missing,
     // shows only a fresh value: a get of a stale value would reload it. The value may have gone meanwhile, or may not
     // be an envelope
     value: server.showValues && servesValues(server, group.name) && held?.where === 'main'

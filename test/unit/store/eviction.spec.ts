@@ -163,6 +163,7 @@ describe('groups that share a full memory limit', () => {
     const [own, copies] = [start({ node }), start({ node })]
     for (const key of keys(90)) own.putOwned(key)
     for (const key of keys(700)) copies.putCopy(key)
-    expect([own.store.size, copies.store.size]).to.deep.equal([79, 11])
+    // the history of evictions takes the room of two entries
+    expect([own.store.size, copies.store.size]).to.deep.equal([78, 10])
   })
 })

@@ -49,3 +49,19 @@ export const sourceLoad = ({ loads, misses }) => Number(loads) + Number(misses)
 
 /** The share of the gets that found a cached value. @param {Record<'gets' | 'foundGets', number | null>} rates */
 export const hitRate = ({ gets, foundGets }) => gets ? Math.min(1, Number(foundGets) / gets) : null
+
+/**
+ * Why a key has no value, as `:look` reports it.
+ * @typedef {{ reason: string, ago?: number, by?: string, tag?: string, source?: string, version?: string }} Missing
+ */
+
+/** @param {Missing | null | undefined} missing */
+export function whyMissing (missing) {
+  if (!missing) return 'not known: it was never loaded by its owner, or has ended long ago'
+  const { reason, ago = 0, by, tag, source, version } = missing
+  if (reason === 'version') return `of another version: it was made by other code${version ? ` (${version})` : ''}`
+  const when = `${reason} ${duration(ago)} ago`
+  if (by === undefined) return reason === 'evicted' ? `${when}, for lack of memory` : when
+  const named = by === 'tag' ? `the tag ${JSON.stringify(tag)}` : by === 'clear' ? 'clear' : source ? 'a key' : 'its key'
+  return `${when} by ${named}${source ? ` of ${JSON.stringify(source)}, which it was built from` : ''}`
+}

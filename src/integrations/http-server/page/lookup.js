@@ -1,7 +1,7 @@
 // Looks up keys, and changes the cluster after a confirmation: removes, expires, clears, or dismisses a member.
 
 import { pathOf } from './events.js'
-import { duration, plural, size } from './format.js'
+import { duration, plural, size, whyMissing } from './format.js'
 import { button, byId, definitions, element, multiline, oneLine, render, span } from './parts.js'
 import { getJson, latest, request, setToken } from './session.js'
 
@@ -16,10 +16,16 @@ import { getJson, latest, request, setToken } from './session.js'
  * @property {Array<Named & { where: 'main' | 'stale' | 'hot' | 'second' }>} cachedAt
  * @property {Named[]} unknown
  * @property {Held | null} held
+ * @property {import('./format.js').Missing | null} [missing]
  * @property {{ contentType: string | null, text: string | null, isWhole: boolean } | null} [value] with `showValues`
  * @property {string} [problem] why no call of a memoized function has the key
  */
-/** @typedef {{ where: string, bytes: number, age: number, ttl: number | null, tags: string[] }} Held */
+/**
+ * @typedef {{
+ *   where: string, bytes: number, age: number, ttl: number | null, tags: string[],
+ *   version?: string, builtFrom?: string[]
+ * }} Held
+ */
 
 /** Members report this many characters of a key, and an ellipsis for the rest. */
 const MAX_SHOWN = 200
@@ -90,7 +96,7 @@ const lifetimeOf = ({ where, ttl }) =>
   where === 'stale' ? 'stale' : ttl === null ? 'no expiry' : `${duration(ttl)} left`
 
 /** @param {Found} found */
-function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, value, problem }) {
+function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, missing, value, problem }) {
   /** @param {Named[]} members */
   const names = members => members.map(({ displayName }) => displayName).join(', ')
   const isCached = cachedAt.length > 0
@@ -102,11 +108,14 @@ function detailsOf ({ group, key, owner, successor, cachedAt, unknown, held, val
     ['replica', names(cachedAt.filter(({ where }) => where === 'second'))],
     ['no answer', names(unknown)]
   ]
-  if (held !== null) {
+  if (held === null) entries.push(['missing', whyMissing(missing)])
+  else {
     entries.push(
       ['size', size(held.bytes)],
       ['age', held.where !== 'hot' && duration(held.age)],
-      ['lifetime', lifetimeOf(held)]
+      ['lifetime', lifetimeOf(held)],
+      ['version', held.version],
+      ['built from', held.builtFrom?.join(', ')]
     )
     for (const tag of held.tags) {
       const what = `all values of ${group} with the tag ${tag}`

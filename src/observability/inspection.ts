@@ -1,0 +1,29 @@
+// Finds out what a key's value is, as this process would get it, or else why there is none.
+
+import { isValidKey } from '../base/validation.js'
+import type { CacheGroup } from '../group/cache-group.js'
+import type { Figures, HeldKey, MissingKey } from '../usage/index.js'
+
+export interface Inspection {
+  readonly held: Omit<HeldKey, 'versions'> | null
+  /** Null if the value is there, or nothing is known. */
+  readonly missing: MissingKey | { readonly reason: 'version', readonly version: string | undefined } | null
+}
+
+/**
+ * @param member - one that has the value, or else its owner
+ * @param ask - gets a member's figures about a key; undefined = it has not answered
+ */
+export async function inspect (
+  group: CacheGroup<unknown> | undefined, key: string, member: string,
+  ask: (member: string, key: string) => Promise<Figures | undefined>
+): Promise<Inspection> {
+  const figures = await ask(member, key)
+  const found = figures?.held[0]
+  if (found === undefined) return { held: null, missing: figures?.missing?.[0] ?? null }
+  const { versions = [], ...held } = found
+  const variant = group?.versions.variantFor(key, versions, true)
+  if (variant === undefined) return { held, missing: null }
+  const other = isValidKey(variant) ? await inspect(group, variant, group?.ring.owner(variant) ?? member, ask) : undefined
+  return other?.held ? other : { held: null, missing: { reason: 'version', version: held.version } }
+}
