@@ -86,7 +86,7 @@ export class GroupState<V> {
   readonly hedging: Hedging = new Hedging(this)
   readonly previousReaders: PreviousReaders
   readonly reads: Reads
-  readonly versions: Versions<V>
+  readonly versions: Versions
   readonly dependents: Dependents
   readonly round: Round
   readonly budget: CallBudget

@@ -4,21 +4,34 @@
 import { groupId, kindOf, sourceOf, versionDependency, versionOf } from '../base/dependencies.js'
 import { isVariant, variantOf } from '../base/variants.js'
 import { hash32 } from '../util/hash32.js'
-import type { GroupState } from './group-state.js'
+import type { GroupStore } from '../store/group-store.js'
+import type { Clock } from '../util/clock.js'
+import type { KeyOwners, Peers } from './peers.js'
+
+interface VersionedGroup {
+  readonly name: string
+  readonly settings: { readonly version: string | undefined }
+  readonly peers: Pick<Peers, 'hasMetPreviousRelease' | 'groupsById'>
+  readonly ring: KeyOwners
+  readonly clock: Clock
+  readonly memory: Pick<GroupStore<unknown>, 'resolve'>
+  readonly hasLoader: boolean
+  readonly isReadThrough: boolean
+}
 
 /** Stands for a version in the terms of a group; '' for none. */
 export function digestOfVersion (version: string | undefined): string {
   return version === undefined ? '' : hash32(version).toString(36).slice(-4)
 }
 
-export class Versions<V> {
+export class Versions {
   /** A value has been refused, so there may be variants. */
   hasRefused = false
-  readonly #group: GroupState<V>
+  readonly #group: VersionedGroup
   readonly #id: string
-  #known: { version: string | undefined, dependency: string | undefined } = { version: undefined, dependency: undefined }
+  #known: { version?: string | undefined, dependency?: string | undefined } = {}
 
-  constructor (group: GroupState<V>) {
+  constructor (group: VersionedGroup) {
     this.#group = group
     this.#id = groupId(group.name)
   }

@@ -4,7 +4,7 @@ import { isValidKey } from '../base/validation.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Figures, HeldKey, MissingKey } from '../usage/index.js'
 
-export interface Inspection {
+export interface KeyReport {
   readonly held: Omit<HeldKey, 'versions'> | null
   /** Null if the value is there, or nothing is known. */
   readonly missing: MissingKey | { readonly reason: 'version', readonly version: string | undefined } | null
@@ -17,7 +17,7 @@ export interface Inspection {
 export async function inspect (
   group: CacheGroup<unknown> | undefined, key: string, member: string,
   ask: (member: string, key: string) => Promise<Figures | undefined>
-): Promise<Inspection> {
+): Promise<KeyReport> {
   const figures = await ask(member, key)
   const found = figures?.held[0]
   if (found === undefined) return { held: null, missing: figures?.missing?.[0] ?? null }

@@ -2,7 +2,7 @@
 
 import { rootCauseOf, show } from '../base/errors.js'
 import { DAY, DISMISS, FIGURES, TAGGED, type TaggedQuestion } from '../rpc/messages/cluster.js'
-import { inspect, type Inspection } from './inspection.js'
+import { inspect, type KeyReport } from './inspection.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
 import { nodeMetrics, type NodeMetrics } from './node-metrics.js'
 import { OperatorLog } from './operator-log.js'
@@ -158,7 +158,7 @@ export class Monitor {
   }
 
   /** Describes the value of a key, or why it is missing. @param member - one that has the value, or else its owner */
-  inspect (group: string, key: string, member: string): Promise<Inspection> {
+  inspect (group: string, key: string, member: string): Promise<KeyReport> {
     // a member that has just left reports no figures
     return inspect(this.#node.groups.get(group), key, member, (id, asked) =>
       this.figuresOf(id, { past: false, keys: [{ group, key: asked }] }).catch(() => undefined))

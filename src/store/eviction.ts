@@ -18,7 +18,7 @@
 import { COPY, DELIVERED, FALLBACK, NEW, NONE, PROVEN, REPLICA, type EntryTable } from './entry-table.js'
 import { Expiry, type ExpiryInit } from './expiry.js'
 import { GhostTable, MAX_USES } from './ghost-table.js'
-import { EVICTED, EXPIRED, History, type Cause } from './history.js'
+import { EVICTED, EXPIRED, EndHistory, type Cause } from './history.js'
 import type { NodeMemory } from './node-memory.js'
 import type { StoreSettings } from './types.js'
 import type { Clock } from '../util/clock.js'
@@ -72,7 +72,7 @@ export class Eviction<V> {
   settings!: Omit<StoreSettings<never>, 'codec'>
   readonly table: EntryTable<V>
   readonly expiry: Expiry
-  readonly history: History
+  readonly history: EndHistory
   private readonly clock: Clock
   private readonly node: NodeMemory
   private readonly onDropped: EvictionInit['onDropped']
@@ -96,7 +96,7 @@ export class Eviction<V> {
     this.node = node
     this.clock = init.clock
     this.onDropped = init.onDropped
-    this.history = new History(node, () => this.capacity)
+    this.history = new EndHistory(node, () => this.capacity)
     this.expiry = new Expiry(table, init, slot => {
       this.noteEnd(slot, EXPIRED, table.freshUntil[slot])
       this.delete(slot)

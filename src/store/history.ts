@@ -34,7 +34,7 @@ const MAX_CAUSES = 1_024
 /** Milliseconds in a unit of time, so that 32 bits last for thirteen years. */
 const UNIT = 100
 
-export class History {
+export class EndHistory {
   /** What it counts towards the limits. */
   bytes = 0
   readonly #node: NodeMemory

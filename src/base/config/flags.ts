@@ -21,6 +21,7 @@ export const SERVE_FLAGS: Readonly<Record<string, Flag>> = {
   config: { short: 'c', value: 'FILE', help: 'a JSON file with these options, under the same names' },
   cluster: { value: 'NAME', help: 'members join only a cluster of the same name; default "default"' },
   name: { value: 'NAME', help: "decides this member's ring position; default its peer id, shown as host and pid" },
+  release: { value: 'NAME', help: 'the version of the results that it loads or accepts, such as a commit' },
   zone: { value: 'NAME', help: 'where it runs, such as eu-1a: replicas go to another zone' },
   enabled: { value: 'BOOL', help: 'false turns caching off: it keeps no values, and only passes writes on' },
   quorum: { value: 'N', help: 'serves cached values only while it reaches this many members, itself included' },

@@ -312,13 +312,13 @@ export interface GroupOptions<V> {
    * earlier, which spreads the reloads; only a ttl that is passed to `set` or `touch` is exact. Values of one
    * `loadMany` call with the same ttl expire together.
    *
-   * - `Infinity`, `undefined` or no option: values never expire. They stay until a write or an eviction.
+   * - `Infinity`: values never expire. They stay until a write or an eviction.
    * - `0`: values expire at once; it never means "no expiry". Each get loads again, but concurrent gets still share one
    *   load. `staleWhileRevalidate` and `staleIfError` can still serve such values, except those of `getOrSet`, which
    *   are not stored.
    * - `null` or a negative number: `cache.group` throws an InvalidParametersError.
    *
-   * @default Infinity
+   * @default an hour in a group with a loader, and for the values of `getOrSet`. Other values never expire
    * @see docs/freshness.md
    * @example
    * cache.group('users', { load, ttl: '5m' })
@@ -471,14 +471,17 @@ export interface GroupOptions<V> {
    */
   copies?: 1 | 2 | undefined
   /**
-   * Gives a value the tags of every cached value that its loader reads. The removal of such a tag then reaches both. A
-   * value that is built from a stale one, or from a failed read, is cached for only a second. On Node.js 20 and 22,
-   * every `await` in the process is slower while such a loader runs.
+   * Makes a value depend on the cached values that its loader, function or closure reads. A write of one of them then
+   * reaches both, and the value inherits their tags. On Node.js 20 and 22, every `await` in the process is slower while
+   * such a load runs.
    *
-   * @default `true` for a memoized function, `false` for other groups
+   * With an explicit `true`, a value that is built from a failed or uncached read is cached for only a second, as that
+   * of a memoized function is. `false` turns all of this off.
+   *
+   * @default on
    * @see docs/tags.md#inherited-tags
    * @example
-   * cache.group('greetings', { load: async id => `Hello, ${(await users.get(id)).name}`, inheritTags: true })
+   * cache.group('greetings', { load: async id => `Hello, ${(await users.get(id)).name}`, inheritTags: false })
    */
   inheritTags?: boolean | undefined
   /**

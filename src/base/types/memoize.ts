@@ -23,7 +23,7 @@ export interface MemoizeOptions<Args extends unknown[], V>
    * If a function returns 0 or less, the result is not cached. If it returns `Infinity`, the result never expires. If
    * it returns `null` or `undefined`, the call fails.
    *
-   * @default Infinity
+   * @default '1h'
    * @example
    * cache.memoize('price', (sku: string) => db.findPrice(sku), { ttl: price => price === null ? '5s' : '1h' })
    */
