@@ -112,6 +112,24 @@ describe('groupcache/keyv', () => {
     await Promise.all(frozen)
   })
 
+  it('wrap() takes a value that is set between its read and its claim', async () => {
+    const [a, b] = atBoth(store => new Keyv({ store }))
+    const store = a.store as KeyvGroupcache
+    const begin = store.begin.bind(store)
+    store.begin = key => b.set('k', 'set').then(() => begin(key))
+    expect([await wrap(a, 'k', make), runs]).to.deep.equal(['set', 0])
+  })
+
+  it('wrap() gives each of the callers that share a run a value of its own, whether that is kept or not', async () => {
+    const [a, b] = atBoth(store => new Keyv({ store }))
+    for (const key of ['kept', 'removed']) {
+      let made = 0
+      const rows = (): Promise<number[][]> => b.delete('removed').then(() => [[++made]])
+      const lengths = [1, 2, 3].map(async () => (await wrap(a, key, rows))[0]?.push(0))
+      expect([...await Promise.all(lengths), made]).to.deep.equal([2, 2, 2, 1])
+    }
+  })
+
   it('wrap() refuses a Keyv with another store', async () => {
     expect((await rejection(wrap(new Keyv(), 'k', make))).name).to.equal('InvalidParametersError')
   })

@@ -6,6 +6,7 @@ import { rootCauseOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
 import { warnOfWrongOptions } from './wrong-options.js'
 import { readAs, type WrapRead } from './wrap-reads.js'
+import { copyOf, type Counted, type InternalGroup } from '../internals.js'
 import { exclusively } from '../runs.js'
 import { lifetime, lifetimeOption, optionsObject, refuse } from '../../base/validation.js'
 import { MakerCaller } from '../../util/caller.js'
@@ -15,7 +16,6 @@ import { contextOption, inferenceOfClosure, warnOfInference, type Inference } fr
 import { outsideButTraced, resultOutside } from '../../util/outside.js'
 import { warn } from '../../util/warnings.js'
 import type { Duration } from '../../index.js'
-import type { Counted, InternalGroup } from '../internals.js'
 
 /** A Keyv 5 or 6, or one of the `stores` of cache-manager. */
 export interface Wrapped {
@@ -158,6 +158,9 @@ export async function wrap<T> (
     if (found !== undefined && (old === undefined || found.expires !== old.expires)) return found.value
     // an old value stays for the others until there is a new one
     const claim = found === undefined ? await begin() : undefined
+    // the key has a value after all, if its owner had only stalled, or somebody has just set it
+    const present = found === undefined && claim === undefined ? await read() : undefined
+    if (present !== undefined) return present.value
     try {
       const value = await run()
       if (value !== DISCARDED && (claim?.made() ?? await isUnchanged(found))) await keyv.set(key, value, ttl)
@@ -193,12 +196,21 @@ export async function wrap<T> (
     return call
   }
 
-  /** Callers that come late take the value only if it was kept. Otherwise they share one more call. */
-  async function makeOnce (): Promise<unknown> {
-    const { value, hasBegun } = joinOrStart()
-    let made = await value
-    if (hasBegun) made = await (await read() ?? joinOrStart()).value
-    return made === DISCARDED ? await (unshared ?? makeOnce()) : made
+  /**
+   * A caller that joins a call reads the stored value, so that it has one of its own. If that was not kept, callers
+   * that have come late share one more call.
+   */
+  async function makeOnce (isRepeated = false): Promise<unknown> {
+    const running = calls.get(name)
+    const call = joinOrStart()
+    const isLate = call.hasBegun && !isRepeated
+    const made = await call.value
+    if (made === DISCARDED) return await (unshared ?? makeOnce())
+    if (call !== running) return made
+    // at once, before the first caller can change it
+    const copy = copyOf(made)
+    const found = await read()
+    return found !== undefined ? found.value : isLate ? await makeOnce(true) : copy
   }
 
   /** `make` may use its caller's connection or signal, which last only while the caller waits. */
