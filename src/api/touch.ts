@@ -21,6 +21,8 @@ export async function touch<V> (
   // this begins a set of the key that is still waiting
   peers.removals.unstoredValue(name, key)
   const stored = peers.removals.hasSets ? key : group.memory.resolve(key, group.clock.now(), false)
-  const touched = await peers.touches.touch({ group: name, key: stored, ttl }, untilOwnerIsCurrent(group, key), signal)
+  const removed = untilOwnerIsCurrent(group, key)
+  const wanted = { group: name, key: stored, ttl }
+  const touched = await peers.touches.touch(wanted, removed, group.backlogs.questions, signal)
   return touched === 'skipped' ? handle.has(key) : touched !== undefined && touched !== 'absent'
 }

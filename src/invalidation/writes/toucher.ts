@@ -5,12 +5,13 @@
 
 import { GroupNotFoundError } from '../../base/errors.js'
 import { TOUCH, type Touch, type Touched } from '../../rpc/messages/touch.js'
-import { within } from '../../util/clock.js'
+import { whenSettled, within } from '../../util/clock.js'
 import { RETRY } from '../../util/patience.js'
 import { retry } from '../../util/retry.js'
 import { INVALIDATION_TIMEOUT } from '../../util/time-windows.js'
 import { PATIENTLY, type SetOwner } from './set-owner.js'
 import { SubjectIndex, type Subject } from './subjects.js'
+import type { Backlog } from '../../base/backlog.js'
 import type { RequestOrigin } from '../broadcast/machine.js'
 import type { CatchUp } from '../catch-up/catch-up.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
@@ -43,11 +44,12 @@ export class Toucher {
 
   /**
    * @param removed - resolves when the owner has applied the earlier removals of this process
+   * @param backlog - paces a burst
    * @returns undefined if the owner has not answered within `maxWriteWait`
    * @throws OwnerUnreachableError; InvalidationIncompleteError
    */
   async touch (
-    wanted: Wanted, removed: Promise<unknown> | undefined, signal?: AbortSignal
+    wanted: Wanted, removed: Promise<unknown> | undefined, backlog: Backlog, signal?: AbortSignal
   ): Promise<Touched | undefined> {
     const { applier, calls, completer, order, setter } = this.#parts
     const { group, key } = wanted
@@ -65,11 +67,18 @@ export class Toucher {
       applier.hear(announced)
       await completer.complete(announced, [caller])
     }
-    await calls.run(group, caller => {
-      this.#open.add(subject, wanted)
-      return completer.afterResync(() => work(caller)).finally(() => { this.#open.delete(subject, wanted) })
-    }, { signal })
-    return touched
+    let working: Promise<void> | undefined
+    const close = (): void => { this.#open.delete(subject, wanted) }
+    this.#open.add(subject, wanted)
+    try {
+      await backlog.ask(() =>
+        calls.run(group, caller => (working = completer.afterResync(() => work(caller))), { signal }))
+      return touched
+    } finally {
+      // the work may outlast its call
+      if (working === undefined) close()
+      else whenSettled(working, close)
+    }
   }
 
   /** Call this for each set. An earlier touch that is sent from now on would change the ttl of its value. */
