@@ -28,10 +28,11 @@ export async function measureInterfaces ({ only, rounds, scale }: Plan, redisPor
     const [ours, theirs] = [await groupcacheSide(cache, scale), redisSide(redis, scale)]
     await Promise.all([started, cache.ready({ members: MEMBERS })])
     const settledAt = performance.now() + SETTLED_AFTER
-    let lastId = 0
+    let firstId = 0
     const roundOf = (side: Side, operation: Operation): Round => async () => {
       const { name, calls, run, prepare, isPreparedHere, sets } = operation
-      const ids = Array.from({ length: calls }, () => lastId += ID_STEP)
+      const ids = Array.from({ length: calls }, (_, i) => firstId + i * ID_STEP)
+      firstId += calls * ID_STEP
       // a clear would make the following sets more expensive
       if (sets !== true) await side.clear()
       if (prepare !== undefined && side === ours && isPreparedHere !== true) {

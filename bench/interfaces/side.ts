@@ -24,8 +24,10 @@ const ttl = 1_000 * TTL_SECONDS
 
 export async function groupcacheSide (cache: Groupcache, scale: number): Promise<Side> {
   const shapes = catalogue(scale)
+  // the other members run a compiled program, so their source text would be another version
+  const version = 'bench'
   const functions = new Map(Object.entries(shapes).map(([name, { make, tags }]) =>
-    [name, cache.memoize(name, (id: number) => Promise.resolve(make(id)), { ttl, tags })]))
+    [name, cache.memoize(name, (id: number) => Promise.resolve(make(id)), { ttl, tags, version })]))
   const products = cache.group('products', {
     ttl, loadMany: keys => keys.map(key => shapes['One row'].make(Number(key)) as Product)
   })
@@ -38,8 +40,8 @@ export async function groupcacheSide (cache: Groupcache, scale: number): Promise
     getMany: keys => products.getMany(keys),
     removeTag: tag => cache.write(() => {}, { tags: [tag] }),
     keyv,
-    getItem: key => storage.getItem(key) as Promise<unknown>,
-    setItem: (key, text) => storage.setItem?.(key, text, {}) as Promise<void>,
+    getItem: key => storage.getItem(key),
+    setItem: (key, text) => storage.setItem?.(key, text, {}),
     clear: () => cache.clear()
   }
 }

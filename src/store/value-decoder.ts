@@ -133,7 +133,8 @@ export class ValueDecoder<V> {
     const before = table.reads[slot] as number
     if (before === NEVER_KEPT) return before
     const counts = eviction.isRecent(usedAt) || eviction.hasRoom(HEAP_FACTOR * (table.cost[slot] as number))
-    return table.reads[slot] = counts ? Math.min(HOT_READS, before + 1) : 1
+    const reads = table.reads[slot] = counts ? Math.min(HOT_READS, before + 1) : 1
+    return reads
   }
 
   /** @returns whether a decoded value is to be kept. It never is if it would evict nearly everything else */

@@ -114,7 +114,7 @@ describe('values:', () => {
     }
   })
 
-  it('that are instances of a class with hidden state arrive as their data, with one warning for the group', async () => {
+  it('that are instances with hidden state arrive as their data, with one warning for the group', async () => {
     class RowDataPacket { id = 1; [Symbol.toStringTag] = 'row' }
     const [a, b] = cluster.names.map(name =>
       cluster.member(name).group<unknown>('rows', { load: () => [new RowDataPacket()] })

@@ -62,8 +62,8 @@ export class ClassLearner<V> {
     const { made, isShared } = await running
     if (flight.isOver || !encoder.lacksClass(cached.bytes)) return cached
     if (made === undefined) {
-      const message = `group ${show(name)}: a cached value has an instance of a class that this process has not seen, ` +
-        'and making the value here has failed: callers get its data as a plain object, without methods and decorators'
+      const message = `group ${show(name)}: a cached value has an instance of a class that this process has not ` +
+        'seen, and making the value here has failed: callers get a plain object, without methods and decorators'
       warnOnce('GROUPCACHE_CLASS_INSTANCE', message, `${name} unseen`)
       return cached
     }

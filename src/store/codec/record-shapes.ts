@@ -21,7 +21,11 @@ export class RecordShapes {
     // numeric names come first. In msgpackr's tree of names, one of them takes kilobytes
     const initial = (names[0] as string).charCodeAt(0)
     if (initial >= ZERO && initial <= NINE) return false
-    for (const shape of this.#shapes) if (isSame(shape, names)) return this.#hasRecords = true
+    for (const shape of this.#shapes) {
+      if (!isSame(shape, names)) continue
+      this.#hasRecords = true
+      return true
+    }
     if (this.#shapes.length < MAX_SHAPES) this.#shapes.push(names)
     return false
   }
