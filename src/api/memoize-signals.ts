@@ -93,14 +93,15 @@ export class CallSignals {
   /** @param unshare - called if an abort may have changed the outcome */
   async watch<V> (run: (args: unknown[]) => Promise<V>, unshare: () => void): Promise<V> {
     const watched: WatchedSignal[] = []
+    const follow = (source: AbortSignal): AbortSignal => {
+      const each = new WatchedSignal(source)
+      watched.push(each)
+      return each.signal
+    }
     let isChanged = true
     try {
       for (const signal of signalsOf(this.#args)) signal.throwIfAborted()
-      const value = await run(this.#replaceable.size === 0 ? this.#args : this.replacedWith(source => {
-        const each = new WatchedSignal(source)
-        watched.push(each)
-        return each.signal
-      }))
+      const value = await run(this.#replaceable.size === 0 ? this.#args : this.replacedWith(follow))
       isChanged = watched.some(({ hasBeenNoticed }) => hasBeenNoticed) || this.#fixed.some(({ aborted }) => aborted)
       return value
     } finally {

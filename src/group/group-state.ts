@@ -5,7 +5,7 @@ import { Backlog } from '../base/backlog.js'
 import { CallBudget } from '../base/call-budget.js'
 import { groupId, isOnKeys, keyDependency, kindOf, sourceOf } from '../base/dependencies.js'
 import { PeerUnreachableError, isAnswer, isCircular, isLoadFailure, type KeyErrorInit } from '../base/errors.js'
-import { aliasesOf, sortedSpelling } from '../base/key-spellings.js'
+import { aliasesOf, holdsCanonicalSpelling, sortedSpelling } from '../base/key-spellings.js'
 import { isVariant, plainKey } from '../base/variants.js'
 import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
@@ -164,8 +164,10 @@ export class GroupState<V> {
   /** A member of 0.7 cannot decode the instances of learned classes, and would not remove these other values. */
   discardUnknownToPrevious (): void {
     this.loads.detach()
+    const isNewKey = (key: string): boolean =>
+      isVariant(key) || this.sharedSpelling(key) !== key || holdsCanonicalSpelling(key)
     this.memory.discardIf((bytes, key, tags) =>
-      namesClasses(bytes) || this.ownDependencies(key).length > 0 || tags.some(tag => kindOf(tag) === 'family'))
+      namesClasses(bytes) || isNewKey(key) || tags.some(tag => kindOf(tag) === 'family'))
   }
 
   /** The dependencies that each value of a key has, whatever it was built from. */
@@ -223,7 +225,7 @@ export class GroupState<V> {
     return this.settings.hasTtl || this.peers.hasMetPreviousRelease ? this.settledTtl : ttl
   }
 
-  /** What {@link UNSET_TTL} means for the result of a closure. It stays if the group has a ttl elsewhere, or may have. */
+  /** What {@link UNSET_TTL} means for the result of a closure. It stays if the group may have a ttl elsewhere. */
   get settledTtl (): number {
     const { ttl, hasTtl } = this.settings
     if (hasTtl || ttl < Infinity) return ttl

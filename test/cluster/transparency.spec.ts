@@ -24,7 +24,8 @@ describe('a memoized function in three processes', () => {
     let distinct = 0
     // the first round meets running calls, the second remote values, and the third local copies
     for (let round = 0; round < 3; round++) {
-      for (const { differences, results } of await Promise.all(members.map(each => each.call('compare', SEED, CALLS)))) {
+      const reports = await Promise.all(members.map(member => member.call('compare', SEED, CALLS)))
+      for (const { differences, results } of reports) {
         expect(differences.slice(0, 3)).to.deep.equal([])
         distinct = results
       }

@@ -43,7 +43,10 @@ describe('arguments:', () => {
   async function expectInvalid (call: () => Promise<unknown>, name: string, value: unknown, hint = ''): Promise<void> {
     const err = await refusal(call)
     expect(err, err.message).to.be.instanceOf(InvalidParametersError)
-    expect(err.message).to.match(new RegExp(`^${name}: ${hint}expected .+, got `)).and.include(show(value))
+    // no message shows what may be a key
+    const isHidden = /^keys?$/.test(name) && ['string', 'number'].includes(typeof value)
+    const got = isHidden ? `got a ${typeof value}` : show(value)
+    expect(err.message).to.match(new RegExp(`^${name}: ${hint}expected .+, got `)).and.include(got)
   }
 
   for (const [name, call] of Object.entries(CALLS)) {

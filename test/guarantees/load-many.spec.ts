@@ -112,7 +112,7 @@ describe('a call of loadMany', () => {
     const cluster = await startCluster(['a'])
     const { a } = await cluster.group<string>({ loadMany: () => new Map([['ada', 'Ada'], ['bob', 'Bob']]) })
     const outcomes = await a.getManySettled(['ADA', 'bob', 'BOB', 'eve'])
-    expect(outcomes.map(each => each.status === 'fulfilled' ? each.value : String(each.reason).includes('another case')))
+    expect(outcomes.map(each => each.status === 'fulfilled' ? each.value : /another case/.test(`${each.reason}`)))
       .to.deep.equal([true, 'Bob', undefined, undefined])
   })
 

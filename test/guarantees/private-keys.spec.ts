@@ -60,7 +60,7 @@ describe('a key', () => {
   })
 
   for (const store of [true, false]) {
-    it(`with privateKeys stays private while no client runs, and its ${store ? 'store' : 'owner'} is replaced twice`, async () => {
+    it(`stays private while no client runs, and its ${store ? 'store' : 'owner'} is replaced twice`, async () => {
       type Name = 'first' | 'second' | 'third' | 'client'
       const cluster = await startCluster<Name>(['first', 'client'], name =>
         name === 'client' ? { weight: 0 } : { store })

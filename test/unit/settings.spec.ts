@@ -478,11 +478,12 @@ describe('a key', () => {
         checkKey(key)
       }).to.throw(InvalidParametersError, 'lone surrogates')
     }
-    for (const key of [undefined, null, 5, 5n, Symbol('s'), {}, ['k'], () => 'k']) {
+    for (const key of [undefined, null, Symbol('s'), {}, ['k'], () => 'k']) {
       expect(() => {
         checkKey(key)
       }).to.throw(InvalidParametersError, `key: expected a string, got ${show(key)}`)
     }
+    for (const key of [5, 5n]) expect(() => { checkKey(key) }).to.throw(`key: expected a string, got a ${typeof key}`)
   })
 })
 
