@@ -10,8 +10,6 @@ import { driverSettings, ttlOf, type DriverSettings, type UnstorageOptions } fro
 import { withVariables } from './placeholders.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
-interface ItemOptions { ttl?: number | undefined }
-
 /** What unstorage calls. */
 export interface UnstorageDriver {
   readonly name: string
@@ -21,8 +19,11 @@ export interface UnstorageDriver {
   hasItem (key: string): Promise<boolean>
   getItem (key: string): Promise<string | null>
   getItems (items: Array<{ key: string }>): Promise<Array<{ key: string, value: string | null }>>
-  setItem (key: string, value: string, options?: ItemOptions): Promise<void>
-  setItems (items: Array<{ key: string, value: string, options?: ItemOptions }>, options?: ItemOptions): Promise<void>
+  setItem (key: string, value: string, options?: { ttl?: number | undefined }): Promise<void>
+  setItems (
+    items: Array<{ key: string, value: string, options?: { ttl?: number | undefined } }>,
+    options?: { ttl?: number | undefined }
+  ): Promise<void>
   removeItem (key: string): Promise<void>
   getKeys (base?: string): Promise<string[]>
   clear (base?: string): Promise<void>
