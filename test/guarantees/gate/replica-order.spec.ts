@@ -29,15 +29,22 @@ describe('the replica of a set', () => {
   for (const [name, remove] of Object.entries(REMOVALS)) {
     for (const end of ['stop', 'kill'] as const) {
       it(`does not come back at the owner's ${end} if it has arrived after ${name}`, async () => {
-        const { cluster, owner, third, keys } = await threeMembers()
-        const release = cluster.hold('owner', 'holder')
-        await Promise.all(keys.map(key => owner.set(key, 'set', { tags: ['t'], wait: 'owner' })))
-        await remove(third, keys)
+        const cluster = await startCluster(['a', 'b', 'c', 'client'], name => name === 'client' ? { weight: 0 } : {})
+        const groups = await cluster.group({ load: undefined, copies: 2, hot: false })
+        // the member with the lowest id leads a client's removals, so they do not wait behind the replicas
+        const idOf = (name: 'a' | 'b' | 'c'): string => String(cluster.member(name).peerId)
+        const [, holder = 'b', owner = 'c'] = (['a', 'b', 'c'] as const).toSorted((a, b) => idOf(a) < idOf(b) ? -1 : 1)
+        const [first = '', ...keys] = cluster.keys(10, owner, holder)
+        await groups.client.set(first, 'first')
+        await sleep(1_000)
+        const release = cluster.hold(owner, holder)
+        await Promise.all(keys.map(key => groups[owner].set(key, 'set', { tags: ['t'], wait: 'owner' })))
+        await remove(groups.client, keys)
         await sleep(10)
         release()
         await sleep(1_000)
-        await cluster[end]('owner')
-        expect(await third.getMany(keys)).to.deep.equal(keys.map(() => undefined))
+        await cluster[end](owner)
+        expect(await groups.client.getMany(keys)).to.deep.equal(keys.map(() => undefined))
       })
     }
 

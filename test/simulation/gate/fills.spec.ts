@@ -4,8 +4,8 @@ import { expect } from 'chai'
 import { FILL_MUTATIONS } from '../../support/sim/mutations/fills.js'
 import { simulate } from '../../support/sim/simulate.js'
 
-/** Each mutation usually fails one of the first twenty runs. */
-const MOST_RUNS = 100
+/** Each mutation usually fails one of the first thirty runs. Some cause other failures too. */
+const MOST_RUNS = 200
 
 describe('simulated clusters that are used through get, set and remove', () => {
   it('store many sets as fills', async () => {
@@ -20,12 +20,12 @@ describe('simulated clusters that are used through get, set and remove', () => {
   })
 
   for (const [name, expected, apply] of FILL_MUTATIONS) {
-    it(`find a ${expected} if ${name}`, async function () {
+    it(`report "${expected}" if ${name}`, async function () {
       this.timeout(0)
       const undo = apply()
       let failure: string | undefined
       try {
-        for (let seed = 0; seed < MOST_RUNS && failure === undefined; seed++) {
+        for (let seed = 0; seed < MOST_RUNS && failure?.startsWith(expected) !== true; seed++) {
           ({ failure } = await simulate(seed, { kind: 'fills' }))
         }
       } finally {

@@ -31,20 +31,21 @@ const LONGEST_STALL = 1_900
 const TIME_LIMIT = 400_000
 
 /**
- * In a 'stall', the messages from one process to another are held up. An 'absence' is a freeze of 40 seconds. A 'job'
- * is a series of freezes that are each too short for a verdict. In a 'pause', two processes of a machine are frozen
- * together.
+ * In a 'stall', the messages from one process to another are held up, and in a 'lag' those between an owner and the
+ * holder of its replicas. An 'absence' is a freeze of 40 seconds. A 'job' is a series of freezes that are each too
+ * short for a verdict. In a 'pause', two processes of a machine are frozen together.
  */
-type Step = 'freeze' | 'absence' | 'job' | 'pause' | 'stall' | 'crash' | 'restart' | 'leave' | 'replace' | 'join'
+type Step =
+  'freeze' | 'absence' | 'job' | 'pause' | 'stall' | 'lag' | 'crash' | 'restart' | 'leave' | 'replace' | 'join'
 
 /**
- * Each further step begins as the first one ends, or in the course of a 'job' or a 'pause'. After a 'stall', it befalls
- * the process whose messages were held up.
+ * Each further step begins as the first one ends, or in the course of a 'job' or a 'pause'. After a 'lag', it befalls
+ * that owner.
  */
 const EPISODES: ReadonlyArray<readonly Step[]> = [
   [], ['freeze'], ['freeze'], ['stall'], ['stall'], ['crash'], ['restart'], ['leave'], ['replace'], ['join'],
   ['absence'], ['absence', 'crash'], ['join', 'crash'], ['job', 'join'], ['job', 'join'], ['job', 'replace'], ['pause'],
-  ['pause', 'join'], ['stall', 'leave'], ['stall', 'leave']
+  ['pause', 'join'], ['lag'], ['lag', 'leave'], ['lag', 'crash']
 ]
 
 /** A write, or the making of a value. */
@@ -77,8 +78,6 @@ export class FillsRun {
   /** The checks of gets, which need to know how the writes have ended. */
   readonly #reads: Array<() => void> = []
   readonly #counts = { sets: 0, fills: 0, losses: 0 }
-  /** The keys that were set and removed while their replicas may have been held up. */
-  readonly #removed: string[] = []
   #ids = 0
   #keys = KEYS.length
   #failure: string | undefined
@@ -135,7 +134,7 @@ export class FillsRun {
       await this.#wait(500 + 1_000 * this.#random())
       await Promise.all([busy, this.#take(steps)])
       await this.#keepBusy(1_000)
-      await Promise.all([...KEYS, ...this.#removed].map(key => this.#get(this.#pick(this.#awake), key)))
+      await Promise.all(KEYS.map(key => this.#get(this.#pick(this.#awake), key)))
       if (steps[0] === 'job' || steps[0] === 'pause') await this.#checkResting()
     }
   }
@@ -163,7 +162,8 @@ export class FillsRun {
     if (step === undefined) return
     const mayEnd = this.#awake.filter(other => other !== node && !other.isClient).length > 0
     const other = this.#pick(this.#awake.filter(other => other !== node))
-    if (step === 'stall') return this.#stall(node, other).then(() => this.#take(more, node))
+    if (step === 'stall') return this.#stall(node, other)
+    if (step === 'lag') return this.#lag(more)
     if (step === 'job') return this.#runJob(node, more)
     if (step === 'pause') return this.#pause(this.#awake.length > 2 ? [node, other] : [node], more)
     if (step === 'freeze' || step === 'absence') return this.#freeze(node, step === 'absence', more)
@@ -244,7 +244,7 @@ export class FillsRun {
 
   /** It ends before anybody is declared dead. */
   async #stall (from: SimNode, to: SimNode): Promise<void> {
-    const ms = LONGEST_STALL * (1 - 0.9 * this.#random())
+    const ms = LONGEST_STALL * (1 - 0.6 * this.#random())
     this.#trace.add(from.name, `does not reach ${to.name}`)
     for (const node of [from, to]) this.#troubles.push({ node, begin: this.#now, end: this.#now + ms })
     this.#network.cut(from.id, to.id)
@@ -252,19 +252,35 @@ export class FillsRun {
       void this.#setDuringRead(to, from, false)
       if (this.#plan.hasMaker) void this.#setDuringRead(from, to, true)
     }
-    const removed = Array.from({ length: 3 }, () => this.#newKeyOf(from, to))
-    const remover = this.#awake.find(node => node !== from && node !== to) ?? to
-    const removing = removed.map(async key => {
-      await this.#set(from, key, 'owner')
-      await this.#remove(remover, key, 'key')
-    })
     await this.#keepBusy(ms)
     this.#network.heal(from.id, to.id)
-    await Promise.all(removing)
-    this.#removed.push(...removed)
+  }
+
+  /**
+   * Sets resolve without their replicas, and a client removes their keys. It does so through the owner with the lowest
+   * id, so the holder hears of that before the replicas arrive.
+   */
+  async #lag (more: readonly Step[]): Promise<void> {
+    const pair = this.#awake.filter(node => !node.isClient).sort((a, b) => a.id < b.id ? -1 : 1).slice(-2)
+    const [from, to] = this.#random() < 0.3 ? pair.reverse() : pair
+    if (from === undefined || to === undefined) return
+    const remover = this.#awake.find(node => node.isClient) ?? to
+    const keys = Array.from({ length: 3 }, () => this.#newKeyOf(from, to))
+    this.#trace.add(from.name, `does not reach ${to.name}`)
+    for (const node of [from, to]) this.#troubles.push({ node, begin: this.#now, end: this.#now + LONGEST_STALL })
+    this.#network.cut(from.id, to.id)
+    this.#network.cut(to.id, from.id)
+    const removing = Promise.all(keys.map(async key => {
+      await this.#set(from, key, 'owner')
+      await this.#remove(remover, key, 'key')
+    }))
+    await Promise.race([removing.then(() => this.#wait(50)), this.#wait(LONGEST_STALL)])
+    this.#network.heal(to.id, from.id)
+    this.#network.heal(from.id, to.id)
+    await removing
     await this.#wait(LONGEST_STALL)
-    const kept = removed.find(key => to.cacheGroup.memory.describe(key, to.clock.now(), 'replica') !== undefined)
-    if (kept !== undefined) this.#fail(`removed replica: ${kept} is back`, to.name)
+    await this.#take(more, from)
+    await Promise.all(keys.map(key => this.#get(this.#pick(this.#awake), key)))
   }
 
   #note (kind: Fault['kind'], node: SimNode): Fault {
@@ -324,8 +340,16 @@ export class FillsRun {
     return node
   }
 
-  /** Checks and counts the fills of a process, and notes its evictions. */
-  #watch ({ name, core: { coherence: { fills } }, cacheGroup: { times: { evicted } } }: SimNode): void {
+  /** Checks the replicas and the fills of a process, and notes its evictions. */
+  #watch ({ name, core: { coherence: { fills } }, cacheGroup: { memory, times: { evicted } } }: SimNode): void {
+    // a full cache would not keep the replica, so no read would show it
+    const putReplica = memory.putReplica.bind(memory)
+    memory.putReplica = (key, content, ...rest) => {
+      const { born } = this.#sources[memory.decode(key, content.bytes).source] as Source
+      const later = this.#sources.filter(write => write.key === key && write.begin > born)
+      if (later.some(({ complete }) => complete < this.#now)) this.#fail(`removed replica: ${key} is back`, name)
+      putReplica(key, content, ...rest)
+    }
     const replacesNothing = fills.replacesNothing.bind(fills)
     fills.replacesNothing = (group, newValue) => {
       if (!replacesNothing(group, newValue)) return false

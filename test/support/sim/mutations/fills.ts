@@ -1,17 +1,41 @@
 // Mutations of the safeguards of fills. The random runs of ../fills.ts must find each of them.
 
+import { CacheGroup } from '../../../../src/group/cache-group.js'
 import { GroupReader } from '../../../../src/group/gets/group-reader.js'
 import { GroupState } from '../../../../src/group/group-state.js'
 import { EvictedCopies } from '../../../../src/invalidation/fills/evicted-copies.js'
+import { IS_MEMBER, NEW_OWNERS, REPLICATE } from '../../../../src/rpc/messages/invalidation.js'
+import { Peer } from '../../../../src/rpc/peer.js'
 import { FillPeriod } from '../../../../src/transfer/fill-period.js'
 import { all, nothing, patch } from '../../patch.js'
 
+/** A series of freezes counts as one absence, and an owner that has joined during it is never met. */
+function dropAfterAnyJoin (): () => void {
+  return patch(Peer, 'call', call => function (this: Peer, message, ...rest) {
+    if (message.name === IS_MEMBER.name) return Promise.resolve(false as never)
+    const answer = call.call(this, message, ...rest)
+    const asUnknown = (joined: unknown): never => (joined as number[]).map(hash => hash + 1) as never
+    return (message.name === NEW_OWNERS.name ? answer.then(asUnknown) : answer) as never
+  })
+}
+
 export const FILL_MUTATIONS: Array<[name: string, failure: string, apply: () => () => void]> = [
-  ['an owner forgets the copies of evicted values', 'stale read', () =>
+  ['an owner forgets the copies of evicted values', 'unsafe fill', () =>
     patch(EvictedCopies, 'mayExist', () => () => false)],
-  ['members keep the copies from previous owners', 'stale read', () =>
+  ['a process that was slow drops its values if an owner has joined', 'lost value', dropAfterAnyJoin],
+  ['an owner forgets the copies of the values that it drops after a freeze', 'unsafe fill', () => all(
+    dropAfterAnyJoin(),
+    patch(CacheGroup, 'discardAll', () => function (this: CacheGroup<unknown>) {
+      this.invalidate({ kind: 'all', group: this.name })
+    })
+  )],
+  ['a replica is checked only if its caller may have left', 'removed replica', () =>
+    patch(Peer, 'speaks', speaks => function (this: Peer, kind) {
+      return kind !== REPLICATE && speaks.call(this, kind)
+    })],
+  ['members keep the copies from previous owners', 'unsafe fill', () =>
     patch(FillPeriod, 'dropLeftovers', () => nothing)],
-  ['a member keeps what it has made while the owner was silent', 'stale read', () => all(
+  ['a member keeps what it has made while the owner was silent', 'unsafe fill', () => all(
     patch(GroupState, 'noteMaker', () => nothing),
     patch(GroupState, 'mayBeFilledElsewhere', () => () => false)
   )],
