@@ -60,7 +60,7 @@ describe('the documents', () => {
     }
     const codes = new Set([...sources.matchAll(/'(GROUPCACHE_\w+)'/g)].map(([, code]) => code as string))
     // environment variables
-    for (const variable of ['GROUPCACHE_ZONE', 'GROUPCACHE_DISCOVERY']) codes.delete(variable)
+    for (const variable of ['GROUPCACHE_ZONE', 'GROUPCACHE_DISCOVERY', 'GROUPCACHE_RELEASE']) codes.delete(variable)
     expect(codes.size).to.be.greaterThan(20)
     // these need no action, so they are printed without a link
     const [notices = ''] = /^Five codes need no action.*/m.exec(manual) ?? []

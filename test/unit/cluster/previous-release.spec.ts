@@ -26,7 +26,7 @@ describe('the switch for the previous release', () => {
     const changes: boolean[] = []
     const record = (): void => { changes.push(peers.hasPreviousRelease) }
     const peers = { hasPreviousRelease: false, onPreviousRelease: [record] }
-    const group = { peers, memory: { discardIf () {} } }
+    const group = { peers, discardUnknownToPrevious () {} }
     const release = new PreviousRelease(new Map([['g', group as unknown as CacheGroup<unknown>]]))
     for (const id of ['a', 'b']) release.update(id, { ...OWNER, id, protocol: OLDEST_VERSION })
     release.update('a')
