@@ -17,7 +17,7 @@ export async function lastDay ({ cache }: ServerState): Promise<DaySummary> {
     const asked = cache.monitor?.figuresOf(peerId.toString(), { past: false, keys: [], news: true, day: true })
     // a member that has left, or does not answer, is left out
     const figures = asked && await within(systemClock, TIMEOUT, asked, () => undefined).catch(() => undefined)
-    return figures?.news === undefined ? [] : { news: figures.news, at: Date.now() }
+    return figures?.news === undefined ? [] : { news: figures.news, at: Date.now(), uptime: figures.process.uptime }
   }))
   const reports = answers.flat()
   const now = Date.now()

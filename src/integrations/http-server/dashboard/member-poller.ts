@@ -63,7 +63,7 @@ export class MemberPoller {
         this.#totals = [...this.#totals.slice(-STEPS), { at: askedAt, gets: totalOf(figures).gets }]
       }
       if (figures.news !== undefined) {
-        this.news = { news: figures.news, at: Date.now() }
+        this.news = { news: figures.news, at: Date.now(), uptime: process.uptime }
         this.#newsRead = { counter: process.news, at: askedAt }
       }
       if (before !== undefined) {

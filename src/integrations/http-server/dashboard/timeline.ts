@@ -19,12 +19,14 @@ export interface Mark {
   /** When a deploy or a series of removals began, and how many members or removals it had. */
   since?: number
   count?: number
+  /** The deploy may have begun earlier, with a departure that no present member saw. */
+  isPartial?: boolean
   /** How many extra loads a deploy caused. */
   loads?: number | undefined
 }
 
-/** A member's news, and the Date.now() at which it arrived. */
-export interface ReceivedNews { news: News, at: number }
+/** A member's news, the Date.now() at which it arrived, and the member's uptime then. */
+export interface ReceivedNews { news: News, at: number, uptime: number }
 
 export interface Timeline {
   marks: Mark[]
@@ -68,7 +70,8 @@ export function timelineOf (reports: readonly ReceivedNews[], present: readonly 
     .filter(({ name, id, at }) => !isBack(name, id) && !dismissed.has(id) && !hasLeft(id, at))
     .filter(({ id }, i, all) => all.findIndex(other => other.id === id) === i)
     .sort(byTime)
-  return { marks: withDeploys(distinct.map(({ at, kind, name }) => ({ at, kind, name }))), missing, dismissed }
+  const starts = reports.map(({ at, uptime }) => at - uptime)
+  return { marks: withDeploys(distinct.map(({ at, kind, name }) => ({ at, kind, name })), starts), missing, dismissed }
 }
 
 /** Adds the removals of tags and of whole groups. @returns the marks of the last `span` milliseconds, latest first */
@@ -86,10 +89,10 @@ export function withRemovals (marks: readonly Mark[], cache: InternalCache, span
   return mainMarks([...marks, ...merged].filter(({ at }) => now - at < span), MAX_MARKS)
 }
 
-/** Merges each series of joins and leaves. */
-function withDeploys (marks: readonly Mark[]): Mark[] {
+/** Merges each series of joins and leaves. @param starts - when the present members have started */
+function withDeploys (marks: readonly Mark[], starts: readonly number[]): Mark[] {
   const isChange = ({ kind }: Mark): boolean => kind === 'leave' || kind === 'join'
-  const changes = seriesOf(marks.filter(isChange), MAX_DEPLOY_GAP).flatMap(mergeSeries)
+  const changes = seriesOf(marks.filter(isChange), MAX_DEPLOY_GAP).flatMap(series => mergeSeries(series, starts))
   return [...marks.filter(mark => !isChange(mark)), ...changes]
 }
 
@@ -111,10 +114,16 @@ function spanOf (series: readonly Mark[]): Mark {
 }
 
 /** Members that leave and join one after the other are a deploy. Many joins, or many leaves, are one mark as well. */
-function mergeSeries (series: Mark[]): Mark[] {
+function mergeSeries (series: Mark[], starts: readonly number[]): Mark[] {
   const byKind = ['leave', 'join'].map(kind => series.filter(mark => mark.kind === kind))
-  const count = Math.min(...byKind.map(({ length }) => length))
-  if (count >= MIN_DEPLOY_SIZE) return [{ ...spanOf(series), kind: 'deploy', name: '', count }]
+  const [leaves = 0, seenJoins = 0] = byKind.map(({ length }) => length)
+  // once all members are replaced, nobody is left who saw the first new one join
+  const hasUnseenJoin = starts.length === seenJoins + 1 && (series[0] as Mark).at - Math.min(...starts) < MAX_DEPLOY_GAP
+  const joins = seenJoins + Number(hasUnseenJoin)
+  const count = Math.min(leaves, joins)
+  if (count >= MIN_DEPLOY_SIZE) {
+    return [{ ...spanOf(series), kind: 'deploy', name: '', count, isPartial: hasUnseenJoin && leaves < joins }]
+  }
   return byKind.flatMap(marks =>
     marks.length <= MAX_SINGLE_MARKS ? marks : { ...marks.at(-1) as Mark, name: `${marks.length} members` })
 }

@@ -22,8 +22,8 @@ export const MARKS = {
   deploy: {
     sign: '⟳',
     colour: 'blue',
-    text: ({ count: replaced, at, since = at, loads }) =>
-      `${replaced} members were replaced in ${duration(at - since)}` +
+    text: ({ count: replaced, at, since = at, loads, isPartial }) =>
+      `${isPartial ? 'at least ' : ''}${replaced} members were replaced in ${duration(at - since)}` +
       (loads === undefined ? '' : `, which cost ${count(loads)} loads`)
   },
   join: { sign: '△', colour: 'green', text: ({ name }) => `${name} joined` },
