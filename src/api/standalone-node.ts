@@ -18,19 +18,17 @@ import { parseAddresses } from '../transport/port-ranges.js'
 import { newsTopicOf } from '../rpc/news-topic.js'
 import { secureCluster } from '../transport/cluster-security.js'
 import { settingsOf, INIT_OPTIONS } from './settings.js'
-import { StandaloneService } from './standalone-service.js'
+import { StandaloneService, type StandaloneComponents } from './standalone-service.js'
 import { functionOption, optionsObject, refuse } from '../base/validation.js'
-import { listenByDefault, parseAddress, readableAddress } from '../transport/addresses.js'
+import { listenByDefault, parseAddress } from '../transport/addresses.js'
 import { warnOnce } from '../util/warnings.js'
 import { isForRequests } from '../rpc/wire/versions.js'
 import type {
-  GroupcacheComponents,
   GroupcacheInit,
   GroupcacheOptions,
   StandaloneGroupcache
 } from '../base/types/groupcache.js'
 import type { GossipSubComponents } from '@libp2p/gossipsub'
-import type { TransportManager } from '@libp2p/interface-internal'
 import type { Multiaddr } from '@multiformats/multiaddr'
 
 /**
@@ -55,15 +53,21 @@ export async function createGroupcache (options: GroupcacheOptions = {}): Promis
   const cache = await buildStandalone({ init, addresses, ranges, transport, privateKey, secret, allow, metrics })
   await cache.start()
   await cache.ownersFound()
-  const exposed = secret === undefined && allow === undefined ? addresses.listen.filter(isExposed) : []
-  if (exposed.length > 0) {
+  if (secret === undefined && allow === undefined && addresses.listen.some(isExposed)) {
     warnOnce(
       'GROUPCACHE_NO_SECRET',
-      `anybody in this network who can reach ${exposed.map(readableAddress).join(', ')} can join this cache, read it ` +
+      `anybody in this network who can reach ${portsIn(cache.boundAddresses)} can join this cache, read it ` +
         'and change it: give all nodes the same `secret`'
     )
   }
   return cache
+}
+
+/** Names the ports that other machines may reach. A machine without a network has only loopback addresses so far. */
+function portsIn (bound: readonly Multiaddr[]): string {
+  const exposed = bound.filter(address => !isLoopback(address))
+  const ports = new Set((exposed.length > 0 ? exposed : bound).map(address => address.getComponents()[1]?.value))
+  return ports.size === 0 ? 'its port' : `port ${[...ports].join(' or ')}`
 }
 
 /** Whether other machines may reach an address that is listened on. */
@@ -140,7 +144,7 @@ export async function buildStandalone ({
       // neither gossip nor tables use a connection whose peer was not identified
       identify: identify({ timeout: HANDSHAKE_TIMEOUT }),
       pubsub: (components: GossipSubComponents) => ownGossipsub(components, topics),
-      groupcache: (components: GroupcacheComponents & { transportManager: TransportManager }) => {
+      groupcache: (components: StandaloneComponents) => {
         listenInRanges(components.transportManager, ranges)
         lockWithoutTimers(components.peerStore)
         announcePublicAddresses(components.addressManager)

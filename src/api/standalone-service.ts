@@ -9,12 +9,16 @@ import { GonePeers, clearLeftoverTimer, EventLoopHold } from '../transport/patch
 import { warnOnce } from '../util/warnings.js'
 import { GroupcacheService } from './groupcache-service.js'
 import type { GroupcacheComponents, GroupcacheInit, StandaloneGroupcache } from '../base/types/groupcache.js'
+import type { TransportManager } from '@libp2p/interface-internal'
+import type { Multiaddr } from '@multiformats/multiaddr'
 
 /**
  * libp2p's queues report that they are idle by 1 ms timers. A stopping node waits for this many such timers in a row:
  * on a busy machine, one longer timer would overtake them.
  */
 const QUEUE_TIMERS = 4
+
+export type StandaloneComponents = GroupcacheComponents & { transportManager: TransportManager }
 
 export class StandaloneService extends GroupcacheService implements StandaloneGroupcache {
   // set right after the node was created; a node needs its services first
@@ -24,11 +28,11 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
    * whole node.
    */
   readonly service: Startable
-  readonly #components: GroupcacheComponents
+  readonly #components: StandaloneComponents
   readonly #hold: EventLoopHold
   #lastTurn = Promise.resolve()
 
-  constructor (components: GroupcacheComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean) {
+  constructor (components: StandaloneComponents, init: GroupcacheInit, mayJoin?: (id: string) => boolean) {
     super(components, init, mayJoin)
     this.#components = components
     this.#hold = new EventLoopHold(components, () => this.isCalled)
@@ -54,6 +58,11 @@ export class StandaloneService extends GroupcacheService implements StandaloneGr
       afterStop: () => { this.afterStop() }
     }
     this.service = service
+  }
+
+  /** Where it listens, with the ports that it was given. Unlike `multiaddrs`, these do not follow `announce`. */
+  get boundAddresses (): Multiaddr[] {
+    return this.#components.transportManager.getAddrs()
   }
 
   override start (): Promise<void> {

@@ -80,7 +80,7 @@ describe('a process', function () {
     it('without a secret is warned once, however many nodes it has', async () => {
       const said = await warningsOf('{ discovery: [] }', { expected: 1, prefix })
       expect(said).to.have.length(1)
-      expect(said[0]).to.match(/^GROUPCACHE_NO_SECRET anybody in this network who can reach 0\.0\.0\.0:0 can join/)
+      expect(said[0]).to.match(/^GROUPCACHE_NO_SECRET anybody in this network who can reach port [1-9]\d* can join/)
     })
 
     it('is not warned if it has a secret or an allow list, or has turned the warning off', async () => {
