@@ -160,8 +160,11 @@ describe('bad input', () => {
         socket.on('error', () => { /* the node may cut it off with a reset */ })
         socket.end(garbage)
         socket.resume()
-        await groups[0].get(keyOwnedBy('n1', groups[0]))
-        await new Promise(resolve => { socket.once('close', resolve) })
+        const closed = new Promise(resolve => { socket.once('close', resolve) })
+        const key = keyOwnedBy('n1', groups[0])
+        expect(await groups[0].get(key)).to.equal(key)
+        await closed
+        expect(groups[0].stats().peerErrors).to.equal(0)
       }
     })
 

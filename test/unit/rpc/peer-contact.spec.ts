@@ -248,11 +248,13 @@ describe('a member that is cut off', () => {
 
   it('may be asked again once it is connected again, or has opened a stream', async () => {
     const { near: { network }, far: { network: other } } = await startRpcPair()
-    network.peer(FAR).avoid(new Error('it did not confirm'))
-    network.peer(FAR).reached()
-    await network.peer(FAR).call(PING, undefined)
-    network.peer(FAR).avoid(new Error('it did not confirm'))
-    await other.peer(NEAR).call(PING, undefined)
-    await network.peer(FAR).call(PING, undefined)
+    const peer = network.peer(FAR)
+    const ping = (): Promise<string> => peer.call(PING, undefined).then(() => 'answered', String)
+    for (const contact of [() => { peer.reached() }, () => other.peer(NEAR).call(PING, undefined)]) {
+      peer.avoid(new Error('it did not confirm'))
+      expect(await ping()).to.include('it did not confirm')
+      await contact()
+      expect(await ping()).to.equal('answered')
+    }
   })
 })
