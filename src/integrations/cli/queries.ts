@@ -213,12 +213,18 @@ export const remove = query(
 )
 
 export const clear = query(
-  { name: 'clear', args: '<group>', summary: 'Removes all values of a group. Afterwards no member serves them.' },
-  async (client, { args: [group = ''] }) => {
-    await client.request(pathOf(group, 'clear'), { method: 'POST' })
+  {
+    name: 'clear',
+    args: '<group>',
+    argsWith: ({ all }) => all === true ? 'no arguments' : undefined,
+    summary: 'Removes all values of a group, or with --all of every group. Afterwards no member serves them.',
+    flags: { all: { help: 'empty every group, also those that the server does not serve' }, ...CLIENT_FLAGS }
+  },
+  async (client, { args: [group] }) => {
+    await client.request(group === undefined ? 'v1/clear' : pathOf(group, 'clear'), { method: 'POST' })
     return { cleared: true, group }
   },
-  ({ group }) => [`cleared ${escaped(group)}`]
+  ({ group }) => [`cleared ${escaped(group ?? 'every group')}`]
 )
 
 function nameOf ({ displayName }: NamedMember): string {

@@ -94,6 +94,10 @@ export function createApp (settings: ServerSettings, ask = askOrigin): HttpApp {
     await cache.removeByTag(await bodyField(c, 'tag'))
     return c.body(null, 204)
   })
+  app.post('/v1/clear', async c => {
+    await cache.clear()
+    return c.body(null, 204)
+  })
   app.all('/v1/:target{[^/]+:[^/:]+}', c => handleOperation(server, c, c.req.param('target')))
   app.all('/v1/:group/:key{[\\s\\S]*}', c => handleKey(server, c))
 
