@@ -136,10 +136,9 @@ export function outline (project, pages, leftOut) {
   }
 
   for (const [name, declaration] of exported) {
-    const isDeprecated = tagsOf(commentsOf(declaration, declaration.signatures ?? []), '@deprecated').length > 0
     if (leftOut[name] !== undefined) {
       targets.set(idOf(declaration), { ...targets.get(idOf(exported.get(leftOut[name]))), label: `\`${name}\`` })
-    } else if (!targets.has(idOf(declaration)) && !(name in leftOut) && !isDeprecated) {
+    } else if (!targets.has(idOf(declaration)) && !(name in leftOut)) {
       faults.push(`${name} is on no page: add it to scripts/reference/pages.mjs`)
     }
   }

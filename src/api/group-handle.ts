@@ -230,7 +230,6 @@ export class GroupHandle<V> implements Group<V> {
         tags: tagsOption('tags', options?.tags),
         keepsContext: context !== 'none',
         inference: context === undefined ? () => inferenceOfClosure('getOrSet', this.name, load) : undefined,
-        source: load,
         make,
         makeInBackground: context === 'none' ? make : undefined
       }

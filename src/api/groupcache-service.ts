@@ -295,10 +295,9 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   }
 
   async ready (options: Parameters<Groupcache['ready']>[0]): Promise<void> {
-    const names = ['members', 'allowAlone', 'ifThere', 'signal'] as const
-    const known = optionsObject('options', objectOption('options', options), names)
+    const known = optionsObject('options', objectOption('options', options), ['members', 'allowAlone', 'signal'])
     const signal = signalOption(known.signal)
-    const allowAlone = booleanOption('allowAlone', known.allowAlone, booleanOption('ifThere', known.ifThere, false))
+    const allowAlone = booleanOption('allowAlone', known.allowAlone, false)
     const wanted = numberOption('members', known.members, { fallback: allowAlone ? 2 : 1, min: 1, integer: true })
     if (!this.isReadyWith(wanted)) {
       if (signal?.aborted === true) throw abortReason(signal)
@@ -379,7 +378,7 @@ export class GroupcacheService extends TypedEventEmitter<GroupcacheEvents> imple
   get monitor (): Pick<
     Monitor,
     'figuresOf' | 'inspect' | 'searchTag' | 'hasPrivateKeys' | 'ownerOf' | 'shares' | 'wideRemovals' | 'dismiss' |
-    'setHttpAddress'
+    'setHttpAddress' | 'hasCallKeys' | 'pendingWeightOf'
   > {
     return this.#monitor
   }

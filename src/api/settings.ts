@@ -8,7 +8,6 @@ import { bootstrap } from '../discovery/bootstrap.js'
 import { dns } from '../discovery/dns.js'
 import { automatic, host, mdns } from '../discovery/mdns.js'
 import { pull } from '../discovery/pull.js'
-import { warnOnce } from '../util/warnings.js'
 import { MAX_WEIGHT, MIN_WEIGHT, isWeight } from '../membership/member-record.js'
 import { TIMINGS } from '../membership/timings.js'
 import {
@@ -34,7 +33,7 @@ const DEFAULT_HAND_OVER_BYTES = 1024 * 1024 * 1024
 
 /** How each option is checked, and what its default is. A new option needs a line here, and one in GroupcacheInit. */
 const OPTIONS = {
-  cluster: value => value === undefined ? DEFAULT_CLUSTER : untrimmed('cluster', nameOption('cluster', value)),
+  cluster: clusterOption,
   /** undefined = the peer id */
   name: value => value === undefined ? undefined : nameOption('name', value),
   enabled: value => booleanOption('enabled', value, true),
@@ -123,45 +122,17 @@ const MIN_DURATION = 20
  */
 const MIN_DEATH = MAX_STANDSTILL + 500
 
-/** Unintended characters that .env files and editors leave in a value. The first pattern that matches is reported. */
-const STRAY_CHARACTERS: ReadonlyArray<readonly [RegExp, string]> = [
-  [/\r$/, 'ends with a carriage return, as lines of a file from Windows do'],
-  [/\n$/, 'ends with a line break'],
-  [/^\ufeff/, 'begins with a byte order mark'],
-  [/^[\s\p{Cc}\p{Cf}]|[\s\p{Cc}\p{Cf}]$/u, 'begins or ends with whitespace or an invisible character'],
-  [/^["'\p{Pi}\p{Pf}„‚].*["'\p{Pi}\p{Pf}]$/u, 'has quotes around it']
-]
-/** The effect of such characters, by option. */
-const EFFECTS = {
-  cluster: 'members that spell the name without it form another cluster, and never meet this one',
-  zone: 'members that spell the name without it count as another zone, so both copies may be in one zone',
-  folder: 'members that spell the path without it use another folder'
-}
-
-/**
- * Warns of unintended characters in a value, and leaves them there: members of earlier releases do, so trimming would
- * split a cluster during an upgrade.
- */
-function untrimmed (option: keyof typeof EFFECTS, value: string): string {
-  // plain names skip the patterns, which load Unicode tables
-  if (/^[\w./-]*$/.test(value)) return value
-  const cause = STRAY_CHARACTERS.find(([pattern]) => pattern.test(value))?.[1]
-  if (cause === undefined) return value
-  const shown = JSON.stringify(value).replaceAll(
-    /(?! )[\s\p{Cc}\p{Cf}]/gu,
-    letter => `\\u{${(letter.codePointAt(0) as number).toString(16)}}`
-  )
-  const message = `${option} ${shown} ${cause}, and is used as it is: ${EFFECTS[option]}. ` +
-    'Correct it where it is set, for all members that have it'
-  // the options of one node are checked several times
-  warnOnce('GROUPCACHE_ENCODING', message, message)
-  return value
+function clusterOption (cluster: unknown = DEFAULT_CLUSTER): string {
+  const name = nameOption('cluster', cluster)
+  // env files leave these in a value, and a member that has them would form a cluster of its own
+  if (/^\s|\s$|^["'].*["']$/.test(name)) refuse('cluster', 'a name without whitespace or quotes around it', name)
+  return name
 }
 
 function zoneOption (zone: unknown): string | undefined {
   const { GROUPCACHE_ZONE = '' } = process.env
-  if (zone !== undefined) return untrimmed('zone', nameOption('zone', zone))
-  return GROUPCACHE_ZONE === '' ? undefined : untrimmed('zone', nameOption('GROUPCACHE_ZONE', GROUPCACHE_ZONE))
+  if (zone !== undefined) return nameOption('zone', zone)
+  return GROUPCACHE_ZONE === '' ? undefined : nameOption('GROUPCACHE_ZONE', GROUPCACHE_ZONE)
 }
 
 function folderOption (folder: unknown): string | undefined {
@@ -170,7 +141,7 @@ function folderOption (folder: unknown): string | undefined {
     refuse('folder', 'the path of a folder, such as /var/cache/shop', folder)
   }
   // expands `~`, because no shell does that for a path from code or from a settings file
-  return untrimmed('folder', folder).replace(/^~(?=$|[/\\])/, () => homedir())
+  return folder.replace(/^~(?=$|[/\\])/, () => homedir())
 }
 
 function weightOption (weight: unknown = 1): number {

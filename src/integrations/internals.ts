@@ -3,7 +3,6 @@
 
 import type { GroupcacheService } from '../api/groupcache-service.js'
 import type { GroupHandle } from '../api/group-handle.js'
-import type { Monitor } from '../observability/index.js'
 import type { Group } from '../base/types/group.js'
 import type { Groupcache } from '../base/types/groupcache.js'
 
@@ -23,11 +22,8 @@ export type { Channel } from '../rpc/channel.js'
  * `Groupcache`. The member may come from another copy of this package, so these names have to stay.
  */
 type MemberInternals = Partial<Pick<
-  GroupcacheService, 'openChannel' | 'lapses' | 'store' | 'isRunning' | 'hasJoined'
->> & {
-  /** A member of version 0.5 lacks the optional methods. */
-  readonly monitor?: GroupcacheService['monitor'] & Partial<Pick<Monitor, 'hasCallKeys' | 'pendingWeightOf'>>
-}
+  GroupcacheService, 'openChannel' | 'lapses' | 'store' | 'isRunning' | 'hasJoined' | 'monitor'
+>>
 
 /** The view of a group that integrations hold. */
 export type InternalGroup<V> = Group<V, undefined> & {

@@ -23,6 +23,9 @@ export function figuresOf (group: CacheGroup<unknown>): GroupStats & Omit<GroupF
   return {
     name: group.name,
     ...stats,
+    // the protocol's names for the replicas
+    secondItems: stats.replicaItems,
+    secondBytes: stats.replicaBytes,
     loadMs: times.total,
     loadsEnded: times.ended,
     maxBytes: group.memory.capacity,

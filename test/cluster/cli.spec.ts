@@ -69,6 +69,12 @@ describe('the command line', () => {
     expect(await output('keys users')).to.equal('')
   })
 
+  it('clear --all empties every group, also one that the server does not serve', async () => {
+    await Promise.all([users.get('k'), unserved.set('k', 1)])
+    expect(await output('clear --all')).to.equal('cleared every group\n')
+    expect([await users.has('k'), await unserved.has('k')]).to.deep.equal([false, false])
+  })
+
   it('remove --tag removes from the group that is named, or else from every group', async () => {
     const left = (): Promise<unknown[]> => Promise.all([notes.get('k'), unserved.get('k'), notes.get('untagged')])
     for (const group of [notes, unserved]) await group.set('k', 1, { tags: ['t'] })
@@ -206,11 +212,14 @@ describe('the command line', () => {
       [`status -u ${url.replace('//', `//joe:${TOKEN}@`)}`, 2, 'without a user or password'],
       [`status -u redis://joe:${TOKEN}@127.0.0.1`, 2, 'got "redis://…@127.0.0.1"'],
       ['remove --tag t', 2, 'a token is needed', ''],
-      ['status', 2, 'the token is wrong: expected a token of letters', `"${TOKEN}"`],
-      ['status', 2, 'got one with typographic quotes', `“${TOKEN}”`],
-      ['serve --discovery none', 2, 'got one with several lines', `# ours\n${TOKEN}`],
+      ['status', 2, 'the token is wrong', `"${TOKEN}"`],
+      ['status', 2, 'token: expected letters, digits', `“${TOKEN}”`],
+      ['serve --discovery none', 2, 'token: expected at least', `# ours\n${TOKEN}`],
       ['serve --discovery nonsense', 2, 'discovery: expected mdns'],
       ['serve --discovery dns:name:x', 2, 'port: expected'],
+      ['clear', 2, 'expected <group>, got 0'],
+      ['clear --all users', 2, 'expected no arguments, got 1'],
+      ['clear --all', 2, 'a token is needed', ''],
       ['status extra', 2, 'expected no arguments, got 1'],
       ['remove users', 2, 'expected <group> <key>, got 1'],
       ['remove users k --tag t', 2, 'expected [group], got 2'],

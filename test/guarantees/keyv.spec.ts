@@ -134,21 +134,19 @@ describe('groupcache/keyv', () => {
     expect((await rejection(wrap(new Keyv(), 'k', make))).name).to.equal('InvalidParametersError')
   })
 
-  it('wrap() warns of an option that it ignores', async () => {
+  it('wrap() refuses a wrong option', async () => {
     const [keyv] = atBoth(store => new Keyv({ store }))
-    const [warning] = await warningsOf('GROUPCACHE_IGNORED_OPTION', async () => {
-      for (const options of [{ tll: 5 }, 60_000]) expect(await wrap(keyv, 'k', () => 1, options as never)).to.equal(1)
-    })
-    expect(warning).to.include('did you mean `ttl`?')
+    const refusalOf = async (options: unknown): Promise<string> =>
+      String(await rejection(wrap(keyv, 'k', () => 1, options as never)))
+    expect(await refusalOf({ tll: 5 })).to.match(/^InvalidParametersError.*did you mean `ttl`\?/)
+    expect(await refusalOf(60_000)).to.match(/^InvalidParametersError.*60000/)
   })
 
   it('ignores no option of a second store of a group silently', async () => {
     const cache = (await startCluster(['a'])).member('a')
     const first = new KeyvGroupcache(cache, { hedge: '1s', maxValueBytes: 50 })
     await first.set('kept', 1)
-    const [misspelled] = await warningsOf('GROUPCACHE_IGNORED_OPTION', () =>
-      new KeyvGroupcache(cache, { privatKeys: true } as never))
-    expect(misspelled).to.include('did you mean `privateKeys`?')
+    expect(() => new KeyvGroupcache(cache, { privatKeys: true } as never)).to.throw('did you mean `privateKeys`?')
     const warnings = await warningsOf('GROUPCACHE_SHARED_STORE', () =>
       [{}, { hedge: 1_000, copies: 1 }, { privateKeys: true }, { hedge: '50ms', copies: 2 }]
         .map(options => new KeyvGroupcache(cache, options as never)))

@@ -7,7 +7,6 @@ import { CountingOrigin } from '../support/counting-origin.js'
 import { ODD_THROWS, rejection } from '../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { duration, sleep } from '../support/virtual-time.js'
-import { warningsOf } from '../support/warnings.js'
 import type { VirtualCluster } from '../support/virtual-cluster.js'
 
 describe('a loader', () => {
@@ -112,14 +111,5 @@ describe('a loader', () => {
     })
     expect(await b.get(key)).to.equal('value')
     expect(await duration(rejection(b.get(cluster.key('b', 'a'))))).to.equal(30_000)
-  })
-
-  it('that has no return statement causes one warning', async () => {
-    const group = cluster.member('a').group<unknown>('no return', { load: async id => { await Promise.resolve(id) } })
-    const warnings = await warningsOf('GROUPCACHE_NO_RETURN', async () => {
-      for (const id of cluster.keys(3, 'a')) expect(await group.get(id)).to.equal(undefined)
-    })
-    expect(warnings).to.have.length(1)
-    expect(warnings[0]).to.match(/^the loader of group "no return" has no `return`/)
   })
 })

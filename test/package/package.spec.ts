@@ -206,7 +206,7 @@ describe('the package', function () {
     const code =
       "import('groupcache').then(({ LoadError }) => console.log(LoadError === require('groupcache').LoadError))"
     expect(await run('--eval', code)).to.equal('true\n')
-    const entries = "['', '/http', '/keyv', '/nestjs', '/next', '/opentelemetry', '/side-door', '/testing']"
+    const entries = "['', '/http', '/keyv', '/nestjs', '/next', '/opentelemetry', '/testing']"
     expect(
       await run('--no-experimental-require-module', '-p', `${entries}.every(name => require('groupcache' + name))`)
     ).to.equal('true\n')

@@ -8,7 +8,7 @@ import ts from 'typescript'
 import { buildReleased, hasReleased } from '../support/released.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
-const INTEGRATIONS = ['keyv', 'nestjs', 'next', 'opentelemetry', 'http-server', 'side-door', 'testing', 'unstorage', 'nitro']
+const INTEGRATIONS = ['keyv', 'nestjs', 'next', 'opentelemetry', 'http-server', 'testing', 'unstorage', 'nitro']
 const ENTRIES = ['index', ...INTEGRATIONS.map(name => `integrations/${name}/index`)]
 
 const { options } = ts.parseJsonConfigFileContent(

@@ -31,7 +31,7 @@ describe('groupcache serve', function () {
   })
 
   it('runs members that share a secret and one load, and check fails when one of them is killed', async () => {
-    await writeFile(join(folder, 'secret'), '\ufeffGROUPCACHE_SECRET="the-secret-of-the-tests"\r\n', 'utf16le')
+    await writeFile(join(folder, 'secret'), '\ufeffthe-secret-of-the-tests\r\n')
     const a = await serve('a', [], args, { GROUPCACHE_SECRET: 'the-secret-of-the-tests' })
     const b = await serve('b', [a.address], [...args, '--secret-file', join(folder, 'secret')])
     for (const member of [a, b]) await sees(member, 2)

@@ -4,7 +4,7 @@ import { InvalidParametersError } from '@libp2p/interface'
 import { getNodeValue, parseTree, printParseErrorCode, type Node, type ParseError } from 'jsonc-parser'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../../util/units.js'
 import { warnOnce } from '../../util/warnings.js'
-import { readBytes, unicodeText } from './files.js'
+import { readText } from './files.js'
 import { STORE_FLAGS, variableOf, type Env, type Flag, type FlagValues } from './flags.js'
 import { secretsIn } from './secrets.js'
 
@@ -119,8 +119,7 @@ function fromFile (
   file: string, what: string, names: string[], flags: Readonly<Record<string, Flag>>
 ): Record<string, unknown> {
   const wrong = (problem: string): Error => new InvalidParametersError(`${what}: ${problem}`)
-  const text = unicodeText(readBytes(file, what))
-  if (text === undefined) throw wrong(`${file} is not UTF-8: save it as UTF-8, because older encodings are ambiguous`)
+  const text = readText(file, what).replace(/^\ufeff/, '')
   if (text.trim() === '') throw wrong(`${file} is empty`)
   const tree = parseJson(text, `${what}: ${file}`)
   if (tree?.type !== 'object') throw wrong('expected a JSON object')

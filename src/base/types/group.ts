@@ -941,8 +941,6 @@ export interface Located {
   readonly cachedAt: Array<{ readonly member: Member, readonly where: 'main' | 'stale' | 'hot' }>
   /** Members that have the replica, which outlives the owner: see `copies`. */
   readonly replicaAt: Member[]
-  /** @deprecated Use {@link replicaAt}. */
-  readonly secondAt: Member[]
   /** Members that did not answer, or do not have the group. */
   readonly unknown: Member[]
 }
@@ -1010,8 +1008,4 @@ export interface GroupStats {
   replicaItems: number
   /** The size of the replicas. */
   replicaBytes: number
-  /** @deprecated Use {@link replicaItems}. */
-  secondItems: number
-  /** @deprecated Use {@link replicaBytes}. */
-  secondBytes: number
 }

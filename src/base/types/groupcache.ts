@@ -698,8 +698,6 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
      * @default false
      */
     allowAlone?: boolean | undefined
-    /** @deprecated Use `allowAlone`. */
-    ifThere?: boolean | undefined
   } & SignalOptions): Promise<void>
   /**
    * Returns the numbers of members and connections, and the counters of each group in this process.

@@ -39,7 +39,6 @@ async function askAll<V> (group: GroupState<V>, key: string, timeout: number): P
     successor: successor === undefined ? undefined : group.member(successor),
     cachedAt: [],
     replicaAt,
-    secondAt: replicaAt,
     unknown: []
   }
   await Promise.all(peers.members.ids.map(async id => {

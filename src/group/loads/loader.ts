@@ -11,7 +11,6 @@ import { BackOff } from './back-off.js'
 import { NOTHING } from '../flights.js'
 import { collectMany } from './many-rows.js'
 import { LoadCalls, type LoadCall, type LoadTask } from './load-calls.js'
-import { warnOfMissingReturn } from './loader-warnings.js'
 import { decodeResult } from '../decode-result.js'
 import type { LoadContext, ManyContext } from '../../base/types/group.js'
 import type { GroupState } from '../group-state.js'
@@ -54,9 +53,9 @@ export class Loader<V> {
 
   /** Runs the group's loader for a task. It fails with LoadError, CodecError, ValueTooLargeError or OverloadedError. */
   load (task: LoadTask): void {
-    const { load, loadMany, source, maxBatch } = this.group.settings
+    const { load, loadMany, maxBatch } = this.group.settings
     const { key } = task.flight
-    if (load !== undefined) this.make(task, context => load(plainKey(key), context), {}, source)
+    if (load !== undefined) this.make(task, context => load(plainKey(key), context), {})
     else if (loadMany === undefined) task.done(NOTHING)
     else if (this.admit(task)) {
       const call = this.gathering
@@ -69,9 +68,8 @@ export class Loader<V> {
   /**
    * As {@link load}, with a function for this one key.
    * @param options - the ttl and tags that apply unless `make` sets others
-   * @param source - the function as the application wrote it, if `make` wraps it
    */
-  make (task: LoadTask, make: Make<V>, options: ValueOptions, source?: GroupSettings<V>['source']): void {
+  make (task: LoadTask, make: Make<V>, options: ValueOptions): void {
     if (!this.admit(task)) return
     const group = this.group
     const { key } = task.flight
@@ -101,10 +99,7 @@ export class Loader<V> {
         }
         return make(Object.assign(context, { previous }))
       },
-      collect: (run, value) => {
-        if (value === undefined && source !== undefined) warnOfMissingReturn(group.name, source)
-        run.rowOf(plainKey(key)).value = value
-      }
+      collect: (run, value) => { run.rowOf(plainKey(key)).value = value }
     })
     this.singles.add(call, task)
     this.singles.enqueue(call)

@@ -93,7 +93,7 @@ export class Makers<V> {
     await offer.gathering?.complete
     const { candidate } = offer
     const { maker, enter } = candidate
-    const { make, ttl, tags, source = settings.memoized?.source } = maker as Taker<V>
+    const { make, ttl, tags } = maker as Taker<V>
     const { grantor, hasStale } = turn
     const isClosure = make !== undefined && maker.isCall !== true
     const state = { isTried: false }
@@ -120,7 +120,7 @@ export class Makers<V> {
         loader.make(task, context => {
           begin()
           return make(context, () => { run.isUnshared = run.isDetached = true })
-        }, { ttl, tags }, source)
+        }, { ttl, tags })
       })
     } catch (err) {
       if (make !== undefined && state.isTried) noteThrown(maker, err)

@@ -15,8 +15,6 @@ export interface Maker<V> {
   make (this: void, context: LoadContext<V>, unshare: () => void): V | Promise<V>
   /** As `make`, without anything of the caller's request. Absent if `make` may use that; see api/call.ts. */
   readonly makeInBackground?: Maker<V>['make'] | undefined
-  /** The closure as the application wrote it, for the warning of a missing `return`. */
-  readonly source?: (...args: never[]) => unknown
   /** Present if the cache has inferred that `make` may use its caller's request. */
   readonly inference?: (() => Inference) | undefined
   /** `make` sees its caller's async context. */

@@ -4,7 +4,6 @@ import { secretsIn } from '../../base/config/secrets.js'
 import { firstOf } from '../../util/abort-signal.js'
 import { readEvents } from '../http-server/page/events.js'
 import { CliError } from './cli-error.js'
-import { checkToken, problemOfToken } from './token.js'
 import type { HistoryColumns } from '../http-server/dashboard/history.js'
 import type { ClusterSnapshot, Status } from '../http-server/dashboard/snapshot.js'
 import type { Command, Parsed, Shell } from './command.js'
@@ -38,7 +37,7 @@ export async function clientOf ({ flags }: Parsed, { env, signal }: Shell): Prom
   if (parsed.username + parsed.password !== '') {
     throw new CliError('--url: expected a URL without a user or password: use --token-file or GROUPCACHE_TOKEN')
   }
-  if (NOT_IN_HEADERS.test(token ?? '')) checkToken(token)
+  if (NOT_IN_HEADERS.test(token ?? '')) throw new CliError('token: expected letters, digits and -._~+/')
   const client = new Client(url.replace(/\/+$/, ''), token, signal)
   const status = await client.get<Status>('v1/status', STATUS_TIMEOUT)
   if (status.service !== 'groupcache') throw client.notAMember()
@@ -123,7 +122,7 @@ export class Client {
     const { name, message } = body?.error ?? {}
     if (typeof name !== 'string' || typeof message !== 'string') throw this.notAMember(`: it responded with ${status}`)
     if (status !== 401) throw new CliError(`${name}: ${message}`, 1)
-    throw new CliError([`${this.url} denied access`, message, problemOfToken(this.#token) ?? []].flat().join(': '))
+    throw new CliError(`${this.url} denied access: ${message}`)
   }
 }
 

@@ -4,7 +4,6 @@
 import { once } from 'node:events'
 import { SERVE_FLAGS, STORE_FLAGS } from '../../base/config/flags.js'
 import { CliError } from './cli-error.js'
-import { checkToken } from './token.js'
 import type { Command, Parsed, Shell } from './command.js'
 
 const SOURCES = 'Each option may also be set in the environment (--http-port is GROUPCACHE_HTTP_PORT; separate lists ' +
@@ -30,7 +29,6 @@ async function runMember ({ flags }: Parsed, { env, print, signal }: Shell, isSt
   // imported here, so that the other commands start fast
   const { serveOptions } = await import('./serve-options.js')
   const { node, http } = serveOptions(flags, env, isStore)
-  checkToken(http.token)
   const [{ createGroupcache }, { createHttpServer }, { prometheusMetrics }, { register }] = await Promise.all([
     import('../../index.js'),
     import('../http-server/index.js'),

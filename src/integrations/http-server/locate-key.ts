@@ -13,7 +13,7 @@ export interface LocatedKey extends Located {
 }
 
 export async function locateKey ({ server, served: { group }, key: typed }: KeyRequest): Promise<LocatedKey> {
-  const hasCallKeys = server.cache.monitor?.hasCallKeys?.(group.name) === true
+  const hasCallKeys = server.cache.monitor?.hasCallKeys(group.name) === true
   const spellings = hasCallKeys ? spellingsOf(typed) : [typed]
   const all = await Promise.all(spellings.map(async key => ({ ...await group.locate(key), key })))
   const found = all.find(({ cachedAt, replicaAt }) => cachedAt.length + replicaAt.length > 0)

@@ -6,7 +6,6 @@ import { defined } from '../../base/validation.js'
 import { ofProcess } from '../../util/of-process.js'
 import { warnOnce } from '../../util/warnings.js'
 import { groupSettings } from '../internals.js'
-import { warnOfWrongOptions } from './wrong-options.js'
 import type { Group, GroupOptions } from '../../base/types/group.js'
 import type { Groupcache } from '../../base/types/groupcache.js'
 
@@ -14,7 +13,7 @@ type Options = GroupOptions<unknown>
 
 /** The groups, by cache and name. */
 const groups = ofProcess('keyv stores', () => new WeakMap<object, Map<string, Group<unknown, undefined>>>())
-/** The options of each group. One that an older copy of this package has opened is missing here. */
+/** The options of each group. */
 const optionsOf = ofProcess('keyv options', () => new WeakMap<object, Options>())
 
 /**
@@ -22,7 +21,7 @@ const optionsOf = ofProcess('keyv options', () => new WeakMap<object, Options>()
  * that differs: applying it would change the limits of the stores that exist.
  *
  * @param defaults - apply unless the first store has other options
- * @throws InvalidParametersError for a wrong option of the first store
+ * @throws InvalidParametersError for a wrong option
  * @throws DuplicateGroupError when the application has a group of this name
  */
 export function openSharedGroup (
@@ -36,9 +35,9 @@ export function openSharedGroup (
     optionsOf.set(group, { ...defaults, ...options })
     return group
   }
-  const wanted = warnOfWrongOptions('a second KeyvGroupcache', () => groupSettings(options)) ?? {}
+  const wanted = groupSettings(options)
   let present = optionsOf.get(group) ?? defaults
-  if (options.privateKeys === true && present.privateKeys !== true && optionsOf.has(group)) {
+  if (options.privateKeys === true && present.privateKeys !== true) {
     optionsOf.set(group, present = { ...present, privateKeys: true })
     cache.group<unknown>(name, { ...present, replace: true })
   }

@@ -4,7 +4,6 @@
 import { TimeoutError } from '@libp2p/interface'
 import { rootCauseOf } from '../../base/errors.js'
 import { MAX_WAIT, isStore, type WrapClaim, type KeyvGroupcache } from './keyv-groupcache.js'
-import { warnOfWrongOptions } from './wrong-options.js'
 import { readAs, type WrapRead } from './wrap-reads.js'
 import { copyOf, type Counted, type InternalGroup } from '../internals.js'
 import { exclusively } from '../runs.js'
@@ -100,7 +99,7 @@ export async function wrap<T> (
   make: () => T | Promise<T>,
   options: WrapOptions = {}
 ): Promise<T> {
-  warnOfWrongOptions('wrap()', () => optionsObject('options', options, ['ttl', 'refreshThreshold', 'context']))
+  optionsObject('options', options, ['ttl', 'refreshThreshold', 'context'])
   const ttl = typeof options.ttl === 'string' ? lifetime('ttl', options.ttl) : options.ttl
   const refreshThreshold = lifetimeOption('refreshThreshold', options.refreshThreshold, 0)
   const context = contextOption(options.context)

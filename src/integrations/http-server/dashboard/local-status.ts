@@ -107,7 +107,7 @@ export class LocalStatus {
         state,
         enabled,
         weight,
-        pendingWeight: this.#cache.monitor?.pendingWeightOf?.(peerId),
+        pendingWeight: this.#cache.monitor?.pendingWeightOf(peerId),
         incarnation,
         multiaddrs: member.multiaddrs.map(String),
         share: shares?.get(peerId) ?? 0,

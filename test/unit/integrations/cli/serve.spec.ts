@@ -74,10 +74,10 @@ describe('groupcache serve', () => {
     expect(http.groups).to.deep.equal({})
   })
 
-  it('reads a config file in UTF-8 or UTF-16, with comments and trailing commas', () => {
+  it('reads a config file with a byte order mark, comments and trailing commas', () => {
     const text = '// ours\n{ "cluster": "ü//b,}", /* two\nlines */ "name": null, "group": ["put",], }\r\n'
     const marked = `\ufeff${text}`
-    for (const content of [text, marked, utf16(text), utf16(marked), utf16(marked).swap16()]) {
+    for (const content of [text, marked]) {
       expect(withFile(content, 'config').node).to.include({ cluster: 'ü//b,}' }).and.not.have.property('name')
     }
   })
@@ -114,43 +114,36 @@ describe('groupcache serve', () => {
     })
   }
 
-  it('reads a secret file however it was saved, and also accepts members that take its raw text', () => {
-    for (const content of ['\ufeffsecret', '  secret ', utf16('\ufeffsecret'), 'export CACHE_SECRET="secret"']) {
-      expect(withFile(content).node.secret).to.deep.equal(['secret', content.toString()])
+  it('reads a secret without whitespace and comments, and also accepts members that take the raw text', () => {
+    for (const content of ['\ufeffsecret', '  secret ', '# GROUPCACHE_SECRET of the shop\r\nsecret\r\n  # until May']) {
+      expect(withFile(content).node.secret).to.deep.equal(['secret', content])
     }
-    expect(withFile(Buffer.from('Grüße \x96 20 \x80', 'latin1')).node.secret).to.include('Grüße – 20 €')
-    expect(withFile(Buffer.from('ffeeddccbbaa998801', 'hex')).node.secret).to.be.a('string')
   })
 
-  it('reads a secret from an env file with comments and other variables', () => {
+  it('refuses a file that is not UTF-8, and names it', () => {
+    for (const content of [utf16('\ufeffsecret'), utf16('secret'), Buffer.from('Grüße', 'latin1')]) {
+      const file = fileWith(content)
+      for (const flag of ['secret-file', 'token-file', 'config']) {
+        expect(String(refusal(() => serveOptions({ [flag]: file }, {}))))
+          .to.equal(`InvalidParametersError: --${flag}: ${file} is not UTF-8 text: save it as UTF-8`)
+      }
+    }
+  })
+
+  it('refuses an env file as a secret file, without showing its values', () => {
     const files = [
-      '# ours\nthe-real-secret\n',
-      'SENTRY_DSN= \nGROUPCACHE_SECRET=the-real-secret\nNOTE="two\nGROUPCACHE_SECRET=lines"',
-      '# ours\r\nCACHE_SECRET=the-real-secret\r\n  # until May\r\n',
-      'GROUPCACHE_SECRET=the-real-secret # until May',
-      'cachepw=the-real-secret', 'clusterKey=the-real-secret # ours', 'pw = the-real-secret',
-      'export K8S_SECRET = \'the-real-secret\'',
-      'A=\n  # GROUPCACHE_SECRET=old\nGROUPCACHE_SECRET="the-real-secret"\nGROUPCACHE_TOKEN=the-real-token'
+      'GROUPCACHE_SECRET=', '\ufeffGROUPCACHE_TOKEN=hidden', 'A=\r\n export GROUPCACHE_SECRET="hidden"',
+      '#GROUPCACHE_SECRET=hidden'
     ]
-    for (const file of files) expect(withFile(file).node.secret?.[0], file).to.equal('the-real-secret')
-    expect(withFile(files.at(-1) as string, 'token-file').http.token).to.equal('the-real-token')
-    // too short, which createGroupcache refuses
-    expect(withFile('GROUPCACHE_SECRET=todo').node.secret?.[0]).to.equal('todo')
+    for (const file of files) {
+      expect(refusal(() => withFile(file)).message, file).to.include('node --env-file').and.not.include('hidden')
+    }
   })
 
-  it('refuses a secret file that is a template which was not filled in', () => {
-    const templates = [
-      'GROUPCACHE_SECRET=', 'GROUPCACHE_SECRET=""', 'export cache_secret=\n', 'CACHE_SECRET= # fill in', 'cache_auth=',
-      '# put the secret here', '#GROUPCACHE_SECRET=commented-out', 'GROUPCACHE_SECRET= \nOTHER=something-else'
-    ]
-    for (const file of templates) {
+  it('refuses a secret file that has no secret', () => {
+    for (const file of ['', ' \n', '# put the secret here']) {
       expect(refusal(() => withFile(file)).message, file).to.match(/the secret in .* is empty$/)
     }
-    for (const file of ['# GROUPCACHE_SECRET=\nmode=production', 'GROUPCACHE_TOKEN=a-token', 'GROUPCACHE_SECRET: x']) {
-      expect(refusal(() => withFile(file)).message, file).to.include('expected GROUPCACHE_SECRET')
-    }
-    const { message } = refusal(() => withFile('ONE=something\nOTHER=something-else', 'token-file'))
-    expect(message).to.match(/^--token-file: expected GROUPCACHE_TOKEN among the variables in /)
   })
 
   it('reads a bare secret that resembles a variable or a comment', () => {
