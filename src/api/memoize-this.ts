@@ -13,6 +13,8 @@ const COMMENT_OR_STRING = /\/\*[^]*?\*\/|\/\/.*|'.*?'|".*?"/g
 const TESTS_THIS = /\bthis\s*(?:\?|&&|[!=]==?\s*(?:null|void|undefined))|(?:!|\bif\s*\(\s*)this\b(?!\s*[.[])/
 /** Finds what bypasses a proxy: a private field, also after a compiler has rewritten it, or a look-up in a WeakMap. */
 const BYPASSES_PROXY = /\bthis\s*\.\s*#|(?:private\w*|\.get|\.has)\(this\b(?!\s*[.[?])/i
+/** Finds a helper that gets only `this`, and may look it up in a WeakMap, as in `stateOf(this)`. */
+const ASKS_HELPER = /(?<=[\w$])(?<!\.(?:call|apply|bind))\(this\)/
 /** What runtimes and compilers say when a proxy lacks a private field or an internal slot of its target. */
 const WRONG_RECEIVER = /private|receiver|illegal invocation/i
 
@@ -24,6 +26,10 @@ export function receivesThis (fn: AnyFunction): boolean {
 
 function uses (fn: AnyFunction, pattern: RegExp): boolean {
   return receivesThis(fn) && pattern.test(sourceOf(fn).replace(COMMENT_OR_STRING, ''))
+}
+
+function bypassesProxy (fn: AnyFunction): boolean {
+  return uses(fn, BYPASSES_PROXY) || uses(fn, ASKS_HELPER)
 }
 
 function isWrongReceiver (err: unknown): boolean {
@@ -55,7 +61,7 @@ export class ThisWatcher {
 
   constructor (name: string, fn: AnyFunction) {
     this.#name = name
-    this.#isUsed = uses(fn, TESTS_THIS) || uses(fn, BYPASSES_PROXY)
+    this.#isUsed = uses(fn, TESTS_THIS) || bypassesProxy(fn)
   }
 
   /** Whether a call with this `this` has to run uncached. If so, this warns. */
@@ -100,7 +106,7 @@ export class ThisWatcher {
  */
 export async function runWithoutThis<V> (fn: AnyFunction, run: RunWithThis<V>, unshare: () => void): Promise<V> {
   const isOptional = uses(fn, TESTS_THIS)
-  const isUnobservable = isOptional || uses(fn, BYPASSES_PROXY)
+  const isUnobservable = isOptional || bypassesProxy(fn)
   const self = { isUsed: false }
   const refuse = (): never => {
     self.isUsed = true

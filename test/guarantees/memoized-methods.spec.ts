@@ -10,6 +10,7 @@ import { warningsOf } from '../support/warnings.js'
 type Method = (this: Invoices, year: number) => Promise<unknown>
 
 const tenants = new WeakMap<object, string>()
+const tenantOf = (invoices: object): string => tenants.get(invoices) ?? 'nobody'
 
 class Invoices {
   readonly tenant: string
@@ -30,6 +31,7 @@ class Invoices {
   async hidden (): Promise<string> { await sleep(10); return this.#tenant }
   async caught (): Promise<string> { await sleep(10); try { return this.#tenant } catch { return 'nobody' } }
   async weakMap (): Promise<unknown> { await sleep(10); return tenants.get(this) }
+  async helper (): Promise<string> { await sleep(10); return tenantOf(this) }
   inTimer (): Promise<string> { return new Promise(resolve => { setTimeout(() => { resolve(this.tenant) }, 10) }) }
 }
 
@@ -44,7 +46,7 @@ function passingThisTo (method: Method): Method {
 describe('a memoized method', () => {
   useVirtualTime()
   const methods = {
-    ...Object.fromEntries(['property', 'getter', 'method', 'spread', 'hidden', 'caught', 'weakMap', 'inTimer']
+    ...Object.fromEntries(['property', 'getter', 'method', 'spread', 'hidden', 'caught', 'weakMap', 'helper', 'inTimer']
       .map(name => [name, methodOf(name)])),
     'wrapped and hidden': passingThisTo(methodOf('hidden'))
   }
@@ -81,6 +83,7 @@ describe('a memoized method', () => {
     const cache = (await sharedCluster('a', 'b')).member('a')
     const functions: Method[] = [
       cache.memoize('wrapped', passingThisTo(() => Promise.resolve('acme'))),
+      cache.memoize('called', function (this: unknown) { return (() => Promise.resolve('acme')).call(this) }),
       cache.memoize('promisified', promisify((_: number, done: (err: null, tenant: string) => void) => {
         done(null, 'acme')
       })),
@@ -92,7 +95,7 @@ describe('a memoized method', () => {
       for (const tenant of ['acme', 'bolt']) expect(await fn.call(new Invoices(tenant), 2026)).to.equal('acme')
     }
     expect(Object.values(cache.stats().groups).map(({ mainHits, hotHits }) => mainHits + hotHits))
-      .to.deep.equal([1, 1, 1, 1, 1])
+      .to.deep.equal([1, 1, 1, 1, 1, 1])
   })
 
   it('does not run again for a TypeError of its own', async () => {
