@@ -43,6 +43,8 @@ class WatchedSignal {
       const isFollowed = getEventListeners(signal, 'abort').length > 0 || hasDependents(signal)
       controller.abort(source.reason)
       this.hasBeenNoticed = isFollowed
+      // from Node.js 24 on, `AbortSignal.any` reads the state of a signal without its getters
+      for (const symbol of Object.getOwnPropertySymbols(signal)) this.#watchField(symbol)
     }
     if (source.aborted) abort()
     this.stop = onAbortOf(source, abort)
@@ -54,6 +56,17 @@ class WatchedSignal {
         }
       })
     }
+  }
+
+  #watchField (symbol: symbol): void {
+    let value: unknown = Reflect.get(this.signal, symbol)
+    Reflect.defineProperty(this.signal, symbol, {
+      get: (): unknown => {
+        this.hasBeenNoticed = true
+        return value
+      },
+      set: (next: unknown) => { value = next }
+    })
   }
 }
 

@@ -19,7 +19,8 @@ const NOTICING: Record<string, Search> = {
     setTimeout(resolve, 100, 'all rows')
   }),
   catches: signal => sleep(100).then(() => { signal.throwIfAborted() }).then(() => 'all rows', () => 'some rows'),
-  'combines it with another': signal => polling(firstOf(signal, new AbortController().signal))
+  'combines it with another': signal => polling(firstOf(signal, new AbortController().signal)),
+  'combines it only after the abort': signal => sleep(100).then(() => polling(firstOf(signal)))
 }
 
 const IGNORING: Record<string, Search> = {
