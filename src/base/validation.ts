@@ -196,10 +196,11 @@ export function tagOption (what: string, value: unknown): string {
   if (!isText(value)) refuse(what, 'a well-formed, non-empty string', value)
   const mistake = MISTAKE_IN_TAG.exec(value)?.[0]
   if (mistake !== undefined) {
-    const message = `the tag ${show(value)} contains "${mistake}", so a removal probably misses its values. ` +
+    // the prefix stands for all tags that one template makes. The rest may be a key
+    const form = `${/^[a-z]{1,32}[:/ ]/i.exec(value)?.[0] ?? ''}…`
+    const message = `the tag ${show(form)} contains "${mistake}", so a removal probably misses its values. ` +
       'Check the function that builds the tag: `tags` of a cached function gets the result before the arguments'
-    // the first word stands for all tags that one template makes
-    warnOfTag('GROUPCACHE_SUSPICIOUS_TAG', message, `${/^[a-z]{0,32}/i.exec(value)?.[0]} ${mistake}`)
+    warnOfTag('GROUPCACHE_SUSPICIOUS_TAG', message, `${form} ${mistake}`)
   }
   // no input can pass for a dependency
   if (isDependency(value)) return `#${hash('sha256', value, 'base64url')}`

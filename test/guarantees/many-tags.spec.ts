@@ -177,7 +177,8 @@ describe('the tags of a value', () => {
     const warnings = await warningsOf('GROUPCACHE_SUSPICIOUS_TAG', async () => {
       for (const id of ['1', '2']) await a.get(id).then(() => a.removeByTag(`essay:${id}:undefined`))
     })
-    expect(warnings.map(text => text.split('"')[1])).to.deep.equal(['essay:[object Object]', 'essay:1:undefined'])
+    expect(warnings.map(text => text.split(',')[0]))
+      .to.deep.equal(['the tag "essay:…" contains "[object Object]"', 'the tag "essay:…" contains "undefined"'])
   })
 
   for (const end of ['stop', 'kill'] as const) {
