@@ -73,7 +73,8 @@ export class Versions {
   variantFor (key: string, tags: readonly string[], canMake: boolean): string | undefined {
     const { own } = this
     const group = this.#group
-    if (tags.length === 0 || (tags.length === 1 && tags[0] === own) || group.peers.hasMetPreviousRelease) return undefined
+    if (tags.length === 0 || (tags.length === 1 && tags[0] === own)) return undefined
+    if (group.peers.hasMetPreviousRelease) return undefined
     const runs = group.hasLoader || (canMake && group.ring.versions.length === 0)
     let wanted: string | undefined
     for (const tag of tags) {

@@ -24,6 +24,7 @@ export async function inspect (
   const { versions = [], ...held } = found
   const variant = group?.versions.variantFor(key, versions, true)
   if (variant === undefined) return { held, missing: null }
-  const other = isValidKey(variant) ? await inspect(group, variant, group?.ring.owner(variant) ?? member, ask) : undefined
+  const owner = group?.ring.owner(variant) ?? member
+  const other = isValidKey(variant) ? await inspect(group, variant, owner, ask) : undefined
   return other?.held ? other : { held: null, missing: { reason: 'version', version: held.version } }
 }

@@ -129,8 +129,11 @@ describe('the command line', () => {
     const inspect = (what: string): Promise<string> => output(`inspect ${what} -u ${server.url}`)
     const ids = [1, 2, 3, 4, 5]
     await Promise.all([...ids.map(id => here!.total(id)), there!.page(1)])
-    expect(await inspect('total 1')).to.include('tags       "price:1"\n').and.include('version    v7\nbuilt from "price"')
-    await Promise.all([cluster.nodes[1]!.removeByTag('price:1'), there!.price.remove(2), there!.total.group.expire('3')])
+    expect(await inspect('total 1'))
+      .to.include('tags       "price:1"\n').and.include('version    v7\nbuilt from "price"')
+    await Promise.all([
+      cluster.nodes[1]!.removeByTag('price:1'), there!.price.remove(2), there!.total.group.expire('3')
+    ])
     const blobs = Array.from({ length: 20 }, (_, i) => String(i))
     for (const key of blobs) await here!.blobs.get(key)
     const reasons: Record<string, RegExp> = {

@@ -144,7 +144,8 @@ describe('a value that was built from another', () => {
 
   it('does not depend on the keys of a group that only set fills', async () => {
     const quotas = await cluster.group<number>({ load: undefined })
-    const stock = memoizeAll(cluster, async (_id, at) => quotas[at].set('left', (await quotas[at].get('left') ?? 9) - 1))
+    const stock = memoizeAll(cluster, async (_id, at) =>
+      quotas[at].set('left', (await quotas[at].get('left') ?? 9) - 1))
     for (const id of ['1', '2', '1', '2']) await readAll((each, at) => stock[at](each), id)
     expect(stock.runs).to.equal(2)
   })
@@ -172,9 +173,10 @@ describe('a value that was built from another', () => {
 
   it('does not keep its error for errorTtl once the inner one is removed', async () => {
     const row = memoizeAll(cluster, () => version)
+    const hidden = Object.assign(new Error('hidden'), { status: 404 })
     const pages = await cluster.group<number>(at => ({
       errorTtl: '1m',
-      load: async id => await row[at](id) === 1 ? Promise.reject(Object.assign(new Error('hidden'), { status: 404 })) : 2
+      load: async id => await row[at](id) === 1 ? Promise.reject(hidden) : 2
     }))
     await rejection(pages.a.get('k'))
     version++

@@ -241,7 +241,9 @@ export class Visit {
 
   #dropPagesOf (id: string): void {
     if (this.#way.isOnlySet === true) return
-    for (const [key, { tags }] of this.#cached) if (key.startsWith('page') && tags.includes(id)) this.#cached.delete(key)
+    for (const [key, { tags }] of this.#cached) {
+      if (key.startsWith('page') && tags.includes(id)) this.#cached.delete(key)
+    }
   }
 
   #expire (prefix: string): void {

@@ -1,5 +1,5 @@
-// Records which cached values a load reads, so that its result depends on them and inherits their tags. An async context
-// tells each read which load it belongs to, and a result inherits only what is read in its own context.
+// Records which cached values a load reads, so that its result depends on them and inherits their tags. An async
+// context tells each read which load it belongs to, and a result inherits only what is read in its own context.
 //
 // A shared queue may run a read in the async context of another caller. The only evidence of that is a late read: one
 // that ends after the load of its context has succeeded. The read may really belong to any running load, so all of them
@@ -174,8 +174,8 @@ export class Dependencies {
 
 /** @param reader - the group of the load whose context the read has */
 function noteLateRead (source: Reads, tags: readonly string[], reader: string): void {
-  const message = `a read of ${show(source.group.name)} has outlived its async context, a load of ${show(reader)}, so all ` +
-    'running loads inherit its tags. If a shared queue or pool makes the read, wrap its tasks in ' +
+  const message = `a read of ${show(source.group.name)} has outlived its async context, a load of ${show(reader)}, ` +
+    'so all running loads inherit its tags. If a shared queue or pool makes the read, wrap its tasks in ' +
     'AsyncResource.bind(). If Promise.race() has left it running, give the read a timeout or signal instead'
   warnOnce('GROUPCACHE_FOREIGN_CONTEXT', message, reader)
   if (running === 0) return

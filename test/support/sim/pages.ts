@@ -1,6 +1,7 @@
 // Memoized values three levels deep: a page is built from a list, and the list from a row. They are removed while
-// they are being built: by one tag that all have, or else by the keys of the rows. In that case the processes that start
-// later have another release of the row. A value is the version of the row that it was built from, and its release.
+// they are being built: by one tag that all have, or else by the keys of the rows. In that case the processes that
+// start later have another release of the row. A value is the version and the release of the row that it was built
+// from.
 
 import { EVERY_GROUP } from '../../../src/base/removal.js'
 import { pause } from '../../../src/util/clock.js'

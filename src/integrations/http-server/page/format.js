@@ -62,6 +62,7 @@ export function whyMissing (missing) {
   if (reason === 'version') return `of another version: it was made by other code${version ? ` (${version})` : ''}`
   const when = `${reason} ${duration(ago)} ago`
   if (by === undefined) return reason === 'evicted' ? `${when}, for lack of memory` : when
-  const named = by === 'tag' ? `the tag ${JSON.stringify(tag)}` : by === 'clear' ? 'clear' : source ? 'a key' : 'its key'
+  const key = source ? 'a key' : 'its key'
+  const named = by === 'tag' ? `the tag ${JSON.stringify(tag)}` : by === 'clear' ? 'clear' : key
   return `${when} by ${named}${source ? ` of ${JSON.stringify(source)}, which it was built from` : ''}`
 }
