@@ -1,7 +1,6 @@
 // A claim is a turn that the application holds: it ends with a value, with a release, or after `loadTimeout`.
 
 import { Batch, type GetReport } from '../group/gets/batch.js'
-import { unstoredValue } from '../group/gets/own-writes.js'
 import { peek } from '../group/gets/peek.js'
 import { currentDependencies, noteWritten } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
@@ -31,7 +30,7 @@ export async function claim<V> (
   host.onMake()
   const now = group.clock.now()
   const isCounted = report?.counted !== 'nothing'
-  const held = unstoredValue(group, key) ?? group.memory.describe(group.memory.resolve(key, now, false), now, 'fresh')
+  const held = group.unstoredValue(key) ?? group.memory.describe(group.memory.resolve(key, now, false), now, 'fresh')
   if (typeof held === 'object' && held.ttl > 0) {
     return { value: (isCounted ? group.reader.lookUp(key, now, currentDependencies()) : peek(group, key)) as V }
   }

@@ -1,7 +1,6 @@
 // The calls that need to know how fresh a value is, which only its owner can say: `getEntry` and `has`.
 
 import { ageOf } from '../group/gets/locate.js'
-import { unstoredValue, untilOwnerIsCurrent } from '../group/gets/own-writes.js'
 import { currentDependencies } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
@@ -58,7 +57,7 @@ export function has<V> (group: GroupState<V>, key: string, get: Get<V>): Promise
 async function isPresent<V> (group: GroupState<V>, key: string, get: Get<V>): Promise<boolean> {
   key = storedKey(key, group)
   group.checkOpen()
-  const current = unstoredValue(group, key) === undefined ? untilOwnerIsCurrent(group, key) : undefined
+  const current = group.unstoredValue(key) === undefined ? group.untilOwnerIsCurrent(key) : undefined
   if (current !== undefined && !await current) return false
   // the age of a value does not show its version
   if (group.versions.mayDiffer(key)) return await findCached(group, key) !== undefined

@@ -1,4 +1,5 @@
-// Turns a call of `setMany` into single sets, which invalidation/writes/bulk-sets.ts paces.
+// Turns a call of `setMany` into single sets, and paces them, because they would otherwise block the event loop and
+// overload the owners.
 
 import { AsyncResource } from 'node:async_hooks'
 import { limitedTags } from '../group/tags/limit.js'
@@ -6,8 +7,12 @@ import { storedKey } from '../base/long-keys.js'
 import { refuseKey, tagsOption } from '../base/validation.js'
 import { SET_OPTIONS, checkOptions } from './call-options.js'
 import type { CacheGroup } from '../group/cache-group.js'
-import type { Bulk } from '../invalidation/writes/bulk-sets.js'
+import type { Bulk } from '../invalidation/writes/open-writes.js'
 import type { SetOptions } from '../base/types/group.js'
+
+/** One `setMany` begins no further set while this many are in progress, or their values have this many bytes. */
+const MAX_SETS = 1_000
+const MAX_BYTES = 16 * 1024 * 1024
 
 /** @param optionsOf - gives each value a ttl and tags of its own. It gets the key as it is in `entries` */
 export async function setMany<V> (
@@ -31,23 +36,53 @@ export async function setMany<V> (
     all.set(storedKey(entry[0], group), [entry[0], entry[1]])
   }
   const failures = new Map<string, unknown>()
-  const { name, peers, round, clock } = group
+  const { name, peers, clock } = group
   checkOptions(options, SET_OPTIONS)
   const shared = { ...options, tags: limitedTags(name, tagsOption('tags', options.tags)) }
   const entryOf = (key: string): readonly [string, V] => all.get(key) as [string, V]
   const optionsFor = (key: string): SetOptions => optionsOf?.(entryOf(key)[0]) ?? shared
+  const setKey = (key: string): Promise<unknown> =>
+    set(key, entryOf(key)[1], optionsFor(key), bulk).catch((err: unknown) => failures.set(key, err))
   const bulk: Bulk = {
     group: name,
     tags: optionsOf === undefined ? shared.tags : key => limitedTags(name, tagsOption('tags', optionsFor(key).tags)),
     keys: new Set(all.keys()),
     calledAt: clock.now(),
     encodedBytes: 0,
-    set: key => set(key, entryOf(key)[1], optionsFor(key), bulk).catch((err: unknown) => failures.set(key, err)),
-    setEarly: AsyncResource.bind((key: string) => bulk.set(key)),
-    giveWay: () => round.giveWay(clock.now())
+    setEarly: AsyncResource.bind(setKey),
+    hurried: []
   }
   // a removal that began late would overtake the sets of later calls
   const removed = [...all.keys()].filter(key => Number(optionsFor(key).ttl) < 0 && bulk.keys.delete(key))
-  await Promise.all([...removed.map(bulk.set), peers.removals.setMany(bulk)])
+  await Promise.all([...removed.map(setKey), peers.removals.setMany(bulk, end => pace(group, bulk, setKey, end))])
   for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
+}
+
+/** Begins as many sets in this tick as the limits allow, and resolves when all have ended. */
+async function pace<V> (
+  group: CacheGroup<V>, bulk: Bulk, set: (key: string) => Promise<unknown>, onBegun: () => void
+): Promise<void> {
+  const { keys, hurried } = bulk
+  const running = { sets: 0, bytes: 0, onEnd: () => {} }
+  const untilOneEnds = (): Promise<void> => new Promise(resolve => { running.onEnd = resolve })
+  for (const key of keys) {
+    keys.delete(key)
+    const before = bulk.encodedBytes
+    const setting = set(key)
+    const bytes = bulk.encodedBytes - before
+    running.sets++
+    running.bytes += bytes
+    void setting.then(() => {
+      running.sets--
+      running.bytes -= bytes
+      running.onEnd()
+    })
+    while (keys.size > 0 && (running.sets >= MAX_SETS || running.bytes >= MAX_BYTES)) {
+      await untilOneEnds()
+      await group.round.giveWay(group.clock.now())
+    }
+  }
+  onBegun()
+  while (running.sets > 0) await untilOneEnds()
+  await Promise.all(hurried)
 }

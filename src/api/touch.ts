@@ -1,6 +1,5 @@
 // Checks a call of `touch`, and orders it after the earlier writes of this process.
 
-import { untilOwnerIsCurrent } from '../group/gets/own-writes.js'
 import { storedKey } from '../base/long-keys.js'
 import { checkOptions, valueOptions } from './call-options.js'
 import type { CacheGroup } from '../group/cache-group.js'
@@ -19,9 +18,9 @@ export async function touch<V> (
   if (ttl < 0) return (await Promise.all([handle.has(key), handle.remove(key, { signal })]))[0]
   if (!peers.isEnabled) return false
   // this begins a set of the key that is still waiting
-  peers.removals.unstoredValue(name, key)
-  const stored = peers.removals.hasSets ? key : group.memory.resolve(key, group.clock.now(), false)
-  const removed = untilOwnerIsCurrent(group, key)
+  peers.openWrites.unstoredValue(name, key)
+  const stored = peers.openWrites.hasSets ? key : group.memory.resolve(key, group.clock.now(), false)
+  const removed = group.untilOwnerIsCurrent(key)
   const wanted = { group: name, key: stored, ttl }
   const touched = await peers.touches.touch(wanted, removed, group.backlogs.questions, signal)
   return touched === 'skipped' ? handle.has(key) : touched !== undefined && touched !== 'absent'

@@ -5,7 +5,6 @@ import { TimeoutError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { sourcesOf } from '../base/removal.js'
 import { isValidKey, lifetime, tagsOption } from '../base/validation.js'
-import { unstoredValue } from '../group/gets/own-writes.js'
 import { currentDependencies, hasTags, noteRead } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { MakerCaller } from '../util/caller.js'
@@ -33,12 +32,12 @@ export async function findCached<V> (group: GroupState<V>, key: string): Promise
 
 async function findAnyVersion<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
   const { name, memory, clock, peers, encoder, host } = group
-  const unstored = unstoredValue(group, key)
+  const unstored = group.unstoredValue(key)
   if (unstored !== undefined) return unstored !== 'overtaken' && unstored.ttl > 0 ? unstored : undefined
   const held = memory.peek(key, clock.now(), 'fresh')
   const owner = group.remoteOwner(key)
   if (held !== undefined || owner === undefined) return held
-  const earlier = peers.removals.earlierRemovals()
+  const earlier = peers.openWrites.earlierRemovals()
   try {
     const value = await peers.network.peer(owner).fetch(name, key, 'cached get', { timeout: LOOK_UP_TIMEOUT })
     const isFresh = value !== undefined && value.ttl > 0 && !group.hasExpired(value)

@@ -12,6 +12,7 @@ import { LoadTimes, type Usage } from '../usage/index.js'
 import { namesClasses } from '../store/codec/index.js'
 import { GroupStore } from '../store/group-store.js'
 import { DEFAULT_TTL, MAX_ASKED, UNSET_TTL } from '../util/constants.js'
+import { ANY_TAG } from '../util/reserved-tags.js'
 import { MOMENT } from '../util/time-windows.js'
 import { CycleDetector } from './loads/cycle-detector.js'
 import { Encoder } from './encoder.js'
@@ -26,6 +27,7 @@ import type { Dependents } from '../invalidation/dependents.js'
 import type { Member } from '../base/types/group.js'
 import type { Observer } from '../base/tracing.js'
 import type { NodeMemory } from '../store/node-memory.js'
+import type { Content } from '../store/types.js'
 import type { Clock } from '../util/clock.js'
 import type { GetFlight } from './gets/get-flight.js'
 import type { LoadFlight, RunFlight } from './loads/load-flight.js'
@@ -354,6 +356,34 @@ export class GroupState<V> {
   resync (now: number): Promise<void> | undefined {
     const { fence, isEnabled } = this.peers
     return isEnabled && fence.holdsUp(now) ? fence.resync() : undefined
+  }
+
+  /**
+   * The value that this process has last set for a key, if the owner may not have it yet.
+   *
+   * 'overtaken' = another member has written the value since, and only the owner can put the two writes in order. A
+   * read must then use neither that value nor an older one from memory. Otherwise a removal seems to have no effect:
+   * 1. The owner is frozen. This process sets a permission.
+   * 2. Another process removes it, and this one applies that removal.
+   * 3. This process serves the permission for as long as its set waits.
+   */
+  unstoredValue (key: string): Content | 'overtaken' | undefined {
+    const newValue = this.peers.openWrites.unstoredValue(this.name, key)
+    if (newValue === undefined) return undefined
+    // without a quorum the set is refused. After a freeze it waits for votes instead, and a get must not overtake it
+    if (this.isBypassed && !this.peers.fence.holdsUp(this.clock.now())) return undefined
+    if (newValue === 'overtaken') return newValue
+    // a copy, because a reader of raw bytes could otherwise change what is about to be sent
+    return { bytes: new Uint8Array(newValue.bytes), ttl: newValue.ttl, tags: newValue.tags }
+  }
+
+  /** Resolves with whether the owner of a key has applied the removals of this process, or with false if it stalls. */
+  untilOwnerIsCurrent (key: string): Promise<boolean> | undefined {
+    const earlier = this.peers.openWrites.earlierRemovals()
+    const owner = earlier && this.ring.owner(key)
+    if (owner === undefined || owner === this.peers.self) return undefined
+    const applied = earlier?.untilApplied(owner, this.name, key, [ANY_TAG])
+    return applied && this.hedging.unlessStalled(owner, applied).then(outcome => outcome !== 'stalled')
   }
 
   /** Completes a flight if its value has come into memory meanwhile. @returns whether the flight still needs a value */

@@ -91,13 +91,13 @@ export class PreviousValues {
   }
 
   async #fetch (keys: readonly string[], stalled: ReadonlySet<string>): Promise<FetchedValues> {
-    const { clock, awake, coherence: { own, removalLog } } = this.#context
+    const { clock, awake, coherence: { openWrites, removalLog } } = this.#context
     const { name, memory, settings, copies } = this.#group
     // The log does not show a removal of this process before its leader's BAR. Without this check a read is outdated:
     // 1. This process removes a key, and drops its replica. Another replica of the old value is on its way.
     // 2. That replica arrives, and the owner stalls.
     // 3. The next get of this process takes the replica.
-    const isRemoved = own.unlogged(removalLog)
+    const isRemoved = openWrites.unlogged(removalLog)
     // a stalled member would not answer its probe
     if (stalled.size === 0) await this.#group.sources.firstProbes
     // this member may be asking the others right now whether the replicas of a member that has gone are safe

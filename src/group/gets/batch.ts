@@ -11,7 +11,7 @@ import { abortReason, onAbortOf } from '../../util/abort-signal.js'
 import { inNextRound, rightAfter, type Timer } from '../../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_LOAD_WAIT, MAX_WAITING_GETS } from '../../util/constants.js'
 import { currentLoad } from '../loads/cycle-detector.js'
-import { currentDependencies, noteRead } from '../tags/dependencies.js'
+import { currentDependencies, noteRead, type Dependencies } from '../tags/dependencies.js'
 import { NOTHING, wasCached, type FlightResult, type Wait, type Waiter } from '../flights.js'
 import { GetFlight } from './get-flight.js'
 import { NO_TURN, Unshared } from '../turns/makers.js'
@@ -19,9 +19,10 @@ import { MakeOffer, contextOf, type Candidate, type Taker } from '../turns/offer
 import { decodeResult } from '../decode-result.js'
 import type { SignalOptions } from '../../base/types/group.js'
 import type { GetTrace } from '../../base/tracing.js'
+import type { Turn } from '../../rpc/turns.js'
 import type { Enter } from '../../util/outside.js'
 import type { GroupState } from '../group-state.js'
-import type { GroupReader } from './group-reader.js'
+import type { ClassLearner } from './class-learner.js'
 
 /** A caller that has waited less than this many milliseconds runs its closure, however many others have failed. */
 const SHORT_WAIT = 50
@@ -51,14 +52,14 @@ export interface GetReport {
   key?: string
 }
 
-/** Gets one valid key. Only a miss needs a batch, which would add half the cost of a hit. @throws CodecError */
-export function getOne<V> (reader: GroupReader<V>, key: string, options?: WaitOptions, report?: GetReport): Promise<V> {
-  const { group } = reader
-  const now = group.clock.now()
-  const value = reader.lookUp(key, now, currentDependencies(), group.isReadThrough)
-  if (value === MISS) return new Batch(reader, [key], 'value', report).run(options, now) as Promise<V>
-  if (report !== undefined) reportHit(report, group)
-  return Promise.resolve(value)
+/** The steps of group-reader.ts that a batch takes. */
+export interface BatchReader<V> {
+  readonly group: GroupState<V>
+  readonly learner: ClassLearner<V>
+  lookUp (key: string, now: number, dependencies: Dependencies | undefined, canMake: boolean): V | typeof MISS
+  flightFor (key: string, kind: GetFlight['kind'], started: GetFlight[]): GetFlight
+  start (started: readonly GetFlight[], now: number, resyncing: Promise<void> | undefined): void
+  onTurn (flight: GetFlight, turn: Turn): void
 }
 
 /** Describes the value that was just found in memory. */
@@ -70,7 +71,7 @@ export function reportHit<V> (report: GetReport, { memory: { hit, hitKey } }: Gr
 }
 
 export class Batch<V> {
-  private readonly reader: GroupReader<V>
+  private readonly reader: BatchReader<V>
   private readonly group: GroupState<V>
   private readonly keys: readonly unknown[]
   private readonly yields: 'value' | 'values' | 'outcomes'
@@ -122,7 +123,7 @@ export class Batch<V> {
    * the first failure; 'outcomes': as Promise.allSettled()
    */
   constructor (
-    reader: GroupReader<V>,
+    reader: BatchReader<V>,
     keys: readonly unknown[],
     yields: 'value' | 'values' | 'outcomes',
     report?: GetReport,
@@ -265,16 +266,12 @@ export class Batch<V> {
         this.settle(index, undefined, err)
         continue
       }
-      const running = kind === 'lock' ? undefined : gets.joinable(key, kind)
-      if (running?.isHeldBack === true) running.restart()
-      // after the removal of a tag, only the owner knows whether its load is new enough
-      const mayJoin = running !== undefined && (running.isHeldBack || running.isUntouched)
-      const flight = mayJoin ? running : new GetFlight(gets, key, kind)
+      const begun = started.length
+      const flight = this.reader.flightFor(key, kind, started)
+      const mayJoin = started.length === begun
       if (!mayJoin) {
-        started.push(flight)
         flight.isCounted = isCounted
         flight.offer = maker && purpose && new MakeOffer(maker, purpose, this.candidate(maker))
-        if (running !== undefined) this.reader.fetchAfter(running, flight)
       } else {
         if (isCounted) group.counts.joined++
         if (maker !== undefined) flight.offer?.propose(this.candidate(maker))
@@ -286,13 +283,7 @@ export class Batch<V> {
     }
     if (this.report?.trace !== undefined) this.report.trace.from ??= started.length === 0 ? 'joined' : 'begun'
     if (isCounted) this.started += started.length
-    // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
-    if (now < group.peers.fence.leasedFrom || group.isOwnerless) {
-      rightAfter(() => { for (const flight of started) flight.isDetached = true })
-    }
-    const due = started.filter(flight => !flight.isHeldBack)
-    if (resyncing === undefined) this.reader.fetch(due)
-    else void resyncing.then(() => { this.reader.fetchMissing(due) })
+    this.reader.start(started, now, resyncing)
   }
 
   /**
@@ -371,7 +362,7 @@ export class Batch<V> {
   /** Seeks a variant at once if memory has another version of a key, unless a set of this process may replace that. */
   private skipRefused (index: number, plain: string, now: number): void {
     const { memory, peers } = this.group
-    const key = peers.removals.hasSets ? plain : memory.resolve(plain, now, this.maker?.make !== undefined)
+    const key = peers.openWrites.hasSets ? plain : memory.resolve(plain, now, this.maker?.make !== undefined)
     if (key !== plain && isValidKey(key)) (this.variants ??= new Map()).set(index, { key, refusals: 0 })
   }
 
@@ -489,4 +480,11 @@ export class Batch<V> {
     if (this.started > 0) host.usage.waits.add(now - this.begunAt, this.started)
     return now
   }
+}
+
+export function getOne<V> (
+  reader: { get (key: string, options?: WaitOptions, report?: GetReport): Promise<V> },
+  key: string, options?: WaitOptions, report?: GetReport
+): Promise<V> {
+  return reader.get(key, options, report)
 }

@@ -2,7 +2,7 @@
 
 import { isTimeout } from '../../util/cancellation.js'
 import { Flight } from '../flights.js'
-import type { EarlierRemovals } from '../../invalidation/writes/own-removals.js'
+import type { EarlierRemovals } from '../../invalidation/writes/open-writes.js'
 import type { MakeOffer } from '../turns/offer.js'
 
 /**

@@ -1,33 +1,32 @@
-// Decides where a get of this node's callers goes. Keys that take the same route travel together.
+// The path of a read, in the order of the methods of GroupReader. Keys that take the same route travel together.
 //
-//   in memory ─────────────► answer, in the caller's tick
-//   this member owns it ───► load it here (loads.ts)
-//   else ask the owner ────► answer, and keep a local copy
-//        grants a turn ────► make the value here (makers.ts)
-//        unreachable ──────► ask the successor ──► unreachable, or is this member ──► load here, for a few seconds
-//        stalled ──────────► the same in a second flight, the hedge; the first value wins
-//        its load failed ──► load here, or fail with its error (loadLocallyOnLoadError)
+//   1. get, lookUp   This process is setting the key, or has its value in memory: answer, in the caller's tick.
+//   2. flightFor     Else share the get of the key that is in progress, or begin one. The caller waits in batch.ts.
+//   3. fetch         Ask the key's owner, where get-server.ts answers from memory, or has loads.ts load the value.
+//   4. onAnswer      Answer the callers, and keep a local copy.
+//      onTurn        Or the owner has granted a turn: make the value here (makers.ts).
+//      loadHere      Or this member is the owner: load the value here (loads.ts).
+//
+// retries.ts has the gets that must wait, or whose owner fails.
 
-import {
-  CodecError, GroupNotFoundError, LoadError, OwnerUnreachableError, PeerUnreachableError, isAnswer, isLoadFailure,
-  messageOf
-} from '../../base/errors.js'
+import { CodecError, GroupNotFoundError, LoadError, isLoadFailure, messageOf } from '../../base/errors.js'
 import { LOAD, RPC } from '../../base/tracing.js'
 import { isVariant } from '../../base/variants.js'
 import { MISS } from '../../store/group-store.js'
 import { rightAfter } from '../../util/clock.js'
-import { DEFAULT_HEDGE, MAX_ASKED, MAX_BATCH_KEYS, VERDICTS_WITHIN } from '../../util/constants.js'
+import { DEFAULT_HEDGE, MAX_BATCH_KEYS } from '../../util/constants.js'
 import { MAX_COPY_TTL } from '../../util/time-windows.js'
-import { noteRead, type Dependencies } from '../tags/dependencies.js'
+import { currentDependencies, noteRead, type Dependencies } from '../tags/dependencies.js'
+import { Batch, reportHit, type BatchReader, type GetReport, type WaitOptions } from './batch.js'
 import { ClassLearner } from './class-learner.js'
-import { isGone, nextAttempt, withoutLoader, type GetAttempt } from './failover.js'
+import { withoutLoader, type GetAttempt } from './failover.js'
 import { NOTHING, type OnResult } from '../flights.js'
 import { Gathering } from '../turns/gathering.js'
 import { GetFlight } from './get-flight.js'
-import { Makers, NO_TURN } from '../turns/makers.js'
+import { Makers } from '../turns/makers.js'
 import { MakeOffer } from '../turns/offer.js'
-import { unstoredValue, untilCurrent } from './own-writes.js'
-import { RemoteRead, type FailedRead, type ReadHandler } from './remote-read.js'
+import { RemoteRead, ageOf, type FailedRead, type ReadHandler } from './remote-read.js'
+import { Retries } from './retries.js'
 import { decodeResult } from '../decode-result.js'
 import type { Turn } from '../../rpc/turns.js'
 import type { Value } from '../../rpc/wire/ask.js'
@@ -37,16 +36,13 @@ import type { Loads } from '../loads/loads.js'
 
 /** Fewer keys than this are not worth a write to the socket of their own; see {@link GroupReader.fetch}. */
 const MIN_HALF = 8
-/** Milliseconds for which {@link GroupReader.fetchAfter} holds a request back. */
-const HOLD_BACK = 10
-/** Once a group has this many {@link Flights.duplicates}, it holds a request back until the earlier one has ended. */
-const MAX_DUPLICATES = 1_024
 /** A copy must not outlive its owner's entry, even if this machine's clock runs slower by this factor. */
 const SLOW_CLOCK = 0.999
 
-export class GroupReader<V> implements ReadHandler<V> {
+export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
   readonly group: GroupState<V>
   readonly learner: ClassLearner<V>
+  readonly retries: Retries<V>
   private readonly loads: Loads<V>
   private readonly makers: Makers<V>
   /** The gathering of this tick, if there is one. */
@@ -62,6 +58,17 @@ export class GroupReader<V> implements ReadHandler<V> {
     this.loads = loads
     this.makers = new Makers(group, loads.loader)
     this.learner = new ClassLearner(group, this.makers)
+    this.retries = new Retries(group, this)
+  }
+
+  /** Gets one valid key. Only a miss needs a batch, which would add half the cost of a hit. @throws CodecError */
+  get (key: string, options?: WaitOptions, report?: GetReport): Promise<V> {
+    const { group } = this
+    const now = group.clock.now()
+    const value = this.lookUp(key, now, currentDependencies(), group.isReadThrough)
+    if (value === MISS) return new Batch(this, [key], 'value', report).run(options, now) as Promise<V>
+    if (report !== undefined) reportHit(report, group)
+    return Promise.resolve(value)
   }
 
   /**
@@ -76,7 +83,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     group.checkOpen()
     counts.gets++
     if (--usage.left < 0) usage.look(group.name, key)
-    const unstored = unstoredValue(group, key)
+    const unstored = group.unstoredValue(key)
     if (unstored !== undefined) return this.readUnstored(key, unstored, dependencies)
     const isWatched = dependencies !== undefined
     let value
@@ -115,29 +122,32 @@ export class GroupReader<V> implements ReadHandler<V> {
     return decodeResult(group, key, unstored)
   }
 
-  /** Whether a get offers to run this process's loader: by option, or because its owner may have another version. */
-  private loadsAsCaller (key: string, owner: string | undefined): boolean {
-    const { isReadThrough, settings, versions } = this.group
-    if (!isReadThrough) return false
-    return settings.loadAt === 'caller' || (owner !== undefined && (isVariant(key) || versions.differsAt(owner)))
+  /**
+   * Returns the flight that a missing key can join (single-flight), or else a new one.
+   * @param started - gets the new flight, for {@link start}
+   */
+  flightFor (key: string, kind: GetFlight['kind'], started: GetFlight[]): GetFlight {
+    const { gets } = this.group
+    const running = kind === 'lock' ? undefined : gets.joinable(key, kind)
+    if (running?.isHeldBack === true) running.restart()
+    // after the removal of a tag, only the owner knows whether its load is new enough
+    if (running !== undefined && (running.isHeldBack || running.isUntouched)) return running
+    const flight = new GetFlight(gets, key, kind)
+    started.push(flight)
+    if (running !== undefined) this.retries.fetchAfter(running, flight)
+    return flight
   }
 
-  /** The offer of such a get. */
-  private offerLoader (): MakeOffer {
-    const { clock, settings: { loadMany, hedge } } = this.group
-    const offer = new MakeOffer({}, 'make')
-    if (loadMany === undefined) return offer
-    if (this.gathering === undefined) {
-      const gathering = this.gathering = new Gathering(clock, Math.min(hedge || Infinity, DEFAULT_HEDGE))
-      // more gets may come in this tick
-      gathering.add()
-      rightAfter(() => {
-        this.gathering = undefined
-        gathering.leave()
-      })
+  /** Starts the new flights of a call together. @param resyncing - see {@link GroupState.resync} */
+  start (started: readonly GetFlight[], now: number, resyncing: Promise<void> | undefined): void {
+    const { group } = this
+    // without a lease, a removal may resolve before this member hears of it, so later gets must ask again
+    if (now < group.peers.fence.leasedFrom || group.isOwnerless) {
+      rightAfter(() => { for (const flight of started) flight.isDetached = true })
     }
-    offer.gather(this.gathering)
-    return offer
+    const due = started.filter(flight => !flight.isHeldBack)
+    if (resyncing === undefined) this.fetch(due)
+    else void resyncing.then(() => { this.fetchMissing(due) })
   }
 
   /**
@@ -152,9 +162,9 @@ export class GroupReader<V> implements ReadHandler<V> {
     const half = Math.max(this.lastWaiting, group.gets.waiting) / 2
     const maySplit = this.lastWaiting >= 2 * MIN_HALF && group.settings.loadMany === undefined
     if (this.unsentKeys + flights.length > MAX_BATCH_KEYS) this.sendAll()
-    const earlierRemovals = group.peers.removals.earlierRemovals()
+    const earlierRemovals = group.peers.openWrites.earlierRemovals()
     for (const flight of flights) {
-      if (this.waitsForSet(flight)) continue
+      if (this.retries.waitsForSet(flight)) continue
       flight.earlierRemovals = earlierRemovals
       const owner = group.remoteOwner(flight.key)
       if (this.loadsAsCaller(flight.key, owner)) flight.offer ??= this.offerLoader()
@@ -173,62 +183,10 @@ export class GroupReader<V> implements ReadHandler<V> {
     if (RPC.start.hasSubscribers || LOAD.start.hasSubscribers) this.sendAll()
   }
 
-  /**
-   * Holds a flight back while a set of its key is overtaken (see own-writes.ts), because other members may have a value
-   * from before that set. If the set takes longer than a hedge would wait, the value is made here and not kept, or the
-   * get misses.
-   *
-   * @returns whether it does
-   */
-  private waitsForSet (flight: GetFlight): boolean {
-    const { group } = this
-    const { key } = flight
-    if (flight.hasAwaitedSet || !group.peers.removals.hasSets) return false
-    const canMake = flight.offer !== undefined || group.isReadThrough
-    const patience = canMake || group.hedging.missesIfStalled(key) ? group.hedging.delay : Infinity
-    const decided = group.peers.removals.untilDecided(group.name, key, patience)
-    if (decided === undefined) return false
-    flight.hasAwaitedSet = true
-    void decided.then(isInTime => {
-      if (flight.isOver) return
-      if (isInTime) this.fetchMissing([flight])
-      else if (canMake) {
-        flight.offer ??= new MakeOffer({}, 'make')
-        this.onTurn(flight, NO_TURN)
-      } else {
-        if (flight.isCounted) group.counts.misses++
-        flight.settle(NOTHING)
-      }
-    })
-    return true
-  }
-
   /** As {@link fetch}, for flights that have waited, so that their values may be in memory by now. */
   fetchMissing (flights: readonly GetFlight[]): void {
     const now = this.group.clock.now()
     this.fetch(flights.filter(flight => this.group.isMissing(flight, now)))
-  }
-
-  /**
-   * Holds a flight back for a moment, because an earlier one of its key is under way that its callers may not join.
-   * Later callers join this one meanwhile. Otherwise, while tags are being removed, each of many concurrent callers
-   * would send a request of its own. The requests that wait for a slow database would fill the owner's quota, which all
-   * groups share.
-   */
-  fetchAfter (earlier: GetFlight, flight: GetFlight): void {
-    const { group } = this
-    if (group.remoteOwner(flight.key) === undefined) return
-    const send = async (): Promise<void> => {
-      await group.resync(group.clock.now())
-      if (!flight.isHeldBack) return
-      flight.isHeldBack = false
-      group.clock.clearTimeout(timer)
-      this.fetchMissing([flight])
-    }
-    const hasTooManyDuplicates = group.gets.duplicates > MAX_DUPLICATES
-    const timer = hasTooManyDuplicates ? undefined : group.clock.setTimeout(() => { void send() }, HOLD_BACK)
-    flight.isHeldBack = true
-    earlier.whenOver(() => { void send() }, flight)
   }
 
   /** Sends the requests of this tick now. Call it before a write, which must not overtake an earlier get. */
@@ -242,7 +200,7 @@ export class GroupReader<V> implements ReadHandler<V> {
   }
 
   /** Adds a flight to the request that takes its route. */
-  private addTo (reads: Map<string, RemoteRead<V>>, attempt: GetAttempt, flight: GetFlight): RemoteRead<V> {
+  addTo (reads: Map<string, RemoteRead<V>>, attempt: GetAttempt, flight: GetFlight): RemoteRead<V> {
     const { member, route } = attempt
     const purpose = flight.offer?.purpose
     const name = route === 'get' && purpose === undefined ? member : `${purpose} ${route} ${member}`
@@ -261,7 +219,7 @@ export class GroupReader<V> implements ReadHandler<V> {
     const mayBeFilled = group.transfer.mayBeFilled(now)
     if (mayBeFilled) flight.validUntil = read.sentAt + (isMiss ? 0 : Math.min(SLOW_CLOCK * value.ttl, MAX_COPY_TTL))
     if (isMiss && offer !== undefined) {
-      this.askAgain(flight, read.attempt)
+      this.retries.askAgain(flight, read.attempt)
       return undefined
     }
     if (isMiss) {
@@ -269,10 +227,10 @@ export class GroupReader<V> implements ReadHandler<V> {
         const err = withoutLoader(group, member)
         return { flight, err, isFinal: !(err instanceof GroupNotFoundError) }
       }
-      void this.askLoaders(flight)
+      void this.retries.askLoaders(flight)
       return undefined
     }
-    if (this.repeatsIfOld(flight, read.attempt, value.tags)) return undefined
+    if (this.retries.repeatsIfOld(flight, read.attempt, value.tags)) return undefined
     const { memory, encoder, settings: { hot } } = group
     const { bytes, ttl, tags, loadTime } = value
     if (loadTime !== undefined && loadTime > 0) group.times.took(loadTime)
@@ -305,15 +263,6 @@ export class GroupReader<V> implements ReadHandler<V> {
     return undefined
   }
 
-  /** Asks a member again if its answer may be older than a removal of this process. @returns whether it does */
-  private repeatsIfOld (flight: GetFlight, attempt: GetAttempt, tags: readonly string[]): boolean {
-    const current = untilCurrent(this.group, flight, attempt.member, tags)
-    if (current === undefined) return false
-    flight.offer?.answered()
-    void current.then(() => { if (!flight.isOver) this.addTo(new Map(), attempt, flight).send() })
-    return true
-  }
-
   onTurn (flight: GetFlight, turn: Turn): void {
     const { hedge } = flight
     this.makers.take(flight, turn)
@@ -321,116 +270,14 @@ export class GroupReader<V> implements ReadHandler<V> {
     hedge?.leave()
   }
 
-  /** Repeats a get that has brought neither a value nor the turn. */
-  private askAgain (flight: GetFlight, attempt?: GetAttempt): void {
-    const offer = flight.offer as MakeOffer
-    if (flight.isOver) return
-    offer.answered()
-    if (++offer.repeats > MAX_ASKED) this.onTurn(flight, NO_TURN)
-    else if (attempt === undefined || attempt.route === 'get') this.fetch([flight])
-    else this.addTo(new Map(), attempt, flight).send()
-  }
-
-  /**
-   * Fails over with a hedge for each open flight of a request, while the flights go on waiting for the stalled member.
-   * That member may have the value. So if a hedge finds nothing or fails, the get goes on waiting, unless its caller's
-   * own function has run, or the group prefers a miss.
-   */
-  onStall (read: RemoteRead<V>): void {
-    const { gets, counts } = this.group
-    const err = new PeerUnreachableError(read.attempt.member, 'it has stalled')
-    this.failOver(read.attempt, read.flights.flatMap(flight => {
-      if (flight?.isOver !== false || flight.isHedge || flight.hedge?.isOver === false) return []
-      const hedge = flight.hedge = new GetFlight(gets, flight.key, flight.kind)
-      hedge.isCounted = flight.isCounted
-      hedge.isHedge = true
-      hedge.offer = flight.offer
-      hedge.earlierRemovals = flight.earlierRemovals
-      // Later gets must not join. Otherwise:
-      // 1. The successor begins to load, and the key is removed.
-      // 2. This member is notified first. A get begins, and its hedge joins that load.
-      // 3. The successor is notified, and the removal completes.
-      // 4. Another get joins that of step 2, and reads the removed value.
-      flight.isDetached = hedge.isDetached = true
-      counts.hedgedGets++
-      const mayMiss = this.group.hedging.missesIfStalled(flight.key)
-      hedge.join((result, failure) => {
-        const isAnswered = result === undefined ? isAnswer(failure) : result !== NOTHING || mayMiss
-        if (flight.isOver || hedge.reason !== undefined || (!isAnswered && flight.kind === 'plain')) return
-        if (result === NOTHING && flight.isCounted) counts.misses++
-        flight.request?.cancel(flight, err)
-        flight.settle(result, failure)
-      })
-      return { flight: hedge, err }
-    }))
-  }
-
-  onFailures ({ attempt }: RemoteRead<V>, failures: readonly FailedRead[]): void {
-    const { peers, clock, times, counts } = this.group
-    counts.peerErrors += failures.length
-    times.unreached += failures.filter(({ err }) => !isLoadFailure(err)).length
-    const isSilent = failures.some(({ err }) => err instanceof PeerUnreachableError && !err.refused)
-    if (attempt.number > 1 || !isSilent || peers.members.has(attempt.member)) {
-      this.failOver(attempt, failures)
-      return
-    }
-    // Wait a moment. Otherwise:
-    // 1. This node declares the owner dead.
-    // 2. The successor has not done so yet, and loads a fallback value.
-    // 3. The successor declares the owner dead too, and loads the value a second time.
-    const timer = clock.setTimeout(() => { this.failOver(attempt, failures) }, VERDICTS_WITHIN)
-    let waiting = failures.length
-    for (const { flight } of failures) flight.whenAborted(() => { if (--waiting === 0) clock.clearTimeout(timer) })
-  }
-
-  /** Sends each flight to the next member in line, or loads its key here. */
-  private failOver (attempt: GetAttempt, failures: readonly FailedRead[]): void {
-    const { group } = this
-    const now = group.clock.now()
-    const reads = new Map<string, RemoteRead<V>>()
-    for (const failure of failures) {
-      const { flight, err, isFinal } = failure
-      // the member may have remembered the failure, for example of a row that has been inserted since
-      if (flight.isOver || (isLoadFailure(err) && this.repeatsIfOld(flight, attempt, []))) continue
-      flight.offer?.answered()
-      if (flight.hedge?.isOver === false) {
-        // the hedge has taken this route already
-        flight.hedge.join(() => { this.failOver(attempt, [failure]) }, flight)
-        continue
-      }
-      let next
-      try {
-        next = nextAttempt(group, attempt, flight.key, err, flight.isHedge)
-      } catch (reason) {
-        flight.settle(undefined, reason)
-        continue
-      }
-      if (isFinal === true) next = undefined
-      const isOwner = next !== undefined && next.member === group.ring.owner(flight.key)
-      flight.divertedAt = isOwner ? undefined : flight.divertedAt ?? now
-      if (!isOwner && group.mayBeFilledElsewhere(flight.key)) flight.isDetached = true
-      // the value may have been loaded here for others, while this get waited for a member that could not answer
-      if (!group.isMissing(flight, now)) continue
-      // a fallback value would hide the one that was set at the owner, which this member cannot read
-      if (isFinal === true && flight.offer !== undefined && !group.hasLoader) this.onTurn(flight, NO_TURN)
-      else if (next === undefined) this.loadHere(flight, err)
-      else {
-        // as in onStall(). If the owner is gone, its successor notifies this member, and so hears of a removal first
-        if (!isOwner && !isGone(err)) flight.isDetached = true
-        this.addTo(reads, next, flight)
-      }
-    }
-    for (const read of reads.values()) read.send()
-  }
-
   /** @param earlier - why the members asked before could not answer */
-  private loadHere (flight: GetFlight, earlier?: Error): void {
+  loadHere (flight: GetFlight, earlier?: Error): void {
     const { key, offer, isHedge } = flight
     const done: OnResult = (result, err) => {
       if (flight.isOver) return
       if (result === NOTHING) {
-        if (offer === undefined) void this.askLoaders(flight, earlier)
-        else this.askAgain(flight)
+        if (offer === undefined) void this.retries.askLoaders(flight, earlier)
+        else this.retries.askAgain(flight)
         return
       }
       if (result !== undefined && flight.isCounted) this.group.counts.loaded++
@@ -448,52 +295,28 @@ export class GroupReader<V> implements ReadHandler<V> {
     })
   }
 
-  /**
-   * Asks the members that may load the group, when this node has no loader and the owner that it knows had nothing.
-   * They may have opened the group in the same moment, as processes of one deploy do. They know, or find out, which of
-   * them owns the key. Never rejects.
-   *
-   * @param earlier - why the members asked before could not answer
-   */
-  private async askLoaders (flight: GetFlight, earlier?: Error): Promise<void> {
-    const { name, peers, ring, encoder, counts, hedging } = this.group
-    const { key } = flight
-    if (flight.isHedge) {
-      flight.settle(NOTHING)
-      return
-    }
-    try {
-      for (const member of peers.isEnabled ? ring.mayLoad().slice(0, MAX_ASKED) : []) {
-        const answer = peers.network
-          .peer(member)
-          .fetch(name, key, 'get', { caller: flight })
-          .catch((err: unknown) => {
-            if (isLoadFailure(err) || flight.isOver) throw err
-            if (err instanceof GroupNotFoundError) ring.lacksGroup(member)
-          })
-        const value = await (hedging.missesIfStalled(key) ? hedging.unlessStalled(member, answer) : answer)
-        if (value === undefined || value === 'stalled' || !encoder.isReadable(value.format, value.bytes)) continue
-        const current = untilCurrent(this.group, flight, member, value.tags)
-        if (current !== undefined) return await current.then(() => this.askLoaders(flight, earlier))
-        if (flight.isCounted) counts.peerHits++
-        flight.settle({ ...value, age: ageOf(value) })
-        return
-      }
-      // the members that load the group failed or could not be asked: that is an error, not a miss
-      if (earlier !== undefined && ring.loadedUnder(key) !== undefined) {
-        if (isLoadFailure(earlier)) throw earlier
-        const { peerId, displayName } = this.group.member(ring.owner(key) ?? peers.self)
-        throw new OwnerUnreachableError({ ...this.group.subject(key), peerId, displayName, cause: earlier })
-      }
-      if (flight.isCounted) counts.misses++
-      flight.settle(NOTHING)
-    } catch (err) {
-      flight.settle(undefined, err)
-    }
+  /** Whether a get offers to run this process's loader: by option, or because its owner may have another version. */
+  private loadsAsCaller (key: string, owner: string | undefined): boolean {
+    const { isReadThrough, settings, versions } = this.group
+    if (!isReadThrough) return false
+    return settings.loadAt === 'caller' || (owner !== undefined && (isVariant(key) || versions.differsAt(owner)))
   }
-}
 
-/** The age of another member's answer, 0 if it is not stated; undefined if the value was loaded for this request. */
-function ageOf ({ loadTime, age = 0 }: Value): number | undefined {
-  return loadTime === undefined ? age : undefined
+  /** The offer of such a get. */
+  private offerLoader (): MakeOffer {
+    const { clock, settings: { loadMany, hedge } } = this.group
+    const offer = new MakeOffer({}, 'make')
+    if (loadMany === undefined) return offer
+    if (this.gathering === undefined) {
+      const gathering = this.gathering = new Gathering(clock, Math.min(hedge || Infinity, DEFAULT_HEDGE))
+      // more gets may come in this tick
+      gathering.add()
+      rightAfter(() => {
+        this.gathering = undefined
+        gathering.leave()
+      })
+    }
+    offer.gather(this.gathering)
+    return offer
+  }
 }

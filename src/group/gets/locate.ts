@@ -3,7 +3,6 @@
 import { HOW_OLD, type Age } from '../../rpc/messages/read.js'
 import { UNSET_TTL } from '../../util/constants.js'
 import { inPlaceOf } from './failover.js'
-import { unstoredValue } from './own-writes.js'
 import type { Located, Member } from '../../base/types/group.js'
 import type { Value } from '../../rpc/wire/ask.js'
 import type { Content, Entry } from '../../store/types.js'
@@ -79,11 +78,11 @@ function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefine
 
 /** Asks for {@link findAge}, which a copy does not tell: the owner, or else the member that finds the replica. */
 export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
-  const { name, ring, hedging, peers: { self, isEnabled, network, removals } } = group
+  const { name, ring, hedging, peers: { self, isEnabled, network, openWrites } } = group
   if (!isEnabled) return undefined
-  const unstored = unstoredValue(group, key)
+  const unstored = group.unstoredValue(key)
   if (typeof unstored === 'object') return toAge(unstored)
-  if (unstored === 'overtaken' && await removals.untilDecided(name, key, hedging.delay) === false) return undefined
+  if (unstored === 'overtaken' && await openWrites.untilDecided(name, key, hedging.delay) === false) return undefined
   const ask = (member = self): Promise<Age | undefined> =>
     member === self ? findAge(group, key) : network.peer(member).call(HOW_OLD, { group: name, key })
   const owner = ring.owner(key) ?? self

@@ -2,7 +2,6 @@
 
 import { MISS } from '../../store/group-store.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
-import { unstoredValue } from './own-writes.js'
 import { decodeResult } from '../decode-result.js'
 import type { Entry } from '../../store/types.js'
 import type { GroupState } from '../group-state.js'
@@ -11,7 +10,7 @@ import type { GroupState } from '../group-state.js'
 export function peek<V> (group: GroupState<V>, plain: string): V | undefined {
   const { memory } = group
   const now = group.clock.now()
-  const unstored = unstoredValue(group, plain)
+  const unstored = group.unstoredValue(plain)
   const key = unstored === undefined ? memory.resolve(plain, now, false) : plain
   const dependencies = currentDependencies()
   if (dependencies !== undefined) {

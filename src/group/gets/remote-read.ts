@@ -25,8 +25,10 @@ export interface ReadHandler<V> {
   /** @returns why the answer cannot be used, if it cannot */
   onAnswer (read: RemoteRead<V>, flight: GetFlight, value: Value | undefined, now: number): FailedRead | undefined
   onTurn (flight: GetFlight, turn: Turn): void
-  onFailures (read: RemoteRead<V>, failures: readonly FailedRead[]): void
-  onStall (read: RemoteRead<V>): void
+  readonly retries: {
+    onFailures (read: RemoteRead<V>, failures: readonly FailedRead[]): void
+    onStall (read: RemoteRead<V>): void
+  }
 }
 
 export class RemoteRead<V> implements GetReceiver {
@@ -46,7 +48,7 @@ export class RemoteRead<V> implements GetReceiver {
   private answeredAt: number | undefined = undefined
   private stopWatching: (() => void) | undefined = undefined
   /** Runs in the get's trace context, not in the context of the code that opened the stream. */
-  private readonly failOver = inThisContext(() => { this.handler.onFailures(this, this.failures.splice(0)) })
+  private readonly failOver = inThisContext(() => { this.handler.retries.onFailures(this, this.failures.splice(0)) })
 
   constructor (handler: ReadHandler<V>, attempt: GetAttempt, purpose?: Purpose) {
     this.handler = handler
@@ -73,7 +75,7 @@ export class RemoteRead<V> implements GetReceiver {
       else if (flight !== undefined) flight.request = this
     }
     if (this.open > 0 && route !== 'hedged' && this.purpose !== 'lock') {
-      this.stopWatching = group.hedging.whenStalled(member, inThisContext(() => { this.handler.onStall(this) }))
+      this.stopWatching = group.hedging.whenStalled(member, inThisContext(() => { this.handler.retries.onStall(this) }))
     }
     return this.sent
   }
@@ -122,4 +124,9 @@ export class RemoteRead<V> implements GetReceiver {
     if (--this.open === 0) this.stopWatching?.()
     return flight
   }
+}
+
+/** The age of another member's answer, 0 if it is not stated; undefined if the value was loaded for this request. */
+export function ageOf ({ loadTime, age = 0 }: Value): number | undefined {
+  return loadTime === undefined ? age : undefined
 }

@@ -8,7 +8,19 @@ import { EvictedCopies } from './evicted-copies.js'
 import type { Bars } from '../broadcast/bars.js'
 import type { InvalidatedGroup, Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
-import type { OwnRemovals } from '../writes/own-removals.js'
+
+/** What the owner of a key asks the table of its own open writes, before it stores a set. */
+export interface OwnRemovals {
+  /** Marks the present moment for {@link isUnlogged}. */
+  readonly position: number
+  /**
+   * Whether this process has called a removal of a value, and still waits for its leader's BAR. Its log shows that
+   * removal only afterwards.
+   *
+   * @param after - a {@link position}; earlier removals do not count
+   */
+  isUnlogged (newValue: NewValue, removalLog: Pick<RemovalLog, 'has'>, after?: number): boolean
+}
 
 interface FillCheckParts {
   readonly removalLog: RemovalLog

@@ -4,14 +4,13 @@
 //     waiting ──► storing ◄──► stored      back to storing if the owner ends before the broadcast does
 //        └───────────┴───────► discarded   the set ends as a removal of its key
 //
-// write-order.ts decides when it starts, and whether it is discarded.
+// writer.ts decides when it starts, and whether it is discarded.
 
 import { InvalidationIncompleteError } from '../../base/errors.js'
-import { removalOf, type Announced, type KeyRemoval, type NewValue, type Ticket } from '../../base/removal.js'
+import { removalOf, type Announced, type KeyRemoval, type NewValue, type Removal, type Ticket } from '../../base/removal.js'
 import { repetitionOf } from '../broadcast/machine.js'
 import type { Applier } from '../applier.js'
 import type { Completer } from './completer.js'
-import type { OwnRemovals } from './own-removals.js'
 import type { StoreOutcome, Setter } from './setter.js'
 import type { Subject } from './subjects.js'
 import type { Caller, WriteCalls } from './write-calls.js'
@@ -20,7 +19,11 @@ export interface WriteParts {
   readonly applier: Applier
   readonly calls: WriteCalls
   readonly completer: Completer
-  readonly own: OwnRemovals
+  /** The table in open-writes.ts. */
+  readonly open: {
+    addRemovals (removals: readonly Removal[], tickets: readonly Ticket[], done: Promise<void>, owner: string): void
+    deleteSet (set: PendingSet): void
+  }
   readonly setter: Setter
 }
 
@@ -40,7 +43,6 @@ export class PendingSet {
   readonly earlier: ReadonlyArray<Promise<void>>
   readonly #parts: WriteParts
   readonly #done = Promise.withResolvers<void>()
-  readonly #onEnd: (set: PendingSet) => void
   /** Made only if a later write waits for it. */
   #stored: PromiseWithResolvers<void> | undefined
   /** Made only if a get waits for it. */
@@ -51,11 +53,8 @@ export class PendingSet {
   #sent: Announced | undefined
   #mayRepeat = true
 
-  constructor (
-    parts: WriteParts, newValue: NewValue, earlier: ReadonlyArray<Promise<void>>, onEnd: (set: PendingSet) => void
-  ) {
+  constructor (parts: WriteParts, newValue: NewValue, earlier: ReadonlyArray<Promise<void>>) {
     this.#parts = parts
-    this.#onEnd = onEnd
     this.removal = removalOf(newValue)
     this.earlier = earlier
   }
@@ -134,7 +133,7 @@ export class PendingSet {
   }
 
   async #run (): Promise<void> {
-    const { applier, calls, completer, own, setter } = this.#parts
+    const { applier, calls, completer, open, setter } = this.#parts
     const { callers, removal } = this
     const isStoring = (): boolean => this.state === 'storing'
     if (!isStoring()) return
@@ -159,7 +158,7 @@ export class PendingSet {
       const broadcast = (callers: readonly Caller[]): Promise<void> => {
         const done = completer.complete([sent], callers)
         // a get that fails over may reach a member that still has the old value
-        own.add([removal], [sent.ticket], done, owner)
+        open.addRemovals([removal], [sent.ticket], done, owner)
         return done
       }
       if (this.#wait === 'owner') {
@@ -180,7 +179,7 @@ export class PendingSet {
       this.#onLeft = resolve
       void replicating.then(resolve)
     })
-    this.#parts.own.add([removal], [ticket], outcome.then(() => {}), owner)
+    this.#parts.open.addRemovals([removal], [ticket], outcome.then(() => {}), owner)
     return outcome
   }
 
@@ -193,7 +192,7 @@ export class PendingSet {
     if (this.state === 'storing') this.state = 'stored'
     this.newValue = undefined
     this.#stored?.resolve()
-    this.#onEnd(this)
+    this.#parts.open.deleteSet(this)
     if (err === undefined) this.#done.resolve()
     else this.#done.reject(err)
   }

@@ -18,7 +18,7 @@ import type { CatchUp } from '../catch-up/catch-up.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
-import type { OwnRemovals } from './own-removals.js'
+import type { OwnRemovals } from '../fills/fill-check.js'
 import type { SetOwner } from './set-owner.js'
 
 /** The parts of the removal protocol that a set passes through. */

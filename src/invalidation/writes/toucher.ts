@@ -17,16 +17,16 @@ import type { CatchUp } from '../catch-up/catch-up.js'
 import type { ReadFence } from '../catch-up/read-fence.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
+import type { OpenWrites } from './open-writes.js'
 import type { WriteParts } from './pending-set.js'
 import type { Caller } from './write-calls.js'
-import type { WriteOrder } from './write-order.js'
 
 type Wanted = Pick<Touch, 'group' | 'key' | 'ttl'>
 
 interface ToucherParts extends Pick<WriteParts, 'applier' | 'calls' | 'completer' | 'setter'> {
   readonly catchUp: CatchUp
   readonly fence: ReadFence
-  readonly order: WriteOrder
+  readonly open: OpenWrites
   readonly owner: SetOwner
   readonly removalLog: RemovalLog
 }
@@ -51,9 +51,9 @@ export class Toucher {
   async touch (
     wanted: Wanted, removed: Promise<unknown> | undefined, backlog: Backlog, signal?: AbortSignal
   ): Promise<Touched | undefined> {
-    const { applier, calls, completer, order, setter } = this.#parts
+    const { applier, calls, completer, open, setter } = this.#parts
     const { group, key } = wanted
-    const stored = order.unstoredSet(group, key)?.stored
+    const stored = open.unstoredSet(group, key)?.stored
     const subject: Subject = ['keys', group, key]
     let touched: Touched | undefined
     const work = async (caller: Caller): Promise<void> => {

@@ -1,18 +1,25 @@
-// Takes the removals and sets of this node's callers, merges the removals of one tick, and tells gets of the writes
-// that are in progress. write-order.ts carries the writes out.
+// The path of a write, from its call to its broadcast.
+//
+//   remove ──► drop the values here ──► merge with the tick's removals ──► discard earlier sets ──► broadcast
+//   set ─────► drop the local copy ───► wait for earlier writes ─────────► store at the owner ────► broadcast
+//                                                                          (pending-set.ts)         (completer.ts)
+//
+// The writes of this process take effect in the order of their calls. Sharing a stream would not be enough, because a
+// request can be sent in parts, forwarded, held back or retried. So each write is entered in open-writes.ts, where
+// later ones find it. A removal never waits. docs/internals/removals.md has the argument.
 
 import { COST } from '../../base/call-budget.js'
-import { idOf, namesOf, removalOf, type KeyRemoval, type NewValue, type Removal } from '../../base/removal.js'
-import { rightAfter, within } from '../../util/clock.js'
+import {
+  idOf, isExpiry, namesOf, removalOf, type Announced, type KeyRemoval, type NewValue, type Removal
+} from '../../base/removal.js'
+import { rightAfter } from '../../util/clock.js'
 import { MAX_BATCH_KEYS } from '../../util/constants.js'
 import { getOrInsert } from '../../util/limits.js'
-import { BulkSets, type Bulk } from './bulk-sets.js'
+import { PendingSet, type WriteParts } from './pending-set.js'
 import { QueuedSets } from './queued-sets.js'
-import type { Applier } from '../applier.js'
 import type { Ports } from '../ports.js'
-import type { EarlierRemovals, OwnRemovals } from './own-removals.js'
-import type { Caller, WriteCalls } from './write-calls.js'
-import type { WriteOrder } from './write-order.js'
+import type { Bulk, OpenWrites } from './open-writes.js'
+import type { Caller } from './write-calls.js'
 
 /**
  * While this many writes are in progress, removals are merged over this many milliseconds instead of one tick. They are
@@ -29,28 +36,24 @@ interface MergedRemovals {
   sharedCall?: Promise<void>
 }
 
-interface ClusterWriterParts {
-  readonly applier: Applier
-  readonly calls: WriteCalls
-  readonly order: WriteOrder
-  readonly own: OwnRemovals
+interface ClusterWriterParts extends WriteParts {
+  readonly open: OpenWrites
 }
 
 export class ClusterWriter {
   readonly #ports: Ports
   readonly #parts: ClusterWriterParts
-  readonly #order: WriteOrder
-  readonly #bulks = new BulkSets()
-  readonly #queued: QueuedSets
+  readonly #queue: QueuedSets
   /** The removals that start at the end of this tick. Undefined until the first removal of a tick. */
   #merged: Map<string, MergedRemovals> | undefined
 
   constructor (ports: Ports, parts: ClusterWriterParts) {
     this.#ports = ports
     this.#parts = parts
-    this.#order = parts.order
-    this.#queued = new QueuedSets(parts.calls)
+    this.#queue = new QueuedSets(parts.calls, parts.open.queued)
   }
+
+  // ---- a removal ----
 
   /**
    * Resolves when no member holds what was removed, nor can answer with it. The first removal of a tick starts at once,
@@ -60,13 +63,14 @@ export class ClusterWriter {
    * @throws InvalidationIncompleteError naming the members that were not reached; NotStartedError if the node stops
    */
   remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {
-    if (this.#bulks.isEmpty && this.#queued.isEmpty) return this.#remove(removals, signal)
-    const ofSets = [this.#bulks, this.#queued].flatMap(sets => sets.overtake(removals, each => this.#remove([each])))
+    const { open } = this.#parts
+    if (!open.hasDeferredSets) return this.#remove(removals, signal)
+    const ofSets = open.overtake(removals, each => this.#remove([each]))
     return Promise.all([...ofSets, this.#remove(removals, signal)]).then(() => {})
   }
 
   #remove (removals: readonly Removal[], signal?: AbortSignal): Promise<void> {
-    const { applier, calls } = this.#parts
+    const { applier, calls, open } = this.#parts
     const first = removals[0]
     if (first === undefined) return Promise.resolve()
     // a get that this process makes next finds nothing outdated in memory. A longer list would block the event loop
@@ -75,13 +79,13 @@ export class ClusterWriter {
       this.#merged = new Map()
       if (calls.size < BUSY.writes) {
         rightAfter(this.flush)
-        return calls.run(first.group, caller => this.#order.remove(removals, [caller]), { signal })
+        return calls.run(first.group, caller => this.#startRemovals(removals, [caller]), { signal })
       }
       this.#ports.clock.setTimeout(this.flush, BUSY.ms)
     }
     // removals that may have to wait for a set, or for a silent owner, do not hold the others up
     const kind = first.kind === 'keys' ? [first.isExpiry, this.#ownersOf(first), first.group] : []
-    const merged = getOrInsert(this.#merged, [this.#order.meetsSet(removals), ...kind].join(' '), (): MergedRemovals =>
+    const merged = getOrInsert(this.#merged, [open.meetsSet(removals), ...kind].join(' '), (): MergedRemovals =>
       ({ removals: [], callers: [], done: Promise.withResolvers() }))
     for (const removal of removals) merged.removals.push(removal)
     const join = (caller: Caller): Promise<void> => {
@@ -92,6 +96,60 @@ export class ClusterWriter {
     return (merged.sharedCall ??= calls.run(first.group, join))
   }
 
+  /** Starts the merged removals of this tick now. */
+  readonly flush = (): void => {
+    if (this.#merged === undefined) return
+    const all = this.#merged.values()
+    this.#merged = undefined
+    for (const { removals, callers, done } of all) done.resolve(this.#startRemovals(distinct(removals), callers))
+  }
+
+  /** Starts removals in this tick, and discards the earlier sets of their values that are not stored yet. */
+  #startRemovals (removals: readonly Removal[], callers: readonly Caller[]): Promise<void> {
+    const { open } = this.#parts
+    if (!open.meetsSet(removals)) return this.#send(removals, callers)
+    const sets = open.setsNamedBy(removals)
+    const inTransit = sets.filter(set => set.isInTransit).map(set => set.stored)
+    const expiries = removals.filter(isExpiry)
+    const removed = new Set(open.setsNamedBy(removals.filter(removal => !isExpiry(removal))))
+    for (const set of sets) {
+      set.neverRepeat()
+      const staysStale = !removed.has(set) &&
+        this.#ports.groups.get(set.removal.group)?.servesWhileRevalidating === true
+      if (staysStale) set.newValue &&= { ...set.newValue, ttl: 0 }
+      else this.#discard(set)
+    }
+    const rounds = [this.#send(removals, callers)]
+    // The value of a set in transit may arrive after this broadcast. Then it still has to expire, or other values may
+    // be built from it before it is dropped. So the removals are broadcast again afterwards.
+    if (inTransit.length > 0 && (expiries.length > 0 || removals[0]?.kind !== 'keys')) {
+      const again = Promise.all(inTransit).then(() => this.#send(removals, callers))
+      open.addRemovals(removals, [], again)
+      rounds.push(again)
+    }
+    // the values that those sets replace may lack the tag, and must be gone too
+    return Promise.all(rounds).then(async () => { await Promise.allSettled(sets.map(set => set.done)) })
+  }
+
+  #send (
+    removals: readonly Removal[], callers: readonly Caller[],
+    frames: ReadonlyArray<readonly Announced[]> = this.#parts.completer.announce(removals)
+  ): Promise<void> {
+    const done = this.#parts.completer.remove(frames, callers)
+    // a member applies a frame as a whole
+    this.#parts.open.addRemovals(removals, frames.map(frame => (frame.at(-1) as Announced).ticket), done)
+    return done
+  }
+
+  /** Returns a string that is the same for removals whose keys have the same owners. */
+  #ownersOf ({ keys, group }: KeyRemoval): string {
+    const ring = this.#ports.view.ringOf(group)
+    const owners = keys.map(key => ring.owner(key))
+    return (owners.length > 1 ? [...new Set(owners)].sort() : owners).join()
+  }
+
+  // ---- a set ----
+
   /**
    * Like {@link remove}, but stores a new value.
    *
@@ -101,79 +159,103 @@ export class ClusterWriter {
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
   set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, bulk?: Bulk): Promise<void> {
-    const { applier, calls } = this.#parts
+    const { applier, calls, open } = this.#parts
     const { group, key } = newValue
     // only the copies: a value that this member owns stays until it is replaced
     applier.invalidateCopies(removalOf(newValue))
-    this.#bulks.hurry(group, key, bulk)
+    open.hurryBulks(group, key, bulk)
     const refusal = calls.budget.refusal(true)
     if (refusal !== undefined) return rejectAfter(this.remove([removalOf(newValue)], signal), refusal)
-    if (!this.#queued.isEmpty) this.#queued.hurry(group, key)
+    open.hurryQueued(group, key)
     if (bulk !== undefined) bulk.encodedBytes += newValue.bytes.length
     const setAt = bulk?.calledAt ?? this.#ports.clock.now()
     const begin = (): Promise<void> => {
       this.flush()
       const cost = COST.request + newValue.bytes.length
-      return calls.run(group, caller => this.#order.set(newValue, wait, caller), { signal, setAt, cost })
+      return calls.run(group, caller => this.#startSet(newValue, wait, caller), { signal, setAt, cost })
     }
-    return signal?.aborted !== true && calls.budget.isBurst() ? this.#queued.add(newValue, signal, begin) : begin()
+    return signal?.aborted !== true && calls.budget.isBurst() ? this.#queue.add(newValue, signal, begin) : begin()
   }
 
-  /** Resolves when the calls of all its sets are over. `maxWriteWait` applies to each of them. */
-  setMany (bulk: Bulk): Promise<void> {
-    const done = this.#bulks.run(bulk)
+  /**
+   * Keeps the sets of a `setMany` open to later calls until all have begun. `maxWriteWait` applies to each of them.
+   * @param begin - begins the sets, and calls `onBegun` after the last. It resolves when their calls are over
+   */
+  setMany (bulk: Bulk, begin: (onBegun: () => void) => Promise<void>): Promise<void> {
+    const { calls, open } = this.#parts
+    open.bulks.add(bulk)
+    const done = begin(() => open.bulks.delete(bulk))
     // a stop waits for the sets that have not begun, too
-    return bulk.keys.size > 0 ? this.#parts.calls.run(bulk.group, () => done, { maxWait: Infinity }) : done
-  }
-
-  get hasSets (): boolean {
-    return this.#order.hasSets
+    return bulk.keys.size > 0 ? calls.run(bulk.group, () => done, { maxWait: Infinity }) : done
   }
 
   /**
-   * The value that a get has to return because this process has set it, although its owner may not have it yet.
-   * 'overtaken' = there is one, but another member has written the value since.
+   * Sends a set when the earlier removals of its value have ended, and the earlier set of its key is stored; in this
+   * tick if there are none. Meanwhile a later set of its key takes its place, so no queue builds up.
    */
-  unstoredValue (group: string, key: string): NewValue | 'overtaken' | undefined {
-    if (!this.#order.hasSets && this.#bulks.isEmpty && this.#queued.isEmpty) return undefined
-    this.flush()
-    if (!this.#bulks.isEmpty) this.#bulks.hurry(group, key)
-    this.#queued.hurry(group, key)
-    const set = this.#order.unstoredSet(group, key)
-    return set?.isOvertaken === true ? 'overtaken' : set?.newValue
+  #startSet (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): Promise<void> {
+    const { open } = this.#parts
+    const ofKey = open.setsOf(newValue.group, newValue.key)
+    let set = ofKey.find(({ state }) => state === 'waiting')
+    for (const other of ofKey) {
+      if (other !== set) other.neverRepeat()
+      if (other.state === 'stored') open.deleteSet(other)
+    }
+    // discard the waiting set if the new one has to wait for further writes. Otherwise a steady flow of writes could
+    // keep its callers waiting forever
+    if (set !== undefined && !containsAll(set.earlier, this.#before(newValue, ofKey))) this.#discard(set)
+    if (set?.state === 'waiting') open.deleteSet(set)
+    else set = this.#enqueue(newValue, this.#before(newValue, ofKey))
+    set.replace(newValue, wait, caller)
+    open.addSet(set, newValue)
+    this.#discardOnLeave(set, caller)
+    if (set.earlier.length === 0) set.start()
+    return set.done
   }
 
   /**
-   * Waits until the overtaken set of a key is stored or discarded, for at most `ms` milliseconds.
-   * @returns undefined if there is no such set; else whether that has happened in time
+   * Returns a promise for the end of each write that a set has to wait for.
+   * @param ofKey - the earlier sets of its key
    */
-  untilDecided (group: string, key: string, ms: number): Promise<boolean> | undefined {
-    const set = this.#order.unstoredSet(group, key)
-    if (set?.isOvertaken !== true) return undefined
-    const decided = set.decided.then(() => true)
-    return ms === Infinity ? decided : within(this.#ports.awake, ms, decided, () => false)
+  #before (newValue: NewValue, ofKey: readonly PendingSet[]): Array<Promise<void>> {
+    const sets = ofKey.filter(({ state }) => state === 'storing').map(({ stored }) => stored)
+    return [...sets, ...this.#parts.open.endsBefore(newValue)]
   }
 
-  /** The removals that a get has to see although they are still in progress, if there are any. */
-  earlierRemovals (): EarlierRemovals | undefined {
-    this.flush()
-    return this.#parts.own.snapshot()
+  #enqueue (newValue: NewValue, earlier: ReadonlyArray<Promise<void>>): PendingSet {
+    const set = new PendingSet(this.#parts, newValue, earlier)
+    if (earlier.length > 0) void Promise.all(earlier).then(() => { set.start() })
+    return set
   }
 
-  /** Starts the merged removals of this tick now. */
-  readonly flush = (): void => {
-    if (this.#merged === undefined) return
-    const all = this.#merged.values()
-    this.#merged = undefined
-    for (const { removals, callers, done } of all) done.resolve(this.#order.remove(distinct(removals), callers))
+  /**
+   * Discards a set that is not stored when its call ends. From then on, a write of any process counts as later than the
+   * set, and must not be overwritten by it.
+   */
+  #discardOnLeave (set: PendingSet, caller: Caller): void {
+    caller.onLeave = () => {
+      if (set.callers.at(-1) !== caller) return
+      set.onCallerLeft()
+      this.#discard(set)
+    }
   }
 
-  /** Returns a string that is the same for removals whose keys have the same owners. */
-  #ownersOf ({ keys, group }: KeyRemoval): string {
-    const ring = this.#ports.view.ringOf(group)
-    const owners = keys.map(key => ring.owner(key))
-    return (owners.length > 1 ? [...new Set(owners)].sort() : owners).join()
+  /** Ends a set that is not stored yet as a removal of its key, which is later than the key's earlier sets too. */
+  #discard (set: PendingSet): void {
+    const isOpen = ({ state }: PendingSet): boolean => state === 'waiting' || state === 'storing'
+    if (!isOpen(set)) return
+    const { open } = this.#parts
+    const ofKey = open.setsNamedBy([set.removal])
+    for (const each of [...ofKey.slice(0, ofKey.indexOf(set)), set].filter(isOpen)) {
+      const removals = [each.removal]
+      each.discard(announced => this.#send(removals, each.callers, announced && [announced]))
+      if (!each.isInTransit) open.deleteSet(each)
+    }
   }
+}
+
+function containsAll<T> (all: readonly T[], some: readonly T[]): boolean {
+  return some.every(item => all.includes(item))
 }
 
 async function rejectAfter (work: Promise<void>, err: Error): Promise<never> {

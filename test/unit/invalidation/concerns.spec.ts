@@ -9,7 +9,7 @@ import { Flight, Flights } from '../../../src/group/flights.js'
 import { Bars } from '../../../src/invalidation/broadcast/bars.js'
 import { Dependents } from '../../../src/invalidation/dependents.js'
 import { RemovalLog } from '../../../src/invalidation/removal-log.js'
-import { OwnRemovals } from '../../../src/invalidation/writes/own-removals.js'
+import { OpenWrites } from '../../../src/invalidation/writes/open-writes.js'
 import { indexOf, subjectsOfValue } from '../../../src/invalidation/writes/subjects.js'
 import { Removed, type EndedRun } from '../../../src/transfer/folder/runs.js'
 import { ANY_TAG } from '../../../src/util/reserved-tags.js'
@@ -39,13 +39,13 @@ function ofGroup (announced: readonly Announced[], { group }: ValueName): Remova
 /** Checks a value that arrives after the first `ending` of this process's removals have ended. */
 function ownRemovals (ending: number): Index['covers'] {
   return async (announced, { group, key, tags }) => {
-    const own = new OwnRemovals({ clock: new FakeClock() } as Partial<Ports> as Ports)
+    const own = new OpenWrites({ clock: new FakeClock() } as Partial<Ports> as Ports, () => {})
     for (const [i, { removal, ticket }] of announced.entries()) {
-      own.add([removal], [ticket], i < ending ? Promise.resolve() : new Promise(() => {}))
+      own.addRemovals([removal], [ticket], i < ending ? Promise.resolve() : new Promise(() => {}))
     }
     const isRemoved = own.unlogged({ hadHeard: () => false })
     // a later removal does not count
-    own.add([{ kind: 'all', group }], [0], Promise.resolve())
+    own.addRemovals([{ kind: 'all', group }], [0], Promise.resolve())
     await Promise.resolve()
     return isRemoved(group, key, tags)
   }

@@ -2,7 +2,7 @@
 
 import { GroupStore } from '../../../../src/store/group-store.js'
 import { Flight, Flights } from '../../../../src/group/flights.js'
-import { GroupReader } from '../../../../src/group/gets/group-reader.js'
+import { Retries } from '../../../../src/group/gets/retries.js'
 import { StreamTurns } from '../../../../src/rpc/turns.js'
 import { LoadSteps } from '../../../../src/group/loads/load-steps.js'
 import { FallbackLease } from '../../../../src/store/lease.js'
@@ -22,7 +22,7 @@ function joinsRemoved (): () => void {
 }
 
 function joinsHedged (): () => void {
-  return patch(GroupReader<unknown>, 'onStall', original => function (this: GroupReader<unknown>, read) {
+  return patch(Retries<unknown>, 'onStall', original => function (this: Retries<unknown>, read) {
     const joinable = read.flights.filter(flight => flight?.isUntouched)
     original.call(this, read)
     for (const flight of joinable) for (const each of [flight, flight?.hedge]) each?.restart()

@@ -1,24 +1,25 @@
 // Mutations of the safeguards for writes that nobody awaits.
 
+import { OpenWrites } from '../../../../src/invalidation/writes/open-writes.js'
 import { PendingSet } from '../../../../src/invalidation/writes/pending-set.js'
 import { ClusterWriter } from '../../../../src/invalidation/writes/writer.js'
 import { Setter } from '../../../../src/invalidation/writes/setter.js'
-import { WriteOrder } from '../../../../src/invalidation/writes/write-order.js'
 import { all, nothing, patch } from '../../patch.js'
 import type { Mutation } from '../scenario.js'
 import * as writes from '../scenarios/writes.js'
 
 function removalsWaitForSets (): () => void {
-  const lastSets = new WeakMap<WriteOrder, Promise<unknown>>()
+  const lastSets = new WeakMap<ClusterWriter, Promise<unknown>>()
   return all(
-    patch(WriteOrder, 'set', original => function (this: WriteOrder, ...args) {
+    patch(ClusterWriter, 'set', original => function (this: ClusterWriter, ...args) {
       const done = original.apply(this, args)
-      lastSets.set(this, Promise.allSettled([done]))
+      const ended = Promise.allSettled([done]).then(() => { if (lastSets.get(this) === ended) lastSets.delete(this) })
+      lastSets.set(this, ended)
       return done
     }),
-    patch(WriteOrder, 'remove', original => function (this: WriteOrder, ...args) {
+    patch(ClusterWriter, 'remove', original => function (this: ClusterWriter, ...args) {
       const remove = (): Promise<void> => original.apply(this, args)
-      return (this.hasSets ? lastSets.get(this)?.then(remove) : undefined) ?? remove()
+      return lastSets.get(this)?.then(remove) ?? remove()
     })
   )
 }
@@ -27,7 +28,7 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'a get ignores the removals that its process has in progress',
     scenario: writes.getOvertakesOwnRemoval,
-    apply: () => patch(ClusterWriter, 'earlierRemovals', () => () => undefined)
+    apply: () => patch(OpenWrites, 'earlierRemovals', () => () => undefined)
   },
   {
     name: 'a removal waits for the broadcast of an earlier set',
