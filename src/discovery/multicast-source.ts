@@ -7,6 +7,7 @@ import { hash } from 'node:crypto'
 import { networkInterfaces } from 'node:os'
 import { hostAndPort, interfaceAddresses } from '../transport/addresses.js'
 import { startOnLink, type MdnsModule, type MulticastLink, type Packet } from '../transport/patches/index.js'
+import { AwakeClock } from '../util/awake-clock.js'
 import { MAX_ADDRESSES, MAX_MEMBERS } from '../util/constants.js'
 import { putLast } from '../util/limits.js'
 import { Timers } from '../util/timers.js'
@@ -47,6 +48,8 @@ export function multicastSource (
   /** The question of a process that looks for the members on its machine. */
   const localTag = `_local.${tag}`
   const timers = new Timers(clock)
+  /** The waits for the first answers, which do not count the time in which the event loop is blocked. */
+  const waits = new Timers(new AwakeClock(clock))
   const peers = new FoundPeers(context, clock)
   const answer = timers.throttled(ANSWER_INTERVAL, respond)
   const answerLocally = timers.throttled(LOCAL_ANSWER_TIME / 3, respond)
@@ -148,16 +151,17 @@ export function multicastSource (
       const links = isLocal
         ? [{ ...IPV4, via: '127.0.0.1' }]
         : [IPV4, ...interfacesWithIPv6().map(zone => ({ ...IPV6, via: `::%${zone}` }))]
-      for (const delay of isLocal ? REPEATS.loopback : REPEATS.network) timers.after(delay, repeatQuery)
+      for (const delay of isLocal ? REPEATS.loopback : REPEATS.network) waits.after(delay, repeatQuery)
       await Promise.all(links.map(link => run(mdns({ ...init, ip: link.group })(components) as MdnsModule, link)))
       if (isStopped || !deployments.isUndecided) return
       for (const { mdns } of modules) mdns.query(localTag, 'PTR')
-      timers.after(LOCAL_ANSWER_TIME, () => { updating(() => { deployments.decide() }) })
+      waits.after(LOCAL_ANSWER_TIME, () => { updating(() => { deployments.decide() }) })
     },
     async stop () {
       isStopped = true
       peers.stop()
       timers.clear()
+      waits.clear()
       await Promise.all(modules.splice(0).map(module => module.stop()))
     }
   }

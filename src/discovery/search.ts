@@ -3,6 +3,7 @@
 
 import { HandshakeRefusedError, notStarted } from '../base/errors.js'
 import { readableAddress } from '../transport/addresses.js'
+import { AwakeClock } from '../util/awake-clock.js'
 import { nextRound, type Clock, type Timer } from '../util/clock.js'
 import { warnOnce } from '../util/warnings.js'
 
@@ -10,26 +11,28 @@ import { warnOnce } from '../util/warnings.js'
 const ANSWER_TIME = 1_200
 
 export class Search {
-  /**
-   * The latest handshake that a discovered peer refused during the first search, until a member is found. A peer that
-   * refuses later has come later, and is the one with the wrong options.
-   */
-  refusal: Error | undefined
   /** Running members have had the time to answer, or one of them has. */
   hasAnswers = false
   readonly #clock: Clock
   readonly #onChange: () => void
   /** Defined while the first search goes on. */
-  #first: PromiseWithResolvers<void> | undefined
+  #first: PromiseWithResolvers<Error | undefined> | undefined
+  /**
+   * The latest handshake that a discovered peer refused during the first search. A peer that refuses later has come
+   * later, and is the one with the wrong options.
+   */
+  #refusal: Error | undefined
   /** The node began to stop before the first search had ended. */
   #isCutOff = false
   #hasMember = false
+  #hasSettledMember = false
   #pending = 0
   #hasWaited = false
   #timer: Timer | undefined
 
   constructor (clock: Clock, onChange: () => void) {
-    this.#clock = clock
+    // an application often blocks its event loop while it starts, and reads no answer meanwhile
+    this.#clock = new AwakeClock(clock)
     this.#onChange = onChange
   }
 
@@ -38,9 +41,17 @@ export class Search {
     return this.#pending === 0 && this.#hasWaited
   }
 
-  /** Resolves when the first search has ended; undefined = it has. */
-  get ending (): Promise<void> | undefined {
+  /**
+   * Resolves when the first search has ended; undefined = it has. The result is its refusal, unless a running member
+   * has accepted this node: another new process may have the same wrong secret.
+   */
+  get ending (): Promise<Error | undefined> | undefined {
     return this.#first?.promise
+  }
+
+  /** The refusal of the first search, until a member is found. */
+  get refusal (): Error | undefined {
+    return this.#hasMember ? undefined : this.#refusal
   }
 
   /** Why writes reach no member, although there may be some. */
@@ -50,8 +61,8 @@ export class Search {
 
   /** Call before the node accepts writes. @param hasSources - false = there is nothing to wait for */
   open (hasSources: boolean): void {
-    this.#isCutOff = this.#hasMember = false
-    this.refusal = undefined
+    this.#isCutOff = this.#hasMember = this.#hasSettledMember = false
+    this.#refusal = undefined
     this.hasAnswers = !hasSources
     if (hasSources) this.#first = Promise.withResolvers()
   }
@@ -79,7 +90,6 @@ export class Search {
   /** A member has joined. */
   onMember (): void {
     this.#hasMember = true
-    this.refusal = undefined
   }
 
   /**
@@ -90,7 +100,7 @@ export class Search {
    * @param namesAll - its table names the other members, as it does unless the membership is manual
    */
   onSettledMember (namesAll: boolean): void {
-    this.hasAnswers = true
+    this.hasAnswers = this.#hasSettledMember = true
     if (namesAll) this.#end()
     this.#check()
   }
@@ -109,7 +119,7 @@ export class Search {
       const errors: unknown[] = err instanceof AggregateError ? err.errors : [err]
       const refusal = errors.find(each => each instanceof HandshakeRefusedError)
       if (refusal !== undefined) {
-        if (this.#first !== undefined && !this.#hasMember) this.refusal = refusal
+        if (this.#first !== undefined) this.#refusal = refusal
         // a node with a wrong secret would otherwise stay alone silently
         warnOnce('GROUPCACHE_HANDSHAKE_REFUSED', refusal.message.replace(refusal.peer, readableAddress))
       }
@@ -124,7 +134,7 @@ export class Search {
   }
 
   #end (): void {
-    this.#first?.resolve()
+    this.#first?.resolve(this.#hasSettledMember ? undefined : this.#refusal)
     this.#first = undefined
   }
 }

@@ -53,7 +53,7 @@ export function finishSearch (
   scopes: { readonly pending: ReadonlySet<unknown> }
 ): Promise<void> | undefined {
   const ending = view.isOpen && (!calls.isIdle || scopes.pending.size > 0) ? search?.ending : undefined
-  return ending && within(clock, WRITES_TIMEOUT, ending, () => {})
+  return ending && within(clock, WRITES_TIMEOUT, ending.then(() => {}), () => {})
 }
 
 /**

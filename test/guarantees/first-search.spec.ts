@@ -128,6 +128,24 @@ describe('a write during the first search', () => {
     await rows.script.remove('k')
     expect(await rows.service.get('k')).to.equal('new')
   })
+
+  it('rejects if the members refuse this process, although it has found another new one', async () => {
+    const { cluster, rows, source } = await setUp()
+    const refusal = new HandshakeRefusedError('peer', 'another secret')
+    const removing = rejection(rows.script.remove('k'))
+    await cluster.add('twin', { discovery: slowSource().discovery })
+    source.reject(refusal)
+    expect(await removing).to.equal(refusal)
+  })
+
+  it('resolves if a stranger refuses this process, and a running member accepts it', async () => {
+    const { rows, source, findService } = await setUp()
+    const removing = rows.script.remove('k')
+    const dial = Promise.reject(new HandshakeRefusedError('peer', 'another secret'))
+    await rejection(source.context().follow?.(dial) ?? dial)
+    await Promise.all([findService(), removing])
+    expect(await rows.service.get('k')).to.equal('new')
+  })
 })
 
 describe('a write after the first search', () => {

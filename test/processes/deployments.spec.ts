@@ -71,6 +71,14 @@ describe('processes with default options', function () {
     expect(await sizes(server, job, laptop, test)).to.deep.equal([2, 2, 1, 1])
   })
 
+  it('join the server of their machine and no laptop, also if their event loop is blocked at the start', async () => {
+    const [server, laptop, job] = [await start(a, PRODUCTION), await start(b), run(a)]
+    await job('start', { blocksFor: 2_000 })
+    expect(await sizes(job)).to.deep.equal([2])
+    await untilWarned(job, 'GROUPCACHE_OTHER_DEPLOYMENT')
+    expect(await sizes(server, job, laptop)).to.deep.equal([2, 2, 1])
+  })
+
   it('warn if one of them connects two deployments', async () => {
     await start(a, PRODUCTION)
     await start(b, { NODE_ENV: 'development' })

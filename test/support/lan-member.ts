@@ -11,9 +11,10 @@ process.removeAllListeners('warning').on('disconnect', () => { process.exit() })
   .on('warning', ({ code = '' }: Error & { code?: string }) => { warnings.push(code) })
 
 answerCalls({
-  async start ({ seed, ...options }: Groupcache.GroupcacheOptions & { seed?: string }) {
+  async start ({ seed, blocksFor = 0, ...options }: Groupcache.GroupcacheOptions & { seed?: string, blocksFor?: number }) {
     if (seed !== undefined) options.discovery = [bootstrap([seed])]
     cache = await createGroupcache({ cluster: 'shop', ...options })
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blocksFor)
     await cache.ready({ allowAlone: true })
   },
   stop: () => cache.stop(),

@@ -17,7 +17,7 @@ export class EarlyWrites {
   readonly #repeat: Repeat
   readonly #broadcasts: Array<{ removals: readonly Announced[], done: Promise<void> }> = []
   /** Shared by all writes of one search. */
-  #repetition: { search: Promise<void>, done: Promise<void> } | undefined
+  #repetition: { search: Promise<unknown>, done: Promise<void> } | undefined
 
   constructor (ports: Ports, repeat: Repeat) {
     this.#ports = ports
@@ -53,11 +53,15 @@ export class EarlyWrites {
     return Promise.all([done, ended]).then(() => repeated)
   }
 
-  #repeatAfter (search: Promise<void>): Promise<void> {
+  #repeatAfter (search: Promise<Error | undefined>): Promise<void> {
     if (this.#repetition?.search !== search) {
-      this.#repetition = { search, done: search.then(() => this.#repeatAll()) }
+      const done = search.then(async refusal => {
+        await this.#repeatAll()
+        if (refusal !== undefined) throw refusal
+      })
+      this.#repetition = { search, done }
       // the calls report a failure, unless they have failed before
-      this.#repetition.done.catch(() => {})
+      done.catch(() => {})
     }
     return this.#repetition.done
   }

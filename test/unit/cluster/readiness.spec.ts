@@ -79,7 +79,7 @@ describe('the search for other members', () => {
     const search: Search = new Search(
       {
         now: () => clock.now(),
-        setTimeout: (task, ms) => clock.setTimeout(task, ms - 1),
+        setTimeout: (task, ms) => clock.setTimeout(task, ms - 0.9),
         clearTimeout: timer => {
           clock.clearTimeout(timer)
         }
