@@ -3,7 +3,7 @@
 import { expect } from 'chai'
 import assert from 'node:assert/strict'
 import { runInThisContext } from 'node:vm'
-import { json, messagePack } from '../../src/index.js'
+import { json, messagePack, type Memoized } from '../../src/index.js'
 import { sharedCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
 import { warningsOf } from '../support/warnings.js'
@@ -72,6 +72,24 @@ describe('an instance of an unlisted class', () => {
       expect(runs).to.deep.equal({ a: 10, b: 1 })
     })
   }
+
+  it('costs a process at most one run for each key of a recursive function', async () => {
+    const cluster = await sharedCluster('a', 'b')
+    const trees = cluster.names.map(name => {
+      const Account = accountClass()
+      const tree: Memoized<[number], Account> = cluster.member(name).memoize('tree', async (depth: number) => {
+        await sleep(1)
+        if (depth > 1) await Promise.all([tree(depth - 1), tree(depth - 1), tree(depth - 2)])
+        return new Account()
+      })
+      return tree
+    })
+    await sleep(2_000)
+    for (const tree of trees) {
+      expect((await tree(9)).isLocked).to.equal(true)
+      expect(tree.group.stats().loads).to.be.within(1, 10)
+    }
+  })
 
   it('is made once by each build if a class of its name has other code, until it is removed', async () => {
     const cluster = await sharedCluster('a', 'b')

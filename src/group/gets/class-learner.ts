@@ -19,8 +19,8 @@ import type { MakeOffer } from '../turns/offer.js'
 export class ClassLearner<V> {
   private readonly group: GroupState<V>
   private readonly makers: Makers<V>
-  /** The run that other callers wait for, because it will probably bring their classes too. */
-  private first: Promise<unknown> | undefined = undefined
+  /** The runs in progress, by key. Other callers wait for the oldest, which will probably bring their classes too. */
+  private readonly runs = new Map<string, Promise<unknown>>()
 
   constructor (group: GroupState<V>, makers: Makers<V>) {
     this.group = group
@@ -29,7 +29,7 @@ export class ClassLearner<V> {
 
   /**
    * Starts a flight that ends with the result to use in place of `cached`.
-   * @param isNested - the caller is a load, perhaps the very run that it would wait for
+   * @param isNested - the caller is a load, perhaps that very run. So it waits only for a run of its own key
    */
   start (key: string, cached: FlightResult, offer: MakeOffer, isNested: boolean): GetFlight {
     // it was decoded without the class
@@ -52,13 +52,15 @@ export class ClassLearner<V> {
     flight: GetFlight, get: GetFlight, cached: FlightResult, isNested: boolean
   ): Promise<FlightResult> {
     const { name, clock, encoder, memory } = this.group
+    const { key } = flight
+    const other = isNested ? this.runs.get(key) : this.runs.values().next().value
     // the wait is limited, because the caller may hold a lock or connection that the other run needs
-    if (this.first !== undefined && !isNested) await within(clock, DEFAULT_HEDGE, this.first, () => {})
+    if (other !== undefined) await within(clock, DEFAULT_HEDGE, other, () => {})
     if (flight.isOver || !encoder.lacksClass(cached.bytes)) return cached
-    const held = memory.peek(flight.key, clock.now(), 'fresh')
+    const held = memory.peek(key, clock.now(), 'fresh')
     if (held !== undefined && !encoder.lacksClass(held.bytes)) return held
     const running = this.run(get)
-    this.first ??= running.then(() => { this.first = undefined })
+    if (!this.runs.has(key)) this.runs.set(key, running.then(() => this.runs.delete(key)))
     const { made, isShared } = await running
     if (flight.isOver || !encoder.lacksClass(cached.bytes)) return cached
     if (made === undefined) {
@@ -67,7 +69,7 @@ export class ClassLearner<V> {
       warnOnce('GROUPCACHE_CLASS_INSTANCE', message, `${name} unseen`)
       return cached
     }
-    if (held !== undefined && isShared && flight.mayKeep(made.tags)) this.replace(flight.key, held, made)
+    if (held !== undefined && isShared && flight.mayKeep(made.tags)) this.replace(key, held, made)
     return made
   }
 
