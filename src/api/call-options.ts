@@ -27,7 +27,7 @@ export function waitOptions (
 }
 
 /** The ttl that a caller gives a value. A negative one means that its time is over: the key is to be removed. */
-export function givenTtl (ttl: unknown): number {
+function givenTtl (ttl: unknown): number {
   return typeof ttl === 'number' && ttl < 0 ? ttl : lifetime('ttl', ttl)
 }
 

@@ -196,10 +196,6 @@ function membershipOption (membership: GroupcacheInit['membership']): 'manual' |
         ? numberOption(what, known[name], { fallback: timing[name], min: 0, max: 16, integer: true })
         : durationOption(what, known[name], timing[name], MIN_DURATION)
   }
-  // version 0.2 accepts a `suspicionMax` from 2,600 ms on without a `suspicionMin`
-  if (known.suspicionMin === undefined && preset !== 'wan' && timing.suspicionMax >= 2_600) {
-    timing.suspicionMin = Math.min(timing.suspicionMin, timing.suspicionMax)
-  }
   const { probeTimeout, suspicionMin, suspicionMax } = timing
   if (suspicionMax < suspicionMin) {
     refuse('membership.suspicionMax', `at least suspicionMin, ${suspicionMin}`, suspicionMax)

@@ -6,7 +6,7 @@ import { checkKey, refuse } from './validation.js'
 import { isVariant } from './variants.js'
 
 /** Bytes of UTF-8 in the longest key that a group shortens. Hashing it blocks the event loop for tens of ms. */
-export const MAX_LONG_KEY_BYTES = 16 * 1024 * 1024
+const MAX_LONG_KEY_BYTES = 16 * 1024 * 1024
 /** The characters that a long key keeps, so that `keys({ prefix })` still finds it. */
 const KEPT = /^.{1024}/su
 

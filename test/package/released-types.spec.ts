@@ -30,6 +30,14 @@ const settings: ts.CompilerOptions = {
  */
 const host: ts.CompilerHost = {
   ...ts.createCompilerHost(settings),
+  // the changelog tells programs to replace the members that were deprecated
+  getSourceFile: (file, version) => {
+    const text = ts.sys.readFile(file)
+    const isReleased = file.includes('/groupcache-release-')
+    return text === undefined
+      ? undefined
+      : ts.createSourceFile(file, isReleased ? text.replaceAll(/^ +\/\*\* @deprecated .*\n.*\n/gm, '') : text, version)
+  },
   resolveModuleNameLiterals: (names, importer) => names.map(({ text }) => {
     const core = importer.includes('/src/integrations/') ? /\.\.\/(base\/types\/.*)/.exec(text)?.[1] : undefined
     const name = core === undefined ? text : join(ROOT, 'src', core)

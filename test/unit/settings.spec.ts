@@ -59,7 +59,7 @@ function timingRow (name: keyof Timing, values: { accepted: unknown[], refused: 
 const INTERVALS = { accepted: [20, 10_000, 2 ** 31 - 1, 100.5], refused: [19.9, ...DURATIONS.refused] }
 const timingRows: Row[] = [
   ...(['probeInterval', 'redialInterval', 'exchangeInterval', 'probeTimeout', 'suspicionMax'] as const).map(name =>
-    timingRow(name, name === 'suspicionMax' ? { accepted: [3_000, 10_000], refused: DURATIONS.refused } : INTERVALS)
+    timingRow(name, name === 'suspicionMax' ? { accepted: [3_300, 10_000], refused: DURATIONS.refused } : INTERVALS)
   ),
   timingRow('suspicionMin', { accepted: [2_000, 5_000, 2_500.5], refused: DURATIONS.refused }),
   timingRow('indirectProbes', { accepted: [0, 1, 16], refused: [-1, 17, 1.5, NaN, Infinity, '3', {}, [], ...NEVER] }),
@@ -218,7 +218,7 @@ const groupRows: Row[] = [
     option: 'ttl',
     give: ttl => with_({ ttl }),
     read: ({ ttl }: { ttl: unknown }) => ttl,
-    fallback: Infinity,
+    fallback: 3_600_000,
     ...LIFETIMES
   },
   {
@@ -369,6 +369,15 @@ describe('the options of a node:', () => {
   })
 })
 
+describe('the name of a cluster', () => {
+  it('is refused with whitespace or quotes around it, with which its member would form another cluster', () => {
+    for (const cluster of ['prod\r', 'prod ', '\ufeffprod', '"prod"']) {
+      expect(() => settingsOf({ cluster })).to.throw('cluster: expected a name without whitespace or quotes')
+    }
+    for (const cluster of ['my shop', 'Küche', '"a" shop']) expect(settingsOf({ cluster })).to.include({ cluster })
+  })
+})
+
 describe('the times of the failure detector', () => {
   const refusalOf = (membership: object): string => String(thrownBy(() => settingsOf({ membership })))
 
@@ -380,8 +389,8 @@ describe('the times of the failure detector', () => {
       .to.include({ suspicionMin: 4_000, suspicionMax: 4_000 })
   })
 
-  it('accept each suspicionMax that version 0.2 accepts', () => {
-    expect(settingsOf({ membership: { suspicionMax: 2_600 } }).membership).to.include({ suspicionMin: 2_600 })
+  it('are refused if suspicionMax is below the default of suspicionMin', () => {
+    expect(refusalOf({ suspicionMax: 2_600 })).to.include('suspicionMin, 3300, got 2600')
   })
 
   it('are refused if a member could be declared dead for a stall that it cannot notice', () => {
