@@ -9,6 +9,8 @@ import { buildReleased, hasReleased } from '../support/released.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const INTEGRATIONS = ['keyv', 'nestjs', 'next', 'opentelemetry', 'http-server', 'testing', 'unstorage', 'nitro']
+/** Only the code that this package generates calls these. */
+const INTERNAL = ['startForNitro']
 const ENTRIES = ['index', ...INTEGRATIONS.map(name => `integrations/${name}/index`)]
 
 const { options } = ts.parseJsonConfigFileContent(
@@ -111,7 +113,8 @@ describe('the types of the released version', function () {
         `import type { ${exported.map(({ name }) => name).join(', ')} } from '${todaysEntry}'`,
         'type Public<T> = { [Name in keyof T]: T[Name] }',
         // a function takes what it took, and returns what can be used as what it returned
-        ...values.map(name => `export const ${name}Then: typeof released.${name} = today.${name}`),
+        ...values.filter(name => !INTERNAL.includes(name))
+          .map(name => `export const ${name}Then: typeof released.${name} = today.${name}`),
         ...classes.map(
           ({ name, type }) => `export const ${name}Then = (it: today.${type}): Public<released.${type}> => it`
         )

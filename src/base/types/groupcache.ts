@@ -483,7 +483,8 @@ export interface GroupcacheOptions extends GroupcacheInit {
    *
    * Of a list, the first secret is offered and all are accepted, so that you can rotate a secret without an outage.
    *
-   * @default none: whoever reaches the port from a private network or this subnet, and knows the cluster's name, can join
+   * @default none: whoever reaches the port from a private network or this subnet, and knows the cluster's name, can
+   *   join
    * @see docs/security.md#the-secret
    * @example
    * await createGroupcache({ secret })

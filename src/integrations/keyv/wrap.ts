@@ -24,7 +24,7 @@ export interface Wrapped {
   readonly sanitize?: { readonly enabled: boolean, cleanKey (key: string): string } | undefined
   /** Before Keyv 5.5, `get` does this with the option `raw`. */
   getRaw? (key: string): Promise<unknown>
-  get (key: string, options?: { raw: true }): Promise<unknown>
+  get? (key: string, options?: { raw: true }): Promise<unknown>
   set (key: string, value: unknown, ttl?: number): Promise<unknown>
 }
 
@@ -119,8 +119,8 @@ export async function wrap<T> (
   /** A failed read counts as a miss: Keyv emits the error. */
   const read = async (counted: Counted = 'nothing'): Promise<FoundEntry | undefined> => {
     const own: WrapRead = { counted }
-    const found = await readAs(own, store, cleanKey, () => keyv.getRaw?.(key) ?? keyv.get(key, { raw: true }))
-      .catch(() => undefined)
+    const getRaw = async (): Promise<unknown> => keyv.getRaw?.(key) ?? keyv.get?.(key, { raw: true })
+    const found = await readAs(own, store, cleanKey, getRaw).catch(() => undefined)
     storeKey = own.storeKey ?? storeKey
     return found as FoundEntry | undefined
   }

@@ -250,7 +250,7 @@ describe('a member that is cut off', () => {
     const { near: { network }, far: { network: other } } = await startRpcPair()
     const peer = network.peer(FAR)
     const ping = (): Promise<string> => peer.call(PING, undefined).then(() => 'answered', String)
-    for (const contact of [() => { peer.reached() }, () => other.peer(NEAR).call(PING, undefined)]) {
+    for (const contact of [async () => { peer.reached() }, () => other.peer(NEAR).call(PING, undefined)]) {
       peer.avoid(new Error('it did not confirm'))
       expect(await ping()).to.include('it did not confirm')
       await contact()
