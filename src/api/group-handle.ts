@@ -224,7 +224,6 @@ export class GroupHandle<V> implements Group<V> {
     const makerOf = (): Maker<V> => {
       const make: Maker<V>['make'] = loadContext => load(loadContext)
       this.#host.onMake()
-      this.#group.previousReaders.noteClosure(load)
       return {
         ttl: options?.ttl === undefined ? this.#group.closureTtl(key) : lifetime('ttl', options.ttl),
         tags: tagsOption('tags', options?.tags),

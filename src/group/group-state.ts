@@ -18,7 +18,6 @@ import { CycleDetector } from './loads/cycle-detector.js'
 import { Encoder } from './encoder.js'
 import { Flights, type Flight, type FlightResult } from './flights.js'
 import { Hedging } from './hedging.js'
-import { PreviousReaders } from './previous-readers.js'
 import { Reads } from './tags/reads.js'
 import { Round } from './round.js'
 import { Versions } from './versions.js'
@@ -86,7 +85,6 @@ export class GroupState<V> {
   declare readonly transfer: TransferHooks
   readonly cycles: CycleDetector
   readonly hedging: Hedging = new Hedging(this)
-  readonly previousReaders: PreviousReaders
   readonly reads: Reads
   readonly versions: Versions
   readonly dependents: Dependents
@@ -124,6 +122,8 @@ export class GroupState<V> {
   /** See {@link GroupTerms.hasClosures} and {@link GroupTerms.isSource}. */
   protected hasClosures = false
   protected isSource = false
+  /** See {@link GroupTerms.readsPrevious}. */
+  protected readsPrevious = false
 
   constructor (name: string, settings: GroupSettings<V>, peers: Peers, host: GroupHost) {
     this.name = name
@@ -134,7 +134,6 @@ export class GroupState<V> {
     this.clock = host.clock
     this.encoder = new Encoder(name, settings)
     this.cycles = new CycleDetector(this)
-    this.previousReaders = new PreviousReaders(settings, () => { host.onTerms?.() })
     this.versions = new Versions(this)
     this.reads = new Reads(this)
     this.dependents = peers.bars.dependents
@@ -147,7 +146,7 @@ export class GroupState<V> {
       clock: host.clock,
       node: host.memory,
       fence: peers.fence,
-      keepsExpired: () => this.previousReaders.mayExist || this.ring.readsPrevious,
+      keepsExpired: () => this.readsPrevious || this.ring.readsPrevious,
       onOutlived: (hash, until) => { if (!this.hasLoader) peers.evicted.add(name, hash, until, host.clock.now()) },
       variantFor: (key, versions, canMake) => this.versions.variantFor(key, versions, canMake),
       // a member of 0.7 gives its results no ttl by default
@@ -203,6 +202,13 @@ export class GroupState<V> {
   noteClosure (): void {
     if (this.hasClosures || this.hasLoader) return
     this.hasClosures = true
+    this.host.onTerms?.()
+  }
+
+  /** Call this when a loader or closure reads `previous`, even if it is absent. Expired values then stay. */
+  notePreviousRead (): void {
+    if (this.readsPrevious) return
+    this.readsPrevious = true
     this.host.onTerms?.()
   }
 

@@ -21,7 +21,6 @@ import {
 } from '../base/validation.js'
 import { messageOf } from '../base/errors.js'
 import { deduplicated, warn } from '../util/warnings.js'
-import { mayReadPrevious, sourceOf } from '../util/source-text.js'
 import type { Clone } from '../store/decoded-value.js'
 import type { Codec, GroupOptions, HotOptions, LoadContext, StaleFor } from '../base/types/group.js'
 
@@ -43,8 +42,6 @@ export interface GroupSettings<V> {
   load: GroupOptions<V>['load']
   /** The loader as the user gave it. Only its source text is read; it is never called. */
   source: ((...args: never[]) => unknown) | undefined
-  /** Whether `load` may read `previous`. */
-  readsPrevious: boolean
   loadMany: GroupOptions<V>['loadMany']
   loadAt: 'owner' | 'caller'
   maxBatch: number
@@ -113,8 +110,6 @@ export function groupSettings<V> (options: GroupOptions<V>): GroupSettings<V> {
     load: known.load === undefined ? undefined : methodOption(known, 'load'),
     // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
     source: known.load ?? known.loadMany,
-    // eslint-disable-next-line @typescript-eslint/unbound-method -- see above
-    readsPrevious: known.load !== undefined && mayReadPrevious(sourceOf(known.load), 1),
     loadMany: known.loadMany === undefined ? undefined : methodOption(known, 'loadMany'),
     loadAt: oneOf('loadAt', known.loadAt, ['owner', 'caller'], 'owner'),
     maxBatch: numberOption('maxBatch', known.maxBatch, { fallback: DEFAULT_MAX_BATCH, min: 1, integer: true }),

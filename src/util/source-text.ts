@@ -13,18 +13,3 @@ export function isArrow (text: string): boolean {
 export function onlyReturnsArray (text: string): boolean {
   return /^(?:\([^()]*\)|[\w$]+)\s*=>\s*\[[^()]*\]$/.test(text)
 }
-
-/** Finds the parameters of a function: a single name before an arrow, or the first parentheses. */
-const PARAMETERS = /^(?:async\b\s*)?([\w$]+)\s*=>|^[^(]*\(([^)]*)\)/
-/** By the position of the context: the parameters that leave it out, or only take named properties from it. */
-const TAKES_NAMES = [/^\s*(?:\{[\w$\s,:]*\})?\s*$/, /^\s*[\w$]*\s*(?:,\s*\{[\w$\s,:]*\}\s*)?$/] as const
-
-/**
- * Whether a loader or closure may read the `previous` of its context. One that takes the whole context may.
- * @param position - that of the context among the parameters
- */
-export function mayReadPrevious (text: string, position: 0 | 1): boolean {
-  const [, name, parameters = name ?? '...'] = PARAMETERS.exec(text) ?? []
-  return !TAKES_NAMES[position].test(parameters) || parameters.includes('previous') ||
-    (!isArrow(text) && /\barguments\b|\[native code\]/.test(text))
-}

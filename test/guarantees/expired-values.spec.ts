@@ -76,14 +76,22 @@ describe('an expired value', () => {
     expect(cluster.member('fresh').stats().groups.g1?.items).to.equal(1)
   })
 
-  it('stays for a loader or closure that may read `previous`, even if it has never done so', async () => {
+  it('stays once a loader or closure has read `previous`, even from a copy of its context', async () => {
     const cluster = await startCluster(['a'])
     const next = ({ previous }: LoadContext<number>): number => (previous?.value ?? 0) + 1
     const { a: loaded } = await cluster.group({ ttl: 100, load: (_key, context) => next({ ...context }) })
     const { a: made } = await cluster.group<number>({ ttl: 100, load: undefined })
-    await Promise.all([loaded.set('k', 1), made.getOrSet('k', _context => 1)])
+    await Promise.all([loaded.get('k'), made.getOrSet('k', next)])
     await sleep(3 * FREED_AFTER)
     expect([await loaded.get('k'), await made.getOrSet('k', next)]).to.deep.equal([2, 2])
+  })
+
+  it('is freed if the loader takes its whole context, but never reads `previous`', async () => {
+    const load = (_key: string, context: LoadContext<boolean>): boolean => context.signal.aborted
+    const { a } = await (await startCluster(['a'])).group({ ttl: 100, load })
+    await a.get('k')
+    await sleep(100 + FREED_AFTER)
+    expect(entriesIn(a)).to.equal(0)
   })
 
   it('stays for a loader that reads `previous`, also at a store', async () => {

@@ -10,6 +10,7 @@ import { BRIEF_TAG } from '../../util/reserved-tags.js'
 import { Dependencies, recording } from '../tags/dependencies.js'
 import { tagsOfLoaded } from '../tags/limit.js'
 import { warnOfCaughtError, warnOfLoader } from './loader-warnings.js'
+import type { LoadContext } from '../../base/types/group.js'
 import type { Abortable } from '../../util/cancellation.js'
 import type { WatchedLoad } from './cycle-detector.js'
 import type { FlightResult } from '../flights.js'
@@ -49,6 +50,8 @@ export class LoadRun<V> {
   private took = 0
   /** This member has no earlier value of the first key, which stands for all keys. */
   readonly isNew: boolean
+  /** What the loader gets as `previous`. */
+  expired: LoadContext<V>['previous'] = undefined
   /** Made only when the loader asks for its signal: a controller costs more than all the rest of a load. */
   private controller: AbortController | undefined = undefined
   /** What the loader has read from the cache, if the group inherits tags. All keys of the run inherit all of it. */
@@ -83,9 +86,17 @@ export class LoadRun<V> {
     return this.controller.signal
   }
 
-  /** Adds the signal to the loader's context. A loader may destructure that, so no function in it may need `this`. */
-  context<T extends object> (functions: T): T & { readonly signal: AbortSignal } {
-    return Object.assign(new WithSignal(this), functions)
+  get previous (): LoadContext<V>['previous'] {
+    this.group.notePreviousRead()
+    return this.expired
+  }
+
+  /**
+   * Makes the loader's context. A loader may destructure that, so no function in it may need `this`.
+   * @param hasPrevious - false for `loadMany`
+   */
+  context<T extends object> (functions: T, hasPrevious = false): T & { readonly signal: AbortSignal } {
+    return Object.assign(new RunContext(this, hasPrevious), functions)
   }
 
   /** @param key - as the loader names it: numeric ids stand for their decimal form */
@@ -197,21 +208,29 @@ export class LoadRun<V> {
 }
 
 /**
- * `signal` is an own property of each context, so that copies of the context have it too. All contexts share one
- * getter: with a getter per context V8 makes a hidden class for each, which is 250 bytes of old garbage for each load.
+ * `signal` and `previous` are own properties of each context, so that copies of the context have them too. All contexts
+ * share the getters: with getters per context V8 makes a hidden class for each, which is 250 bytes of old garbage for
+ * each load.
  */
-class WithSignal {
+class RunContext {
   declare readonly signal: AbortSignal
-  readonly #run: Pick<LoadRun<unknown>, 'signal'>
+  readonly #run: Pick<LoadRun<unknown>, 'signal' | 'previous'>
 
-  constructor (run: Pick<LoadRun<unknown>, 'signal'>) {
+  constructor (run: Pick<LoadRun<unknown>, 'signal' | 'previous'>, hasPrevious: boolean) {
     this.#run = run
-    Object.defineProperty(this, 'signal', WithSignal.#SIGNAL)
+    Object.defineProperty(this, 'signal', RunContext.#SIGNAL)
+    if (hasPrevious) Object.defineProperty(this, 'previous', RunContext.#PREVIOUS)
   }
 
   static readonly #SIGNAL: PropertyDescriptor = {
     enumerable: true,
     configurable: true,
-    get (this: WithSignal) { return this.#run.signal }
+    get (this: RunContext) { return this.#run.signal }
+  }
+
+  static readonly #PREVIOUS: PropertyDescriptor = {
+    enumerable: true,
+    configurable: true,
+    get (this: RunContext) { return this.#run.previous }
   }
 }

@@ -81,7 +81,7 @@ export class Loader<V> {
         const context: LoadContext<V> = run.context({
           setTtl: ms => { row.ttl = lifetime('setTtl', ms) },
           setTags: tags => { row.tags = tagsOption('setTags', tags) }
-        } satisfies Omit<LoadContext<V>, 'signal'>)
+        } satisfies Omit<LoadContext<V>, 'signal'>, true)
         const entry = task.previous?.() ??
           (run.isNew ? undefined : group.memory.peek(key, group.clock.now(), 'expired'))
         // a value that was built from a stale one has to be built again, even if its own data in the database is
@@ -90,14 +90,14 @@ export class Loader<V> {
         // the loader may return the previous value, which would then lose its classes for everybody
         if (group.encoder.lacksClass(entry.bytes)) return make(context)
         if (group.versions.variantFor(key, entry.tags, true) !== undefined) return make(context)
-        const previous = {
+        run.expired = {
           age: entry.age,
           get value () {
             run.reuse(row, entry.tags)
             return decodeResult(group, key, entry)
           }
         }
-        return make(Object.assign(context, { previous }))
+        return make(context)
       },
       collect: (run, value) => { run.rowOf(plainKey(key)).value = value }
     })
