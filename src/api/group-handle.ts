@@ -96,7 +96,7 @@ export class GroupHandle<V> implements Group<V> {
     has: async (key: string): Promise<boolean> =>
       ((await ageOf(this.#group, storedKey(key, this.#group)))?.ttl ?? 0) > 0,
     setMany: (entries: Iterable<readonly [string, V]>, optionsOf: (key: string) => SetOptions) =>
-      setMany(this.#group, this.#set.bind(this), entries, {}, optionsOf),
+      setMany(this.#group, this.#spellings, this.#set.bind(this), entries, {}, optionsOf),
     countMiss: (): void => { this.#group.times.emptyGets++ }
   }
 
@@ -304,7 +304,7 @@ export class GroupHandle<V> implements Group<V> {
   }
 
   setMany (entries: Iterable<readonly [string, V]>, options?: SetOptions): Promise<void> {
-    return setMany(this.#group, this.#set.bind(this), entries, options)
+    return setMany(this.#group, this.#spellings, this.#set.bind(this), entries, options)
   }
 
   touch (key: string, options?: TouchOptions): Promise<boolean> {

@@ -3,12 +3,14 @@
 
 import { AsyncResource } from 'node:async_hooks'
 import { limitedTags } from '../group/tags/limit.js'
+import { aliasesOf } from '../base/key-spellings.js'
 import { storedKey } from '../base/long-keys.js'
 import { refuseKey, tagsOption } from '../base/validation.js'
 import { SET_OPTIONS, checkOptions } from './call-options.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Bulk } from '../invalidation/writes/open-writes.js'
 import type { SetOptions } from '../base/types/group.js'
+import type { OpenSpellings } from './open-spellings.js'
 
 /** One `setMany` begins no further set while this many are in progress, or their values have this many bytes. */
 const MAX_SETS = 1_000
@@ -17,6 +19,7 @@ const MAX_BYTES = 16 * 1024 * 1024
 /** @param optionsOf - gives each value a ttl and tags of its own. It gets the key as it is in `entries` */
 export async function setMany<V> (
   group: CacheGroup<V>,
+  spellings: OpenSpellings,
   set: (key: string, value: V, options: SetOptions, bulk: Bulk) => Promise<void>,
   entries: Iterable<readonly [string, V]>,
   options: SetOptions = {},
@@ -35,12 +38,15 @@ export async function setMany<V> (
     if (!isPair) refuseKey('entries', 'pairs of key and value', entry)
     all.set(storedKey(entry[0], group), [entry[0], entry[1]])
   }
+  const areCalls = group.ring.memoized !== undefined
+  const superseded = areCalls ? earlierSpellings([...all.keys()]) : undefined
   const failures = new Map<string, unknown>()
   const { name, peers, clock } = group
   checkOptions(options, SET_OPTIONS)
   const shared = { ...options, tags: limitedTags(name, tagsOption('tags', options.tags)) }
   const entryOf = (key: string): readonly [string, V] => all.get(key) as [string, V]
-  const optionsFor = (key: string): SetOptions => optionsOf?.(entryOf(key)[0]) ?? shared
+  const optionsFor = (key: string): SetOptions =>
+    superseded?.has(key) === true ? { ...shared, ttl: -1 } : optionsOf?.(entryOf(key)[0]) ?? shared
   const setKey = (key: string): Promise<unknown> =>
     set(key, entryOf(key)[1], optionsFor(key), bulk).catch((err: unknown) => failures.set(key, err))
   const bulk: Bulk = {
@@ -54,8 +60,19 @@ export async function setMany<V> (
   }
   // a removal that began late would overtake the sets of later calls
   const removed = [...all.keys()].filter(key => Number(optionsFor(key).ttl) < 0 && bulk.keys.delete(key))
-  await Promise.all([...removed.map(setKey), peers.removals.setMany(bulk, end => pace(group, bulk, setKey, end))])
+  const sets = [...removed.map(setKey), peers.removals.setMany(bulk, end => pace(group, bulk, setKey, end))]
+  const setting = Promise.all(sets)
+  // a later write to another spelling must also reach the sets that have not begun
+  const waiting = areCalls ? [...bulk.keys].filter(key => aliasesOf(key).length > 0) : []
+  await Promise.all([setting, ...waiting.map(key => spellings.during(key, setting))])
   for (const key of all.keys()) if (failures.has(key)) throw failures.get(key)
+}
+
+/** The set of one spelling of a memoized call removes the others, so only the last one counts. */
+function earlierSpellings (keys: readonly string[]): Set<string> {
+  const earlier = new Set(keys)
+  for (const last of new Map(keys.map(key => [aliasesOf(key)[0] ?? key, key])).values()) earlier.delete(last)
+  return earlier
 }
 
 /** Begins as many sets in this tick as the limits allow, and resolves when all have ended. */

@@ -83,4 +83,13 @@ describe('the spellings of a call', () => {
     await Promise.all([a.group.set('"7"', -4), a.group.set('7', -5)])
     expect([await b('7'), await b(7)]).to.deep.equal([3, -5])
   })
+
+  it('keep that order within a setMany, and for its sets that have not begun', async () => {
+    const [a, b] = await start()
+    await a.group.setMany([['"7"', -1], ['7', -2]])
+    expect([await b('7'), await b(7)]).to.deep.equal([1, -2])
+    const others = Array.from({ length: 1_000 }, (_, i) => [`"other ${i}"`, 0] as const)
+    await Promise.all([a.group.setMany([...others, ['"8"', -3], ['"9"', -4]]), a.remove(8), a.group.set('9', -5)])
+    expect([await b('8'), await b('9'), await b(9)]).to.deep.equal([2, 3, -5])
+  })
 })
