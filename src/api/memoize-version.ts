@@ -1,8 +1,9 @@
 // The version of a memoized function that has been given none.
 
 import { hash } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
+import { versionOption } from '../base/validation.js'
 import { callersOf } from '../util/call-sites.js'
 
 /** 48 bits. The version travels with each result. */
@@ -30,14 +31,17 @@ export function defaultVersionOf (fn: (...args: never[]) => unknown): string | u
 /** The build's folder may have any name, but the calling bundle lies in it. */
 function findBuildId (): string | undefined {
   const bundles = callersOf(findBuildId, MAX_CALLERS).flatMap(caller => caller.getFileName() ?? [])
-  for (const folder of [...bundles.flatMap(foldersAbove), '.next']) {
-    try {
-      return readFileSync(join(folder, 'BUILD_ID'), 'utf8').trim()
-    } catch {
-      // not the folder of a build
-    }
-  }
-  return undefined
+  const folder = [...bundles.flatMap(foldersAbove), '.next'].find(each => existsSync(join(each, 'BUILD_ID')))
+  return folder === undefined ? undefined : buildIdIn(folder)
+}
+
+/** With the option `deploymentId`, all builds have the same BUILD_ID. */
+export function buildIdIn (folder: string): string | undefined {
+  const read = (file: string): string | undefined =>
+    existsSync(join(folder, file)) ? readFileSync(join(folder, file), 'utf8').trim() : undefined
+  const { deploymentId } = JSON.parse(read('routes-manifest.json') ?? '{}') as { deploymentId?: string }
+  const ids = new Set([read('BUILD_ID'), deploymentId, process.env.NEXT_DEPLOYMENT_ID].filter(Boolean))
+  return versionOption('BUILD_ID', [...ids].join(' ') || undefined)
 }
 
 function foldersAbove (path: string): string[] {
