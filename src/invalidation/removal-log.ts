@@ -40,6 +40,10 @@ const ANY_VALUE: Removal = { kind: 'keys', group: EVERY_GROUP, keys: [''] }
 const TAG_HASHES = 2 ** 32
 const MAX_WALKED_ROWS = 1_024
 
+/** A removal of at least this many keys has one row in the index by name, with the key {@link BULK}. */
+const MIN_BULK_KEYS = 256
+const BULK = hash32('bulk')
+
 /** The part of the text that is kept when the log is full. */
 const KEPT_WHEN_FULL = 63 / 64
 
@@ -72,6 +76,11 @@ export class RemovalLog {
    * this member at worst loads a value that it could have taken over.
    */
   readonly #byName = new RowIndex(MAX_RECENT_REMOVALS, REMOVALS_KEPT_FOR)
+  /**
+   * A row for each key of a bulk removal, with the position of that removal. In the index by name they would overwrite
+   * recent rows, and no value of any group could come from another member for a while.
+   */
+  readonly #byBulkKey = new RowIndex(MAX_RECENT_REMOVALS, REMOVALS_KEPT_FOR)
   /** This member does not know what was removed up to this time. */
   #incompleteUntil = -Infinity
 
@@ -118,7 +127,11 @@ export class RemovalLog {
     const hashes = removal.kind === 'keys'
       ? removal.keys.map(key => hashOfKey(removal.group, key))
       : [hashOf(id, removal.kind === 'tag' ? removal.tag : undefined)]
-    for (const hash of hashes) this.#byName.append(hash, now, ticket)
+    if (hashes.length < MIN_BULK_KEYS) for (const hash of hashes) this.#byName.append(hash, now, ticket)
+    else {
+      const position = this.#byName.append(BULK, now, ticket)
+      for (const hash of hashes) this.#byBulkKey.append(hash, now, position)
+    }
   }
 
   /** Notes that this member has missed removals, and nobody can say which. */
@@ -202,8 +215,20 @@ export class RemovalLog {
       else if (kind === undefined) named.push(tag)
     }
     if (wide !== undefined && !this.#areAllOlder(wide, since, isOlder)) return false
-    return this.isCompleteSince(since) && keys.every(each => areOlder(hash32(each))) &&
+    // a bulk removal whose keys were overwritten may have named any value
+    return this.isCompleteSince(since) && (this.#byBulkKey.overwrittenAt < since || areOlder(BULK)) &&
+      keys.map(each => hash32(each)).every(hash => areOlder(hash) && this.#areBulksOlder(hash, since, isOlder)) &&
       scopes.every(id => areOlder(hashOf(id)) && named.every(tag => areOlder(hashOf(id, tag))))
+  }
+
+  /** As {@link isCurrent}, for the bulk removals of one key. The log must be complete since that time. */
+  #areBulksOlder (hash: number, since: number, isOlder: IsOlder): boolean {
+    const rows = this.#byBulkKey
+    for (let row = rows.find(hash); row > 0 && rows.get(row, TIME) >= since; row = rows.find(hash, row)) {
+      const position = rows.get(row, VALUE)
+      if (!isOlder(this.#byName.get(position, VALUE), position)) return false
+    }
+    return true
   }
 
   /**
@@ -234,7 +259,7 @@ export class RemovalLog {
     return position < this.#byName.first ? -Infinity : this.#byName.get(position, TIME)
   }
 
-  /** The removal of a key that was active here last; 0 = none. Those of its tags and its group do not count. */
+  /** The removal of a key that was active here last; 0 = none. Those of tags, groups or many keys do not count. */
   lastOf (group: string, key: string): Ticket {
     const row = this.#byName.find(hashOfKey(group, key))
     return row > 0 ? this.#byName.get(row, VALUE) : 0

@@ -58,16 +58,17 @@ describe('the replica of a set', () => {
   }
 
   for (const where of ['another', 'the same']) {
-    it(`is there when a set with a deadline resolves, after a bulk removal in ${where} group`, async () => {
+    it(`is there when a set of any size resolves, after a bulk removal in ${where} group`, async () => {
       const { cluster, third, keys } = await threeMembers({ maxWriteWait: '10s' })
       const bulk = where === 'another' ? (await cluster.group({ load: undefined })).third : third
       for (let from = 0; from <= MAX_RECENT_REMOVALS; from += 20_000) {
         await bulk.removeMany(Array.from({ length: 20_000 }, (_, i) => `row ${from + i}`))
         await sleep(1)
       }
-      await Promise.all(keys.map(key => third.set(key, 'set')))
+      const values = keys.map((_, i) => 'x'.repeat(i % 2 === 0 ? 1 : 60_000))
+      await Promise.all(keys.map((key, i) => third.set(key, values[i] as string)))
       await cluster.kill('owner')
-      expect(await third.getMany(keys)).to.deep.equal(keys.map(() => 'set'))
+      expect(await third.getMany(keys)).to.deep.equal(values)
     })
   }
 

@@ -177,6 +177,20 @@ describe('a value from another member', () => {
       .to.deep.equal([false, true])
   })
 
+  it('is checked against the keys of bulk removals, and against all of them once their keys are overwritten', () => {
+    const node = start()
+    const addBulk = (time: number): number =>
+      addAt(node, time, keys(...Array.from({ length: 4_096 }, (_, i) => `k${time}.${i}`)))
+    const tickets = [addBulk(1)]
+    const isCurrent = (key: string, since: number, heard: number[] = []): boolean =>
+      node.log.isCurrent('g', key, [], since, ticket => heard.includes(ticket))
+    expect([isCurrent('k1.0', 1), isCurrent('k1.0', 1, tickets), isCurrent('k1.0', 2), isCurrent('never', 1)])
+      .to.deep.equal([false, true, true, true])
+    while (4_096 * tickets.length <= MAX_RECENT_REMOVALS) tickets.push(addBulk(tickets.length + 1))
+    expect([isCurrent('k1.0', 1, tickets.slice(1)), isCurrent('k1.0', 1, tickets), isCurrent('never', 2)])
+      .to.deep.equal([false, true, true])
+  })
+
   it('can be checked for ten minutes back, however often the index has wrapped around and grown', () => {
     const node = start()
     let time = 0
