@@ -2,12 +2,14 @@
 // dropped. What a flight depends on is known only with its result, so the result looks its sources up here.
 // See docs/internals/dependencies.md.
 
-import { groupId, kindAndSourceOf } from '../base/dependencies.js'
-import { isExpiry, removedSources, type Announced, type Removal } from '../base/removal.js'
-import { addTo, deleteFrom } from '../util/limits.js'
+import { groupId, isOnKeys, sourceOf } from '../base/dependencies.js'
+import { EVERY_GROUP, isExpiry, namesOf, removedSources, type Announced, type Removal } from '../base/removal.js'
+import { addTo, deleteFrom, getOrInsert } from '../util/limits.js'
 
-/** The log has two generations of this many sources. Of older removals it knows only the groups. */
+/** The log has two generations of this many keys or tags. Of older removals it knows only the groups. */
 const GENERATION = 4_096
+/** A name counts once more for each time that it has this many characters. */
+const LONG_NAME = 256
 
 /** What a removal does to a value: an expiry makes it stale. */
 export type Effect = 'stale' | 'removed'
@@ -19,42 +21,106 @@ export interface DependentGroup {
 /** The positions of the first and the last removal of a source. */
 interface Span { readonly from: number, until: number }
 
+interface LoggedRemoval { readonly removal: Removal, readonly position: number }
+
+/** One removal may have several bars. */
+interface SourceBar { readonly removal: Removal }
+
+/** Removals in the order of their positions. Most programs never look a source up, so the index is built on demand. */
+class Generation {
+  readonly entries: LoggedRemoval[] = []
+  /** The number of names in its removals; long ones count as several. */
+  size = 0
+  readonly #spans = new Map<string, Span>()
+  #indexed = 0
+
+  add (removal: Removal, position: number): void {
+    this.entries.push({ removal, position })
+    for (const name of namesOf(removal)) this.size += 1 + Math.floor(name.length / LONG_NAME)
+  }
+
+  spanOf (source: string): Span | undefined {
+    for (; this.#indexed < this.entries.length; this.#indexed++) {
+      const { removal, position } = this.entries[this.#indexed] as LoggedRemoval
+      for (const each of removedSources(removal)) {
+        getOrInsert(this.#spans, each, () => ({ from: position, until: position })).until = position
+      }
+    }
+    return this.#spans.get(source)
+  }
+}
+
 /** When sources were removed, or when they expired. */
 class SourceLog {
-  /** How many bars are raised over each source. */
-  readonly barred = new Map<string, number>()
-  #young = new Map<string, Span>()
-  #old = new Map<string, Span>()
-  /** By kind and group: the position of the last removal that the log has dropped. */
-  readonly #droppedAt = new Map<string, number>()
+  /** The raised bars with the sources that they cover, and those that were raised after the last look-up. */
+  readonly #bars = new Map<SourceBar, readonly string[]>()
+  readonly #unindexedBars = new Set<SourceBar>()
+  /** How many of the indexed bars cover each source. */
+  readonly #barred = new Map<string, number>()
+  #young = new Generation()
+  #old = new Generation()
+  /** By the id of a group: the position of the last removal that the log has dropped. */
+  readonly #droppedAt = { ofKeys: new Map<string, number>(), ofOthers: new Map<string, number>() }
   /** The same for all groups, once they are too many. */
   #allDroppedAt = 0
 
-  add (sources: readonly string[], position: number): void {
-    for (const source of sources) {
-      const span = this.#young.get(source)
-      if (span !== undefined) span.until = position
-      else this.#young.set(source, { from: this.#old.get(source)?.from ?? position, until: position })
-      if (this.#young.size >= GENERATION) this.#dropOld(position)
+  get hasBars (): boolean {
+    return this.#bars.size + this.#unindexedBars.size > 0
+  }
+
+  add (removal: Removal, position: number): void {
+    if (removal.group === EVERY_GROUP) return
+    this.#young.add(removal, position)
+    if (this.#young.size >= GENERATION) this.#dropOld(position)
+    if (this.#old.size >= 2 * GENERATION) this.#dropOld(position)
+  }
+
+  raise (bar: SourceBar): void {
+    if (bar.removal.group !== EVERY_GROUP) this.#unindexedBars.add(bar)
+  }
+
+  lift (bar: SourceBar): void {
+    if (this.#unindexedBars.delete(bar)) return
+    for (const source of this.#bars.get(bar) ?? []) {
+      const count = this.#barred.get(source) ?? 0
+      if (count > 1) this.#barred.set(source, count - 1)
+      else this.#barred.delete(source)
     }
+    this.#bars.delete(bar)
+  }
+
+  liftAll (): void {
+    for (const each of [this.#bars, this.#unindexedBars, this.#barred]) each.clear()
   }
 
   /** Whether a source was removed or barred after the position `since`, and may have been by the position `by`. */
   has (source: string, since: number, by: number): boolean {
-    if (Math.max(this.#allDroppedAt, this.#droppedAt.get(kindAndSourceOf(source)) ?? 0) > since) return true
-    const span = this.#young.get(source) ?? this.#old.get(source)
-    return (span?.from ?? 0) <= by && ((span?.until ?? 0) > since || this.barred.has(source))
+    const droppedAt = this.#droppedAt[isOnKeys(source) ? 'ofKeys' : 'ofOthers'].get(sourceOf(source) as string)
+    if (Math.max(this.#allDroppedAt, droppedAt ?? 0) > since) return true
+    const [old, young] = [this.#old.spanOf(source), this.#young.spanOf(source)]
+    return ((old ?? young)?.from ?? 0) <= by && (((young ?? old)?.until ?? 0) > since || this.#isBarred(source))
+  }
+
+  #isBarred (source: string): boolean {
+    for (const bar of this.#unindexedBars) {
+      const sources = removedSources(bar.removal)
+      this.#bars.set(bar, sources)
+      for (const each of sources) this.#barred.set(each, (this.#barred.get(each) ?? 0) + 1)
+    }
+    if (this.#unindexedBars.size > 0) this.#unindexedBars.clear()
+    return this.#barred.has(source)
   }
 
   #dropOld (position: number): void {
-    for (const [source, { until }] of this.#old) {
-      const id = kindAndSourceOf(source)
-      this.#droppedAt.set(id, Math.max(until, this.#droppedAt.get(id) ?? 0))
+    const { ofKeys, ofOthers } = this.#droppedAt
+    for (const { removal, position } of this.#old.entries) {
+      (removal.kind === 'keys' ? ofKeys : ofOthers).set(groupId(removal.group), position)
     }
     this.#old = this.#young
-    this.#young = new Map()
-    if (this.#droppedAt.size <= GENERATION) return
-    this.#droppedAt.clear()
+    this.#young = new Generation()
+    if (ofKeys.size + ofOthers.size <= GENERATION) return
+    ofKeys.clear()
+    ofOthers.clear()
     this.#allDroppedAt = position
   }
 }
@@ -80,37 +146,31 @@ export class Dependents {
    * 2. It builds a page from the outdated total of a member that the removal has not reached yet.
    */
   invalidate (removal: Removal): void {
-    this.#logOf(removal).add(removedSources(removal), ++this.position)
+    this.#logOf(removal).add(removal, ++this.position)
     for (const group of this.#groups.get(groupId(removal.group)) ?? []) group.invalidateDependents(removal)
   }
 
   /** @returns a function that lifts the bar */
   raise (removals: readonly Announced[]): () => void {
-    const bars = removals.map(({ removal }) => ({ log: this.#logOf(removal), sources: removedSources(removal) }))
-    for (const { log: { barred }, sources } of bars) {
-      for (const source of sources) barred.set(source, (barred.get(source) ?? 0) + 1)
-    }
+    const bars = removals.map(({ removal }) => ({ removal, log: this.#logOf(removal) }))
+    for (const bar of bars) bar.log.raise(bar)
     return () => {
-      for (const { log, sources } of bars.splice(0)) {
-        log.add(sources, ++this.position)
-        for (const source of sources) {
-          const count = log.barred.get(source) ?? 0
-          if (count > 1) log.barred.set(source, count - 1)
-          else log.barred.delete(source)
-        }
+      for (const bar of bars.splice(0)) {
+        bar.log.add(bar.removal, ++this.position)
+        bar.log.lift(bar)
       }
     }
   }
 
   /** Lifts all bars. */
   clear (): void {
-    for (const log of Object.values(this.#logs)) log.barred.clear()
+    for (const log of Object.values(this.#logs)) log.liftAll()
     this.position++
   }
 
   /** Whether {@link effectOn} would find nothing for any source. */
   isQuietSince (position: number): boolean {
-    return position === this.position && this.#logs.removed.barred.size + this.#logs.stale.barred.size === 0
+    return position === this.position && !this.#logs.removed.hasBars && !this.#logs.stale.hasBars
   }
 
   /**
