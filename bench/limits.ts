@@ -17,7 +17,8 @@ const LEAST = { cpu: 50, memory: 10e6 }
 const TIMEOUT = 120_000
 /** The ways in which a call may end while its source hangs. With a healthy source, all have to succeed. */
 const TYPED = [
-  'ok', 'OverloadedError', 'TimeoutError', 'LoadError', 'OwnerUnreachableError', 'InvalidationIncompleteError'
+  'ok', 'OverloadedError', 'TimeoutError', 'LoadError', 'OwnerUnreachableError', 'PeerUnreachableError',
+  'InvalidationIncompleteError'
 ]
 
 const { values: options, positionals: chosen } = parseArgs({
@@ -51,8 +52,10 @@ async function measure (job: Job, hanging: string): Promise<Measured> {
     const other = start()
     const caller = start(await nextMessage<string>(other))
     await nextMessage(caller)
-    if (hanging === 'member') other.kill('SIGSTOP')
     caller.send(job)
+    await nextMessage(caller)
+    if (hanging === 'member') other.kill('SIGSTOP')
+    caller.send('begin')
     const measured = await nextMessage<Measured>(caller)
     if (other.signalCode !== null) throw new Error(`the other member has ended with ${other.signalCode}`)
     return measured

@@ -11,12 +11,20 @@ export interface Call {
   readonly size: number
   /** What hangs: the database, or else the other member. */
   readonly source: 'database' | 'member'
+  /** Stores the values that the call needs. This is not measured, and nothing hangs yet. */
+  readonly prepare?: (size: number) => Promise<void>
   /** Makes the call, or as many as `size` at once. */
   readonly run: (size: number) => Array<Promise<unknown>>
 }
 
 const times = <T>(count: number, make: (key: string) => T): T[] => Array.from({ length: count }, (_, i) => make(`${i}`))
 const keys = (count: number): string[] => times(count, key => key)
+
+async function expectKeys (listing: AsyncIterable<string>, size: number): Promise<void> {
+  const missing = new Set(keys(size))
+  for await (const key of listing) missing.delete(key)
+  if (missing.size > 0) throw new RangeError(`${missing.size} keys were not listed`)
+}
 
 /** Both members call this, so that they have the same groups. */
 export function callsOf (cache: Groupcache, hangs: boolean): Record<string, Call> {
@@ -36,6 +44,8 @@ export function callsOf (cache: Groupcache, hangs: boolean): Record<string, Call
     day === 0 ? query('0') : balance(day - 1), options)
   const database = (size: number, run: Call['run']): Call => ({ size, source: 'database', run })
   const member = (size: number, run: Call['run']): Call => ({ size, source: 'member', run })
+  const fill = (size: number): Promise<void> => stored.setMany(times(size, key => [key, { key }]), { ttl: '1h' })
+  const filled = (size: number, run: Call['run']): Call => ({ ...member(size, run), prepare: fill })
   const large = new Uint8Array(1_000_000)
   return {
     get: database(5_000, size => times(size, key => loaded.get(key, wait))),
@@ -55,6 +65,10 @@ export function callsOf (cache: Groupcache, hangs: boolean): Record<string, Call
       if ('set' in claim) await claim.set(key)
     })),
     has: member(5_000, size => times(size, key => stored.has(key))),
+    peek: filled(5_000, size => times(size, async key => stored.peek(key))),
+    keys: filled(5_000, size => [expectKeys(stored.keys(), size)]),
+    touch: filled(5_000, size => times(size, key => stored.touch(key, { ttl: '2h' }))),
+    'touch, shorter': filled(5_000, size => times(size, key => stored.touch(key, { ttl: '30m' }))),
     locate: member(5_000, size => times(size, key => stored.locate(key))),
     set: member(5_000, size => times(size, key => stored.set(key, { key }))),
     setMany: member(5_000, size => [stored.setMany(times(size, key => [key, { key }]))]),

@@ -1,5 +1,5 @@
-// One of the two members of the benchmark of the limits. It sends its address, and then measures the call that it is
-// given, if any.
+// One of the two members of the benchmark of the limits. It sends its address, and then prepares the call that it is
+// given, if any. It measures that call at the next message.
 
 import { once } from 'node:events'
 import { bootstrap, createGroupcache } from 'groupcache'
@@ -28,6 +28,10 @@ process.send?.(String(cache.multiaddrs[0]))
 const [{ name, factor }] = await once(process, 'message') as [Job]
 const call = calls[name] as Call
 const size = factor * call.size
+await call.prepare?.(size)
+process.send?.('prepared')
+await once(process, 'message')
+
 const outcomes: Measured['outcomes'] = {}
 const count = (outcome: string): void => { outcomes[outcome] = (outcomes[outcome] ?? 0) + 1 }
 const [onResult, onError] = [() => { count('ok') }, (err: Error) => { count(err.name) }]
