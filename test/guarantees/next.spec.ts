@@ -295,6 +295,25 @@ describe('the Next.js handlers', () => {
     expect((await Promise.all(waiting)).join('')).to.equal('ffg')
   })
 
+  it('run nested functions with "use cache" once each, whichever of them an instance calls first', async () => {
+    await start()
+    const runs: string[] = []
+    const call = async (at: Instance, [key, ...inner]: string): Promise<string> => {
+      const found = await at.result(key)
+      if (found !== undefined) return found
+      runs.push(key!)
+      const text = key! + (inner.length > 0 ? await call(at, inner.join('')) : '')
+      await at.setResult(text, key)
+      return text
+    }
+    for (let round = 0; round < 2; round++) {
+      const calls = Promise.all([call(a, 'fgh'), call(b, 'gh'), call(a, 'h'), call(b, 'fgh')])
+      expect(await duration(calls)).to.be.below(500)
+      expect([await calls, runs.splice(0).sort()]).to.deep.equal([['fgh', 'gh', 'h', 'fgh'], ['f', 'g', 'h']])
+      await b.functions.updateTags(['tag'])
+    }
+  })
+
   it('keep a result fresh until Next.js has checked it, if it is read at the end of its lifetime', async () => {
     await start()
     await a.setResult('result', 'f', 5)
