@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { Groupcache } from 'groupcache'
 
 /** Milliseconds after which the callers of a hanging source give up. */
-export const PATIENCE = 1_000
+const PATIENCE = 1_000
 
 export interface Call {
   /** The usual size. */
