@@ -7,6 +7,8 @@
 
 import { LRUCache } from 'lru-cache'
 import { hash } from 'node:crypto'
+import { outside } from '../../util/outside.js'
+import { warn } from '../../util/warnings.js'
 import { MAX_WAIT, Runs, type Pace } from '../runs.js'
 import { HEDGE, openGroup } from './groups.js'
 import { Items, type Item } from './items.js'
@@ -191,9 +193,8 @@ export class NitroItems extends Items {
     if (fields.stale === true) return this.#expire(key, text, fields, given)
     const id = this.#idOf(key)
     const read = this.#takeRead(key)
-    const isPurged = (): boolean =>
-      read !== undefined && this.#purges.concern([...this.tagsOf(key), this.#expiryTagOf(key)], read.purges)
-    if (isPurged()) {
+    const tags = [...this.tagsOf(key), this.#expiryTagOf(key)]
+    if (read !== undefined && this.#purges.concern(tags, read.purges)) {
       this.#runs.passOn(id)
       return
     }
@@ -201,8 +202,17 @@ export class NitroItems extends Items {
     this.#runs.noteDuration(id, paceOf(key).category, entry.took)
     // the response need not wait until the others have dropped the stale entry, which Nitro would serve anyway
     await this.#runs.store(id, entry, this.#store(key, entry, ttl, 'owner'))
-    // a purge that began meanwhile may have reached the owner before the entry did
-    if (isPurged()) await this.group.remove(id)
+    if (read !== undefined) this.#removeIfPurged(key, entry.staleAt, tags, read.purges)
+  }
+
+  /** Usually the purge has removed the entry itself, and the key may have a newer one. */
+  #removeIfPurged (key: string, staleAt: number | undefined, tags: readonly string[], since: number): void {
+    const id = this.#idOf(key)
+    const remove = async (): Promise<void> => {
+      const present = await (this.group.steps?.get(id, 'nothing') ?? this.#read(key)) as StoredEntry | undefined
+      if (present !== undefined && present.staleAt === staleAt) await this.group.remove(id)
+    }
+    this.#purges.watch(() => this.#purges.concern(tags, since), () => { outside(remove).catch(warnOfOutdated) })
   }
 
   /** `expire()` in Nitro 3 reads an entry, and sets it with a flag. As after a purge, a running function is too old. */
@@ -252,6 +262,11 @@ export class NitroItems extends Items {
   #expiryTagOf (key: string): string {
     return `expired ${this.#tagOf(key)}`
   }
+}
+
+function warnOfOutdated (err: Error): void {
+  if (err.name === 'NotStartedError') return
+  warn('GROUPCACHE_NITRO', `an entry that was stored during a purge may be outdated: ${err.message}`)
 }
 
 /** The entries of one function or handler take about as long. */

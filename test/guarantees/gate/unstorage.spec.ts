@@ -210,6 +210,23 @@ describe('the driver for unstorage', () => {
     }
   })
 
+  it('in Nitro, keeps no entry whose owner has heard of a purge before the process that made it', async () => {
+    const { a, b, c } = await drivers(newBuild())
+    for (let i = 0; i < 12; i++) {
+      const key = `nitro:routes:_:${i}.json`
+      await a.getItem(key)
+      const deliver = cluster.hold('b', 'a')
+      const purging = b.clear('nitro:routes')
+      await sleep(5)
+      const setting = a.setItem(key, entryOf('old'))
+      await sleep(20)
+      deliver()
+      await Promise.all([purging, setting])
+      await sleep(5)
+      expect(await c.hasItem(key), key).to.equal(false)
+    }
+  })
+
   it('in Nitro, stores an entry after the purge of others, and an own item after any purge', async () => {
     const { a, b } = await drivers(newBuild())
     await Promise.all([call(a, PAGE), sleep(20).then(() => Promise.all([b.clear('blog'), b.removeItem(FUNCTION)]))])
