@@ -16,6 +16,7 @@ import { OnDemandContext } from '../util/on-demand-context.js'
 import { deduplicated, warn, type Warn } from '../util/warnings.js'
 import { LateRemovals } from './late-removals.js'
 import { removalsOfTags, withinTagLimit } from './tag-removals.js'
+import { WriteSlots } from './write-slots.js'
 import type { WriteOptions } from '../base/types/groupcache.js'
 
 /** The removal of one key, tag or group at the end of a scope. */
@@ -44,6 +45,7 @@ export class WriteScopes {
   /** The oldest first. */
   readonly #open = new Set<Scope>()
   readonly #budget = CallBudget.of(systemClock)
+  readonly #slots = new WriteSlots(this.#budget)
   readonly #late = new LateRemovals()
   readonly #remove: (removals: readonly Removal[]) => Promise<void>
   readonly #log: Warn
@@ -69,20 +71,22 @@ export class WriteScopes {
     functionOption('fn', write)
     const { tags = [] } = optionsObject('options', options, ['tags'])
     let own = typeof tags === 'function' ? [] : removalsOfTags('tags', EVERY_GROUP, tags, this.#log)
-    if (!this.isAccepting && this.position === undefined) throw notStarted()
-    const refusal = this.#budget.refusal(this.position === 'inside')
+    const { position } = this
+    if (!this.isAccepting && position === undefined) throw notStarted()
+    const refusal = this.#budget.refusal(position === 'inside')
     if (refusal !== undefined) throw refusal
-    const cost = COST.scope + COST.tag * own.length
-    const scope: Scope = {
-      due: new Map(), sources: new Set(), since: this.#late.count, outer: this.#nearestOpen(this.#context.current)
-    }
+    const cost = COST.queued + COST.tag * own.length
     const { promise: ended, resolve: onEnd } = Promise.withResolvers<void>()
+    let hasSlot = false
     let result: T
     this.pending.add(ended)
-    this.#open.add(scope)
-    this.#context.retain()
     this.#budget.bytes += cost
     try {
+      // the scope around an inner one has a slot, and waits for it
+      const turn = position === 'inside' ? undefined : this.#slots.take()
+      if (turn !== undefined) await turn
+      hasSlot = position !== 'inside'
+      const scope = this.#begin()
       try {
         // the query of an ORM is a thenable that begins when it is awaited, which has to happen inside the scope
         result = await this.#context.run(scope, async () => await write())
@@ -98,6 +102,7 @@ export class WriteScopes {
       await this.#end(scope, own, false)
       return result
     } finally {
+      if (hasSlot) this.#slots.free()
       this.#budget.bytes -= cost
       this.pending.delete(ended)
       onEnd()
@@ -152,6 +157,16 @@ export class WriteScopes {
     return scope
   }
 
+  #begin (): Scope {
+    const scope: Scope = {
+      due: new Map(), sources: new Set(), since: this.#late.count, outer: this.#nearestOpen(this.#context.current)
+    }
+    this.#open.add(scope)
+    this.#context.retain()
+    this.#budget.bytes += COST.scope
+    return scope
+  }
+
   /** Runs in the context of the scope's caller. @throws the first failure, once all removals have ended */
   #end (scope: Scope, own: readonly Removal[], hasFailed: boolean): Promise<void> {
     const all: Due[] = [...scope.due.values(), ...own.map(removal => ({ removal }))]
@@ -165,6 +180,7 @@ export class WriteScopes {
     scope.sources.clear()
     scope.outer = this.#nearestOpen(scope.outer)
     this.#context.release()
+    this.#budget.bytes -= COST.scope
     this.#add(all)
     const due = all.flatMap(({ removal, isSet }) => hasFailed || isSet !== true ? [removal] : [])
     const removing = merged([...due, ...late]).map(list => this.#remove(withinTagLimit(list, this.#log)))

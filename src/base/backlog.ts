@@ -7,9 +7,14 @@ import { COST, type CallBudget } from './call-budget.js'
 
 /** The calls of one backlog that run at a time: twice the default of `maxConcurrentLoads`, to keep its slots busy. */
 const MAX_RUNNING = 2_048
-/** The same for all backlogs together. Each may still run MIN_RUNNING, so that a hanging group blocks no other. */
+/** The same for all backlogs together. Each may still run a few, so that a hanging group blocks no other. */
 const MAX_RELEASED = 2 * MAX_RUNNING
-const MIN_RUNNING = 128
+
+/** How many calls one backlog may run, while all together run `released`. There may be thousands of backlogs. */
+function limitAt (released: number): number {
+  if (released < MAX_RELEASED) return MAX_RUNNING
+  return released < MAX_RELEASED + MAX_RUNNING ? 128 : 2
+}
 
 export class Backlog {
   /** {@link Clock.now} when one of its calls last had a result, if its users record that. */
@@ -40,6 +45,8 @@ export class Backlog {
     if (!this.#waiting.delete(begin)) {
       this.#running--
       this.#budget.released--
+      for (const releaseSoon of this.#budget.heldBack) releaseSoon()
+      if (this.#budget.heldBack.size > 0) this.#budget.heldBack.clear()
     }
     if (this.#waiting.size === 0) this.#oldest = undefined
     else this.#releaseSoon()
@@ -66,7 +73,7 @@ export class Backlog {
     }
   }
 
-  #releaseSoon (): void {
+  readonly #releaseSoon = (): void => {
     if (!this.#isDue) inNextRound(this.#budget.clock, this.#release)
     this.#isDue = true
   }
@@ -74,12 +81,13 @@ export class Backlog {
   readonly #release = (): void => {
     const budget = this.#budget
     this.#isDue = false
-    while (this.#waiting.size > 0 && this.#running < (budget.released < MAX_RELEASED ? MAX_RUNNING : MIN_RUNNING)) {
+    while (this.#waiting.size > 0 && this.#running < limitAt(budget.released)) {
       const begin = (this.#oldest ??= this.#waiting.values()).next().value as () => void
       this.#waiting.delete(begin)
       this.#running++
       budget.released++
       begin()
     }
+    if (this.#waiting.size > 0) budget.heldBack.add(this.#releaseSoon)
   }
 }

@@ -14,16 +14,18 @@ export const COST = {
   make: 2_000,
   /** Its timer and its listener, if it has options. */
   limits: 500,
+  /** The record that a load waits for it, once it has begun. */
+  nested: 1_200,
   flight: 1_400,
   waiter: 100,
   /** A removal, a set or a question that is on its way to other members. */
   request: 7_000,
-  /** A set or a question in a backlog, or a removal that has joined another. */
+  /** A set, a question or a `cache.write` that has not begun, or a removal that has joined another. */
   queued: 1_400,
   /** Each tag of a set in a backlog, or of a call of `cache.write`. */
   tag: 300,
-  /** A call of `cache.write`, without what its function takes. */
-  scope: 2_000
+  /** What a call of `cache.write` takes more while its function runs, without what that takes itself. */
+  scope: 1_400
 } as const
 
 /** The rest of the heap is for the application, the cached values, and garbage. */
@@ -41,6 +43,8 @@ export class CallBudget {
   limit = HEAP_SHARE * oldSpaceLimit()
   /** The calls that have left any backlog, and have not ended. */
   released = 0
+  /** Wakes the backlogs that may release more calls when one of those ends. */
+  readonly heldBack = new Set<() => void>()
   readonly clock: Clock
   #callsInRound = 0
   #refusal: OverloadedError | undefined

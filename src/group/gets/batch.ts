@@ -3,6 +3,7 @@
 // batch is slow instead of being refused.
 
 import { TimeoutError } from '@libp2p/interface'
+import { Backlog } from '../../base/backlog.js'
 import { COST } from '../../base/call-budget.js'
 import { OverloadedError, OwnerUnreachableError, isLoadFailure } from '../../base/errors.js'
 import { checkKey, isValidKey } from '../../base/validation.js'
@@ -29,6 +30,9 @@ const SHORT_WAIT = 50
 
 /** A reader that has refused this many versions of a value makes its own, and keeps it nowhere. */
 const MAX_REFUSALS = 8
+
+/** In a burst, this many gets of one load begin at once. */
+const FEW_GETS = 4
 
 export interface WaitOptions extends SignalOptions {
   /** Milliseconds. */
@@ -111,6 +115,7 @@ export class Batch<V> {
   private deadline = Infinity
   /** What the batch counts in the budget of calls, and its place in the backlog if it has come in a burst. */
   private cost = 0
+  private backlog: Backlog | undefined = undefined
   private queued: (() => void) | undefined = undefined
   private timer: Timer | undefined = undefined
   private stopListening: (() => void) | undefined = undefined
@@ -160,31 +165,38 @@ export class Batch<V> {
     this.begunAt = now
     if (options?.timeout !== undefined) this.deadline = now + options.timeout
     else if (options?.signal !== undefined) this.deadline = now
-    const { budget, backlogs, clock } = this.group
+    const { budget, clock } = this.group
     const refusal = this.yields === 'value' ? budget.refusal(this.load !== undefined) : undefined
+    const backlog = refusal === undefined ? this.backlogOfBurst() : undefined
     if (refusal !== undefined) this.refuse(refusal)
-    else if (this.isOfBurst()) backlogs.gets.add(this.queued = this.beginQueued.bind(this))
+    else if (backlog !== undefined) (this.backlog = backlog).add(this.queued = this.beginQueued.bind(this, backlog))
     else this.begin(this.maker === undefined ? now : clock.now())
     if (this.isOver) return promise
     this.cost = (this.maker === undefined ? COST.get : COST.make) + (options === undefined ? 0 : COST.limits)
     if (this.yields === 'value') this.cost += (this.keys[0] as string).length
+    if (this.load !== undefined && backlog === undefined) this.cost += COST.nested
     budget.bytes += this.cost
     if (options !== undefined) this.limitWait(options, asked)
     return promise
   }
 
-  /** A get that can share a flight begins at once. So does a loader's get, because others may wait for its load. */
-  private isOfBurst (): boolean {
-    const { budget, gets } = this.group
-    return this.yields === 'value' && this.load === undefined && budget.isBurst() &&
-      gets.all(this.keys as string[]).length === 0
+  /**
+   * The backlog in which a get waits, if it is part of a burst and cannot share a flight. A loader's get must not wait
+   * behind gets that wait for its load, so a load with many gets has a backlog of its own.
+   */
+  private backlogOfBurst (): Backlog | undefined {
+    const { load, group: { budget, backlogs, gets } } = this
+    if (this.yields !== 'value' || !budget.isBurst() || gets.all(this.keys as string[]).length > 0) return undefined
+    if (load === undefined) return backlogs.gets
+    load.burstGets = (load.burstGets ?? 0) + 1
+    return load.burstGets > FEW_GETS ? (load.backlog ??= new Backlog(budget)) : undefined
   }
 
-  private beginQueued (): void {
+  private beginQueued (backlog: Backlog): void {
     const now = this.group.clock.now()
     try {
       this.group.checkOpen()
-      if (now > Math.max(this.begunAt, this.group.backlogs.gets.succeededAt) + MAX_LOAD_WAIT) {
+      if (now > Math.max(this.begunAt, backlog.succeededAt) + MAX_LOAD_WAIT) {
         throw new OverloadedError(`a get did not begin, and none before it has succeeded for ${MAX_LOAD_WAIT} ms`)
       }
     } catch (err) {
@@ -441,7 +453,7 @@ export class Batch<V> {
   }
 
   private finish (): void {
-    if (this.queued !== undefined) this.group.backlogs.gets.succeededAt = this.group.clock.now()
+    if (this.backlog !== undefined) this.backlog.succeededAt = this.group.clock.now()
     const now = this.end()
     const values = this.values
     if (this.yields === 'value') {
@@ -468,11 +480,11 @@ export class Batch<V> {
 
   /** @returns {@link Clock.now} */
   private end (): number {
-    const { clock, host, budget, backlogs } = this.group
+    const { clock, host, budget } = this.group
     const now = clock.now()
     this.isOver = true
     budget.bytes -= this.cost
-    if (this.queued !== undefined) backlogs.gets.end(this.queued)
+    if (this.queued !== undefined) this.backlog?.end(this.queued)
     this.cost = 0
     this.queued = undefined
     this.stopListening?.()

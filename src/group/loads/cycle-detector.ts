@@ -11,6 +11,7 @@ import { Concurrency } from '../../util/concurrency.js'
 import { addTo, deleteFrom } from '../../util/limits.js'
 import { OnDemandContext } from '../../util/on-demand-context.js'
 import type { Logger } from '@libp2p/interface'
+import type { Backlog } from '../../base/backlog.js'
 import type { Clock, Timer } from '../../util/clock.js'
 import type { Flights, Wait } from '../flights.js'
 import type { GetFlight } from '../gets/get-flight.js'
@@ -67,6 +68,9 @@ export interface WatchedLoad {
   hasAsked: boolean
   /** Another load runs under its slot; see nested-loads.ts. */
   isLending: boolean
+  /** How many of its gets have come in a burst, and the backlog that paces them if they are many. */
+  burstGets?: number
+  backlog?: Backlog
 }
 
 /** Cycle detection is disabled for a loader after this many loads in a row without a nested get. */

@@ -1,6 +1,7 @@
 // Thousands of calls at once are paced, keep their order, and are refused only when the heap has no room for them.
 
 import { expect } from 'chai'
+import { Backlog } from '../../../src/base/backlog.js'
 import { CallBudget } from '../../../src/base/call-budget.js'
 import { OverloadedError } from '../../../src/index.js'
 import { systemClock } from '../../../src/util/clock.js'
@@ -27,6 +28,73 @@ describe('a burst of calls', () => {
     const { a } = await (await sharedCluster('a')).group({ load: key => sleep(3_000).then(() => key) })
     const keys = numbers(18_000)
     expect((await Promise.all(keys.map(key => a.get(key)))).join()).to.equal(keys.join())
+  })
+
+  it('of one loader is paced too', async () => {
+    const cluster = await sharedCluster('a')
+    let begun = 0
+    const { a: rows } = await cluster.group({
+      maxConcurrentLoads: 10_000,
+      load: key => {
+        begun++
+        return sleep(100).then(() => key)
+      }
+    })
+    const keys = numbers(3_500)
+    const load = async (): Promise<string> => (await Promise.all(keys.map(key => rows.get(key)))).join()
+    const { a: lists } = await cluster.group({ load })
+    // as if other calls were in progress
+    budget.bytes += 10e6
+    const getting = lists.get('all').finally(() => { budget.bytes -= 10e6 })
+    const early = await sleep(50).then(() => begun)
+    expect(await getting).to.equal(keys.join())
+    expect(early).to.be.within(2_000, 3_200)
+  })
+
+  it('over many groups begins only some of its calls, and the others when any group makes room', async () => {
+    const running = new Map<() => void, Backlog>()
+    const backlogs = numbers(200).map(() => new Backlog(budget))
+    for (const backlog of backlogs) {
+      for (let i = 0; i < 100; i++) backlog.add(function begin () { running.set(begin, backlog) })
+    }
+    await sleep(1)
+    expect(running.size).to.be.within(4_000, 7_000)
+    // the last group hangs
+    for (let round = 0; round < 10; round++) {
+      for (const [begin, backlog] of running) {
+        if (backlog !== backlogs.at(-1) && running.delete(begin)) backlog.end(begin)
+      }
+      await sleep(1)
+    }
+    expect(running.size).to.equal(100)
+    for (const [begin, backlog] of running) backlog.end(begin)
+  })
+
+  it('of writes runs their functions in order, and only as many at a time as have room for their sets', async () => {
+    const cluster = await sharedCluster('a')
+    const { a } = await cluster.group({ load: undefined })
+    const cache = cluster.member('a')
+    const begun: string[] = []
+    budget.limit = before + 200_000
+    const writes = numbers(70).map(key => cache.write(async () => {
+      begun.push(key)
+      await sleep(10)
+      await cache.write(() => {})
+      if (Number(key) % 10 === 0) await a.set(key, key)
+    }))
+    expect(begun.length).to.be.within(2, 20)
+    await Promise.all(writes)
+    expect([begun, await a.get('60')]).to.deep.equal([numbers(70), '60'])
+  })
+
+  it('of writes that wait for each other is refused instead of hanging', async () => {
+    const cache = (await sharedCluster('a')).member('a')
+    const last = Promise.withResolvers<void>()
+    budget.limit = before + 200_000
+    const writes = numbers(30).map(() => cache.write(() => last.promise).catch((err: Error) => err.name))
+    expect(await rejection(cache.write(last.resolve))).to.be.instanceOf(OverloadedError)
+    last.resolve()
+    expect([...new Set(await Promise.all(writes))]).to.deep.equal([undefined, 'OverloadedError'])
   })
 
   it('leaves no call waiting after its timeout, or after its group was closed', async () => {
