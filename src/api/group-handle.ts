@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util'
 import { GET, GET_MANY, traced, tracedRemoval, type GetTrace } from '../base/tracing.js'
-import { Batch, getOne, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/gets/batch.js'
+import { Batch, reportHit, type Counted, type GetReport, type WaitOptions } from '../group/gets/batch.js'
 import { currentDependencies, noteWritten } from '../group/tags/dependencies.js'
 import { KeyListing } from '../group/gets/list-keys.js'
 import { ageOf, locate } from '../group/gets/locate.js'
@@ -27,7 +27,7 @@ import { getUnshared } from './uncached.js'
 import type { CacheGroup } from '../group/cache-group.js'
 import type { Maker } from '../group/turns/offer.js'
 import type { MemoizedFunction } from '../group/settings.js'
-import type { Bulk } from '../invalidation/writes/bulk-sets.js'
+import type { Bulk } from '../invalidation/writes/open-writes.js'
 import type {
   Claim, GetOptions, GetOrSetOptions, Group, GroupStats, LoadContext, Located, Member, SetOptions, SignalOptions,
   TouchOptions
@@ -133,7 +133,7 @@ export class GroupHandle<V> implements Group<V> {
       key = storedKey(key, this.#group)
       const wait = waitOptions(options)
       if (this.#group.settings.verify > 0) this.#verifyLoaded(key)
-      return this.#group.isMemoized ? this.#getByKey(key, wait, report) : getOne(this.#group.reader, key, wait, report)
+      return this.#group.isMemoized ? this.#getByKey(key, wait, report) : this.#group.reader.get(key, wait, report)
     } catch (err) {
       // eslint-disable-next-line @typescript-eslint/prefer-promise-reject-errors -- as an async function does
       return Promise.reject(err)

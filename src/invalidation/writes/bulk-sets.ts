@@ -1,1 +1,0 @@
-export type { Bulk } from './open-writes.js'
