@@ -1,7 +1,7 @@
 // The text of one group's terms: whether the member loads the values, and the settings on which results depend.
 
 import { uint32Bytes } from '../util/bytes.js'
-import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT, MAX_TIMEOUT } from '../util/constants.js'
+import { DEFAULT_FORMAT, DEFAULT_LOAD_TIMEOUT, DEFAULT_TTL, MAX_TIMEOUT } from '../util/constants.js'
 import { hash32 } from '../ring/hash-ring.js'
 import type { GroupTerms } from '../group/peers.js'
 
@@ -15,6 +15,8 @@ export const BETWEEN = ','
 
 /** Stands for a time that a function computes for each value. */
 const BY_VALUE = 'f'
+/** Stands for the default ttl of a loader. A member of 0.7 reads it as its own default. */
+const BY_DEFAULT = 'd'
 const NO_LOADER = 'n'
 const ONLY_NAMED = 'o'
 const NAMED_AND_MAKING = 'm'
@@ -37,8 +39,8 @@ const FIELDS: readonly Field[] = [
     }
   },
   {
-    write: ({ ttl }) => ttl === Infinity ? '' : ttl,
-    read: text => ({ ttl: readNumber(text, Infinity) })
+    write: ({ ttl, hasDefaultTtl }) => hasDefaultTtl === true ? BY_DEFAULT : ttl === Infinity ? '' : ttl,
+    read: text => ({ ttl: text === BY_DEFAULT ? DEFAULT_TTL : readNumber(text, Infinity) })
   },
   staleTime('staleWhileRevalidate'),
   staleTime('staleIfError'),

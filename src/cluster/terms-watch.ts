@@ -2,18 +2,22 @@
 
 import { show } from '../base/errors.js'
 import { announcedFormat } from './term-fields.js'
+import type { CacheGroup } from '../group/cache-group.js'
 import type { GroupTerms } from '../group/peers.js'
 import type { View } from './view.js'
 import type { Warn } from '../util/warnings.js'
 
 /** @param warnOnce - gets the group as its subject */
 export function warnOfDifferences (
-  view: View, groups: ReadonlyMap<string, { readonly terms: GroupTerms }>, warnOnce: Warn
+  view: View, groups: ReadonlyMap<string, Pick<CacheGroup<unknown>, 'terms' | 'peers'>>, warnOnce: Warn
 ): void {
-  for (const [group, { terms }] of groups) {
+  for (const [group, { terms, peers }] of groups) {
     for (const id of view.others()) {
       const there = view.ringOf(group).termsOf(id)
-      const found = there === undefined ? [] : differences(terms, there)
+      if (there === undefined) continue
+      // the default of 0.7 is Infinity, and nobody has to act on that during an upgrade
+      const areDefaults = peers.hasPreviousRelease && terms.hasDefaultTtl === true && there.ttl === Infinity
+      const found = differences(areDefaults ? { ...terms, ttl: Infinity } : terms, there)
       if (found.length === 0) continue
       warnOnce(
         'GROUPCACHE_SETTINGS_DIFFER',

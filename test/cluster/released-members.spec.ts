@@ -75,6 +75,17 @@ describe('members of the last release and of today', function () {
     for (const { group } of members) expect(await group.getMany(keys)).to.deep.equal(expected)
   }
 
+  it('warn of different ttls, but not of their defaults', async () => {
+    const warnings = await warningsOf('GROUPCACHE_SETTINGS_DIFFER', async () => {
+      const nodes = [await join('released', 'a'), await join('new', 'b')].map(({ node }) => node)
+      for (const node of nodes) node.group('same', { load: () => 1, ttl: '1h' })
+      const groups = nodes.map((node, i) => node.group('other', { load: () => 1, ttl: 1_000 + i }))
+      await until(() => groups.every(group => new Set(KEYS.map(key => group.owner(key).name)).size === 2))
+      await join('new', 'c')
+    })
+    expect(warnings.map(text => text.split('"')[1])).to.deep.equal(['other', 'other'])
+  })
+
   it('extend a lifetime only at an owner of today, and set a ttl of any length at both', async () => {
     const nodes = [await join('released', 'a'), await join('new', 'b'), await join('new', 'c')].map(({ node }) => node)
     const group = nodes.map(node => node.group<string>('sessions', { copies: 2 }))[2] as Group<string>
