@@ -14,7 +14,7 @@ process.on('exit', () => { rmSync(folder, { recursive: true, force: true }) })
 
 /** The files that the package may contain. */
 const WANTED =
-  /^(?:dist\/.*\.(?:c?js|d\.c?ts|html|css)|dist\/(?:packages\.txt|sbom\.cdx\.json)|docs\/.+|package\.json|[A-Z]+\.md|LICENSE)$/
+  /^(?:dist\/.*\.(?:c?js|d\.c?ts|html|css)|dist\/(?:packages\.txt|sbom\.cdx\.json)|docs\/(?!internals).+|package\.json|[A-Z]+\.md|LICENSE)$/
 
 const json = execFileSync('npm', ['pack', '--json', '--pack-destination', folder], {
   cwd: root,

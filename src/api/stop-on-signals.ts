@@ -42,7 +42,7 @@ export interface Stoppable {
  * @param options - the options, or just the list of signals
  * @returns a function that removes the signal listeners
  * @throws InvalidParametersError for a wrong option, or when `node` is not a cache, such as a promise of one
- * @see docs/graceful-shutdown.md
+ * @see docs/deploying.md#graceful-shutdown
  * @example
  * import { stopOnSignals } from 'groupcache'
  *

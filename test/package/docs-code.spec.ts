@@ -17,8 +17,7 @@ import type { Groupcache } from '../../src/index.js'
 
 const FOLDER = `${ROOT}test/package/`
 const GUIDES = [
-  'how-it-works', 'coherence', 'freshness', 'tags', 'outages', 'memory', 'values', 'loaders', 'advanced-loading',
-  'with-your-database'
+  'how-it-works', 'coherence', 'freshness', 'tags', 'memory', 'values', 'loaders', 'adapters', 'with-your-database'
 ]
 
 interface Snippet { name: string, code: string }
@@ -168,7 +167,7 @@ describe('the table of the calls that are cached', () => {
     memoized({ key: (key: string) => key }),
     memoized({})
   ]
-  const rows = readDocument('docs/advanced-loading.md').split('\n')
+  const rows = readDocument('docs/tenants-and-transactions.md').split('\n')
     .filter(line => /^\|.*\| (?:Yes|No) \|$/.test(line))
     .map(line => line.slice(2, -2).split(' | '))
 

@@ -35,11 +35,12 @@ describe('the documents', function () {
     const isPacked = (file: string): boolean => files.some(({ path }) => path === file)
     const installed = documents().filter(isPacked)
     expect(installed).to.include('docs/troubleshooting.md')
+    expect(installed.filter(path => path.startsWith('docs/internals/'))).to.deep.equal([])
     expect(installed.flatMap(path => broken(path, isPacked))).to.deep.equal([])
   })
 
   it('name only examples, tests and scripts that exist', () => {
-    const paths = /(?<=`)(?:bench|examples|scripts|test)\/[\w/.-]+(?=`)/g
+    const paths = /(?<=`)(?:bench|docs|examples|scripts|test)\/[\w/.-]+(?=`)/g
     const named = documents().flatMap(path => readDocument(path).match(paths) ?? [])
     expect(named).to.include('examples/nestjs')
     expect(named.filter(file => !isInRepository(file))).to.deep.equal([])

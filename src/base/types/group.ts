@@ -465,7 +465,7 @@ export interface GroupOptions<V> {
    * memory; when `maxBytes` is reached, replicas are evicted first.
    *
    * @default 1
-   * @see docs/hand-over.md#two-copies
+   * @see docs/memory.md#two-copies
    * @example
    * cache.group('reports', { copies: 2 })
    */
@@ -728,7 +728,7 @@ export interface Group<V, Absent = never> {
    * the value that it sets.
    *
    * @throws as {@link get}
-   * @see docs/advanced-loading.md#claim
+   * @see docs/adapters.md#claim
    * @example
    * const found = await pages.claim(path)
    * if ('value' in found) response.end(found.value)

@@ -283,7 +283,7 @@ export interface GroupcacheInit {
    *
    * @default the environment variable `GROUPCACHE_ZONE`. Without either, only machines count; members detect by
    * themselves which of them share a machine
-   * @see docs/hand-over.md#machines-and-zones
+   * @see docs/memory.md#machines-and-zones
    * @example
    * await createGroupcache({ zone: 'eu-1a' })
    */
@@ -387,7 +387,7 @@ export interface GroupcacheInit {
    * are not notified of the change.
    *
    * @default `{ timeout: '5s', maxBytes: '1 GiB' }`
-   * @see docs/hand-over.md
+   * @see docs/deploying.md#hand-over
    * @example
    * await createGroupcache({ handOver: { timeout: '10s', maxBytes: '2 GiB' } })
    */
@@ -398,7 +398,7 @@ export interface GroupcacheInit {
    * must share it. `handOver` limits how long that takes, and how much is kept.
    *
    * @default none: when the last member stops, its values are gone
-   * @see docs/hand-over.md#a-restart-of-everything
+   * @see docs/deploying.md#a-restart-of-everything
    * @example
    * await createGroupcache({ folder: '/var/cache/shop' })
    */
@@ -721,7 +721,7 @@ export interface Groupcache extends TypedEventTarget<GroupcacheEvents> {
    * to 10 seconds for the writes in progress. Then it leaves, rejects pending calls and closes everything.
    * {@link stopOnSignals} calls it when the process is told to end.
    *
-   * @see docs/graceful-shutdown.md
+   * @see docs/deploying.md#graceful-shutdown
    * @example
    * await cache.stop()
    */
@@ -823,6 +823,6 @@ export interface DiscoverySource {
 
 /**
  * A discovery method, as the option `discovery` takes it. The same one may be given to several members.
- * @see docs/internals/membership.md#a-custom-discovery-source
+ * @see docs/discovery.md#a-method-of-your-own
  */
 export type Discovery = (context: DiscoveryContext) => DiscoverySource

@@ -65,7 +65,8 @@ describe('the guide to adapters', function () {
   async function start (name: string): Promise<Member> {
     const folder = join(path(), name)
     await mkdir(folder)
-    for (const { code } of [...codeBlocks(readDocument('docs/adapters.md')), { code: `// member.js${MEMBER}` }]) {
+    const files = codeBlocks(readDocument('docs/adapters.md')).filter(({ language }) => language === 'js')
+    for (const { code } of [...files, { code: `// member.js${MEMBER}` }]) {
       const [, file = ''] = /^\/\/ ([\w-]+\.js)/.exec(code) ?? []
       // on a busy machine, the short times would turn hits into misses. guarantees/adapter.spec.ts tests them
       const patient = code.replace(/'\d+ms'/g, "'60s'")

@@ -32,7 +32,8 @@ describe('the store for express-session in the manual', function () {
   after(() => { for (const child of children) child.kill('SIGKILL') })
 
   before(async () => {
-    for (const { code } of [...codeBlocks(readDocument('docs/adapters.md')), { code: SERVER }]) {
+    const files = codeBlocks(readDocument('docs/adapters.md')).filter(({ language }) => language === 'js')
+    for (const { code } of [...files, { code: SERVER }]) {
       const [, file = ''] = /^\/\/ ([\w-]+\.js)/.exec(code) ?? []
       // on a busy machine, the short times would cut writes short. guarantees/adapter.spec.ts tests them
       const patient = code.replace(/'\d+ms'/g, "'60s'")
