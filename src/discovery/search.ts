@@ -9,6 +9,8 @@ import { warnOnce } from '../util/warnings.js'
 
 /** Milliseconds within which members on this machine or network answer a discovery query. */
 const ANSWER_TIME = 1_200
+/** Milliseconds within which the searches of processes that have started together end. */
+const START_SPREAD = 5_000
 
 export class Search {
   /** Running members have had the time to answer, or one of them has. */
@@ -26,6 +28,7 @@ export class Search {
   #isCutOff = false
   #hasMember = false
   #hasSettledMember = false
+  #settledAt = -Infinity
   #pending = 0
   #hasWaited = false
   #timer: Timer | undefined
@@ -47,6 +50,14 @@ export class Search {
    */
   get ending (): Promise<Error | undefined> | undefined {
     return this.#first?.promise
+  }
+
+  /**
+   * Whether this node counts as a running member for the searches of others. One that was refused does not at once:
+   * it would end the search of a process that has started with it, and has the same wrong secret.
+   */
+  get isSettled (): boolean {
+    return this.#first === undefined && this.#clock.now() >= this.#settledAt
   }
 
   /** The refusal of the first search, until a member is found. */
@@ -134,7 +145,10 @@ export class Search {
   }
 
   #end (): void {
-    this.#first?.resolve(this.#hasSettledMember ? undefined : this.#refusal)
+    if (this.#first === undefined) return
+    const refusal = this.#hasSettledMember ? undefined : this.#refusal
+    if (refusal !== undefined) this.#settledAt = this.#clock.now() + START_SPREAD
+    this.#first.resolve(refusal)
     this.#first = undefined
   }
 }

@@ -55,7 +55,7 @@ export interface MemberRecord {
   readonly thread?: string
   /** The newest version of the request protocol that the member speaks; see rpc/wire/versions.ts. */
   readonly protocol?: string
-  /** 'true' = the member's first search had not ended when it sent this table. Only in the first record of a table. */
+  /** 'true' = the member's first search goes on, or has just been refused. Only in the first record of a table. */
   readonly searching?: string
 }
 

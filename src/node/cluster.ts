@@ -139,7 +139,7 @@ export class Cluster {
 
   #tableFor (id: string): MemberRecord[] {
     const records = this.#gossip?.tableFor(id) ?? this.#membership.records()
-    if (this.#host.search.ending === undefined) return records
+    if (this.#host.search.isSettled) return records
     return [{ ...records[0] as MemberRecord, searching: 'true' }, ...records.slice(1)]
   }
 

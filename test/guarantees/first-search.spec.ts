@@ -138,6 +138,17 @@ describe('a write during the first search', () => {
     expect(await removing).to.equal(refusal)
   })
 
+  it('rejects also if the other new one was refused a moment earlier', async () => {
+    const { cluster, rows, source } = await setUp()
+    const [refusal, second] = [new HandshakeRefusedError('peer', 'another secret'), slowSource()]
+    source.reject(refusal)
+    await rejection(rows.script.remove('k'))
+    await cluster.add('twin', { discovery: second.discovery })
+    const removing = rejection(rows.twin.remove('k'))
+    second.reject(refusal)
+    expect(await removing).to.equal(refusal)
+  })
+
   it('resolves if a stranger refuses this process, and a running member accepts it', async () => {
     const { rows, source, findService } = await setUp()
     const removing = rows.script.remove('k')
