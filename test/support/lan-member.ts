@@ -3,6 +3,8 @@
 import { answerCalls } from './ipc-calls.js'
 import type * as Groupcache from '../../src/index.js'
 
+type Options = Groupcache.GroupcacheOptions & { seed?: string, blocksFor?: number }
+
 const { createGroupcache, bootstrap } = await import(process.argv[2] as string) as typeof Groupcache
 const warnings: string[] = []
 let cache: Groupcache.StandaloneGroupcache
@@ -11,7 +13,7 @@ process.removeAllListeners('warning').on('disconnect', () => { process.exit() })
   .on('warning', ({ code = '' }: Error & { code?: string }) => { warnings.push(code) })
 
 answerCalls({
-  async start ({ seed, blocksFor = 0, ...options }: Groupcache.GroupcacheOptions & { seed?: string, blocksFor?: number }) {
+  async start ({ seed, blocksFor = 0, ...options }: Options) {
     if (seed !== undefined) options.discovery = [bootstrap([seed])]
     cache = await createGroupcache({ cluster: 'shop', ...options })
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blocksFor)
