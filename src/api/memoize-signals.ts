@@ -104,7 +104,11 @@ export class CallSignals {
   }
 
   /** @param unshare - called if an abort may have changed the outcome */
-  async watch<V> (run: (args: unknown[]) => Promise<V>, unshare: () => void): Promise<V> {
+  watch<V> (run: (args: unknown[]) => Promise<V>, unshare: () => void): Promise<V> {
+    return this.#replaceable.size + this.#fixed.length === 0 ? run(this.#args) : this.#watch(run, unshare)
+  }
+
+  async #watch<V> (run: (args: unknown[]) => Promise<V>, unshare: () => void): Promise<V> {
     const watched: WatchedSignal[] = []
     const follow = (source: AbortSignal): AbortSignal => {
       const each = new WatchedSignal(source)
