@@ -493,10 +493,3 @@ export class Batch<V> {
     return now
   }
 }
-
-export function getOne<V> (
-  reader: { get (key: string, options?: WaitOptions, report?: GetReport): Promise<V> },
-  key: string, options?: WaitOptions, report?: GetReport
-): Promise<V> {
-  return reader.get(key, options, report)
-}
