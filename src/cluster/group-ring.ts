@@ -53,6 +53,7 @@ export class GroupRing {
   private othersAllowFills = false
   private hadMakers = false
   private wasSource = false
+  private hadMixedVersions = false
   private loaderVersions: readonly string[] = []
 
   constructor (view: RingSource, group: string) {
@@ -117,6 +118,12 @@ export class GroupRing {
   get versions (): readonly string[] {
     if (this.version !== this.view.version) this.update()
     return this.loaderVersions
+  }
+
+  /** See {@link KeyOwners.hasMixedVersions}. */
+  get hasMixedVersions (): boolean {
+    if (this.version !== this.view.version) this.update()
+    return this.hadMixedVersions
   }
 
   /** Whether no member loads the group, or has announced {@link GroupTerms.forbidsFills}. */
@@ -263,6 +270,7 @@ export class GroupRing {
     this.hadMakers ||= [...all, ...adopted].some(terms => terms?.hasLoader === true || terms?.hasClosures)
     this.wasSource ||= [...all, ...adopted].some(terms => terms?.isSource)
     this.loaderVersions = [...new Set(loaders.map(terms => terms?.version ?? ''))].sort()
+    this.hadMixedVersions ||= this.loaderVersions.length > 1
     if (loaders.length > 0) this.lastMemoized = loaders.find(terms => terms?.memoized)?.memoized
     else this.lastMemoized ??= adopted[0]?.memoized
     const next = view.subRing(

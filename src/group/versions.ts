@@ -56,7 +56,7 @@ export class Versions {
   /** Whether anything suggests that a key has a value of another version. */
   mayDiffer (key: string): boolean {
     const { ring, memory, clock } = this.#group
-    return this.hasRefused || ring.versions.length > 1 || memory.resolve(key, clock.now(), false) !== key
+    return this.hasRefused || ring.hasMixedVersions || memory.resolve(key, clock.now(), false) !== key
   }
 
   /** Whether a member would load a value in another version than this process. */

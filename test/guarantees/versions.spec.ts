@@ -100,6 +100,18 @@ describe('versions', () => {
     expect(await worker.getMany(KEYS)).to.deep.equal(madeBy('new'))
   })
 
+  it('of a process that has ended are hidden from has, also at another owner', async () => {
+    cluster = await startCluster<Name>(['old', 'new', 'worker'], name => ({ release: name === 'old' ? 'old' : 'new' }))
+    const open = (name: Name): Group<string> => cluster.member(name).group<string>('g', { load: maker(name) })
+    const [old, next] = [open('old'), open('new'), open('worker')]
+    await sleep(500)
+    const key = cluster.key('worker')
+    await old.get(key)
+    await cluster.stop('old')
+    await sleep(500)
+    expect(await next.has(key)).to.equal(false)
+  })
+
   it('of a function follow its source, and those of the functions that it calls', async () => {
     cluster = await startCluster<Name>(['old', 'new'])
     const pageOf = (name: Name, row: (key: string) => Promise<string>): Pick<Reader, 'get'> => {
