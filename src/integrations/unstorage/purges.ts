@@ -17,7 +17,7 @@ const MAX_WATCHED = 1_000
 
 const byGroup = ofProcess('unstorage purges', () => new WeakMap<object, Purges>())
 
-interface Watched {
+interface WatchedEntry {
   readonly isPurged: () => boolean
   readonly onPurge: () => void
   /** {@link Clock.now} */
@@ -35,7 +35,7 @@ export class Purges {
     dispose: count => { this.#ofAll = Math.max(this.#ofAll, count) }
   })
 
-  readonly #watched = new Set<Watched>()
+  readonly #watched = new Set<WatchedEntry>()
   #isDue = false
 
   static of (group: InternalGroup<unknown>): Purges {
