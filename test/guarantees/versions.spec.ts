@@ -22,7 +22,7 @@ const WAYS: Record<string, Open> = {
     return { group, get: key => group.get(key) }
   },
   getOrSet (cache, make, options) {
-    const group = cache.group<string>('g', { ...options }) as Group<string>
+    const group = cache.group<string>('g', { ...options })
     return { group, get: key => group.getOrSet(key, () => make(key)) }
   },
   memoize (cache, make, options) {
