@@ -7,7 +7,9 @@
 // writer.ts decides when it starts, and whether it is discarded.
 
 import { InvalidationIncompleteError } from '../../base/errors.js'
-import { removalOf, type Announced, type KeyRemoval, type NewValue, type Removal, type Ticket } from '../../base/removal.js'
+import {
+  removalOf, type Announced, type KeyRemoval, type NewValue, type Removal, type Ticket
+} from '../../base/removal.js'
 import { repetitionOf } from '../broadcast/machine.js'
 import type { Applier } from '../applier.js'
 import type { Completer } from './completer.js'
