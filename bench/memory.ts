@@ -18,9 +18,9 @@ import { setImmediate as nextTurn, setTimeout as delay } from 'node:timers/promi
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { createGroupcache } from 'groupcache'
-import { GroupStore, MISS } from '../src/store/group-store.js'
+import { GroupMemory, MISS } from '../src/memory/group-memory.js'
 import { systemClock } from '../src/util/clock.js'
-import { messagePack } from '../src/store/codec/message-pack.js'
+import { messagePack } from '../src/memory/codec/message-pack.js'
 import { catalogue } from './interfaces/catalogue.js'
 
 const MIB = 1024 * 1024
@@ -93,7 +93,7 @@ function overCache (load: (key: string) => unknown): Subject {
   const codec = messagePack()
   return {
     open: maxBytes => {
-      const cache = new GroupStore({
+      const cache = new GroupMemory({
         clock: systemClock,
         fence: OPEN_FENCE,
         maxBytes,
@@ -225,8 +225,8 @@ const SHAPES: Record<string, { value: (key: string) => unknown, tags?: (key: str
 async function costOf (shape: string): Promise<{ real: number, counted: number }> {
   const { value, tags = () => [], isRead = false } = SHAPES[shape] ?? { value: () => null }
   const codec = messagePack()
-  const fill = async (): Promise<GroupStore<unknown>> => {
-    const cache = new GroupStore({
+  const fill = async (): Promise<GroupMemory<unknown>> => {
+    const cache = new GroupMemory({
       clock: systemClock,
       fence: OPEN_FENCE,
       maxBytes: 1024 * MIB,

@@ -31,7 +31,7 @@ export { bootstrap } from './discovery/bootstrap.js'
 export { dns } from './discovery/dns.js'
 export { host, mdns } from './discovery/mdns.js'
 export { pull } from './discovery/pull.js'
-export { bytes, json, messagePack } from './store/codec/index.js'
+export { bytes, json, messagePack } from './memory/codec/index.js'
 export {
   CodecError,
   ConnectionLostError,

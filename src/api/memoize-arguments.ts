@@ -1,7 +1,7 @@
 // Inspects the arguments of a memoized call: which are plain data, and what identifies the others.
 
 import { isAnyArrayBuffer, isBoxedPrimitive, isDate, isMap, isNativeError, isRegExp, isSet } from 'node:util/types'
-import { isPlainList } from '../store/codec/index.js'
+import { isPlainList } from '../memory/codec/index.js'
 
 /**
  * Finds private data in the source text of a class: a field, also after TypeScript, Babel, SWC or esbuild; or a

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { isDate } from 'node:util/types'
-import { isScalar } from '../store/codec/index.js'
+import { isScalar } from '../memory/codec/index.js'
 import { classesOf, hasToJSON, kindOf, type WithToJSON } from './memoize-arguments.js'
 
 /** Captures the name of a private field: as it is written, as compilers rewrite it, or as the name of a WeakMap. */

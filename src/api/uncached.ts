@@ -14,7 +14,7 @@ import type { LoadContext } from '../base/types/group.js'
 import type { WaitOptions } from '../group/gets/batch.js'
 import type { GroupState } from '../group/group-state.js'
 import type { Maker } from '../group/turns/offer.js'
-import type { Content } from '../store/types.js'
+import type { Content } from '../memory/types.js'
 
 /** Milliseconds that the owner has to answer. */
 const LOOK_UP_TIMEOUT = 1_000

@@ -6,7 +6,7 @@ import { withoutDependencies } from '../base/dependencies.js'
 import { LoadError, isAnswer } from '../base/errors.js'
 import { recording } from '../group/tags/dependencies.js'
 import { ageOf } from '../group/gets/locate.js'
-import { namesClasses } from '../store/codec/index.js'
+import { namesClasses } from '../memory/codec/index.js'
 import { pause, untilNextRound } from '../util/clock.js'
 import { Concurrency } from '../util/concurrency.js'
 import { firstDifference } from '../util/first-difference.js'
@@ -16,7 +16,7 @@ import type { LoadContext } from '../base/types/group.js'
 import type { Mismatch } from '../base/types/groupcache.js'
 import type { Maker } from '../group/turns/offer.js'
 import type { GroupState } from '../group/group-state.js'
-import type { Content } from '../store/types.js'
+import type { Content } from '../memory/types.js'
 
 /** Milliseconds that a writer has to remove a value after its change has become visible. */
 const GRACE_PERIOD = 2_000

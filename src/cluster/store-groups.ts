@@ -1,7 +1,7 @@
 // The groups of a store: it creates every group that it is asked for, with the settings of the members that load it. So
 // it needs no code for any of them.
 
-import { AnyCodec } from '../store/codec/index.js'
+import { AnyCodec } from '../memory/codec/index.js'
 import { groupSettings, type GroupSettings } from '../group/settings.js'
 import { DEFAULT_FORMAT } from '../util/constants.js'
 import { encodeGroups } from './group-terms.js'

@@ -2,7 +2,7 @@
 
 import {
   AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, onlyReads, adviceFor, SizeBudget
-} from '../store/codec/index.js'
+} from '../memory/codec/index.js'
 import { CodecError, ValueTooLargeError, show, type KeyErrorInit } from '../base/errors.js'
 import { DEFAULT_FORMAT } from '../util/constants.js'
 import { warnOnce } from '../util/warnings.js'

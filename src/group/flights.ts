@@ -11,7 +11,7 @@ import { Cancellation, type Abortable } from '../util/cancellation.js'
 import { TagLog } from './tags/tag-log.js'
 import type { Bar } from '../invalidation/broadcast/bars.js'
 import type { Dependents, Effect } from '../invalidation/dependents.js'
-import type { Content } from '../store/types.js'
+import type { Content } from '../memory/types.js'
 
 /** The encoded value that a flight completes with. */
 export interface FlightResult extends Content {
@@ -19,7 +19,7 @@ export interface FlightResult extends Content {
   isUncacheable?: boolean
   /** The owner has answered with its stale value, which a caller that has a maker should renew. */
   isRenewable?: boolean
-  /** The store's id of the entry, if the value was stored. */
+  /** The id of the entry in memory, if the value was stored. */
   id?: number
   /** The value, if it had to be decoded to check it. The first caller takes it. */
   decoded?: unknown

@@ -1,4 +1,4 @@
-// What all parts of a group's read path share: its settings, its store, its two tables of flights and its counters.
+// What all parts of a group's read path share: its settings, its memory, its two tables of flights and its counters.
 
 import { NotStartedError, type Logger } from '@libp2p/interface'
 import { Backlog } from '../base/backlog.js'
@@ -9,8 +9,8 @@ import { aliasesOf, holdsCanonicalSpelling, sortedSpelling } from '../base/key-s
 import { isVariant, plainKey } from '../base/variants.js'
 import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
-import { namesClasses } from '../store/codec/index.js'
-import { GroupStore } from '../store/group-store.js'
+import { namesClasses } from '../memory/codec/index.js'
+import { GroupMemory } from '../memory/group-memory.js'
 import { DEFAULT_TTL, MAX_ASKED, UNSET_TTL } from '../util/constants.js'
 import { ANY_TAG } from '../util/reserved-tags.js'
 import { MOMENT } from '../util/time-windows.js'
@@ -25,8 +25,8 @@ import type { Removal } from '../base/removal.js'
 import type { Dependents } from '../invalidation/dependents.js'
 import type { Member } from '../base/types/group.js'
 import type { Observer } from '../base/tracing.js'
-import type { NodeMemory } from '../store/node-memory.js'
-import type { Content } from '../store/types.js'
+import type { NodeMemory } from '../memory/node-memory.js'
+import type { Content } from '../memory/types.js'
 import type { Clock } from '../util/clock.js'
 import type { GetFlight } from './gets/get-flight.js'
 import type { LoadFlight, RunFlight } from './loads/load-flight.js'
@@ -68,8 +68,8 @@ export class GroupState<V> {
   readonly host: GroupHost
   readonly clock: Clock
   readonly encoder: Encoder<V>
-  /** The values in memory. The store checks the read fence: while that is closed, it finds nothing. */
-  readonly memory: GroupStore<V>
+  /** The group's values. Each read checks the read fence: while that is closed, it finds nothing. */
+  readonly memory: GroupMemory<V>
   /** The gets of this node's callers. They may wait for other members. */
   readonly gets: Flights<GetFlight | RunFlight> = new Flights(this)
   /**
@@ -141,7 +141,7 @@ export class GroupState<V> {
     this.round = new Round(host.clock)
     this.budget = CallBudget.of(host.clock)
     this.backlogs = { gets: new Backlog(this.budget), questions: new Backlog(this.budget) }
-    this.memory = new GroupStore({
+    this.memory = new GroupMemory({
       ...settings,
       clock: host.clock,
       node: host.memory,

@@ -3,7 +3,7 @@
 import { InvalidParametersError } from '@libp2p/interface'
 import {
   bytes, classesOption, formatOf, json, markAs, messagePack, messagePackWith, onlyReads, type Classes
-} from '../store/codec/index.js'
+} from '../memory/codec/index.js'
 import {
   DEFAULT_FORMAT,
   DEFAULT_HOT_MAX_ITEMS,
@@ -21,7 +21,7 @@ import {
 } from '../base/validation.js'
 import { messageOf } from '../base/errors.js'
 import { deduplicated, warn } from '../util/warnings.js'
-import type { Clone } from '../store/decoded-value.js'
+import type { Clone } from '../memory/decoded-value.js'
 import type { Codec, GroupOptions, HotOptions, LoadContext, StaleFor } from '../base/types/group.js'
 
 /** The function of a group that `memoize` has created. */

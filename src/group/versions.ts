@@ -4,7 +4,7 @@
 import { groupId, kindOf, sourceOf, versionDependency, versionOf } from '../base/dependencies.js'
 import { isVariant, variantOf } from '../base/variants.js'
 import { hash32 } from '../util/hash32.js'
-import type { GroupStore } from '../store/group-store.js'
+import type { GroupMemory } from '../memory/group-memory.js'
 import type { Clock } from '../util/clock.js'
 import type { KeyOwners, Peers } from './peers.js'
 
@@ -14,7 +14,7 @@ interface VersionedGroup {
   readonly peers: Pick<Peers, 'hasMetPreviousRelease' | 'groupsById'>
   readonly ring: KeyOwners
   readonly clock: Clock
-  readonly memory: Pick<GroupStore<unknown>, 'resolve'>
+  readonly memory: Pick<GroupMemory<unknown>, 'resolve'>
   readonly hasLoader: boolean
   readonly isReadThrough: boolean
 }

@@ -2,7 +2,7 @@
 // heard of, and the keys that it owns.
 
 import { kindOf } from '../base/dependencies.js'
-import { RecordReader } from '../store/records.js'
+import { RecordReader } from '../memory/records.js'
 import { SavedValues, type SavedValuesInit } from '../transfer/folder/index.js'
 import type { RingCore } from './ring-core.js'
 

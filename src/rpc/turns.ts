@@ -9,7 +9,7 @@ import { MAX_WAITING_GETS } from '../util/constants.js'
 import { ABORTED, RELEASE, SETTLE, type Kept, type MadeValue, type TurnFailure } from './messages/read.js'
 import { newGrant, type Grant } from './wire/ask.js'
 import { toFailure } from './wire/remote-failure.js'
-import type { Lease } from '../store/lease.js'
+import type { Lease } from '../memory/lease.js'
 import type { Clock, Timer } from '../util/clock.js'
 import type { Message } from './messages/message.js'
 

@@ -8,7 +8,7 @@ import { pause, within } from '../util/clock.js'
 import { HAND_OVER_DELAY } from '../util/constants.js'
 import { NEWS_TIME, type Sender } from './sender.js'
 import type { HandOverProgress } from '../base/types/groupcache.js'
-import type { Snapshot } from '../store/snapshot.js'
+import type { Snapshot } from '../memory/snapshot.js'
 import type { TransferContext } from './context.js'
 import type { TransferGroup } from './transfer-group.js'
 

@@ -32,7 +32,7 @@
 //     3. Nobody is there to report it, and the holder serves the removed value.
 
 import { getOrInsert } from '../util/limits.js'
-import { ReplicaLease, type Lease } from '../store/lease.js'
+import { ReplicaLease, type Lease } from '../memory/lease.js'
 import { REPLICA_HEARTBEAT } from '../util/constants.js'
 import { CLIENT_ANSWER_TIME } from '../util/patience.js'
 import { CATCH_UP_TIMEOUT, CONFIRMED_FOR, LEASE, MISSED_MARGIN } from '../util/time-windows.js'

@@ -11,7 +11,7 @@ import { placement } from '../ring/placement.js'
 import { hash32, type HashRing } from '../ring/hash-ring.js'
 import { NEWS_TIME, type Sender } from './sender.js'
 import type { Backups } from '../invalidation/ports.js'
-import type { Snapshot } from '../store/snapshot.js'
+import type { Snapshot } from '../memory/snapshot.js'
 import type { TransferContext } from './context.js'
 import type { TransferGroup } from './transfer-group.js'
 
@@ -177,7 +177,7 @@ export class Replication {
     group.fills.hasReplicated = true
     const sweep = { group }
     this.#sweeps.add(sweep)
-    // the store assigns the new roles first, and the holders hear of the change
+    // the memory assigns the new roles first, and the holders hear of the change
     await pause(clock, HAND_OVER_DELAY)
     const snapshot = group.memory.snapshot(clock.now(), { role: 'owned' })
     while (!snapshot.isDone && view.isOpen && group.history.current === ring) {

@@ -8,7 +8,7 @@ import { OFFER, type Offer, type Pull, type Pulled, type Receipt } from '../rpc/
 import { randomId, untilFenceOpen, type TransferContext } from './context.js'
 import { DEFERRED } from './receiver.js'
 import type { Ticket } from '../base/removal.js'
-import type { PackedBatch, Snapshot } from '../store/snapshot.js'
+import type { PackedBatch, Snapshot } from '../memory/snapshot.js'
 import type { TransferGroup } from './transfer-group.js'
 
 /** Bytes of the batches that are on their way at once, and the least for each of them. */

@@ -11,7 +11,7 @@ import type { View } from '../cluster/view.js'
 import type { GroupParts } from '../group/peers.js'
 import type { Pulled } from '../rpc/messages/transfer.js'
 import type { Network } from '../rpc/network.js'
-import type { InquiryState } from '../store/lease.js'
+import type { InquiryState } from '../memory/lease.js'
 import type { Clock } from '../util/clock.js'
 
 export interface GroupContext {
@@ -141,7 +141,7 @@ export class TransferGroup {
     this.#reassign(this.history.current, true, inquiry)
   }
 
-  /** @param reportsAtOnce - the store must report at once which of its values may have been removed unnoticed */
+  /** @param reportsAtOnce - the memory must report at once which of its values may have been removed unnoticed */
   #reassign (ring: HashRing, reportsAtOnce: boolean, inquiry: InquiryState = 'pending'): void {
     const { view, network, hasLeft, hasSyncedWith } = this.#context
     const { memory } = this

@@ -1,4 +1,4 @@
-// Moves values between members. There is one transfer: a snapshot in the store's packed form, hottest first, which the
+// Moves values between members. There is one transfer: a snapshot in the memory's packed form, hottest first, which the
 // receiver checks against its removals. Its users differ only in the values that they select:
 //
 //   hand-over.ts, replication.ts ──► sender.ts ──► receiver.ts ──► removal-check.ts

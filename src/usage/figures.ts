@@ -118,7 +118,7 @@ const isHeld = object(['bytes', 'age', 'ttl'], {
   versions: optional(list(text))
 })
 
-/** Why the last value of a key has ended at its owner, `ago` milliseconds ago; see store/history.ts. */
+/** Why the last value of a key has ended at its owner, `ago` milliseconds ago; see memory/history.ts. */
 export type MissingKey = Valid<typeof isMissing>
 const isMissing = object(['ago'], {
   reason: text as Validator<'removed' | 'expired' | 'evicted'>,

@@ -11,10 +11,10 @@ const TEST = fileURLToPath(new URL('..', import.meta.url))
 /** From the top down. A folder imports only from those that follow it. */
 const LAYERS = [
   'integrations', 'index.ts', 'api', 'observability', 'node', 'transfer', 'cluster', 'group', 'invalidation',
-  'discovery', 'rpc', 'transport', 'membership', 'store', 'usage', 'ring', 'base', 'util'
+  'discovery', 'rpc', 'transport', 'membership', 'memory', 'usage', 'ring', 'base', 'util'
 ]
 /** Folders whose rules are pure: nothing of libp2p but its error classes and types. */
-const PURE = ['invalidation/', 'membership/', 'ring/', 'store/', 'group/flights.ts']
+const PURE = ['invalidation/', 'membership/', 'ring/', 'memory/', 'group/flights.ts']
 const PURE_IMPORTS =
   ['@libp2p/interface', 'msgpackr/pack', 'node:buffer', 'node:events', 'node:util', 'node:worker_threads']
 
@@ -22,7 +22,7 @@ const PURE_IMPORTS =
  * The parts that a reader of the core can skip. Code outside a part imports only its `index.ts`. Each folder in
  * integrations/ is such a part, too.
  */
-const PARTS = ['observability/', 'transfer/folder/', 'transport/patches/', 'store/codec/', 'usage/']
+const PARTS = ['observability/', 'transfer/folder/', 'transport/patches/', 'memory/codec/', 'usage/']
 /** What every integration may import of the core. */
 const FOR_INTEGRATIONS = /^(index\.ts|base\/|util\/|usage\/index\.ts)/
 
@@ -129,7 +129,7 @@ describe('the parts', () => {
 
   it('are imported only through their entries', () => {
     expect(those(bypassesEntry)).to.deep.equal([])
-    expect(bypassesEntry('group/encoder.ts', 'store/codec/kinds.ts')).to.equal(true)
+    expect(bypassesEntry('group/encoder.ts', 'memory/codec/kinds.ts')).to.equal(true)
     expect(bypassesEntry('integrations/next/member.ts', 'integrations/cli/config.ts')).to.equal(true)
   })
 

@@ -3,7 +3,7 @@
 import { Encoder } from '../../src/group/encoder.js'
 import type { Codec } from '../../src/index.js'
 
-export { freeze } from '../../src/store/freeze.js'
+export { freeze } from '../../src/memory/freeze.js'
 
 /** @throws CodecError | ValueTooLargeError */
 export function encodeForCache (codec: Codec<unknown>, value: unknown, maxValueBytes: number): Uint8Array {

@@ -3,7 +3,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { kindOf } from '../../src/base/dependencies.js'
-import { FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from '../../src/store/entry-table.js'
+import { FIRST_SLOT, NEW, NONE, PROVEN, REPLICA } from '../../src/memory/entry-table.js'
 import { getOrInsert } from '../../src/util/limits.js'
 import type { Flight, Flights } from '../../src/group/flights.js'
 import type { GroupState } from '../../src/group/group-state.js'

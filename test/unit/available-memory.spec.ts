@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { availableMemory, cgroupLimit } from '../../src/util/available-memory.js'
-import { NodeMemory } from '../../src/store/node-memory.js'
+import { NodeMemory } from '../../src/memory/node-memory.js'
 
 describe('the memory available to a cache', () => {
   const MIB = 1024 * 1024

@@ -6,8 +6,8 @@ import {
   DEFAULT_RPC_TIMEOUT, MAX_VALUE_BYTES
 } from '../../src/util/constants.js'
 import { show } from '../../src/base/errors.js'
-import { GroupStore } from '../../src/store/group-store.js'
-import { messagePack } from '../../src/store/codec/message-pack.js'
+import { GroupMemory } from '../../src/memory/group-memory.js'
+import { messagePack } from '../../src/memory/codec/message-pack.js'
 import { bootstrap } from '../../src/discovery/bootstrap.js'
 import { dns } from '../../src/discovery/dns.js'
 import { host, mdns } from '../../src/discovery/mdns.js'
@@ -447,7 +447,7 @@ describe('the options of a group:', () => {
     expect(largest, 'items').to.be.at.most(2 ** 24)
     const before = process.memoryUsage().rss
     expect(
-      new GroupStore({
+      new GroupMemory({
         clock: new FakeClock(),
         fence: { mayServe: () => true, leasedFrom: 0 },
         maxBytes: 1024,

@@ -5,7 +5,7 @@ import { UNSET_TTL } from '../../util/constants.js'
 import { inPlaceOf } from './failover.js'
 import type { Located, Member } from '../../base/types/group.js'
 import type { Value } from '../../rpc/wire/ask.js'
-import type { Content, Entry } from '../../store/types.js'
+import type { Content, Entry } from '../../memory/types.js'
 import type { GroupState } from '../group-state.js'
 
 /** A member answers the mode 'look' with an index into this list, in one byte. */

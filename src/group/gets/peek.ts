@@ -1,9 +1,9 @@
 // Reads a value from this member's memory alone, without counting a get.
 
-import { MISS } from '../../store/group-store.js'
+import { MISS } from '../../memory/group-memory.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
 import { decodeResult } from '../decode-result.js'
-import type { Entry } from '../../store/types.js'
+import type { Entry } from '../../memory/types.js'
 import type { GroupState } from '../group-state.js'
 
 /** See {@link Group.peek}. */

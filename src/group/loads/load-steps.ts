@@ -2,7 +2,7 @@
 // then stores it. The loads of one tick begin together.
 
 import { OverloadedError, isLoadFailure } from '../../base/errors.js'
-import { FallbackLease, MomentaryLease, type Lease } from '../../store/lease.js'
+import { FallbackLease, MomentaryLease, type Lease } from '../../memory/lease.js'
 import { rightAfter, within } from '../../util/clock.js'
 import { UNSET_TTL } from '../../util/constants.js'
 import { outsideButTraced } from '../../util/outside.js'
@@ -211,7 +211,7 @@ export class LoadSteps<V> {
         // a value that must not be kept still supersedes the stale one
         if (result.isUncacheable === true) memory.remove(key)
         else result.id = memory.put(key, result, now, role, lease)
-        // the maker of the value did not know the group's ttl, which the store has applied
+        // the maker of the value did not know the group's ttl, which the memory has applied
         if (result.ttl === UNSET_TTL) result.ttl = memory.describe(key, now, 'owned')?.ttl ?? UNSET_TTL
       }
     } catch (err) {

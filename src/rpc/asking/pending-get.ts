@@ -10,7 +10,7 @@ import { readFrame } from '../messages/message.js'
 import { TURN } from '../messages/read.js'
 import { toError } from '../wire/remote-failure.js'
 import type { PeerId } from '@libp2p/interface'
-import type { Lease } from '../../store/lease.js'
+import type { Lease } from '../../memory/lease.js'
 import type { Outbox } from '../streams/outbox.js'
 import type { Ask, Grant, Value } from '../wire/ask.js'
 

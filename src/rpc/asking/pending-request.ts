@@ -2,7 +2,7 @@
 
 import { ConnectionLostError, ProtocolViolationError } from '../../base/errors.js'
 import type { PeerId } from '@libp2p/interface'
-import type { Lease } from '../../store/lease.js'
+import type { Lease } from '../../memory/lease.js'
 import type { Failure } from '../wire/frames.js'
 import type { Message } from '../messages/message.js'
 import type { Outbox } from '../streams/outbox.js'

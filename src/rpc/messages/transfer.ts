@@ -3,7 +3,7 @@
 import { MAX_NAME_BYTES } from '../../util/constants.js'
 import { f64, numbers, oneOf, shortText, struct, whole } from './layout.js'
 import { WHETHER, answer, done, type Message } from './message.js'
-import type { Lease } from '../../store/lease.js'
+import type { Lease } from '../../memory/lease.js'
 import type { Ticket } from '../../base/removal.js'
 
 // A batch of values moves in two nested requests; transfer/receiver.ts says why:
@@ -65,7 +65,7 @@ export interface Pulled {
   readonly inProgress: readonly Ticket[]
   readonly holding: typeof HOLDINGS[number]
   readonly format: string
-  /** The values, as store/records.ts packs them. */
+  /** The values, as memory/records.ts packs them. */
   readonly records: Uint8Array
   /** Set by the asking end. */
   lease?: Lease

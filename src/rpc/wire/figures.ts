@@ -1,7 +1,7 @@
 // The question for a member's figures, and its answer. The figures travel as MessagePack; readers ignore unknown
 // fields.
 
-import { messagePack } from '../../store/codec/index.js'
+import { messagePack } from '../../memory/codec/index.js'
 import { ProtocolViolationError } from '../../base/errors.js'
 import { isFigures, type Figures } from '../../usage/index.js'
 import type { FieldReader } from './field-reader.js'

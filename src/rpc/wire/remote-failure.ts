@@ -7,7 +7,7 @@ import {
   ValueTooLargeError, messageOf, type HttpFields
 } from '../../base/errors.js'
 import { parsePeerId } from '../../transport/addresses.js'
-import { messagePack } from '../../store/codec/index.js'
+import { messagePack } from '../../memory/codec/index.js'
 import { MAX_DETAILS_BYTES, Status, type Failure } from './frames.js'
 
 /** Converts a local error into the failure that the requester is sent. */

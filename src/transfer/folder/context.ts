@@ -5,7 +5,7 @@ import type { PeersSeenInit } from './peers-seen.js'
 import type { Moment, ShutdownRecord } from './runs.js'
 import type { FolderKey, Storage } from './sealed-file.js'
 import type { Ticket } from '../../base/removal.js'
-import type { Content } from '../../store/types.js'
+import type { Content } from '../../memory/types.js'
 import type { Clock } from '../../util/clock.js'
 
 export interface SavedValue extends Required<Omit<Content, 'took'>> { readonly key: string }

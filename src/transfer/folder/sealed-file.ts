@@ -11,9 +11,9 @@
 import { Packr } from 'msgpackr/pack'
 import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:crypto'
 import { bufferOf, uint32Bytes } from '../../util/bytes.js'
-import { unpackExactly } from '../../store/codec/index.js'
+import { unpackExactly } from '../../memory/codec/index.js'
 import { MAX_VALUE_BYTES } from '../../util/constants.js'
-import { release } from '../../store/release.js'
+import { release } from '../../memory/release.js'
 
 /** The key to a file: material derived from the secret, and the secret's public id. */
 export interface FolderKey {

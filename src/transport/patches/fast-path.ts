@@ -8,7 +8,7 @@
 // Otherwise, and whenever a layer has data queued, is paused, or is closing, messages take the usual path.
 
 import { Uint8ArrayList } from 'uint8arraylist'
-import { MIN_RELEASED_BYTES, release } from '../../store/release.js'
+import { MIN_RELEASED_BYTES, release } from '../../memory/release.js'
 import { bufferOf } from '../../util/bytes.js'
 import { NoiseMessages } from './noise-messages.js'
 import { hasMembers, warnUnpatched, type Members } from './internals.js'

@@ -43,7 +43,7 @@ const [UNIT_ENV, GUARANTEES_ENV, WIDER_ENV] = [{ SEED: '4' }, {}, { SEEDS: '60' 
 
 /** Specs beside test/unit/FOLDER that cover a folder and take seconds. */
 const WIDER: Record<string, RegExp> = {
-  store: /^simulation\/random\/coherence\./,
+  memory: /^simulation\/random\/coherence\./,
   invalidation: /^simulation\/random\/coherence\./,
   transfer: /^simulation\/random\/coherence\./,
   group: /^simulation\/(random\/coherence|gate\/frozen-owner)\./,

@@ -142,4 +142,4 @@ export async function overflowLog (cluster: CalmCluster, remover: SimNode): Prom
 }
 
 // tests outside test/unit/ and test/support/ do not import these folders themselves
-export { CONTACT_EXPECTED } from '../../../src/store/lease.js'
+export { CONTACT_EXPECTED } from '../../../src/memory/lease.js'

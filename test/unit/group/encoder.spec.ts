@@ -1,8 +1,8 @@
 // The cache holds exactly the encoded value, in memory that nobody writes to, and copies it only when it must.
 
 import { expect } from 'chai'
-import { bytes, builtIn, isFresh } from '../../../src/store/codec/built-in.js'
-import { messagePack } from '../../../src/store/codec/message-pack.js'
+import { bytes, builtIn, isFresh } from '../../../src/memory/codec/built-in.js'
+import { messagePack } from '../../../src/memory/codec/message-pack.js'
 import { Encoder } from '../../../src/group/encoder.js'
 import { groupSettings } from '../../../src/group/settings.js'
 import type { Codec } from '../../../src/index.js'

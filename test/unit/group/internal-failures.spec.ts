@@ -1,7 +1,7 @@
 // Failures that cannot be provoked through the public API must reach the callers, who would otherwise wait forever.
 
 import { expect } from 'chai'
-import { GroupStore } from '../../../src/store/group-store.js'
+import { GroupMemory } from '../../../src/memory/group-memory.js'
 import { OverloadedError } from '../../../src/base/errors.js'
 import { GroupReader } from '../../../src/group/gets/group-reader.js'
 import { patch } from '../../support/patch.js'
@@ -16,7 +16,7 @@ describe('a failure inside a group', () => {
       const cluster = await sharedCluster('a', 'b')
       const { a } = await cluster.group()
       const key = cluster.key(owner)
-      const undo = patch(GroupStore<unknown>, 'put', put => function (this: GroupStore<unknown>, ...args) {
+      const undo = patch(GroupMemory<unknown>, 'put', put => function (this: GroupMemory<unknown>, ...args) {
         if (args[3] === role) throw new RangeError('Array buffer allocation failed')
         return put.apply(this, args)
       })

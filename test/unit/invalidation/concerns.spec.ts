@@ -15,7 +15,7 @@ import { Removed, type EndedRun } from '../../../src/transfer/folder/runs.js'
 import { ANY_TAG } from '../../../src/util/reserved-tags.js'
 import { FakeClock } from '../../support/fake-clock.js'
 import { SEED, seeded } from '../../support/seeds.js'
-import { content, start } from '../store/store-fixture.js'
+import { content, start } from '../memory/memory-fixture.js'
 import type { Ports } from '../../../src/invalidation/ports.js'
 
 const ROUNDS = 1_000
@@ -83,12 +83,12 @@ const INDEXES: Record<string, Index> = {
       return !flight.mayKeep(value.tags)
     }
   },
-  'the store': {
+  "a group's memory": {
     covers (announced, value) {
-      const { store, putOwned, peek } = start({ maxBytes: 10_000, hot: false })
+      const { memory, putOwned, peek } = start({ maxBytes: 10_000, hot: false })
       putOwned(value.key, content(1, { tags: value.tags }))
-      for (const removal of ofGroup(announced, value)) store.invalidate(removal)
-      for (const { removal } of announced) store.invalidateDependents(removal)
+      for (const removal of ofGroup(announced, value)) memory.invalidate(removal)
+      for (const { removal } of announced) memory.invalidateDependents(removal)
       return peek(value.key, 'fresh') === undefined
     }
   },

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { hash32 } from '../../../src/ring/hash-ring.js'
-import { Lease } from '../../../src/store/lease.js'
+import { Lease } from '../../../src/memory/lease.js'
 import { STALL_TIME } from '../../../src/util/patience.js'
 import { LEASE, MAX_STANDSTILL } from '../../../src/util/time-windows.js'
 import { settled } from '../../support/fake-clock.js'

@@ -1,7 +1,7 @@
 // A cluster as the rules of coherence see it, whose answers a test gives.
 
 import { peerIdFromString } from '@libp2p/peer-id'
-import type { Lease } from '../../../src/store/lease.js'
+import type { Lease } from '../../../src/memory/lease.js'
 import type { ClusterView, InvalidatedGroup } from '../../../src/invalidation/ports.js'
 import type { Network } from '../../../src/rpc/network.js'
 import type { Peer } from '../../../src/rpc/peer.js'

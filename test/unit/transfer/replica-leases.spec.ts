@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { Lease } from '../../../src/store/lease.js'
+import { Lease } from '../../../src/memory/lease.js'
 import { ReplicaLeases } from '../../../src/transfer/replica-leases.js'
 import { LEASE } from '../../../src/util/time-windows.js'
 import { FakeClock } from '../../support/fake-clock.js'

@@ -1,7 +1,7 @@
 // The codecs: bytes that no member of good will wrote, and values that loaders return.
 
-import { bytes, json } from '../../../../src/store/codec/built-in.js'
-import { messagePack } from '../../../../src/store/codec/message-pack.js'
+import { bytes, json } from '../../../../src/memory/codec/built-in.js'
+import { messagePack } from '../../../../src/memory/codec/message-pack.js'
 import { encodeForCache, freeze } from '../../../support/cached-values.js'
 import { mutated } from '../mutate.js'
 import { Random } from '../random.js'

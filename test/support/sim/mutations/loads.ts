@@ -1,11 +1,11 @@
 // Mutations of the safeguards for loads and turns.
 
-import { GroupStore } from '../../../../src/store/group-store.js'
+import { GroupMemory } from '../../../../src/memory/group-memory.js'
 import { Flight, Flights } from '../../../../src/group/flights.js'
 import { Retries } from '../../../../src/group/gets/retries.js'
 import { StreamTurns } from '../../../../src/rpc/turns.js'
 import { LoadSteps } from '../../../../src/group/loads/load-steps.js'
-import { FallbackLease } from '../../../../src/store/lease.js'
+import { FallbackLease } from '../../../../src/memory/lease.js'
 import { Loader } from '../../../../src/group/loads/loader.js'
 import { all, nothing, patch } from '../../patch.js'
 import * as loads from '../scenarios/loads.js'
@@ -109,10 +109,10 @@ export const mutations: readonly Mutation[] = [
     scenario: loads.getAfterExpire,
     apply: () =>
       patch(
-        GroupStore<unknown>,
+        GroupMemory<unknown>,
         'invalidate',
         original =>
-          function (this: GroupStore<unknown>, removal, onlyCopies) {
+          function (this: GroupMemory<unknown>, removal, onlyCopies) {
             if (!('isExpiry' in removal)) original.call(this, removal, onlyCopies)
           }
       )
@@ -122,10 +122,10 @@ export const mutations: readonly Mutation[] = [
     scenario: loads.getAfterRemove,
     apply: () =>
       patch(
-        GroupStore<unknown>,
+        GroupMemory<unknown>,
         'invalidate',
         original =>
-          function (this: GroupStore<unknown>, removal, onlyCopies) {
+          function (this: GroupMemory<unknown>, removal, onlyCopies) {
             original.call(this, removal.kind === 'keys' ? { ...removal, isExpiry: true } : removal, onlyCopies)
           }
       )

@@ -1,6 +1,6 @@
 // Mutations of the safeguards for removals and catching up.
 
-import { Lease } from '../../../../src/store/lease.js'
+import { Lease } from '../../../../src/memory/lease.js'
 import { Bars } from '../../../../src/invalidation/broadcast/bars.js'
 import { Machine } from '../../../../src/invalidation/broadcast/machine.js'
 import { CatchUp } from '../../../../src/invalidation/catch-up/catch-up.js'

@@ -1,19 +1,19 @@
 // Mutations of the safeguards for values that move between members.
 
-import { Eviction } from '../../../../src/store/eviction.js'
-import { GroupStore } from '../../../../src/store/group-store.js'
-import { MovingLease } from '../../../../src/store/lease.js'
+import { Eviction } from '../../../../src/memory/eviction.js'
+import { GroupMemory } from '../../../../src/memory/group-memory.js'
+import { MovingLease } from '../../../../src/memory/lease.js'
 import { CatchUp } from '../../../../src/invalidation/catch-up/catch-up.js'
 import { RemovalCheck } from '../../../../src/transfer/removal-check.js'
 import { ReplicaLeases } from '../../../../src/transfer/replica-leases.js'
 import { all, nothing, patch } from '../../patch.js'
 import * as transfers from '../scenarios/transfers.js'
-import type { Role } from '../../../../src/store/entry-table.js'
+import type { Role } from '../../../../src/memory/entry-table.js'
 import type { Mutation } from '../scenario.js'
 
 /** Removals pass over the entries of one role. */
 function removalsSpare (role: Role): () => void {
-  return patch(GroupStore<unknown>, 'invalidate', original => function (this: GroupStore<unknown>, ...args) {
+  return patch(GroupMemory<unknown>, 'invalidate', original => function (this: GroupMemory<unknown>, ...args) {
     const undo = patch(Eviction<unknown>, 'delete', remove => function (this: Eviction<unknown>, slot) {
       if (this.table.roleOf(slot) !== role) remove.call(this, slot)
     })
@@ -104,6 +104,6 @@ export const mutations: readonly Mutation[] = [
   {
     name: 'values are not reassigned when the ring changes',
     scenario: transfers.previousOwnerIsCutOff,
-    apply: () => patch(GroupStore<unknown>, 'reassign', () => nothing)
+    apply: () => patch(GroupMemory<unknown>, 'reassign', () => nothing)
   }
 ]

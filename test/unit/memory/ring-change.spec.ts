@@ -1,46 +1,46 @@
 import { expect } from 'chai'
-import { FallbackLease, Lease } from '../../../src/store/lease.js'
+import { FallbackLease, Lease } from '../../../src/memory/lease.js'
 import { LEASE, FALLBACK_TTL } from '../../../src/util/time-windows.js'
-import { content, cost, endless, hex, ring, start } from './store-fixture.js'
+import { content, cost, endless, hex, ring, start } from './memory-fixture.js'
 import type { FakeClock } from '../../support/fake-clock.js'
 
 const others = (): string => 'other'
 const mine = (): string => 'self'
 
-describe('when the ring changes, a store', () => {
+describe('when the ring changes, the memory of a group', () => {
   it('owns a returning value again only if it cannot have missed a removal', () => {
     for (const isInTouch of [true, false]) {
-      const { store, clock, putOwned, owned } = start()
+      const { memory, clock, putOwned, owned } = start()
       const lease = new Lease('other', clock.now() + LEASE)
       const touched = new Set<string>()
       putOwned('k')
-      store.reassign(ring(others, id => touched.has(id) ? lease : undefined))
+      memory.reassign(ring(others, id => touched.has(id) ? lease : undefined))
       // a member that has just come is reached a moment later
       touched.add('other')
-      store.inTouch()
+      memory.inTouch()
       clock.jump(LEASE / 2 + 1)
       if (!isInTouch) lease.end()
-      store.reassign(ring(mine))
+      memory.reassign(ring(mine))
       expect(owned('k') !== undefined).to.equal(isInTouch)
     }
   })
 
   it('serves a newly loaded value instead of the one that it held for the new owner', () => {
-    const { store, putOwned, owned, moving } = start()
+    const { memory, putOwned, owned, moving } = start()
     putOwned('k', content(1))
-    store.reassign(ring(others))
+    memory.reassign(ring(others))
     putOwned('k', content(2))
     expect([owned('k')?.bytes.length, moving('k')]).to.deep.equal([2, undefined])
   })
 
   it('does not hand over a value that was removed or replaced meanwhile', () => {
-    const { store, putOwned, owned, moving } = start({ maxBytes: 2 * cost('k', 10) })
+    const { memory, putOwned, owned, moving } = start({ maxBytes: 2 * cost('k', 10) })
     putOwned('k')
-    store.reassign(ring(others))
-    store.remove('k')
+    memory.reassign(ring(others))
+    memory.remove('k')
     expect(moving('k')).to.equal(undefined)
     putOwned('k')
-    store.reassign(ring(others))
+    memory.reassign(ring(others))
     // of keys that are new, one drives out the other, and not this one
     for (const key of ['1', '2', '3', '1', '2', '3']) putOwned(key)
     expect(moving('k')).to.equal(undefined)
@@ -50,10 +50,10 @@ describe('when the ring changes, a store', () => {
 
   it('takes a moving value back only if it has missed no removal of the owner in between', () => {
     for (const mayHaveMissed of [false, true]) {
-      const { store, putOwned, owned } = start()
+      const { memory, putOwned, owned } = start()
       putOwned('k')
       for (const owner of [others, mine]) {
-        store.reassign({ ...ring(owner, endless), mayHaveMissed: () => mayHaveMissed })
+        memory.reassign({ ...ring(owner, endless), mayHaveMissed: () => mayHaveMissed })
       }
       expect(owned('k') === undefined).to.equal(mayHaveMissed)
     }
@@ -69,11 +69,11 @@ describe('when the ring changes, a store', () => {
     }
     /** A member whose copies all came from a, and which is in contact with a and b. */
     function change (): { clock: FakeClock, leases: Map<string, Lease>, members: string[], kept: () => string[] } {
-      const { store, clock, putCopy, copy } = start({ hot: { ttl: Infinity } })
+      const { memory, clock, putCopy, copy } = start({ hot: { ttl: Infinity } })
       const leases = new Map(['a', 'b'].map(id => [id, new Lease(id, clock.now() + LEASE)]))
       for (const key of Object.keys(owners)) putCopy(key, content(), leases.get('a'))
       const members = ['self', 'a', 'b', 'c']
-      store.reassign({
+      memory.reassign({
         ...ring(
           key => owners[key],
           id => leases.get(id)
@@ -81,7 +81,7 @@ describe('when the ring changes, a store', () => {
         members,
         hasLeft: id => !members.includes(id)
       })
-      store.sweep()
+      memory.sweep()
       return { clock, leases, members, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
     }
 
@@ -127,22 +127,22 @@ describe('when the ring changes, a store', () => {
   })
 
   it('serves a fallback value for an owner that is dead for a while only, and does not inherit it after that', () => {
-    const { store, clock, putFallback, owned, copy } = start()
+    const { memory, clock, putFallback, owned, copy } = start()
     putFallback('k', content(), new FallbackLease('dead', clock.now()))
     clock.jump(FALLBACK_TTL - 1)
     expect(copy('k')).to.not.equal(undefined)
     clock.jump(1)
-    store.reassign(ring(mine))
-    expect([copy('k'), owned('k'), store.size]).to.deep.equal([undefined, undefined, 0])
+    memory.reassign(ring(mine))
+    expect([copy('k'), owned('k'), memory.size]).to.deep.equal([undefined, undefined, 0])
   })
 
   it('treats fallback values like copies, unless their owner is dead', () => {
     const owners: Record<string, string> = { stays: 'a', moves: 'b', mine: 'self', 'of the dead': 'a' }
-    const { store, clock, putFallback, owned, copy } = start({ hot: false })
+    const { memory, clock, putFallback, owned, copy } = start({ hot: false })
     for (const key of Object.keys(owners)) {
       putFallback(key, content(), key === 'of the dead' ? new FallbackLease('dead', clock.now()) : endless('a'))
     }
-    store.reassign(ring(key => owners[key]))
+    memory.reassign(ring(key => owners[key]))
     expect(Object.keys(owners).filter(key => copy(key) !== undefined)).to.deep.equal(['stays', 'mine'])
     expect(owned('mine')).to.equal(undefined)
   })
@@ -150,31 +150,32 @@ describe('when the ring changes, a store', () => {
 
 describe('a value that is moving to a new owner', () => {
   it('is evicted first once it is delivered, and is sent again if the owner changes again', () => {
-    const { store, clock, putOwned, moving } = start({ maxBytes: 3 * cost('k', 10) })
+    const { memory, clock, putOwned, moving } = start({ maxBytes: 3 * cost('k', 10) })
     const deliver = (): number => {
-      const snapshot = store.snapshot(clock.now(), { role: 'moving', skipsSent: true })
+      const snapshot = memory.snapshot(clock.now(), { role: 'moving', skipsSent: true })
       const batch = snapshot.next(clock.now(), Infinity)
       return batch === undefined ? 0 : snapshot.markSent(batch).count
     }
     for (const key of ['m', 'k']) putOwned(key)
     for (const owner of ['other', 'third']) {
-      store.reassign(ring(key => key === 'k' ? owner : 'self'))
-      expect([deliver(), deliver(), moving('k')?.lease?.peer, store.stats().items]).to.deep.equal([1, 0, owner, 1])
+      memory.reassign(ring(key => key === 'k' ? owner : 'self'))
+      expect([deliver(), deliver(), moving('k')?.lease?.peer, memory.stats().items]).to.deep.equal([1, 0, owner, 1])
     }
     for (const key of ['a', 'b']) putOwned(key)
-    expect([moving('k'), store.stats().items, store.stats().evictions]).to.deep.equal([undefined, 3, 0])
+    expect([moving('k'), memory.stats().items, memory.stats().evictions]).to.deep.equal([undefined, 3, 0])
   })
 
   it('is dropped when the take-over ends, while other values stay', () => {
-    const { store, clock, putOwned } = start()
+    const { memory, clock, putOwned } = start()
     for (const key of ['delivered', 'waiting', 'mine']) putOwned(key)
-    store.reassign(ring(key => key === 'mine' ? 'self' : 'other'))
-    const snapshot = store.snapshotOf(['delivered'])
+    memory.reassign(ring(key => key === 'mine' ? 'self' : 'other'))
+    const snapshot = memory.snapshotOf(['delivered'])
     snapshot.markSent(snapshot.next(clock.now(), Infinity) ?? expect.fail('nothing was packed'))
-    store.dropDelivered()
-    expect(['delivered', 'waiting', 'mine'].map(key => store.roleOf(key))).to.deep.equal([undefined, 'moving', 'owned'])
-    store.endTakeOver(() => true)
-    expect([store.size, store.roleOf('mine')]).to.deep.equal([1, 'owned'])
+    memory.dropDelivered()
+    expect(['delivered', 'waiting', 'mine'].map(key => memory.roleOf(key)))
+      .to.deep.equal([undefined, 'moving', 'owned'])
+    memory.endTakeOver(() => true)
+    expect([memory.size, memory.roleOf('mine')]).to.deep.equal([1, 'owned'])
   })
 
   it('is served only during a contact with the new owner that began in time', () => {
@@ -186,12 +187,12 @@ describe('a value that is moving to a new owner', () => {
       [LEASE / 2, Infinity, LEASE / 2, true],
       [LEASE / 2 + 1, Infinity, LEASE / 2 + 1, false]
     ] as const) {
-      const { store, clock, putOwned, owned, copy } = start()
+      const { memory, clock, putOwned, owned, copy } = start()
       const began = clock.now()
       lease.until = Infinity
       putOwned('k')
       const value = hex(content())
-      store.reassign(ring(() => 'b', id => id === 'b' && clock.now() - began >= begins ? lease : undefined))
+      memory.reassign(ring(() => 'b', id => id === 'b' && clock.now() - began >= begins ? lease : undefined))
       for (const time of [begins, ends, at].sort((a, b) => a - b)) {
         if (time > at) break
         clock.jump(began + time - clock.now())
@@ -209,15 +210,15 @@ describe('a value that is moving to a new owner', () => {
       [false, 60_000, false],
       [false, LEASE / 2, true]
     ] as const) {
-      const { store, clock, putOwned, copy, moving } = start()
+      const { memory, clock, putOwned, copy, moving } = start()
       const lease = hasContact ? new Lease('b', Infinity) : undefined
       putOwned('k')
       const value = hex(content())
-      store.reassign(ring(() => 'b', () => lease))
+      memory.reassign(ring(() => 'b', () => lease))
       copy('k')
       clock.jump(after)
-      store.reassign(ring(() => 'b'))
-      store.reassign(ring(() => 'c'))
+      memory.reassign(ring(() => 'b'))
+      memory.reassign(ring(() => 'c'))
       expect(hex(moving('k')), `${hasContact} ${after}`).to.equal(waits ? value : undefined)
     }
   })
@@ -226,10 +227,10 @@ describe('a value that is moving to a new owner', () => {
 describe('a change of the ring', () => {
   function changed (count: number): ReturnType<typeof start> & { lookUps: () => number } {
     const started = start({ maxBytes: 1e8 })
-    const { store, putOwned } = started
+    const { memory, putOwned } = started
     for (let i = 0; i < count; i++) putOwned(`key ${i}`)
     let lookUps = 0
-    store.reassign(ring(() => `other ${lookUps++ % 2}`))
+    memory.reassign(ring(() => `other ${lookUps++ % 2}`))
     return { ...started, lookUps: () => lookUps }
   }
 
@@ -240,20 +241,20 @@ describe('a change of the ring', () => {
   })
 
   it('shows in the statistics at once', () => {
-    const { store } = changed(10)
-    expect([store.count('moving'), store.count('owned')]).to.deep.equal([10, 0])
+    const { memory } = changed(10)
+    expect([memory.count('moving'), memory.count('owned')]).to.deep.equal([10, 0])
   })
 
   it('is not skipped by a value that nobody touches before the next change', () => {
-    const { store, owned } = changed(10)
-    store.reassign(ring(mine))
+    const { memory, owned } = changed(10)
+    memory.reassign(ring(mine))
     expect(owned('key 3')).to.equal(undefined)
   })
 
   it('counts the time for a new contact from the change, however late a value is touched', () => {
-    const { store, clock, putOwned, copy } = start()
+    const { memory, clock, putOwned, copy } = start()
     putOwned('k')
-    store.reassign(ring(others, endless))
+    memory.reassign(ring(others, endless))
     clock.jump(LEASE / 2 + 1)
     expect(copy('k')).to.equal(undefined)
   })
@@ -270,14 +271,14 @@ describe('copies whose owner was killed', () => {
     leases: Map<string, Lease>
     kept: () => string[]
   } {
-    const { store, clock, putCopy, copy } = start({ hot: { ttl: 10 * LEASE } })
+    const { memory, clock, putCopy, copy } = start({ hot: { ttl: 10 * LEASE } })
     const [lease, next] = [new Lease('a', clock.now() + LEASE), new Lease('b', Infinity)]
     for (const key of Object.keys(owners)) putCopy(key, content(), lease)
     const leases = new Map([['b', next]])
     lease.end()
     clock.jump(ago)
-    store.reassign({ ...ring(key => owners[key], id => leases.get(id)), hasLeft: id => id === 'a' && hasLeft })
-    store.sweep()
+    memory.reassign({ ...ring(key => owners[key], id => leases.get(id)), hasLeft: id => id === 'a' && hasLeft })
+    memory.sweep()
     return { next, leases, kept: () => Object.keys(owners).filter(key => copy(key) !== undefined) }
   }
 

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { bytes, json, markAs } from '../../../src/store/codec/built-in.js'
-import { messagePack } from '../../../src/store/codec/message-pack.js'
-import { NodeMemory } from '../../../src/store/node-memory.js'
-import { content, cost, encoded, start } from './store-fixture.js'
-import type { Fixture, Options } from './store-fixture.js'
+import { bytes, json, markAs } from '../../../src/memory/codec/built-in.js'
+import { messagePack } from '../../../src/memory/codec/message-pack.js'
+import { NodeMemory } from '../../../src/memory/node-memory.js'
+import { content, cost, encoded, start } from './memory-fixture.js'
+import type { Fixture, Options } from './memory-fixture.js'
 import type { Codec } from '../../../src/base/types/group.js'
 
 const CLONES = [false, 'top', true, undefined] as const
@@ -11,7 +11,7 @@ const TEXT = encoded('x'.repeat(100))
 const TEXT_COST = cost('key 10000', TEXT.bytes.length)
 const keys = (count: number, from = 10_000): string[] => Array.from({ length: count }, (_, i) => `key ${from + i}`)
 
-/** A store that counts its decodes. */
+/** A memory that counts its decodes. */
 function counting (options: Options = {}): Fixture & { decodes: () => number } {
   const codec = messagePack<unknown>()
   let decodes = 0
@@ -26,32 +26,32 @@ describe('a stored value', () => {
   it('is decoded once for the callers of its load and all later gets, also if it is null or undefined', () => {
     for (const clone of [false, 'top'] as const) {
       for (const value of [null, undefined, 0, { at: new Date(5) }, { a: [{ b: [1] }], u: Uint8Array.of(1) }]) {
-        const { store, putOwned, get, decodes } = counting({ clone })
+        const { memory, putOwned, get, decodes } = counting({ clone })
         const stored = encoded(value)
         const id = putOwned('k', stored)
-        const got = [store.decode('k', stored.bytes, id), store.decode('k', stored.bytes, id), get('k'), get('k')]
+        const got = [memory.decode('k', stored.bytes, id), memory.decode('k', stored.bytes, id), get('k'), get('k')]
         expect([got, decodes()]).to.deep.equal([Array(4).fill(value), 1])
       }
     }
   })
 
   it('is decoded for its first callers, and copied for later ones', () => {
-    const { store, putOwned, get, decodes } = counting()
+    const { memory, putOwned, get, decodes } = counting()
     const value = [{ at: new Date(5), key: Buffer.from('key'), roles: new Set(['a']), byId: new Map([[1, {}]]) }]
     putOwned('k', encoded(value))
-    const { bytes } = store.stats()
-    expect([get('k'), get('k'), store.stats().bytes]).to.deep.equal([value, value, bytes])
+    const { bytes } = memory.stats()
+    expect([get('k'), get('k'), memory.stats().bytes]).to.deep.equal([value, value, bytes])
     for (let i = 0; i < 10; i++) expect(get('k')).to.deep.equal(value)
     expect(decodes()).to.equal(3)
-    expect(store.stats().bytes).to.be.above(bytes)
+    expect(memory.stats().bytes).to.be.above(bytes)
   })
 
   it('is not mistaken for the next entry in its slot', () => {
-    const { store, putOwned, get } = start()
+    const { memory, putOwned, get } = start()
     const old = encoded('old')
     const id = putOwned('k', old)
     putOwned('k', encoded('new'))
-    expect([store.decode('k', old.bytes, id), get('k')]).to.deep.equal(['old', 'new'])
+    expect([memory.decode('k', old.bytes, id), get('k')]).to.deep.equal(['old', 'new'])
   })
 
   for (const clone of CLONES) {
@@ -100,33 +100,33 @@ describe('a stored value', () => {
   })
 
   it('follows a change of the option clone', () => {
-    const { store, settings, putOwned, get } = start({ clone: 'top' })
+    const { memory, settings, putOwned, get } = start({ clone: 'top' })
     putOwned('k', encoded({ name: 'chair' }))
     expect(Object.isFrozen(get('k'))).to.equal(false)
-    store.configure({ ...settings, clone: false })
+    memory.configure({ ...settings, clone: false })
     expect(Object.isFrozen(get('k'))).to.equal(true)
   })
 })
 
 describe('a decoded value', () => {
   it('is counted until its entry expires or goes', () => {
-    const { store, putOwned, get } = start({ staleWhileRevalidate: 1_000 })
+    const { memory, putOwned, get } = start({ staleWhileRevalidate: 1_000 })
     putOwned('k', encoded('x'.repeat(5_000)))
-    const before = store.stats().bytes
+    const before = memory.stats().bytes
     for (let i = 0; i < 3; i++) get('k')
-    expect(store.stats().bytes - before).to.be.within(5_000, 16_000)
-    store.invalidate({ kind: 'keys', keys: ['k'], isExpiry: true })
-    expect(store.stats().bytes).to.equal(before)
+    expect(memory.stats().bytes - before).to.be.within(5_000, 16_000)
+    memory.invalidate({ kind: 'keys', keys: ['k'], isExpiry: true })
+    expect(memory.stats().bytes).to.equal(before)
     get('k')
-    store.remove('k')
-    expect(store.stats().bytes).to.equal(0)
+    memory.remove('k')
+    expect(memory.stats().bytes).to.equal(0)
   })
 
   it('is not counted twice where callers get the stored bytes themselves', () => {
-    const { store, putOwned, get } = start({ codec: bytes() })
+    const { memory, putOwned, get } = start({ codec: bytes() })
     putOwned('k', content(100_000))
     expect(get('k')).to.equal(get('k'))
-    expect(store.stats().bytes).to.be.below(101_000)
+    expect(memory.stats().bytes).to.be.below(101_000)
   })
 
   for (const kind of ['new', 'proven']) {
@@ -161,24 +161,24 @@ describe('a decoded value', () => {
     const maxBytes = 15_000
     for (const [mine, copies] of [[0, 1], [5, 5], [12, 1]] as const) {
       for (let size = 250; size < 5_000; size += 250) {
-        const { store, putOwned, putCopy, get } = start({ maxBytes })
+        const { memory, putOwned, putCopy, get } = start({ maxBytes })
         for (const key of keys(mine)) putOwned(key)
         for (const key of keys(copies, 20_000)) putCopy(key)
         const value = 'x'.repeat(size)
         for (const put of [putOwned, putCopy]) {
           put('k', encoded(value))
           for (let i = 0; i < 10; i++) expect(get('k'), `${size} bytes next to ${mine} and ${copies}`).to.equal(value)
-          expect(store.stats().bytes + store.stats().hotBytes).to.be.at.most(maxBytes)
+          expect(memory.stats().bytes + memory.stats().hotBytes).to.be.at.most(maxBytes)
         }
       }
     }
   })
 
   it('evicts nothing if it alone is larger than the cache', () => {
-    const { store, putOwned, get } = start({ maxBytes: 10_000 })
+    const { memory, putOwned, get } = start({ maxBytes: 10_000 })
     for (const key of keys(5)) putOwned(key)
     putOwned('k', encoded('x'.repeat(3_500)))
     for (let i = 0; i < 10; i++) get('k')
-    expect(store.stats()).to.include({ items: 6, evictions: 0 })
+    expect(memory.stats()).to.include({ items: 6, evictions: 0 })
   })
 })

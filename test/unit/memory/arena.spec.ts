@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { Arena, OFFSET_MASK, allocatedBytes } from '../../../src/store/arena.js'
+import { Arena, OFFSET_MASK, allocatedBytes } from '../../../src/memory/arena.js'
 
 const BLOCK = 64 * 1024
 

@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { hash32 } from '../../../src/ring/hash-ring.js'
-import { RecordReader } from '../../../src/store/records.js'
+import { RecordReader } from '../../../src/memory/records.js'
 import { UNSET_TTL } from '../../../src/util/constants.js'
-import { batchOf, content, cost, hex, start } from './store-fixture.js'
-import type { Fixture } from './store-fixture.js'
-import type { PackedBatch, Snapshot } from '../../../src/store/snapshot.js'
+import { batchOf, content, cost, hex, start } from './memory-fixture.js'
+import type { Fixture } from './memory-fixture.js'
+import type { PackedBatch, Snapshot } from '../../../src/memory/snapshot.js'
 
 function keysIn (batch: PackedBatch | undefined): string[] {
   const keys: string[] = []
@@ -16,7 +16,7 @@ function keysIn (batch: PackedBatch | undefined): string[] {
 function ofThree (): Fixture & { snapshot: Snapshot, next: (maxBytes?: number) => PackedBatch } {
   const fixture = start()
   for (const key of ['a', 'b', 'c']) fixture.putOwned(key)
-  const snapshot = fixture.store.snapshot(fixture.clock.now())
+  const snapshot = fixture.memory.snapshot(fixture.clock.now())
   return {
     ...fixture,
     snapshot,
@@ -26,18 +26,18 @@ function ofThree (): Fixture & { snapshot: Snapshot, next: (maxBytes?: number) =
 
 describe('a snapshot', () => {
   it('lists the fresh values of its selection, the most recently used first, as far as their cost fits', () => {
-    const { store, clock, putOwned, putCopy, use } = start()
+    const { memory, clock, putOwned, putCopy, use } = start()
     for (const key of ['a', 'b', 'c', 'old']) putOwned(key, content(10, { ttl: key === 'old' ? 5 : 100 }))
     putCopy('copy')
     use('a')
     clock.jump(5)
-    const keys = (maxCost?: number): string[] => store.snapshot(clock.now(), { role: 'owned' }, maxCost).keys()
+    const keys = (maxCost?: number): string[] => memory.snapshot(clock.now(), { role: 'owned' }, maxCost).keys()
     expect([keys(), keys(3 * cost('a', 10) - 1)]).to.deep.equal([['a', 'c', 'b'], ['a', 'c']])
   })
 
   it('skips what was removed or replaced after it was taken', () => {
-    const { store, putOwned, next } = ofThree()
-    store.remove('b')
+    const { memory, putOwned, next } = ofThree()
+    memory.remove('b')
     putOwned('c')
     putOwned('d')
     expect(keysIn(next())).to.deep.equal(['a'])
@@ -50,14 +50,14 @@ describe('a snapshot', () => {
   })
 
   it('packs refused records again, and marks only the others as sent, once', () => {
-    const { store, clock, snapshot, next } = ofThree()
-    const unsent = (): string[] => store.snapshot(clock.now(), { skipsSent: true }).keys()
+    const { memory, clock, snapshot, next } = ofThree()
+    const unsent = (): string[] => memory.snapshot(clock.now(), { skipsSent: true }).keys()
     const batch = next()
     expect([snapshot.markSent(batch, [1]), snapshot.markSent(batch, [1]).count])
       .to.deep.equal([{ count: 2, bytes: 2 * cost('a', 10) }, 0])
     snapshot.retry(batch, [1])
     expect([unsent(), keysIn(next())]).to.deep.equal([['b'], ['b']])
-    store.clearSent()
+    memory.clearSent()
     expect(unsent()).to.have.length(3)
   })
 
@@ -76,19 +76,19 @@ describe('a batch that is appended', () => {
       日本: content(16_384, { ttl: UNSET_TTL }),
       ['k'.repeat(65_535)]: content(100_000)
     }
-    const { store, clock, owned } = start()
+    const { memory, clock, owned } = start()
     const batch = batchOf(values)
-    expect(store.append(batch, clock.now())).to.deep.equal({ refused: [], stored: 4 })
+    expect(memory.append(batch, clock.now())).to.deep.equal({ refused: [], stored: 4 })
     batch.fill(0)
     for (const [key, value] of Object.entries(values)) expect(owned(key)).to.deep.include({ age: 0, ...value })
   })
 
   it('leaves out what the receiver refuses, and replaces no fresh owned value', () => {
-    const { store, clock, putOwned, putCopy, owned } = start()
+    const { memory, clock, putOwned, putCopy, owned } = start()
     putOwned('fresh', content(1))
     putCopy('copy', content(1))
     const batch = batchOf({ fresh: content(2), refused: content(2), copy: content(2) })
-    expect(store.append(batch, clock.now(), undefined, (_hash, { key }) => key !== 'refused'))
+    expect(memory.append(batch, clock.now(), undefined, (_hash, { key }) => key !== 'refused'))
       .to.deep.equal({ refused: [1], stored: 1 })
     expect(['fresh', 'refused', 'copy'].map(key => hex(owned(key))))
       .to.deep.equal([hex(content(1)), undefined, hex(content(2))])
@@ -96,10 +96,10 @@ describe('a batch that is appended', () => {
 
   it('is refused if it is cut off anywhere', () => {
     const batch = batchOf({ k: content(5, { tags: ['t'] }) })
-    const { store, clock } = start()
+    const { memory, clock } = start()
     for (let length = 1; length < batch.length; length++) {
-      expect(() => store.append(batch.subarray(0, length), clock.now())).to.throw()
+      expect(() => memory.append(batch.subarray(0, length), clock.now())).to.throw()
     }
-    expect(store.size).to.equal(0)
+    expect(memory.size).to.equal(0)
   })
 })

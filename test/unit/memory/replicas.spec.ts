@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { Lease, ReplicaLease } from '../../../src/store/lease.js'
+import { Lease, ReplicaLease } from '../../../src/memory/lease.js'
 import { LEASE } from '../../../src/util/time-windows.js'
-import { content, cost, encoded, endless, hex, ring, start } from './store-fixture.js'
-import type { Fixture } from './store-fixture.js'
+import { content, cost, encoded, endless, hex, ring, start } from './memory-fixture.js'
+import type { Fixture } from './memory-fixture.js'
 
 const ALONE = { ...ring(() => 'self'), members: ['self'] }
 
@@ -30,61 +30,61 @@ describe('a replica', () => {
       [LEASE, 'complete', 'owned'],
       [LEASE, 'incomplete', undefined]
     ] as const) {
-      const { store, clock, lease, reported } = withReplica()
+      const { memory, clock, lease, reported } = withReplica()
       clock.jump(silence)
       lease.inquiry = inquiry
-      store.reassign(ALONE)
+      memory.reassign(ALONE)
       // the next holder gets a replica of it
-      expect([store.roleOf('k'), reported], `${silence} ms, ${inquiry}`)
+      expect([memory.roleOf('k'), reported], `${silence} ms, ${inquiry}`)
         .to.deep.equal([role, role === 'owned' ? ['k'] : []])
     }
   })
 
   it('keeps its bytes, tags, age and ttl as an owned value, also if it is touched after its lease has ended', () => {
-    const { store, clock, owned } = withReplica()
-    store.reassign(ALONE)
+    const { memory, clock, owned } = withReplica()
+    memory.reassign(ALONE)
     clock.jump(LEASE)
     expect(owned('k')).to.deep.include({ bytes: content(10).bytes, tags: ['t'], age: LEASE + 5, ttl: 9 * LEASE })
-    expect(store.stats()).to.include({ items: 1, replicaItems: 0, replicaBytes: 0 })
+    expect(memory.stats()).to.include({ items: 1, replicaItems: 0, replicaBytes: 0 })
   })
 
   it('waits for a member that has just joined and owns the key now: ' +
     'its sender may die before it has handed it over', () => {
-    const { store, moving } = withReplica()
-    store.reassign(ring(() => 'third'))
+    const { memory, moving } = withReplica()
+    memory.reassign(ring(() => 'third'))
     expect(moving('k')?.lease?.peer).to.equal('third')
   })
 
   it('becomes an owned value when the next owner has died as well, ' +
     'if the others have reported what that one removed', () => {
     for (const isNotified of [true, false]) {
-      const { store } = withReplica()
-      store.reassign({ ...ring(() => 'third'), members: ['self', 'third'] })
-      store.reassign({ ...ALONE, hasLeft: () => true })
-      expect(store.roleOf('k')).to.equal('moving')
-      store.reassign({ ...ALONE, hasLeft: () => true, inquire: () => isNotified ? 'complete' : 'incomplete' })
-      expect(store.roleOf('k')).to.equal(isNotified ? 'owned' : undefined)
+      const { memory } = withReplica()
+      memory.reassign({ ...ring(() => 'third'), members: ['self', 'third'] })
+      memory.reassign({ ...ALONE, hasLeft: () => true })
+      expect(memory.roleOf('k')).to.equal('moving')
+      memory.reassign({ ...ALONE, hasLeft: () => true, inquire: () => isNotified ? 'complete' : 'incomplete' })
+      expect(memory.roleOf('k')).to.equal(isNotified ? 'owned' : undefined)
     }
   })
 
   it('is dropped when the ring has been stable, and another member should have it', () => {
-    const { store } = withReplica()
-    store.endTakeOver(key => key === 'k')
-    expect(store.size).to.equal(1)
-    store.endTakeOver(() => false)
-    expect(store.size).to.equal(0)
+    const { memory } = withReplica()
+    memory.endTakeOver(key => key === 'k')
+    expect(memory.size).to.equal(1)
+    memory.endTakeOver(() => false)
+    expect(memory.size).to.equal(0)
   })
 
   it('evicts no served value, and an older replica only with copies: 2', () => {
     for (const copies of [1, 2] as const) {
-      const { store, putOwned, putReplica } = start({ copies, maxBytes: 2 * cost('a', 10) })
-      const left = (): string[] => ['a', 'b', 'c', 'd', 'e'].filter(key => store.roleOf(key) !== undefined)
+      const { memory, putOwned, putReplica } = start({ copies, maxBytes: 2 * cost('a', 10) })
+      const left = (): string[] => ['a', 'b', 'c', 'd', 'e'].filter(key => memory.roleOf(key) !== undefined)
       putOwned('a')
       for (const key of ['b', 'c']) putReplica(key, content(), new ReplicaLease(endless()))
       expect(left()).to.deep.equal(['a', copies === 2 ? 'c' : 'b'])
       putOwned('d')
       putReplica('e', content(), new ReplicaLease(endless()))
-      expect([left(), store.stats().evictions]).to.deep.equal([['a', 'd'], 0])
+      expect([left(), memory.stats().evictions]).to.deep.equal([['a', 'd'], 0])
     }
   })
 })
@@ -106,18 +106,18 @@ describe('a key with both a copy and a replica', () => {
 
   it('loses both to a removal, and to an owned value', () => {
     const [removed, loaded] = [withBoth(), withBoth()]
-    removed.store.remove('k')
+    removed.memory.remove('k')
     loaded.putOwned('k')
-    expect([removed.store.size, loaded.store.size, loaded.store.roleOf('k')]).to.deep.equal([0, 1, 'owned'])
+    expect([removed.memory.size, loaded.memory.size, loaded.memory.roleOf('k')]).to.deep.equal([0, 1, 'owned'])
   })
 
   it('has one owned value, the replica\'s, when this member inherits it', () => {
     for (const isSwept of [false, true]) {
-      const { store, get, owned } = withBoth()
+      const { memory, get, owned } = withBoth()
       expect(get('k')).to.equal('copy')
-      store.reassign(ALONE)
-      if (isSwept) store.sweep()
-      expect([hex(owned('k')), store.size]).to.deep.equal([hex(content(10)), 1])
+      memory.reassign(ALONE)
+      if (isSwept) memory.sweep()
+      expect([hex(owned('k')), memory.size]).to.deep.equal([hex(content(10)), 1])
     }
   })
 })

@@ -20,7 +20,7 @@ import { Expiry, type ExpiryInit } from './expiry.js'
 import { GhostTable, MAX_USES } from './ghost-table.js'
 import { EVICTED, EXPIRED, EndHistory, type Cause } from './history.js'
 import type { NodeMemory } from './node-memory.js'
-import type { StoreSettings } from './types.js'
+import type { MemorySettings } from './types.js'
 import type { Clock } from '../util/clock.js'
 
 /** What may be dropped to make room. Expired values, unread decoded values and delivered values always may. */
@@ -68,8 +68,8 @@ export interface EvictionInit extends ExpiryInit {
 export class Eviction<V> {
   /** Counts the evicted values that gets were answered with. */
   count = 0
-  /** The store sets them before it stores anything. */
-  settings!: Omit<StoreSettings<never>, 'codec'>
+  /** GroupMemory sets them before it stores anything. */
+  settings!: Omit<MemorySettings<never>, 'codec'>
   readonly table: EntryTable<V>
   readonly expiry: Expiry
   readonly history: EndHistory

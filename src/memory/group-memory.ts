@@ -26,9 +26,9 @@ import { keysPage, survey, type OwnedKeys, type Survey } from './survey.js'
 import { NO_TAGS } from './tag-index.js'
 import type { GroupStats, StaleFor } from '../base/types/group.js'
 import type { Clock } from '../util/clock.js'
-import type { AnswerSink, Content, Description, Entry, Hit, StoreSettings, Want } from './types.js'
+import type { AnswerSink, Content, Description, Entry, Hit, MemorySettings, Want } from './types.js'
 
-export interface GroupStoreInit<V> extends StoreSettings<V>, EvictionInit {
+export interface GroupMemoryInit<V> extends MemorySettings<V>, EvictionInit {
   /** The read fence. Values of other owners are served only from `leasedFrom` on: removals do not wait before. */
   fence: { mayServe (now: number): boolean, readonly leasedFrom: number }
   /** The limit for all groups together; absent = there is none. */
@@ -46,13 +46,13 @@ export interface GroupStoreInit<V> extends StoreSettings<V>, EvictionInit {
   onOutlived?: OnOutlived
 }
 
-/** What {@link GroupStore.get} returns if it has no value: undefined is a value like any other. */
+/** What {@link GroupMemory.get} returns if it has no value: undefined is a value like any other. */
 export const MISS = Symbol('miss')
 
 /** A value is popular if other members ask for it twice within this many seconds. */
 const POPULAR_WITHIN = 60
 /**
- * {@link GroupStore.extend} takes a lifetime for unchanged if it would end earlier by less than both of these. Callers
+ * {@link GroupMemory.extend} takes a lifetime for unchanged if it would end earlier by less than both of these. Callers
  * compute a ttl from the time of a cookie, so of two simultaneous calls, one often ends a few milliseconds earlier.
  */
 const SAME_LIFETIME = { ms: 1_000, share: 0.01 }
@@ -62,29 +62,29 @@ const NEARLY_FULL = 0.9
 const WITH_CONTACT = { maxItems: MAX_FALLBACKS, ttl: FALLBACK_TTL }
 const WITHOUT_CONTACT = { maxItems: MAX_FALLBACKS, ttl: Infinity }
 
-export class GroupStore<V> {
+export class GroupMemory<V> {
   /** What the last successful {@link get} has found. */
   hit: Hit = 'owned'
   hitTags: readonly string[] = NO_TAGS
   /** Its key, which is a variant if the plain key has the value of another version. */
   hitKey = ''
   private readonly clock: Clock
-  private readonly variantFor: GroupStoreInit<V>['variantFor']
-  private readonly endlessTtl: GroupStoreInit<V>['endlessTtl']
-  private readonly fence: GroupStoreInit<V>['fence']
-  private readonly onOwned: GroupStoreInit<V>['onOwned']
-  private readonly onTooLarge: GroupStoreInit<V>['onTooLarge']
+  private readonly variantFor: GroupMemoryInit<V>['variantFor']
+  private readonly endlessTtl: GroupMemoryInit<V>['endlessTtl']
+  private readonly fence: GroupMemoryInit<V>['fence']
+  private readonly onOwned: GroupMemoryInit<V>['onOwned']
+  private readonly onTooLarge: GroupMemoryInit<V>['onTooLarge']
   private readonly node: NodeMemory
   private readonly table: EntryTable<V>
   private readonly eviction: Eviction<V>
-  private settings: StoreSettings<V>
+  private settings: MemorySettings<V>
   private decoder!: ValueDecoder<V>
   /** The ttl for values that come with {@link UNSET_TTL}. They keep that while this is Infinity. */
   private defaultTtl: number
   /** The last change of the ring, until the take-over ends. */
   private change: RingChange<V> | undefined = undefined
 
-  constructor (init: GroupStoreInit<V>) {
+  constructor (init: GroupMemoryInit<V>) {
     this.clock = init.clock
     this.fence = init.fence
     this.defaultTtl = init.ttl ?? Infinity
@@ -101,7 +101,7 @@ export class GroupStore<V> {
   }
 
   /** Applies new settings. Owned values stay; copies and decoded values are dropped. */
-  configure (settings: StoreSettings<V>): void {
+  configure (settings: MemorySettings<V>): void {
     this.sweep()
     if (this.settings.copies === 2 && settings.copies !== 2) this.clearList(REPLICA)
     this.settings = { ...settings }

@@ -1,11 +1,11 @@
-// What the users of a GroupStore give it, and get from it.
+// What the users of a GroupMemory give it, and get from it.
 
 import type { Codec, StaleFor } from '../base/types/group.js'
 import type { Clone } from './decoded-value.js'
 import type { Role } from './entry-table.js'
 import type { Lease } from './lease.js'
 
-export interface StoreSettings<V> {
+export interface MemorySettings<V> {
   codec: Codec<V>
   /** For all entries together, with their decoded values. */
   maxBytes: number
@@ -35,7 +35,7 @@ export interface Content {
   age?: number | undefined
 }
 
-/** What the store knows of a value. A stale one has a `ttl` of 0. */
+/** What the memory knows of a value. A stale one has a `ttl` of 0. */
 export interface Description extends Omit<Content, 'bytes'> {
   age: number
   role: Role
@@ -44,7 +44,7 @@ export interface Description extends Omit<Content, 'bytes'> {
   length: number
 }
 
-/** A stored value with bytes that nobody overwrites, so it stays valid whatever the store does later. */
+/** A stored value with bytes that nobody overwrites, so it stays valid whatever happens to its entry. */
 export interface Entry extends Description { bytes: Uint8Array }
 
 /**

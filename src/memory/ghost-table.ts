@@ -1,7 +1,7 @@
-// Remembers the keys that left a store recently, and popular ones for longer, each as a 16-bit "mark". A returning key
-// tells the store its earlier use count, and how much room new entries need.
+// Remembers the keys that left memory recently, and popular ones for longer, each as a 16-bit "mark". A returning key
+// tells eviction its earlier use count, and how much room new entries need.
 //
-// A store has new entries and proven ones (see eviction.ts), and shares its room between them. If a key returns soon
+// A group has new entries and proven ones (see eviction.ts), and shares its room between them. If a key returns soon
 // after it was dropped, a little more room would have saved the load. So each return of a new entry gives new entries
 // more room, and each return of a proven one gives them less. A return counts only if its mark is the newest of its
 // row, and its effect is divided by the number of marks.
@@ -57,7 +57,7 @@ export class GhostTable {
    * @param hash - the same in each process, so that the same gets lead to the same evictions
    * @param uses - not counting the first, up to {@link MAX_USES}; 0 = the entry was new
    * @param isDropped - it leaves for lack of room
-   * @param entries - the store's size: twice as many keys are remembered. If the table is far too small for that, an
+   * @param entries - the group's size: twice as many keys are remembered. If the table is far too small for that, an
    * empty larger one replaces it
    */
   add (hash: number, uses: number, isDropped: boolean, entries: number): void {

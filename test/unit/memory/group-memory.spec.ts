@@ -1,13 +1,13 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { hash32 } from '../../../src/ring/hash-ring.js'
-import { bytes } from '../../../src/store/codec/built-in.js'
-import { MISS } from '../../../src/store/group-store.js'
-import { ReplicaLease } from '../../../src/store/lease.js'
-import { NodeMemory } from '../../../src/store/node-memory.js'
-import { HOT_TTL, batchOf, content, cost, encoded, endless, hex, ring, start } from './store-fixture.js'
-import type { Fixture, Options } from './store-fixture.js'
-import type { Want } from '../../../src/store/types.js'
+import { bytes } from '../../../src/memory/codec/built-in.js'
+import { MISS } from '../../../src/memory/group-memory.js'
+import { ReplicaLease } from '../../../src/memory/lease.js'
+import { NodeMemory } from '../../../src/memory/node-memory.js'
+import { HOT_TTL, batchOf, content, cost, encoded, endless, hex, ring, start } from './memory-fixture.js'
+import type { Fixture, Options } from './memory-fixture.js'
+import type { Want } from '../../../src/memory/types.js'
 
 const MIB = 1024 * 1024
 const ROLES = ['owned', 'copy', 'fallback', 'moving', 'replica']
@@ -16,9 +16,9 @@ const WANTS: Want[] = ['servable', 'fresh', 'owned', 'expired', 'ifError', 'forO
 /** Has an entry of each role, whose key and value are the role's name, with the tags given. */
 function withAllRoles (options: Options = {}, tags: string[] = []): Fixture {
   const fixture = start(options)
-  const { store, putOwned, putCopy, putFallback, putReplica } = fixture
+  const { memory, putOwned, putCopy, putFallback, putReplica } = fixture
   putOwned('moving', encoded('moving', { tags }))
-  store.reassign(ring(() => 'other', endless))
+  memory.reassign(ring(() => 'other', endless))
   putOwned('owned', encoded('owned', { tags }))
   putCopy('copy', encoded('copy', { tags }))
   putFallback('fallback', encoded('fallback', { tags }))
@@ -36,7 +36,7 @@ function collidingKeys (count: number): string[] {
   })
 }
 
-describe('a store', () => {
+describe('the memory of a group', () => {
   it('gives each reader the roles that it asks for', () => {
     const { peek, get } = withAllRoles()
     expect(
@@ -81,10 +81,10 @@ describe('a store', () => {
   })
 
   it('lets an asker keep only owned values, and calls a key popular that is asked for again within a minute', () => {
-    const { store, clock, putOwned } = withAllRoles()
+    const { memory, clock, putOwned } = withAllRoles()
     const ask = (key: string): boolean[] => {
       const flags: boolean[] = []
-      store.serve(
+      memory.serve(
         key,
         clock.now(),
         {
@@ -100,7 +100,7 @@ describe('a store', () => {
     expect(['owned', 'owned', 'copy', 'copy'].map(ask))
       .to.deep.equal([[true, false], [true, true], [false, false], [false, false]])
     putOwned('owned')
-    expect(store.asked('owned', clock.now()), 'the next value of the key').to.equal(true)
+    expect(memory.asked('owned', clock.now()), 'the next value of the key').to.equal(true)
     clock.jump(61_000)
     expect(ask('owned')).to.deep.equal([true, false])
   })
@@ -111,21 +111,21 @@ describe('a store', () => {
       { kind: 'tag', tag: 'red' },
       { kind: 'all' }
     ] as const) {
-      const { store } = withAllRoles({}, ['red', 'blue', 'red'])
-      const left = (): string[] => ROLES.filter(key => store.roleOf(key) !== undefined)
-      store.invalidate({ kind: 'tag', tag: 'green' })
-      store.invalidate(removal, true)
+      const { memory } = withAllRoles({}, ['red', 'blue', 'red'])
+      const left = (): string[] => ROLES.filter(key => memory.roleOf(key) !== undefined)
+      memory.invalidate({ kind: 'tag', tag: 'green' })
+      memory.invalidate(removal, true)
       expect(left()).to.deep.equal(ROLES.filter(role => role !== 'copy'))
-      store.invalidate(removal)
-      expect([left(), store.size]).to.deep.equal([[], 0])
+      memory.invalidate(removal)
+      expect([left(), memory.size]).to.deep.equal([[], 0])
     }
   })
 
   it('keeps only an owned value through an expiry, as a stale one', () => {
     for (const removal of [{ kind: 'keys', keys: ROLES }, { kind: 'tag', tag: 'red' }] as const) {
-      const { store, peek } = withAllRoles({}, ['red'])
-      store.invalidate({ ...removal, isExpiry: true })
-      expect([store.size, peek('owned', 'expired')?.ttl]).to.deep.equal([1, 0])
+      const { memory, peek } = withAllRoles({}, ['red'])
+      memory.invalidate({ ...removal, isExpiry: true })
+      expect([memory.size, peek('owned', 'expired')?.ttl]).to.deep.equal([1, 0])
     }
   })
 
@@ -159,11 +159,11 @@ describe('a store', () => {
     ]
     const operation = fc.record({ key: fc.constantFrom(...keys), size: fc.constantFrom(undefined, 0, 9, 300) })
     fc.assert(fc.property(fc.array(operation, { maxLength: 300, size: 'max' }), operations => {
-      const { store, putOwned, owned } = start()
+      const { memory, putOwned, owned } = start()
       const sizes = new Map<string, number>()
       for (const { key, size } of operations) {
         if (size === undefined) {
-          store.remove(key)
+          memory.remove(key)
           sizes.delete(key)
         } else {
           putOwned(key, content(size))
@@ -172,20 +172,20 @@ describe('a store', () => {
       }
       expect(keys.map(key => hex(owned(key))))
         .to.deep.equal(keys.map(key => sizes.has(key) ? hex(content(sizes.get(key))) : undefined))
-      expect(store.stats())
+      expect(memory.stats())
         .to.include({ items: sizes.size, bytes: [...sizes].reduce((sum, [key, size]) => sum + cost(key, size), 0) })
     }), { numRuns: 50 })
   })
 
   it('keeps at most 64 keys that were chosen to have one hash, and any number of ordinary ones', () => {
-    const { store, putOwned } = start({ maxBytes: 1e8 })
+    const { memory, putOwned } = start({ maxBytes: 1e8 })
     const keys = collidingKeys(100)
     expect(new Set(keys.map(key => hash32(key))).size).to.equal(1)
     for (const key of keys) putOwned(key)
-    expect(keys.filter(key => store.roleOf(key) !== undefined)).to.deep.equal(keys.slice(-64))
-    store.clear()
+    expect(keys.filter(key => memory.roleOf(key) !== undefined)).to.deep.equal(keys.slice(-64))
+    memory.clear()
     for (let i = 0; i < 50_000; i++) putOwned(`user:${i}`)
-    expect(store.size).to.equal(50_000)
+    expect(memory.size).to.equal(50_000)
   })
 
   it('keeps its limit and its sums, and never gives a value that was removed or replaced, ' +
@@ -211,7 +211,7 @@ describe('a store', () => {
         fc.oneof(fc.integer({ min: 600, max: 9_000 }), fc.constant(140_000)),
         (operations, maxBytes) => {
           const node = new NodeMemory(MIB, MIB)
-          const { store, clock, putOwned, putCopy, putReplica, get, peek } = start({
+          const { memory, clock, putOwned, putCopy, putReplica, get, peek } = start({
             maxBytes,
             node,
             copies: 2,
@@ -234,31 +234,31 @@ describe('a store', () => {
               else putReplica(one.key, value, new ReplicaLease(endless('other')))
             } else if ('key' in one) {
               if (one.do === 'remove') {
-                store.remove(one.key)
+                memory.remove(one.key)
                 allowed = allowed.filter(({ key }) => key !== one.key)
               }
               const value = one.do === 'get' ? get(one.key) : MISS
               if (value !== MISS) check(one.key, value as Uint8Array)
               for (const want of WANTS) check(one.key, peek(one.key, want)?.bytes)
             } else if ('tag' in one) {
-              store.invalidate({ kind: 'tag', tag: one.tag })
+              memory.invalidate({ kind: 'tag', tag: one.tag })
               allowed = allowed.filter(({ tags }) => !tags.includes(one.tag))
             } else if ('mine' in one) {
-              store.reassign(ring(key => one.mine.some(mine => mine === key) ? 'self' : 'other', endless))
+              memory.reassign(ring(key => one.mine.some(mine => mine === key) ? 'self' : 'other', endless))
             } else if (one.do === 'wait') clock.jump(HOT_TTL / 2)
-            else if (one.do === 'endTakeOver') store.endTakeOver(() => false)
+            else if (one.do === 'endTakeOver') memory.endTakeOver(() => false)
             else if (one.do === 'count') {
-              const { items, hotItems, replicaItems, bytes, hotBytes, replicaBytes } = store.stats()
+              const { items, hotItems, replicaItems, bytes, hotBytes, replicaBytes } = memory.stats()
               expect([items + hotItems + replicaItems, bytes + hotBytes + replicaBytes])
                 .to.deep.equal([node.size, node.bytes])
-              expect(store.snapshot(-Infinity, { role: 'moving' }).size).to.equal(store.count('moving'))
+              expect(memory.snapshot(-Infinity, { role: 'moving' }).size).to.equal(memory.count('moving'))
             } else {
-              store.clear()
+              memory.clear()
               allowed = []
             }
             expect(node.bytes).to.be.at.most(maxBytes)
           }
-          for (const key of ['a', 'b', 'c', 'd', 'longer key']) store.remove(key)
+          for (const key of ['a', 'b', 'c', 'd', 'longer key']) memory.remove(key)
           expect([node.size, node.bytes, node.arena.bytes]).to.deep.equal([0, 0, 0])
         }
       ),
@@ -282,22 +282,22 @@ describe('the memory of all groups of a process', () => {
 
   it('holds nothing for a closed group, even if values were on their way', () => {
     const node = new NodeMemory(MIB, MIB)
-    const { store, putCopy, putReplica } = start({ node })
-    store.close()
+    const { memory, putCopy, putReplica } = start({ node })
+    memory.close()
     putCopy('copy')
     putReplica('replica', content(), new ReplicaLease(endless()))
-    store.append(batchOf({ owned: content() }), 0)
+    memory.append(batchOf({ owned: content() }), 0)
     expect([node.bytes, node.arena.bytes]).to.deep.equal([0, 0])
   })
 
   it('can be cleared and refilled without changing the bytes that readers hold', () => {
     const node = new NodeMemory(MIB, MIB)
-    const { store, clock, putOwned, owned } = start({ node })
+    const { memory, clock, putOwned, owned } = start({ node })
     putOwned('k', content(10))
-    const [entry, snapshot] = [owned('k'), store.snapshotOf(['k'])]
+    const [entry, snapshot] = [owned('k'), memory.snapshotOf(['k'])]
     node.clear()
     expect([node.bytes, node.arena.bytes, owned('k')]).to.deep.equal([0, 0, undefined])
-    store.append(batchOf({ k: content(11) }), clock.now())
+    memory.append(batchOf({ k: content(11) }), clock.now())
     expect([hex(entry), hex(owned('k')), snapshot.next(clock.now(), MIB)])
       .to.deep.equal([hex(content(10)), hex(content(11)), undefined])
   })

@@ -1,33 +1,33 @@
 import { expect } from 'chai'
-import { NodeMemory } from '../../../src/store/node-memory.js'
-import { cost, start } from './store-fixture.js'
+import { NodeMemory } from '../../../src/memory/node-memory.js'
+import { cost, start } from './memory-fixture.js'
 
 const COST = cost('key 100', 10)
 const keys = (count: number, from = 100): string[] => Array.from({ length: count }, (_, i) => `key ${from + i}`)
 
 describe('a full cache', () => {
   it('evicts what was not used for the longest time', () => {
-    const { store, putOwned, use } = start({ maxBytes: 10 * COST })
+    const { memory, putOwned, use } = start({ maxBytes: 10 * COST })
     for (const key of keys(10)) putOwned(key)
-    expect(store.stats()).to.include({ items: 10, evictions: 0 })
+    expect(memory.stats()).to.include({ items: 10, evictions: 0 })
     use('key 100')
     putOwned('key 200')
-    expect([use('key 100'), use('key 101'), store.stats().evictions]).to.deep.equal([true, false, 1])
+    expect([use('key 100'), use('key 101'), memory.stats().evictions]).to.deep.equal([true, false, 1])
   })
 
   it('takes room from copies first, as long as they take more than an eighth of what owned values take', () => {
-    const { store, putOwned, putCopy, use } = start({ maxBytes: 20 * COST })
+    const { memory, putOwned, putCopy, use } = start({ maxBytes: 20 * COST })
     for (const key of keys(10, 200)) putCopy(key)
     for (const key of keys(18)) putOwned(key)
-    expect(store.stats()).to.include({ items: 18, hotItems: 2, evictions: 8 })
+    expect(memory.stats()).to.include({ items: 18, hotItems: 2, evictions: 8 })
     putOwned('key 300')
-    expect([store.stats().hotItems, use('key 100')]).to.deep.equal([2, false])
+    expect([memory.stats().hotItems, use('key 100')]).to.deep.equal([2, false])
   })
 
   it('keeps no more copies than hot.maxItems', () => {
-    const { store, putCopy, use } = start({ hot: { maxItems: 2 } })
+    const { memory, putCopy, use } = start({ hot: { maxItems: 2 } })
     for (const key of ['a', 'b', 'a', 'c']) putCopy(key)
-    expect([['a', 'b', 'c'].filter(key => use(key)), store.stats().evictions]).to.deep.equal([['a', 'c'], 1])
+    expect([['a', 'b', 'c'].filter(key => use(key)), memory.stats().evictions]).to.deep.equal([['a', 'c'], 1])
   })
 
   it('adapts the share of new entries to how soon keys are read again', () => {
@@ -62,7 +62,7 @@ describe('a full cache', () => {
   })
 
   it('keeps its popular values through a burst of keys that are each wanted twice', () => {
-    const { store, putOwned, use } = start({ maxBytes: 1_000 * cost('key 10000', 10) })
+    const { memory, putOwned, use } = start({ maxBytes: 1_000 * cost('key 10000', 10) })
     const read = (key: string): void => {
       if (!use(key)) putOwned(key)
     }
@@ -73,7 +73,7 @@ describe('a full cache', () => {
       read(`key ${20_000 + i - 450}`)
       for (let n = 4 * i; n < 4 * (i + 1); n++) {
         const key = popular[n % popular.length] as string
-        if (i >= 1_000 && store.roleOf(key) === undefined) missed++
+        if (i >= 1_000 && memory.roleOf(key) === undefined) missed++
         read(key)
       }
     }
@@ -89,7 +89,7 @@ describe('a full cache whose values were all wanted more than once', () => {
   } {
     const size = 100
     const started = start({ maxBytes: size * cost('key 10000', 10) })
-    const { store, putOwned, use } = started
+    const { memory, putOwned, use } = started
     let next = 10_000
     const prove = (key: string): void => {
       for (let i = 0; i < 2; i++) putOwned(key)
@@ -109,7 +109,7 @@ describe('a full cache whose values were all wanted more than once', () => {
     /** How often the cache is filled with other keys until `key` goes. */
     const outlasts = (key: string): number => {
       let passed = 0
-      for (; passed < 20 * size && store.roleOf(key) !== undefined; passed++) pass(1)
+      for (; passed < 20 * size && memory.roleOf(key) !== undefined; passed++) pass(1)
       return Math.round(passed / size)
     }
     pass(size)
@@ -124,17 +124,17 @@ describe('a full cache whose values were all wanted more than once', () => {
 
   for (const goes of ['evicted', 'removed', 'renewed']) {
     it(`remembers that a key is popular after its value was ${goes}`, () => {
-      const { store, putOwned, useOften, outlasts } = proven()
+      const { memory, putOwned, useOften, outlasts } = proven()
       useOften('popular')
       if (goes === 'evicted') outlasts('popular')
-      if (goes === 'removed') store.remove('popular')
+      if (goes === 'removed') memory.remove('popular')
       putOwned('popular')
       expect(outlasts('popular')).to.equal(goes === 'evicted' ? 13 : 15)
     })
   }
 
   it('hands over the most recently used values first, also after eviction has spared an entry', () => {
-    const { store, clock, putOwned, use, pass, useOften } = proven()
+    const { memory, clock, putOwned, use, pass, useOften } = proven()
     useOften('popular', 7)
     pass(95)
     putOwned('new')
@@ -142,7 +142,7 @@ describe('a full cache whose values were all wanted more than once', () => {
     const last = 'key 10300'
     use(last)
     pass(6)
-    const order = store.snapshot(clock.now()).keys()
+    const order = memory.snapshot(clock.now()).keys()
     expect(order).to.include.members(['popular', 'new', last])
     expect(order.indexOf(last)).to.be.below(order.indexOf('new'))
   })
@@ -164,6 +164,6 @@ describe('groups that share a full memory limit', () => {
     for (const key of keys(90)) own.putOwned(key)
     for (const key of keys(700)) copies.putCopy(key)
     // the history of evictions takes the room of two entries
-    expect([own.store.size, copies.store.size]).to.deep.equal([78, 10])
+    expect([own.memory.size, copies.memory.size]).to.deep.equal([78, 10])
   })
 })

@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import { EventEmitter } from 'node:events'
 import { inspect } from 'node:util'
 import { runInNewContext } from 'node:vm'
-import { messagePack } from '../../../../src/store/codec/message-pack.js'
+import { messagePack } from '../../../../src/memory/codec/message-pack.js'
 import { thrownBy } from '../../../support/thrown.js'
 
 const codec = messagePack<unknown>()

@@ -1,26 +1,26 @@
-// A GroupStore with a clock that stands still, for the specs next to this file.
+// A GroupMemory with a clock that stands still, for the specs next to this file.
 
 import { hash32 } from '../../../src/ring/hash-ring.js'
-import { messagePack } from '../../../src/store/codec/message-pack.js'
-import { entryCost, keyFormOf } from '../../../src/store/entry-table.js'
-import { GroupStore } from '../../../src/store/group-store.js'
-import { Lease } from '../../../src/store/lease.js'
+import { messagePack } from '../../../src/memory/codec/message-pack.js'
+import { entryCost, keyFormOf } from '../../../src/memory/entry-table.js'
+import { GroupMemory } from '../../../src/memory/group-memory.js'
+import { Lease } from '../../../src/memory/lease.js'
 import { FakeClock } from '../../support/fake-clock.js'
-import type { GroupStoreInit } from '../../../src/store/group-store.js'
-import type { NewRing, ReplicaLease } from '../../../src/store/lease.js'
-import type { Content, Entry, Want } from '../../../src/store/types.js'
+import type { GroupMemoryInit } from '../../../src/memory/group-memory.js'
+import type { NewRing, ReplicaLease } from '../../../src/memory/lease.js'
+import type { Content, Entry, Want } from '../../../src/memory/types.js'
 
 /** Of copies. */
 export const HOT_TTL = 100
 
-export type Options = Partial<Omit<GroupStoreInit<unknown>, 'hot' | 'clock'>> & {
+export type Options = Partial<Omit<GroupMemoryInit<unknown>, 'hot' | 'clock'>> & {
   hot?: false | { maxItems?: number, ttl?: number }
 }
 
 export interface Fixture {
-  store: GroupStore<unknown>
+  memory: GroupMemory<unknown>
   clock: FakeClock
-  settings: GroupStoreInit<unknown>
+  settings: GroupMemoryInit<unknown>
   putOwned: (key: string, value?: Content) => number
   /** By default under a lease that never ends. */
   putCopy: (key: string, value?: Content, lease?: Lease) => number
@@ -37,7 +37,7 @@ export interface Fixture {
   moving: (key: string) => Entry | undefined
 }
 
-/** The keys that were stored, by their hash: a store asks for the owner of a hash. */
+/** The keys that were stored, by their hash: the memory asks for the owner of a hash. */
 const stored = new Map<number, string>()
 
 function note (key: string): string {
@@ -57,32 +57,32 @@ export function start ({ hot, ...options }: Options = {}): Fixture {
     hot: hot === false ? false as const : { maxItems: 1_000, ttl: HOT_TTL, ...hot },
     ...options
   }
-  const store = new GroupStore<unknown>(settings)
-  const peek = (key: string, want: Want): Entry | undefined => store.peek(key, clock.now(), want)
+  const memory = new GroupMemory<unknown>(settings)
+  const peek = (key: string, want: Want): Entry | undefined => memory.peek(key, clock.now(), want)
   const leased = (entry: Entry | undefined): Entry | undefined => entry?.lease === undefined ? undefined : entry
   return {
-    store,
+    memory,
     clock,
     settings,
-    putOwned: (key, value = content()) => store.put(note(key), value, clock.now(), 'owned'),
-    putCopy: (key, value = content(), lease = endless()) => store.put(note(key), value, clock.now(), 'copy', lease),
+    putOwned: (key, value = content()) => memory.put(note(key), value, clock.now(), 'owned'),
+    putCopy: (key, value = content(), lease = endless()) => memory.put(note(key), value, clock.now(), 'copy', lease),
     putFallback: (key, value = content(), lease = endless()) =>
-      store.put(note(key), value, clock.now(), 'fallback', lease),
-    putReplica: (key, value, lease) => { store.append(batchOf({ [key]: value }), clock.now(), lease) },
-    get: key => store.get(key, clock.now()),
+      memory.put(note(key), value, clock.now(), 'fallback', lease),
+    putReplica: (key, value, lease) => { memory.append(batchOf({ [key]: value }), clock.now(), lease) },
+    get: key => memory.get(key, clock.now()),
     peek,
-    use: key => store.serve(key, clock.now(), { answer: () => {} }, 0, '') !== undefined,
+    use: key => memory.serve(key, clock.now(), { answer: () => {} }, 0, '') !== undefined,
     owned: key => peek(key, 'owned'),
     copy: key => leased(peek(key, 'fresh')),
-    moving: key => store.roleOf(key) === 'moving' ? peek(key, 'forOwner') : undefined
+    moving: key => memory.roleOf(key) === 'moving' ? peek(key, 'forOwner') : undefined
   }
 }
 
 /** The records that another member would send of these values. */
 export function batchOf (values: Record<string, Content>): Uint8Array {
-  const { store, clock, putOwned } = start({ maxBytes: 1e9 })
+  const { memory, clock, putOwned } = start({ maxBytes: 1e9 })
   for (const [key, value] of Object.entries(values)) putOwned(key, value)
-  return store.snapshotOf(Object.keys(values)).next(clock.now(), Infinity)?.bytes ?? new Uint8Array()
+  return memory.snapshotOf(Object.keys(values)).next(clock.now(), Infinity)?.bytes ?? new Uint8Array()
 }
 
 export function content (size = 10, rest: Partial<Content> = {}): Content {

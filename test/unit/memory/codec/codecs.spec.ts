@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
-import { bytes, json } from '../../../../src/store/codec/built-in.js'
+import { bytes, json } from '../../../../src/memory/codec/built-in.js'
 
 describe('json()', () => {
   it('gives JSON values back as they were, from a view as well', () => {
