@@ -146,34 +146,38 @@ describe('the table of the calls that are cached', () => {
     const group = cache.group('calls', {})
     return key => group.getOrSet(key, query, options)
   }
-  /** One call for each row, in their order. */
-  const calls: Array<(cache: Groupcache, query: () => number) => Call> = [
-    (cache, load) => {
-      const group = cache.group('calls', { load })
-      return key => group.get(key)
-    },
-    closure({ context: 'none', tags: ['t'] }),
-    closure({ context: 'caller' }),
-    (cache, query) => {
-      const group = cache.group('calls', {})
-      return async key => {
-        const claim = await group.claim(key)
-        if (!('value' in claim)) await claim.set(query(), { tags: ['t'] })
-      }
-    },
-    memoized({ context: 'caller' }),
-    memoized({ tags: ['t'] }),
-    memoized({ context: 'none', key: (key: string) => key }),
-    memoized({ key: (key: string) => key }),
-    memoized({})
+  const loaded = (cache: Groupcache, load: () => number): Call => {
+    const group = cache.group('calls', { load })
+    return key => group.get(key)
+  }
+  const claimed = (cache: Groupcache, query: () => number): Call => {
+    const group = cache.group('calls', {})
+    return async key => {
+      const claim = await group.claim(key)
+      if (!('value' in claim)) await claim.set(query(), { tags: ['t'] })
+    }
+  }
+  const key = (key: string): string => key
+  /** `isException` marks the call that the first cell of its row excludes with "but". */
+  const calls = [
+    { row: 1, kind: 'a loader', define: loaded },
+    { row: 1, kind: 'a closure', define: closure({ context: 'none', tags: ['t'] }) },
+    { row: 2, kind: 'a claim', define: claimed },
+    { row: 3, kind: 'a closure', define: closure({ context: 'caller' }) },
+    { row: 3, kind: 'a function', define: memoized({ context: 'caller' }) },
+    { row: 4, kind: 'a function', define: memoized({ tags: ['t'] }) },
+    { row: 5, kind: 'a function with key and context', define: memoized({ context: 'none', key }) },
+    { row: 5, kind: 'a function with only key', define: memoized({ key }), isException: true },
+    { row: 5, kind: 'a function without options', define: memoized({}) }
   ]
   const rows = readDocument('docs/tenants-and-transactions.md').split('\n')
     .filter(line => /^\|.*\| (?:Yes|No) \|$/.test(line))
     .map(line => line.slice(2, -2).split(' | '))
 
-  for (const [i, define] of calls.entries()) {
-    const [name, ...cells] = rows[i] ?? []
-    it(`is right about row ${i + 1}: ${name}`, async () => {
+  for (const { row, kind, define, isException = false } of calls) {
+    const [, ...cells] = rows[row - 1] ?? []
+    const isYes = (cell: string): boolean => cell !== 'No' && !(isException && cell.startsWith('Yes, but'))
+    it(`is right about ${kind} in row ${row}`, async () => {
       const cache = (await sharedCluster('A')).member('A')
       let queries = 0
       const call = define(cache, () => ++queries)
@@ -188,8 +192,8 @@ describe('the table of the calls that are cached', () => {
       const isUsedInside = await cache.write(() => isHit('before'))
       const { later } = await cache.write(() => ({ later: sleep(10).then(() => call('after')) }))
       await cache.write(() => later)
-      expect(rows).to.have.length(calls.length)
-      expect([isStoredInside, isUsedInside, await isHit('after')]).to.deep.equal(cells.map(cell => cell !== 'No'))
+      expect(rows).to.have.length(new Set(calls.map(call => call.row)).size)
+      expect([isStoredInside, isUsedInside, await isHit('after')]).to.deep.equal(cells.map(isYes))
     })
   }
 })
