@@ -491,7 +491,7 @@ export interface GroupOptions<V> {
    * @default the cache's `release`; else, for a memoized function, a digest of its source; else none
    * @see docs/deploying.md#when-the-code-changes
    * @example
-   * cache.group('users', { load: id => db.user(id), version: 2 })
+   * cache.group('users', { load: id => db.findUser(id), version: 2 })
    */
   version?: string | number | undefined
   /**
