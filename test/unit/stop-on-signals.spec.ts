@@ -14,14 +14,17 @@ import { until } from '../support/until.js'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 
-/** @param work - gets the calls of `process.kill` and `process.exit`, which end nobody meanwhile */
+/**
+ * @param work - gets the calls of `process.kill` and `process.exit`, which end nobody meanwhile. Nor can it unref the
+ * channel that keeps a worker of Mocha alive
+ */
 async function withoutKilling (work: (killed: unknown[]) => Promise<void>): Promise<void> {
   const killed: unknown[] = []
-  const undo = (['kill', 'exit'] as const).map(name => {
+  const undo = (['kill', 'exit', 'channel'] as const).map(name => {
     const original = Object.getOwnPropertyDescriptor(process, name)
     Object.defineProperty(process, name, {
       configurable: true,
-      value: (...args: unknown[]) => killed.push([name, ...args])
+      value: name === 'channel' ? undefined : (...args: unknown[]) => killed.push([name, ...args])
     })
     return () => { if (original !== undefined) Object.defineProperty(process, name, original) }
   })
