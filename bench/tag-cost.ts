@@ -63,8 +63,8 @@ for (const [kind, reads] of [['loader', 0], ['loader', 10], ['function', 0], ['f
     }
   }
   const [without, withTags] = [median(plain), median(inheriting)]
-  console.log(`a miss of a ${kind} that reads ${reads} values: ${withTags.toFixed(1)} µs, and ${without.toFixed(1)} µs without ` +
-    `inheritTags (ratio ${(withTags / without).toFixed(2)})`)
+  console.log(`a miss of a ${kind} that reads ${reads} values: ${withTags.toFixed(1)} µs, ` +
+    `and ${without.toFixed(1)} µs without inheritTags (ratio ${(withTags / without).toFixed(2)})`)
 }
 
 const none = await memoryOf('none', id => id)

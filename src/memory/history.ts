@@ -17,8 +17,10 @@ export interface Cause {
 export const EVICTED: Cause = { reason: 'evicted' }
 export const EXPIRED: Cause = { reason: 'expired' }
 export const KEY_REMOVED: Cause = { reason: 'removed', by: 'key' }
-/** These are their own numbers. The first stands for a cause that has been dropped. */
-const COMMON: readonly Cause[] = [{ reason: 'removed' }, EVICTED, EXPIRED, KEY_REMOVED]
+/** Stands for a cause that has been dropped. */
+const DROPPED: Cause = { reason: 'removed' }
+/** These are their own numbers. */
+const COMMON: readonly Cause[] = [DROPPED, EVICTED, EXPIRED, KEY_REMOVED]
 
 // the fields of a row
 const HASH = 0
@@ -72,7 +74,7 @@ export class EndHistory {
       const row = added * WIDTH % cells.length
       if (cells[row + HASH] !== hash) continue
       const [at, number] = [UNIT * (cells[row + TIME] as number), cells[row + CAUSE] as number]
-      const cause = this.#causes.get(number) ?? COMMON[number] ?? COMMON[0] as Cause
+      const cause = this.#causes.get(number) ?? COMMON[number] ?? DROPPED
       if (cause !== EXPIRED || found?.at !== at) found = { ...cause, at }
     }
     const isExplained = staleSince === undefined || (found?.reason === 'expired' && found.at > staleSince - UNIT)

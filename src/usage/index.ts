@@ -2,7 +2,8 @@
 
 export { Day, sumOf } from './day.js'
 export {
-  isFigures, type Figures, type GroupFigures, type GroupHoldings, type HeldKey, type MissingKey, type MemberEvent, type News,
+  isFigures, type Figures, type GroupFigures, type GroupHoldings, type HeldKey, type MissingKey, type MemberEvent,
+  type News,
   type PastFigures, type RecentCounts
 } from './figures.js'
 export { HotKeys, MAX_SHOWN, shownKey } from './hot-keys.js'

@@ -50,8 +50,9 @@ export interface MemoizeOptions<Args extends unknown[], V>
    *
    * Either value, like `key`, lets calls on different objects share a result that was made from `this`.
    *
-   * @default no context; but `'caller'`, with a warning, for a call whose `key` depends on the context. With `key`, a call
-   * whose `this` or arguments may hold a connection runs only while its caller waits, and warns if that has an effect
+   * @default no context; but `'caller'`, with a warning, for a call whose `key` depends on the context. With `key`,
+   * a call whose `this` or arguments may hold a connection runs only while its caller waits, and warns if that has an
+   * effect
    * @see docs/tenants-and-transactions.md
    * @example
    * import { AsyncLocalStorage } from 'node:async_hooks'

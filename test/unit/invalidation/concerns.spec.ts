@@ -4,7 +4,9 @@ import { expect } from 'chai'
 import {
   anyKeyDependency, familyDependency, groupDependency, groupId, keyDependency, kindOf
 } from '../../../src/base/dependencies.js'
-import { EVERY_GROUP, concerns, sourcesOf, type Announced, type Removal, type ValueName } from '../../../src/base/removal.js'
+import {
+  EVERY_GROUP, concerns, sourcesOf, type Announced, type Removal, type ValueName
+} from '../../../src/base/removal.js'
 import { Flight, Flights } from '../../../src/group/flights.js'
 import { Bars } from '../../../src/invalidation/broadcast/bars.js'
 import { Dependents } from '../../../src/invalidation/dependents.js'
