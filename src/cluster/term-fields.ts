@@ -17,6 +17,8 @@ export const BETWEEN = ','
 const BY_VALUE = 'f'
 /** Stands for the default ttl of a loader. A member of 0.7 reads it as its own default. */
 const BY_DEFAULT = 'd'
+/** Stands for {@link GroupTerms.hasEndlessTtl}. A member of 0.7 reads it as Infinity. */
+const ENDLESS = 'e'
 const NO_LOADER = 'n'
 const ONLY_NAMED = 'o'
 const NAMED_AND_MAKING = 'm'
@@ -39,8 +41,11 @@ const FIELDS: readonly Field[] = [
     }
   },
   {
-    write: ({ ttl, hasDefaultTtl }) => hasDefaultTtl === true ? BY_DEFAULT : ttl === Infinity ? '' : ttl,
-    read: text => ({ ttl: text === BY_DEFAULT ? DEFAULT_TTL : readNumber(text, Infinity) })
+    write: ({ ttl, hasDefaultTtl, hasEndlessTtl }) =>
+      hasDefaultTtl === true ? BY_DEFAULT : hasEndlessTtl === true ? ENDLESS : ttl === Infinity ? '' : ttl,
+    read: text => text === ENDLESS
+      ? { ttl: Infinity, hasEndlessTtl: true }
+      : { ttl: text === BY_DEFAULT ? DEFAULT_TTL : readNumber(text, Infinity) }
   },
   staleTime('staleWhileRevalidate'),
   staleTime('staleIfError'),

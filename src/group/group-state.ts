@@ -237,7 +237,8 @@ export class GroupState<V> {
   get settledTtl (): number {
     const { ttl, hasTtl } = this.settings
     if (hasTtl || ttl < Infinity) return ttl
-    const isKnownElsewhere = this.isLoadedElsewhere || (this.ring.termsElsewhere()?.ttl ?? Infinity) < Infinity
+    const { ttl: theirs = Infinity, hasEndlessTtl = false } = this.ring.termsElsewhere() ?? {}
+    const isKnownElsewhere = this.isLoadedElsewhere || theirs < Infinity || hasEndlessTtl
     return isKnownElsewhere ? UNSET_TTL : DEFAULT_TTL
   }
 

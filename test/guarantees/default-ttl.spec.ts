@@ -54,6 +54,17 @@ describe('a value from a process without the loader', () => {
     }
   })
 
+  it('stays if another member has given the group an endless ttl, whoever owns its key', async () => {
+    const cluster = await startCluster(['web', 'worker'])
+    cluster.member('web').group('users', { ttl: Infinity })
+    const worker = cluster.member('worker').group<string>('users')
+    await sleep(500)
+    for (const key of [cluster.key('web'), cluster.key('worker')]) {
+      await worker.getOrSet(key, () => 'written')
+      expect(await worker.getEntry(key)).to.include({ value: 'written', ttl: undefined })
+    }
+  })
+
   it('is not served past the ttl of a member that reads it right after opening the group', async () => {
     const cluster = await startCluster(['web', 'worker'])
     const keys = [cluster.key('web'), cluster.key('worker')]
