@@ -15,8 +15,8 @@ import { dropOldest } from '../util/limits.js'
 
 /** The first character of all dependencies, and of no tag of the application. */
 const MARK = '\x7f'
-const KINDS = { k: 'key', w: 'any key', g: 'group', f: 'family', v: 'version' } as const
-export type DependencyKind = typeof KINDS[keyof typeof KINDS]
+const MARK_CODE = MARK.charCodeAt(0)
+export type DependencyKind = 'key' | 'any key' | 'group' | 'family' | 'version'
 
 /** Where the group's id ends in a dependency. */
 const GROUP_END = 8
@@ -67,12 +67,21 @@ export function versionDependency (group: string, version: string): string {
 }
 
 export function isDependency (tag: string): boolean {
-  return tag.startsWith(MARK)
+  return tag.charCodeAt(0) === MARK_CODE
 }
 
 /** @returns undefined for an ordinary tag */
 export function kindOf (tag: string): DependencyKind | undefined {
-  return isDependency(tag) ? KINDS[tag[1] as keyof typeof KINDS] : undefined
+  if (!isDependency(tag)) return undefined
+  // this runs several times for each inherited dependency, and a table is much slower
+  switch (tag[1]) {
+    case 'k': return 'key'
+    case 'w': return 'any key'
+    case 'g': return 'group'
+    case 'f': return 'family'
+    case 'v': return 'version'
+    default: return undefined
+  }
 }
 
 /** The {@link groupId} in a dependency; undefined for a family or an ordinary tag. */

@@ -124,7 +124,7 @@ export class TagIndex {
       this.#cells[at * WIDTH + SLOT] = slot
       this.#cells[at * WIDTH + SIBLING] = sibling
       this.#link(sibling = at)
-      if (sourceOf(tag) === undefined || (reported !== undefined && tag.startsWith(reported))) continue
+      if ((reported !== undefined && tag.startsWith(reported)) || sourceOf(tag) === undefined) continue
       reported = kindAndSourceOf(tag)
       this.onSource?.(tag)
     }

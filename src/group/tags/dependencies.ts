@@ -6,9 +6,7 @@
 // inherit its tags, but not its key. A load that has caught a failed read gives no such evidence, because `Promise.all`
 // leaves the other reads running.
 
-import {
-  groupDependency, groupId, isOnKeys, isTagLike, keyDependency, kindOf, sourceOf
-} from '../../base/dependencies.js'
+import { groupDependency, groupId, isTagLike, keyDependency, kindOf } from '../../base/dependencies.js'
 import { isAnswer, show } from '../../base/errors.js'
 import { plainKey } from '../../base/variants.js'
 import { OnDemandContext } from '../../util/on-demand-context.js'
@@ -151,8 +149,7 @@ export class Dependencies {
     for (const tag of tags) {
       if (tag === BRIEF_TAG) this.isBrief = true
       else if (kindOf(tag) !== 'version' || this.#own.group.versions.inherits(tag)) {
-        (this.inherited ??= new Inherited()).add(tag)
-        if (isOnKeys(tag)) this.#own.addKeySource(sourceOf(tag) as string)
+        (this.inherited ??= new Inherited(this.#own)).add(tag)
       }
     }
   }

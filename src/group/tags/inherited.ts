@@ -1,9 +1,11 @@
 // The dependencies that a load has inherited, and how they collapse if there are too many for one value.
 
-import { anyKeyDependency, familyDependency, isDependency, kindOf, sourceOf } from '../../base/dependencies.js'
+import {
+  anyKeyDependency, familyDependency, isDependency, kindAndSourceOf, kindOf, sourceOf
+} from '../../base/dependencies.js'
 import { MAX_TAGS } from '../../util/constants.js'
-import { getOrInsert } from '../../util/limits.js'
 import { ANY_TAG } from '../../util/reserved-tags.js'
+import type { Reads } from './reads.js'
 
 export class Inherited {
   /** Groups, versions, families and ANY_TAG, which cannot collapse. */
@@ -12,17 +14,28 @@ export class Inherited {
   #tags: Set<string> | undefined = new Set()
   /** The keys by the id of their group; undefined once they have collapsed. */
   readonly #keys = new Map<string, Set<string> | undefined>()
+  /** The group of the last key. A value lists the keys of a group together, so most keys need no look-up. */
+  #last: { readonly prefix: string, readonly id: string, readonly keys: Set<string> | undefined } | undefined
+  readonly #reads: Reads
+
+  /** @param reads - is told of each group whose keys are inherited */
+  constructor (reads: Reads) {
+    this.#reads = reads
+  }
 
   add (tag: string): void {
     const kind = kindOf(tag)
     if (kind === 'any key') this.#collapseKeys(sourceOf(tag) as string)
-    else if (kind === 'key') {
-      const id = sourceOf(tag) as string
-      const keys = this.#keys.has(id) ? this.#keys.get(id) : getOrInsert(this.#keys, id, () => new Set())
-      if (keys !== undefined && keys.add(tag).size > MAX_TAGS) this.#collapseKeys(id)
-    } else if (isDependency(tag) || tag === ANY_TAG) this.#fixed.add(tag)
+    else if (kind === 'key') this.#addKey(tag)
+    else if (isDependency(tag) || tag === ANY_TAG) this.#fixed.add(tag)
     else if (this.#tags === undefined) this.#fixed.add(familyDependency(tag))
     else if (this.#tags.add(tag).size > MAX_TAGS) this.#collapseTags()
+  }
+
+  /** Whether the value depends on a key, given the dependency on that key. */
+  hasKey (dependency: string): boolean {
+    const id = sourceOf(dependency) as string
+    return this.#keys.get(id)?.has(dependency) ?? this.#keys.has(id)
   }
 
   /** Collapses as little as brings the dependencies down to `room`. They stay more if that is impossible. */
@@ -36,10 +49,25 @@ export class Inherited {
       this.#collapseKeys(id)
       count -= size - 1
     }
-    return [...this.#tags ?? [], ...this.#fixed, ...[...this.#keys.values()].flatMap(keys => [...keys ?? []])]
+    const all = [...this.#tags ?? [], ...this.#fixed]
+    for (const keys of this.#keys.values()) for (const key of keys ?? []) all.push(key)
+    return all
+  }
+
+  #addKey (tag: string): void {
+    if (this.#last === undefined || !tag.startsWith(this.#last.prefix)) {
+      const id = sourceOf(tag) as string
+      if (!this.#keys.has(id)) this.#keys.set(id, new Set())
+      this.#reads.addKeySource(id)
+      this.#last = { prefix: kindAndSourceOf(tag), id, keys: this.#keys.get(id) }
+    }
+    const { id, keys } = this.#last
+    if (keys !== undefined && keys.add(tag).size > MAX_TAGS) this.#collapseKeys(id)
   }
 
   #collapseKeys (id: string): void {
+    this.#reads.addKeySource(id)
+    this.#last = undefined
     this.#keys.set(id, undefined)
     this.#fixed.add(anyKeyDependency(id))
   }

@@ -55,8 +55,11 @@ export function tagsOfLoaded<V> (
     tags = [ANY_TAG]
   } else if (tags.some(tag => OBJECT_IN_TAG.test(tag))) tags = [...new Set([...tags, ANY_TAG])]
   const room = Math.min(Math.max(MIN_INHERITED, INHERITED_PER_RUN / keys), MAX_TAGS - fixed.length - tags.length)
-  const inherited = read?.inherited?.list(room)
-  let all = inherited === undefined ? [...fixed, ...tags] : [...new Set([...fixed, ...tags, ...inherited])]
+  let all = [...fixed, ...tags]
+  if (read?.inherited !== undefined) {
+    const own = new Set(all)
+    all = [...own].concat(read.inherited.list(room).filter(tag => !own.has(tag)))
+  }
   if (all.length > MAX_TAGS) all = [...new Set(all.map(collapsed))]
   // a member of 0.7 knows no families
   if (group.peers.hasMetPreviousRelease) all = [...new Set(all.map(tag => kindOf(tag) === 'family' ? ANY_TAG : tag))]
