@@ -296,6 +296,7 @@ export class GroupHandle<V> implements Group<V> {
     const removing = keys.length > 1 && this.#remove([{ kind: 'keys', group, keys }], { signal: options.signal })
     peers.touches.onSet(group, key)
     this.#host.writes.recordSet(group, newValue.key)
+    if (this.#group.holdsResults) currentDependencies()?.wrote(group, [key])
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     const setting = tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
@@ -364,6 +365,8 @@ export class GroupHandle<V> implements Group<V> {
     this.#group.checkOpen()
     reader.sendAll()
     this.#host.writes.record(removals)
+    const load = this.#group.holdsResults ? currentDependencies() : undefined
+    for (const removal of removals) if (removal.kind === 'keys') load?.wrote(removal.group, removal.keys)
     return tracedRemoval(removals, () => peers.removals.remove(removals, options?.signal))
   }
 

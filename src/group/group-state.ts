@@ -218,7 +218,12 @@ export class GroupState<V> {
    */
   passesOnKey (key: string): boolean {
     const { ring } = this
-    return this.hasLoader || this.hasClosures || ring.hasMakers || ring.mayLoad().includes(ring.owner(key) ?? '')
+    return this.holdsResults || ring.mayLoad().includes(ring.owner(key) ?? '')
+  }
+
+  /** Whether any member is known to have had a loader, a function or closures for the group. */
+  get holdsResults (): boolean {
+    return this.hasLoader || this.hasClosures || this.ring.hasMakers
   }
 
   /** The ttl for a result that has none because an earlier release has made it. */

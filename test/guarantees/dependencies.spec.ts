@@ -6,7 +6,7 @@ import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime, type VirtualCluster } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
 import { warningsOf } from '../support/warnings.js'
-import type { Group, GroupOptions } from '../../src/index.js'
+import type { Group, GroupOptions, Memoized } from '../../src/index.js'
 
 type Name = 'a' | 'b' | 'c'
 type Make = (id: string, member: Name) => Promise<unknown>
@@ -142,12 +142,44 @@ describe('a value that was built from another', () => {
     }
   })
 
+  it('ends with any link of a chain that is longer than its dependencies may be', async () => {
+    const cache = (await startCluster(['alone'])).member('alone')
+    const balance: Memoized<[day: number], number> =
+      cache.memoize('balance', async (day: number) => day === 0 ? version : balance(day - 1))
+    await balance(1_100)
+    version++
+    await balance.remove(0)
+    expect([await balance(500), await balance(1_100)]).to.deep.equal([2, 2])
+  })
+
   it('does not depend on the keys of a group that only set fills', async () => {
     const quotas = await cluster.group<number>({ load: undefined })
     const stock = memoizeAll(cluster, async (_id, at) =>
       quotas[at].set('left', (await quotas[at].get('left') ?? 9) - 1))
-    for (const id of ['1', '2', '1', '2']) await readAll((each, at) => stock[at](each), id)
-    expect(stock.runs).to.equal(2)
+    const warnings = await warningsOf('GROUPCACHE_UNCACHED_METHOD', async () => {
+      for (const id of ['1', '2', '1', '2']) await readAll((each, at) => stock[at](each), id)
+    })
+    expect([stock.runs, warnings]).to.deep.equal([2, []])
+  })
+
+  it('causes one warning if its own load ends it, and none if that writes other keys', async () => {
+    const { a: users } = await cluster.group<number>({ load: () => version })
+    const outcomeOf = async (work: (id: string) => Promise<unknown>): Promise<[number, string[]]> => {
+      const page = memoizeAll(cluster, work)
+      const warnings = await warningsOf('GROUPCACHE_UNCACHED_METHOD', () => page.a('k').then(() => page.a('k')))
+      return [page.runs, warnings]
+    }
+    const ending: Array<(id: string) => Promise<unknown>> = [
+      id => users.set(id, 2).then(() => users.get(id)),
+      id => users.get(id).then(() => users.set(id, 2)),
+      id => users.get(id).then(() => users.remove(id))
+    ]
+    for (const work of ending) {
+      const [runs, warnings] = await outcomeOf(work)
+      expect([runs, warnings.length], String(work)).to.deep.equal([2, 1])
+      expect(warnings[0]).to.include(`both reads and writes a key of "${users.name}"`)
+    }
+    expect(await outcomeOf(id => users.get(id).then(() => users.set('other', 2)))).to.deep.equal([1, []])
   })
 
   it("keeps a loader's ttl after a failed read, but depends on that key", async () => {

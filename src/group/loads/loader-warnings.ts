@@ -15,3 +15,11 @@ export function warnOfCaughtError (group: string, source: string): void {
   const advice = `If the error is normal, such as a missing file, let ${show(source)} catch it and return null`
   warnOfLoader('GROUPCACHE_CAUGHT_ERROR', group, `${problem}. ${advice}`)
 }
+
+/** @param target - the group of the key that was read and written */
+export function warnOfOwnWrite (group: string, target: string): void {
+  const message = `a load of ${show(group)} both reads and writes a key of ${show(target)}. That ends its own ` +
+    'result, so each such call runs uncached. Use the written value without reading it, write outside the load, or ' +
+    'keep the key in a group that only set() fills'
+  warnOnce('GROUPCACHE_UNCACHED_METHOD', message, `writes of ${group}`)
+}

@@ -12,6 +12,7 @@ import { plainKey } from '../../base/variants.js'
 import { OnDemandContext } from '../../util/on-demand-context.js'
 import { ANY_TAG, BRIEF_TAG } from '../../util/reserved-tags.js'
 import { warnOnce } from '../../util/warnings.js'
+import { warnOfOwnWrite } from '../loads/loader-warnings.js'
 import { Inherited } from './inherited.js'
 import type { Reads } from './reads.js'
 
@@ -82,6 +83,8 @@ export class Dependencies {
   #isRunning = true
   /** The load or one of its reads has failed, which often leaves other reads running. */
   #hasFailure = false
+  /** For the dependency on each key that the load has written, the name of its group. */
+  #written: Map<string, string> | undefined = undefined
 
   /**
    * The caller must call {@link end} once.
@@ -144,6 +147,11 @@ export class Dependencies {
     this.#hasFailure ||= this.#isRunning
   }
 
+  /** Records a set, removal or expiry in this load's context. It ends the result if the load also reads the key. */
+  wrote (group: string, keys: readonly string[]): void {
+    if (this.#isRunning) for (const key of keys) (this.#written ??= new Map()).set(keyDependency(group, key), group)
+  }
+
   inherit (tags: readonly string[]): void {
     if (!this.#isRunning) return
     for (const tag of tags) {
@@ -161,6 +169,10 @@ export class Dependencies {
       // read itself
       if (source === own && !own.sources.has(own)) continue
       for (const [tag, readAt] of tags) if (readAt >= this.#serial) this.inherit([tag])
+    }
+    if (this.#written !== undefined && !hasFailed) {
+      const [, target] = [...this.#written].find(([dependency]) => this.inherited?.hasKey(dependency) === true) ?? []
+      if (target !== undefined) warnOfOwnWrite(own.group.name, target)
     }
     this.#isRunning = false
     this.#hasFailure ||= hasFailed
