@@ -6,7 +6,7 @@ import { untilAborted } from '../util/abort-signal.js'
 import { within } from '../util/clock.js'
 import { storedKey } from '../base/long-keys.js'
 import { durationOption } from '../base/validation.js'
-import { findCached } from './uncached.js'
+import { findAnyVersion, findCached } from './uncached.js'
 import type { GetReport } from '../group/gets/batch.js'
 import type { GroupState } from '../group/group-state.js'
 import type { GetOptions } from '../base/types/group.js'
@@ -62,7 +62,11 @@ async function isPresent<V> (group: GroupState<V>, key: string, get: Get<V>): Pr
   // the age of a value does not show its version
   if (group.versions.mayDiffer(key)) return await findCached(group, key) !== undefined
   const known = await ageOf(group, key)
-  if (known !== undefined) return known.ttl > 0
+  if (known !== undefined) {
+    const found = known.ttl > 0 && group.versions.mayBeUnannounced(known.age) && await findAnyVersion(group, key)
+    const isRefused = typeof found === 'object' && group.versions.variantFor(key, found.tags, true) !== undefined
+    return isRefused ? await findCached(group, key) !== undefined : known.ttl > 0
+  }
   // a get also finds a value whose owner cannot be asked. But it would run a loader, even one whose announcement has
   // not arrived yet
   if (group.hasLoader || group.ring.mayLoad().length > 0) return false

@@ -30,7 +30,8 @@ export async function findCached<V> (group: GroupState<V>, key: string): Promise
   return isValidKey(variant) ? findCached(group, variant) : undefined
 }
 
-async function findAnyVersion<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
+/** As {@link findCached}, whichever version has made the value. */
+export async function findAnyVersion<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
   const { name, memory, clock, peers, encoder, host } = group
   const unstored = group.unstoredValue(key)
   if (unstored !== undefined) return unstored !== 'overtaken' && unstored.ttl > 0 ? unstored : undefined

@@ -17,6 +17,7 @@ interface VersionedGroup {
   readonly memory: Pick<GroupMemory<unknown>, 'resolve'>
   readonly hasLoader: boolean
   readonly isReadThrough: boolean
+  readonly holdsResults: boolean
 }
 
 /** Stands for a version in the terms of a group; '' for none. */
@@ -29,11 +30,13 @@ export class Versions {
   hasRefused = false
   readonly #group: VersionedGroup
   readonly #id: string
+  readonly #openedAt: number
   #known: { version?: string | undefined, dependency?: string | undefined } = {}
 
   constructor (group: VersionedGroup) {
     this.#group = group
     this.#id = groupId(group.name)
+    this.#openedAt = group.clock.now()
   }
 
   /** The dependency of the results that this process makes now. */
@@ -57,6 +60,16 @@ export class Versions {
   mayDiffer (key: string): boolean {
     const { ring, memory, clock } = this.#group
     return this.hasRefused || ring.hasMixedVersions || memory.resolve(key, clock.now(), false) !== key
+  }
+
+  /**
+   * Whether a value of this age may be of a version that this process has not heard of. Only loaders announce all that
+   * their results are checked for, and only while they run.
+   */
+  mayBeUnannounced (age: number): boolean {
+    const { holdsResults, ring: { versions, memoized }, clock } = this.#group
+    if (!holdsResults || (this.own === undefined && versions.every(version => version === ''))) return false
+    return versions.length === 0 || memoized !== undefined || age >= clock.now() - this.#openedAt
   }
 
   /** Whether a member would load a value in another version than this process. */

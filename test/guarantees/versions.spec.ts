@@ -89,6 +89,20 @@ describe('versions', () => {
       await next.get(key)
       expect(await next.group.has(key)).to.equal(true)
     })
+
+    it(`are told apart by has in a process that has never met the other: ${way}`, async () => {
+      cluster = await startCluster<Name>(['old', 'new', 'worker'], name => ({ release: name === 'old' ? '1' : '2' }))
+      const old = open(cluster.member('old'), maker('old'))
+      const heir = open(cluster.member('worker'), maker('new'))
+      await sleep(500)
+      const [theirs, ours] = cluster.keys(2, 'worker') as [string, string]
+      await Promise.all([old.get(theirs), heir.get(ours)])
+      await cluster.stop('old')
+      await sleep(500)
+      const { group } = open(cluster.member('new'), maker('new'))
+      await sleep(500)
+      expect([await group.has(theirs), await group.has(ours), runs]).to.deep.equal([false, true, 2])
+    })
   }
 
   it('of a process that has ended are not given to a reader without the loader', async () => {
