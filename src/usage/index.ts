@@ -3,8 +3,7 @@
 export { Day, sumOf } from './day.js'
 export {
   isFigures, type Figures, type GroupFigures, type GroupHoldings, type HeldKey, type MissingKey, type MemberEvent,
-  type News,
-  type PastFigures, type RecentCounts
+  type News, type PastFigures, type RecentCounts
 } from './figures.js'
 export { HotKeys, MAX_SHOWN, shownKey } from './hot-keys.js'
 export { prefixesOf } from './key-prefixes.js'

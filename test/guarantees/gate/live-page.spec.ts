@@ -327,6 +327,8 @@ describe('the live page', () => {
   it('keeps a death and a deploy among its events, however many removals follow', async () => {
     const cluster = await startCluster<string>(['a', 'b', 'c', 'dead'])
     const a = (await cluster.group()).a!
+    // a member that has started just before a deploy could itself be a replacement
+    await sleep(200_000)
     await open(cluster.member('a'))
     await cluster.kill('dead')
     for (const name of ['b', 'c']) {
