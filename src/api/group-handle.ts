@@ -295,12 +295,13 @@ export class GroupHandle<V> implements Group<V> {
     const keys = this.#group.ring.memoized === undefined ? [] : this.#spellings.namesOf(newValue.key)
     const removing = keys.length > 1 && this.#remove([{ kind: 'keys', group, keys }], { signal: options.signal })
     peers.touches.onSet(group, key)
-    this.#host.writes.recordSet(group, newValue.key)
+    const onLost = this.#host.writes.recordSet(group, newValue.key)
     if (this.#group.holdsResults) currentDependencies()?.wrote(group, [key])
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     const setting = tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>
-      peers.removals.set(newValue, wait, options.signal, bulk))
+      peers.removals.set(newValue, wait, options.signal, bulk, onLost))
+    if (onLost !== undefined) setting.catch(onLost)
     return removing === false ? setting : this.#spellings.during(key, Promise.all([removing, setting]))
   }
 

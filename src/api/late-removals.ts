@@ -31,12 +31,14 @@ export class LateRemovals {
     this.#removals.set(this.count++, removal)
   }
 
-  /** Cancels the removal and the expiry of a key which is being set. */
-  cancel (group: string, key: string): void {
-    if (this.#removals.size === 0) return
+  /** Cancels the removal and the expiry of a key which is being set. @returns whether there was one */
+  cancel (group: string, key: string): boolean {
+    const { size } = this.#removals
+    if (size === 0) return false
     for (const expiry of [{}, { isExpiry: true }] as const) {
       this.#delete({ kind: 'keys', group, keys: [key], ...expiry })
     }
+    return this.#removals.size < size
   }
 
   /**

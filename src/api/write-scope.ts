@@ -22,8 +22,8 @@ import type { WriteOptions } from '../base/types/groupcache.js'
 /** The removal of one key, tag or group at the end of a scope. */
 interface Due {
   readonly removal: Removal
-  /** The key was set, and is removed only if the scope fails. */
-  readonly isSet?: true
+  /** The key was set, and is removed only if the scope fails. False once that set has turned out to be lost. */
+  isSet?: boolean
 }
 
 interface Scope {
@@ -129,10 +129,19 @@ export class WriteScopes {
     if (this.#context.current !== undefined) this.#add(removals.flatMap(partsOf).map(removal => ({ removal })))
   }
 
-  /** Call this for each set. */
-  recordSet (group: string, key: string): void {
-    this.#late.cancel(group, key)
-    if (this.#context.current !== undefined) this.#add([{ removal: { kind: 'keys', group, keys: [key] }, isSet: true }])
+  /**
+   * Call this for each set.
+   * @returns a function to call if the value may not be stored. The set then counts as a removal, which is repeated
+   */
+  recordSet (group: string, key: string): (() => void) | undefined {
+    const hasCancelled = this.#late.cancel(group, key)
+    if (!hasCancelled && this.#context.current === undefined) return undefined
+    const due: Due = { removal: { kind: 'keys', group, keys: [key] }, isSet: true }
+    this.#add([due])
+    return () => {
+      due.isSet = false
+      if (hasCancelled && this.#open.size > 0) this.#late.add(due.removal)
+    }
   }
 
   #add (all: readonly Due[]): void {

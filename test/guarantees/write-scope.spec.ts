@@ -2,6 +2,8 @@
 
 import { expect } from 'chai'
 import { AsyncResource } from 'node:async_hooks'
+import { CallBudget } from '../../src/base/call-budget.js'
+import { systemClock } from '../../src/util/clock.js'
 import { ROW_TAGS, Table, memoizeAll } from '../support/memoized.js'
 import { createQueue } from '../support/shared-work.js'
 import { rejection } from '../support/thrown.js'
@@ -54,6 +56,16 @@ describe('a write scope', () => {
     expect(await row.b('1')).to.equal('new')
   })
 
+  /** Makes a set while the heap has no room for calls. */
+  async function refusedSet (group: Group<string>, key: string): Promise<void> {
+    const budget = CallBudget.of(systemClock)
+    const { limit } = budget
+    budget.limit = 0
+    const setting = rejection(group.set(key, 'new'))
+    budget.limit = limit
+    expect((await setting).name).to.equal('OverloadedError')
+  }
+
   const removals: Record<string, (group: Group<string>) => Promise<unknown>> = {
     'a nested scope': () => cache.write(() => cache.write(() => {}, { tags: ['row:1'] })),
     'cache.removeByTag': () => cache.removeByTag('row:1'),
@@ -84,6 +96,27 @@ describe('a write scope', () => {
     })
     expect(await b.getMany(['k', 'other'])).to.deep.equal(['set', 'set'])
   })
+
+  for (const fate of ['refused', 'overdue']) {
+    it(`removes a key after the commit if its set was ${fate}, unless a later one was stored`, async () => {
+      const cluster = await startCluster(['a', 'b'], { maxWriteWait: 100 })
+      let row = 'old'
+      const { a, b } = await cluster.group({ load: () => row })
+      const keys = cluster.keys(2, 'b') as [string, string]
+      const readByAnother = AsyncResource.bind(() => b.getMany(keys))
+      await cluster.member('a').write(async () => {
+        const release = fate === 'overdue' ? cluster.hold('a', 'b') : undefined
+        await a.removeMany(keys)
+        for (const key of keys) await (fate === 'refused' ? refusedSet(a, key) : a.set(key, 'new'))
+        release?.()
+        await sleep(1_000)
+        expect(await readByAnother()).to.deep.equal(['old', 'old'])
+        await a.set(keys[1], 'set')
+        row = 'new'
+      })
+      expect(await b.getMany(keys)).to.deep.equal(['new', 'set'])
+    })
+  }
 
   for (const cachedAt of ['a', 'b', undefined] as const) {
     it(`runs functions with own or inherited tags for the writer alone, cached at ${cachedAt ?? 'none'}`, async () => {
@@ -280,6 +313,16 @@ describe('a write scope', () => {
         await Promise.all([a.set('own', 'set'), b.set('of another', 'set')])
       }))
       expect(await b.getMany(['own', 'of another'])).to.deep.equal(['set', undefined])
+    })
+
+    it('has its late removal repeated if the set of the key is refused', async () => {
+      const { a, b } = await cluster.group({ load: undefined })
+      await afterCommit(async () => {
+        await a.remove('k')
+        await refusedSet(a, 'k')
+        await b.set('k', 'old')
+      })
+      expect(await b.get('k')).to.equal(undefined)
     })
 
     for (const [name, remove] of Object.entries(removals)) {

@@ -155,10 +155,13 @@ export class ClusterWriter {
    *
    * @param wait - 'owner' = wait only for the owner, not for the other members
    * @param bulk - the `setMany` that the set is part of
+   * @param onLost - called if the call ends while the value is still waiting to be stored
    * @throws OverloadedError, after the old value has been removed
    * @throws OwnerUnreachableError; if the cause is that large packets are lost, the old value is removed first
    */
-  set (newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, bulk?: Bulk): Promise<void> {
+  set (
+    newValue: NewValue, wait: 'all' | 'owner', signal?: AbortSignal, bulk?: Bulk, onLost?: () => void
+  ): Promise<void> {
     const { applier, calls, open } = this.#parts
     const { group, key } = newValue
     // only the copies: a value that this member owns stays until it is replaced
@@ -172,7 +175,7 @@ export class ClusterWriter {
     const begin = (): Promise<void> => {
       this.flush()
       const cost = COST.request + newValue.bytes.length
-      return calls.run(group, caller => this.#startSet(newValue, wait, caller), { signal, setAt, cost })
+      return calls.run(group, caller => this.#startSet(newValue, wait, caller, onLost), { signal, setAt, cost })
     }
     return signal?.aborted !== true && calls.budget.isBurst() ? this.#queue.add(newValue, signal, begin) : begin()
   }
@@ -193,7 +196,7 @@ export class ClusterWriter {
    * Sends a set when the earlier removals of its value have ended, and the earlier set of its key is stored; in this
    * tick if there are none. Meanwhile a later set of its key takes its place, so no queue builds up.
    */
-  #startSet (newValue: NewValue, wait: 'all' | 'owner', caller: Caller): Promise<void> {
+  #startSet (newValue: NewValue, wait: 'all' | 'owner', caller: Caller, onLost?: () => void): Promise<void> {
     const { open } = this.#parts
     const ofKey = open.setsOf(newValue.group, newValue.key)
     let set = ofKey.find(({ state }) => state === 'waiting')
@@ -208,7 +211,7 @@ export class ClusterWriter {
     else set = this.#enqueue(newValue, this.#before(newValue, ofKey))
     set.replace(newValue, wait, caller)
     open.addSet(set, newValue)
-    this.#discardOnLeave(set, caller)
+    this.#discardOnLeave(set, caller, onLost)
     if (set.earlier.length === 0) set.start()
     return set.done
   }
@@ -232,8 +235,9 @@ export class ClusterWriter {
    * Discards a set that is not stored when its call ends. From then on, a write of any process counts as later than the
    * set, and must not be overwritten by it.
    */
-  #discardOnLeave (set: PendingSet, caller: Caller): void {
+  #discardOnLeave (set: PendingSet, caller: Caller, onLost?: () => void): void {
     caller.onLeave = () => {
+      if (isOpen(set)) onLost?.()
       if (set.callers.at(-1) !== caller) return
       set.onCallerLeft()
       this.#discard(set)
@@ -242,7 +246,6 @@ export class ClusterWriter {
 
   /** Ends a set that is not stored yet as a removal of its key, which is later than the key's earlier sets too. */
   #discard (set: PendingSet): void {
-    const isOpen = ({ state }: PendingSet): boolean => state === 'waiting' || state === 'storing'
     if (!isOpen(set)) return
     const { open } = this.#parts
     const ofKey = open.setsNamedBy([set.removal])
@@ -252,6 +255,10 @@ export class ClusterWriter {
       if (!each.isInTransit) open.deleteSet(each)
     }
   }
+}
+
+function isOpen ({ state }: PendingSet): boolean {
+  return state === 'waiting' || state === 'storing'
 }
 
 function containsAll<T> (all: readonly T[], some: readonly T[]): boolean {
