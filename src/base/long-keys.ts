@@ -9,6 +9,8 @@ import { isVariant } from './variants.js'
 const MAX_LONG_KEY_BYTES = 16 * 1024 * 1024
 /** The characters that a long key keeps, so that `keys({ prefix })` still finds it. */
 const KEPT = /^.{1024}/su
+/** What {@link withinLimit} makes of a long key. */
+const SHORT_FORM = /^.{1024}<#>"[\w-]{43}"$/su
 
 /** The group that a key is meant for. */
 interface KeyTarget { readonly takesLongKeys: boolean }
@@ -40,6 +42,11 @@ export function withinLimit<K> (key: K, group: KeyTarget): K | string {
   if (typeof key !== 'string' || !isLong(key) || !key.isWellFormed() || !group.takesLongKeys) return key
   if (Buffer.byteLength(key) > MAX_LONG_KEY_BYTES) refuse('key', `at most ${MAX_LONG_KEY_BYTES} bytes of UTF-8`, key)
   return `${KEPT.exec(key)?.[0]}${shortened(key)}`
+}
+
+/** Whether a key stands for a long one, which its sender has shortened before it knew that the group has a loader. */
+export function isShortForm (key: string): boolean {
+  return key.length > 1_024 && SHORT_FORM.test(key)
 }
 
 function isLong (text: string): boolean {

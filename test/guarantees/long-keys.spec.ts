@@ -47,6 +47,17 @@ describe('a long key', () => {
     expect([await keyv.has(ONE), await driver.hasItem(ONE)]).to.deep.equal([false, false])
   })
 
+  it('does not reach a loader in its short form, if it is sent before that loader is announced', async () => {
+    const cluster = await startCluster(['a', 'b'])
+    const plain = cluster.member('b').group('rows')
+    const loads: string[] = []
+    const keys = Array.from({ length: 20 }, (_, i) => `${ONE}${i}`).filter(key => !plain.owner(key).self)
+    cluster.member('a').group('rows', { load: key => loads.push(key) })
+    const errors = await Promise.all(keys.map(key => rejection(plain.get(key))))
+    expect(errors[0]?.message).to.include('expected at most 65535 bytes')
+    expect(loads).to.have.length(0)
+  })
+
   it('is refused above 16 MiB, and if any member has a loader', async () => {
     const cluster = await startCluster(['a', 'b'])
     const plain = await cluster.group({ load: undefined })

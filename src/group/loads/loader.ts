@@ -2,10 +2,13 @@
 // it does, the outcome for each key is an encoded value or one typed error. `load` and the closures of `getOrSet` are
 // called for one key, `loadMany` for the keys of one round of the event loop.
 
+import { InvalidParametersError } from '@libp2p/interface'
 import { LoadError } from '../../base/errors.js'
+import { isShortForm } from '../../base/long-keys.js'
 import { lifetime, tagsOption } from '../../base/validation.js'
 import { plainKey, suffixOf } from '../../base/variants.js'
 import { inNextRound } from '../../util/clock.js'
+import { MAX_KEY_BYTES } from '../../util/constants.js'
 import { BRIEF_TAG } from '../../util/reserved-tags.js'
 import { BackOff } from './back-off.js'
 import { NOTHING } from '../flights.js'
@@ -55,7 +58,10 @@ export class Loader<V> {
   load (task: LoadTask): void {
     const { load, loadMany, maxBatch } = this.group.settings
     const { key } = task.flight
-    if (load !== undefined) this.make(task, context => load(plainKey(key), context), {})
+    if (isShortForm(plainKey(key)) && this.group.isReadThrough) {
+      const cause = new InvalidParametersError(`key: expected at most ${MAX_KEY_BYTES} bytes of UTF-8, got more`)
+      task.done(undefined, new LoadError({ ...this.group.subject(key), cause }))
+    } else if (load !== undefined) this.make(task, context => load(plainKey(key), context), {})
     else if (loadMany === undefined) task.done(NOTHING)
     else if (this.admit(task)) {
       const call = this.gathering
