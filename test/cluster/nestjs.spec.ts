@@ -104,7 +104,8 @@ describe('the NestJS module', () => {
     }
     const instanceDecorator = (instance: unknown): unknown => new Proxy(instance as object, { get })
     const imports = [GroupcacheModule.forRoot(optionsOfNext())]
-    const root = { module: class Root {}, imports, providers: [Rows, Private] }
+    const providers = [Rows, { provide: Private, useFactory: () => new Private() }]
+    const root = { module: class Root {}, imports, providers }
     const app = await NestFactory.createApplicationContext(root, { logger: false, instrument: { instanceDecorator } })
     apps.push(app)
     const [rows, other] = [app.get(Rows), app.get(Private)]
@@ -112,6 +113,14 @@ describe('the NestJS module', () => {
       .to.deep.equal(['rows 1', 'rows 1', 'private 2', 'private 2'])
     await rows.update(1)
     expect(await rows.find(1)).to.equal('rows 3')
+  })
+
+  it("shares no result between a factory's own proxy and its target", async () => {
+    const target = new Rows()
+    const get = (real: Rows, name: string | symbol): unknown => name === 'table' ? 'archive' : Reflect.get(real, name)
+    const proxy = (await start({ provide: Rows, useFactory: () => new Proxy(target, { get }) })).get(Rows)
+    expect([await proxy.find(1), await target.find(1), await proxy.find(1), await proxy.find(2)])
+      .to.deep.equal(['archive 1', 'rows 2', 'archive 1', 'archive 3'])
   })
 
   it('lets a request-scoped provider remove tags, but not cache its results', async () => {

@@ -51,6 +51,14 @@ function proxyOf (instance: object): object {
   return !isProxy(instance) && Object.hasOwn(instance, PROXY) ? Reflect.get(instance, PROXY) as object : instance
 }
 
+/** Whether an instance that Nest has constructed is behind a proxy. A factory or a value may bring its own. */
+function isInstrumented (modules: ModulesContainer): boolean {
+  return [...modules.values()]
+    .flatMap(({ providers, controllers, injectables }) => [providers, controllers, injectables])
+    .flatMap(wrappers => [...wrappers.values()])
+    .some(wrapper => isProxy(wrapper.instance) && typeof wrapper.metatype === 'function' && !wrapper.isFactory)
+}
+
 /**
  * Every decorated provider depends on this, and the cache's options may depend on such a provider. So it exists before
  * the cache does, and methods run uncached until then.
@@ -156,9 +164,12 @@ export class MethodCache {
 
   #scan (): Binding[] {
     const registered = registeredIn(this.#modules)
+    // without an agent, a proxy is the application's own, and may have other data than its target
+    const hasAgent = isInstrumented(this.#modules)
     for (const { instance } of registered) {
       Reflect.set(instance, METHOD_CACHE, this)
-      if (isProxy(instance)) Reflect.defineProperty(instance, PROXY, { value: instance, configurable: true })
+      if (!hasAgent || !isProxy(instance)) continue
+      Reflect.defineProperty(instance, PROXY, { value: instance, configurable: true })
     }
     const bindings = bindingsOf(registered)
     this.#bindings = new Map(registered.map(({ instance }) => [instance, new Map<CachedMethod, Binding>()]))
