@@ -43,6 +43,22 @@ describe('touch', () => {
     }
   })
 
+  it('shortens a lifetime and removes the dependents, while a member joins and a tag is removed', async () => {
+    const cluster = await startCluster<'a' | 'b' | 'c'>(['a', 'b'])
+    const rows = await cluster.group({ load: () => 'loaded', copies: 2 })
+    const pages = await cluster.group(name => ({ load: async key => `page of ${await rows[name].get(key)}` }))
+    const keys = Array.from({ length: 40 }, (_, i) => `${i}`)
+    await Promise.all(keys.map((key, i) => rows.a.set(key, 'ada', { ttl: '1h', tags: i % 2 === 1 ? ['odd'] : [] })))
+    await pages.a.getMany(keys)
+    expect(await pages.b.has('0')).to.equal(true)
+    await Promise.all([cluster.add('c'), sleep(20).then(() => rows.b.removeByTag('odd')),
+      ...keys.map((key, i) => sleep(i).then(() => rows.a.touch(key, { ttl: '1m' })))])
+    expect(await Promise.all(keys.map(key => pages.b.has(key)))).not.to.include(true)
+    expect(await rows.b.getMany(keys)).to.deep.equal(keys.map((_, i) => i % 2 === 1 ? 'loaded' : 'ada'))
+    cluster.age(MINUTE)
+    expect(await pages.a.getMany(keys)).to.deep.equal(keys.map(() => 'page of loaded'))
+  })
+
   it('brings back no removed, stale or expired value, and loads none', async () => {
     const cluster = await sharedCluster('a', 'b')
     const { a } = await cluster.group({ ttl: '1m', staleWhileRevalidate: '1h' })
