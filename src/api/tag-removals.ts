@@ -1,6 +1,6 @@
 // Turns the tags that the application passes to `cache.write` or `removeByTag` into removals.
 
-import { refuse, tagOption } from '../base/validation.js'
+import { refuseKey, tagOption } from '../base/validation.js'
 import { MAX_REMOVED_TAGS } from '../util/constants.js'
 import type { Removal } from '../base/removal.js'
 import type { Warn } from '../util/warnings.js'
@@ -13,7 +13,7 @@ import type { Warn } from '../util/warnings.js'
  * @throws InvalidParametersError
  */
 export function removalsOfTags (what: string, group: string, tags: unknown, warn: Warn): Removal[] {
-  if (!Array.isArray(tags)) refuse(what, 'an array of strings', tags)
+  if (!Array.isArray(tags)) refuseKey(what, 'an array of strings', tags)
   const distinct = new Set<unknown>()
   const check = (tag: unknown): string => tagOption(`a tag in ${what}`, tag)
   for (const tag of tags) {

@@ -26,12 +26,12 @@ const MAX_RUNNING = 4
 const MAX_CHECKS = 128
 
 export class Verifier {
-  readonly #report: (mismatch: Mismatch) => void
+  readonly #report: (mismatch: Mismatch, key: string) => void
   /** The group and key of each check in progress. */
   readonly #checks = new Set<string>()
   readonly #running = new Concurrency(MAX_RUNNING)
 
-  constructor (report: (mismatch: Mismatch) => void) {
+  constructor (report: (mismatch: Mismatch, key: string) => void) {
     this.#report = report
   }
 
@@ -82,7 +82,7 @@ export class Verifier {
     // a local copy knows only when it was copied
     const age = Math.max(survivor.age, (await ageOf(group, stored))?.age ?? 0)
     counts.mismatches++
-    this.#report({ group: name, tags: withoutDependencies(cached.tags), age: Math.round(age), path })
+    this.#report({ group: name, tags: withoutDependencies(cached.tags), age: Math.round(age), path }, key)
   }
 }
 
@@ -120,7 +120,7 @@ async function compareWithSource<V> (
   // the new value passes through the codec too, which may change it
   const bytes = encoder.encode(key, value, namesClasses(cached))
   if (Buffer.compare(bytes, cached) === 0) return undefined
-  return firstDifference(codec.decode(new Uint8Array(cached)), codec.decode(bytes))
+  return firstDifference(codec.decode(new Uint8Array(cached)), codec.decode(bytes), key)
 }
 
 /** Calls a group's `load` or `loadMany` for one key. */

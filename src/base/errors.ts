@@ -87,6 +87,11 @@ export function show (value: unknown): string {
   return typeof value === 'function' ? 'a function' : Object.prototype.toString.call(value)
 }
 
+/** As {@link show}, for a value that may hold a key. */
+export function showType (value: unknown): string {
+  return value !== '' && ['string', 'number', 'bigint'].includes(typeof value) ? `a ${typeof value}` : show(value)
+}
+
 export function notStarted (): Error {
   return new NotStartedError('the node is not started, or was stopped')
 }

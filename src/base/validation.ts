@@ -5,9 +5,10 @@ import { distance } from 'fastest-levenshtein'
 import { hash } from 'node:crypto'
 import { isIP } from 'node:net'
 import { MAX_KEY_BYTES, MAX_NAME_BYTES, MAX_PORT, MAX_TAG_BYTES } from '../util/constants.js'
+import { formOfTag } from '../util/shown-names.js'
 import { detached } from '../util/strings.js'
 import { isDependency } from './dependencies.js'
-import { show } from './errors.js'
+import { show, showType } from './errors.js'
 import { isVariant } from './variants.js'
 import { DURATION_UNITS, SIZE_UNITS, parseQuantity, type Units } from '../util/units.js'
 import { deduplicated, warn } from '../util/warnings.js'
@@ -32,8 +33,7 @@ export function refuse (what: string, expected: string, value: unknown): never {
 
 /** As {@link refuse}, for a key or what may hold keys. The message has only its type. */
 export function refuseKey (what: string, expected: string, value: unknown): never {
-  if (!['string', 'number', 'bigint'].includes(typeof value)) refuse(what, expected, value)
-  throw new InvalidParametersError(`${what}: expected ${expected}, got a ${typeof value}`)
+  throw new InvalidParametersError(`${what}: expected ${expected}, got ${showType(value)}`)
 }
 
 /**
@@ -175,7 +175,7 @@ export function lifetimeOption (what: string, value: unknown, fallback: number):
 /** Checks each tag with {@link tagOption}, and drops duplicates. */
 export function tagsOption (what: string, value: unknown): string[] {
   if (value === undefined) return []
-  if (!Array.isArray(value)) refuse(what, 'an array of strings', value)
+  if (!Array.isArray(value)) refuseKey(what, 'an array of strings', value)
   // not map(), which skips the holes of a sparse array
   const all: string[] = []
   for (const tag of value) all.push(tagOption(`a tag in ${what}`, tag))
@@ -193,11 +193,10 @@ export function isLongTag (tag: string): boolean {
  * of values and of removals both pass through here, so they still match.
  */
 export function tagOption (what: string, value: unknown): string {
-  if (!isText(value)) refuse(what, 'a well-formed, non-empty string', value)
+  if (!isText(value)) refuseKey(what, 'a well-formed, non-empty string', value)
   const mistake = MISTAKE_IN_TAG.exec(value)?.[0]
   if (mistake !== undefined) {
-    // the prefix stands for all tags that one template makes. The rest may be a key
-    const form = `${/^[a-z]{1,32}[:/ ]/i.exec(value)?.[0] ?? ''}…`
+    const form = formOfTag(value)
     const message = `the tag ${show(form)} contains "${mistake}", so a removal probably misses its values. ` +
       'Check the function that builds the tag: `tags` of a cached function gets the result before the arguments'
     warnOfTag('GROUPCACHE_SUSPICIOUS_TAG', message, `${form} ${mistake}`)

@@ -3,7 +3,7 @@
 import {
   AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, onlyReads, adviceFor, SizeBudget
 } from '../memory/codec/index.js'
-import { CodecError, ValueTooLargeError, show, type KeyErrorInit } from '../base/errors.js'
+import { CodecError, ValueTooLargeError, show, showType, type KeyErrorInit } from '../base/errors.js'
 import { DEFAULT_FORMAT } from '../util/constants.js'
 import { warnOnce } from '../util/warnings.js'
 import type { GroupSettings } from './settings.js'
@@ -45,9 +45,9 @@ export class Encoder<V> {
     const { codec, maxValueBytes: limit } = this.settings
     const budget = new SizeBudget(limit)
     try {
-      const encoded: unknown = encodeWith(codec, value, this.warn, budget, learns)
+      const encoded: unknown = encodeWith(codec, value, this.warn, budget, learns, key)
       if (!(encoded instanceof Uint8Array)) {
-        throw new TypeError(`the codec returned ${show(encoded)} instead of a Uint8Array`)
+        throw new TypeError(`the codec returned ${showType(encoded)} instead of a Uint8Array`)
       }
       if (this.format === '') this.format = formatOf(codec)
       // the exact size replaces the estimate

@@ -1,6 +1,7 @@
 // Reports what happens at a node to everyone who watches it: the metrics, the operator's log and the live page.
 
 import { rootCauseOf, show } from '../base/errors.js'
+import { shownTag } from '../util/shown-names.js'
 import { DAY, DISMISS, FIGURES, TAGGED, type TaggedQuestion } from '../rpc/messages/cluster.js'
 import { inspect, type KeyReport } from './inspection.js'
 import { NodeFigures, type Monitored } from './node-figures.js'
@@ -117,7 +118,7 @@ export class Monitor {
   }
 
   /** Reports a cached value that the option `verify` has found to differ from the database. */
-  readonly onMismatch = (mismatch: Mismatch): void => {
+  readonly onMismatch = (mismatch: Mismatch, key: string): void => {
     const { cache, clock } = this.#node
     const { group, tags, age, path } = mismatch
     cache.safeDispatchEvent('group:mismatch', { detail: mismatch })
@@ -125,7 +126,7 @@ export class Monitor {
     this.#mismatched.add(group)
     clock.setTimeout(() => this.#mismatched.delete(group), MISMATCH_WARNING_INTERVAL)
     const more = tags.length > MAX_SHOWN_TAGS ? ` and ${tags.length - MAX_SHOWN_TAGS} more` : ''
-    const listed = tags.slice(0, MAX_SHOWN_TAGS).map(tag => JSON.stringify(tag)).join(', ') + more
+    const listed = tags.slice(0, MAX_SHOWN_TAGS).map(tag => JSON.stringify(shownTag(tag, key))).join(', ') + more
     const text = `a cached value of group ${show(group)} differs from the database` +
       `${path === '' ? '' : ` at ${path}`}, and no removal has reached it. It is ${Math.round(age / 1_000)} s old, ` +
       'and has ' + (tags.length === 0 ? 'no tags' : `the tags ${listed}`)

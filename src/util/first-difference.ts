@@ -1,28 +1,27 @@
 // Compares two decoded values, and says where they differ without showing any of their data.
 
 import { isDeepStrictEqual } from 'node:util'
-
-/** Other property names, such as ids and e-mail addresses, are probably data. */
-const FIELD_NAME = /^[\p{L}_$][\p{L}_$-]{0,63}\d{0,2}$/u
+import { shownName } from './shown-names.js'
 
 /**
  * The order of an object's properties does not count.
+ * @param key - that of the values, which the path must not show
  * @returns a path such as `items[2].price`; '' if the values differ as a whole; undefined if they are equal
  */
-export function firstDifference (a: unknown, b: unknown): string | undefined {
-  return isDeepStrictEqual(a, b) ? undefined : (pathIn(a, b, new Set()) ?? '').replace(/^\./, '')
+export function firstDifference (a: unknown, b: unknown, key = ''): string | undefined {
+  return isDeepStrictEqual(a, b) ? undefined : (pathIn(a, b, key, new Set()) ?? '').replace(/^\./, '')
 }
 
 /** Descends into two values that differ. @returns undefined if that only leads back to an object in `visited` */
-function pathIn (a: unknown, b: unknown, visited: Set<unknown>): string | undefined {
+function pathIn (a: unknown, b: unknown, key: string, visited: Set<unknown>): string | undefined {
   if (!hasFields(a) || !hasFields(b) || Array.isArray(a) !== Array.isArray(b)) return ''
   if (visited.has(a)) return undefined
   visited.add(a)
   let isCircular = false
   for (const name of new Set([...Object.keys(a), ...Object.keys(b)])) {
     if (Object.hasOwn(a, name) === Object.hasOwn(b, name) && isDeepStrictEqual(a[name], b[name])) continue
-    const rest = pathIn(a[name], b[name], visited)
-    if (rest !== undefined) return (Array.isArray(a) ? `[${name}]` : `.${FIELD_NAME.test(name) ? name : '*'}`) + rest
+    const rest = pathIn(a[name], b[name], key, visited)
+    if (rest !== undefined) return (Array.isArray(a) ? `[${name}]` : `.${shownName(name, key)}`) + rest
     isCircular = true
   }
   return isCircular ? undefined : ''

@@ -44,7 +44,8 @@ describe('arguments:', () => {
     const err = await refusal(call)
     expect(err, err.message).to.be.instanceOf(InvalidParametersError)
     // no message shows what may be a key
-    const isHidden = /^keys?$/.test(name) && ['string', 'number'].includes(typeof value)
+    const isHidden = /^(key|tag|a tag in tag)s?$/.test(name) && value !== '' &&
+      ['string', 'number'].includes(typeof value)
     const got = isHidden ? `got a ${typeof value}` : show(value)
     expect(err.message).to.match(new RegExp(`^${name}: ${hint}expected .+, got `)).and.include(got)
   }

@@ -2,6 +2,7 @@
 
 import { expect } from 'chai'
 import { inspect } from 'node:util'
+import { bytes } from '../../src/index.js'
 import { rejection } from '../support/thrown.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
 import { sleep } from '../support/virtual-time.js'
@@ -50,6 +51,10 @@ describe('a key', () => {
       () => a.setMany([token]),
       () => a.remove('first', token),
       () => a.getOrSet('first', token),
+      () => a.set('first', '', { tags: token }),
+      () => a.set('first', '', { tags: [number] }),
+      () => a.removeByTag(malformed),
+      () => cluster.member('a').write(() => {}, { tags: token }),
       () => user.group.get(number),
       () => user({ [token]: () => {} })
     ]
@@ -57,6 +62,27 @@ describe('a key', () => {
       const err = await rejection(call())
       expect([err.name, err.message.includes('4711')], String(call)).to.deep.equal(['InvalidParametersError', false])
     }
+  })
+
+  it('is in no error about a value that contains it', async () => {
+    const cluster = await startCluster(['a'])
+    const keyed = await cluster.group<unknown>({ load: key => ({ [key]: { save () {} } }) })
+    const text = await cluster.group({ load: key => key as never, codec: bytes() })
+    const own = await cluster.group({ load: key => key, codec: { encode: value => value as never, decode: () => '' } })
+    for (const key of ['ada@example.com', 'lovelace']) {
+      for (const { a } of [keyed, text, own]) await expectHidden(key, 'CodecError', a.get(key))
+      expect((await rejection(keyed.a.get(key))).message).to.include('the value.*.save is a function')
+    }
+  })
+
+  it('is not in the warning of a mismatch, as a tag or as a property', async () => {
+    const lines: string[] = []
+    const cluster = await startCluster(['a'], { log: { info () {}, warn: line => lines.push(line) } })
+    let age = 0
+    const user = cluster.member('a').memoize('user', (name: string) => ({ [name]: { age: age++ } }),
+      { verify: 1, tags: (_user, name) => ['users', `user:${name}`] })
+    for (let i = 0; i < 2; i++) await Promise.all([user('lovelace'), sleep(3_000)])
+    expect(lines.join()).to.match(/ at \*\.age, .* the tags "users", "user:…"$/)
   })
 
   for (const store of [true, false]) {

@@ -507,11 +507,11 @@ describe('tags', () => {
   })
 
   for (const [value, message] of [
-    ['t', 'tags: expected an array of strings, got "t"'],
+    ['t', 'tags: expected an array of strings, got a string'],
     [null, 'tags: expected an array of strings, got null'],
     [[''], 'a tag in tags: expected a well-formed, non-empty string, got ""'],
-    [[5], 'a tag in tags: expected a well-formed, non-empty string, got 5'],
-    [['\ud800'], 'a tag in tags: expected a well-formed, non-empty string, got "\\ud800"']
+    [[5], 'a tag in tags: expected a well-formed, non-empty string, got a number'],
+    [['\ud800'], 'a tag in tags: expected a well-formed, non-empty string, got a string']
   ] as const) {
     it(`that are invalid are refused: ${message}`, () => {
       expect(() => tagsOption('tags', value)).to.throw(InvalidParametersError, message)

@@ -1,7 +1,7 @@
 // Assigns what `loadMany` has returned to its keys. A key fails if it would get the row of another, or miss its own.
 
 import { isMap, isNativeError } from 'node:util/types'
-import { show } from '../../base/errors.js'
+import { showType } from '../../base/errors.js'
 import type { LoadRun } from './load-run.js'
 
 /** @throws TypeError when the result is neither a Map nor an array with a value for each key */
@@ -12,7 +12,7 @@ export function collectMany<V> (run: LoadRun<V>, many: unknown): void {
     throw new TypeError(`loadMany: expected ${keys.length} values in the order of the keys, got ${many.length}`)
   }
   if (!isList && !isMap(many)) {
-    const got = typeof many === 'string' ? 'a string' : show(many)
+    const got = showType(many)
     throw new TypeError(`loadMany: expected a Map by key, or an array in the order of the keys, got ${got}`)
   }
   for (const [key, value] of many.entries()) {

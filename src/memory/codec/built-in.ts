@@ -3,7 +3,7 @@
 import { markAsUntransferable } from 'node:worker_threads'
 import { bufferOf } from '../../util/bytes.js'
 import { DEFAULT_FORMAT, MAX_PACKED_BYTES } from '../../util/constants.js'
-import { show } from '../../base/errors.js'
+import { showType } from '../../base/errors.js'
 import { ofProcess } from '../../util/of-process.js'
 import { measureJson } from './json-size.js'
 import { SizeBudget } from './size-budget.js'
@@ -14,8 +14,9 @@ import type { LearnedClasses } from './learned-classes.js'
 /**
  * Like `encode`, but reports how instances of classes were converted, and throws once the budget is exceeded.
  * @param learns - unlisted instances keep their classes, if the codec can do that
+ * @param key - that of the value, which no message may show
  */
-type Encode<V> = (value: V, report: ReportLoss, budget: SizeBudget, learns?: boolean) => Uint8Array
+type Encode<V> = (value: V, report: ReportLoss, budget: SizeBudget, learns?: boolean, key?: string) => Uint8Array
 type Decode<V> = (bytes: Uint8Array) => V
 
 interface Traits {
@@ -71,11 +72,11 @@ export function learnedBy (codec: Functions): LearnedClasses | undefined {
 }
 
 export function encodeWith<V> (
-  codec: Codec<V>, value: V, report: ReportLoss, budget: SizeBudget, learns: boolean
+  codec: Codec<V>, value: V, report: ReportLoss, budget: SizeBudget, learns: boolean, key?: string
 ): Uint8Array {
   const traits = traitsOf(codec)
   if (traits === undefined) return codec.encode(value)
-  return (traits.encode as Encode<V>)(value, report, budget, learns && traits.learned !== undefined)
+  return (traits.encode as Encode<V>)(value, report, budget, learns && traits.learned !== undefined, key)
 }
 
 /** Whether the encoded bytes fill their buffer, and nobody else holds it. */
@@ -110,7 +111,7 @@ export function bytes (): Codec<Uint8Array> {
   let used = POOL_BYTES
   return builtIn('bytes', {
     encode (value, _report, budget) {
-      if (!(value instanceof Uint8Array)) throw new TypeError(`expected a Uint8Array, got ${show(value)}`)
+      if (!(value instanceof Uint8Array)) throw new TypeError(`expected a Uint8Array, got ${showType(value)}`)
       budget.spend(value.length)
       // not slice(): on a Buffer it shares the memory
       return new Uint8Array(value)

@@ -13,6 +13,7 @@ import {
   hasHiddenState, nameOf, rebuild, stateOf, survives, withClass, type Classes, type ListedClass
 } from './classes.js'
 import { bufferOf } from '../../util/bytes.js'
+import { shownName } from '../../util/shown-names.js'
 import { isModel } from './mongoose.js'
 import { MAX_DEPTH, VIEWS, WHOLE, isPlainList, isPlainText, minBytes } from './plain.js'
 import type { ClassTable, LearnedClasses } from './learned-classes.js'
@@ -48,14 +49,16 @@ addExtension({
  * Converts a value into a form that MessagePack can write.
  * @param roundTrip - without it, listed instances are assumed to survive
  * @param table - without it, no class is learned
+ * @param key - that of the value, which no message may show
  * @throws TypeError that names a part that holds no data, and where it is
  * @throws RangeError as soon as the budget is exceeded
  */
 export function toPlain (
-  value: unknown, classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip?: RoundTrip, table?: ClassTable
+  value: unknown, classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip?: RoundTrip, table?: ClassTable,
+  key = ''
 ): unknown {
   budget.bytes = 0
-  const written = new Writer(classes, budget, report, roundTrip, table).write(value)
+  const written = new Writer(key, classes, budget, report, roundTrip, table).write(value)
   return table === undefined ? written : table.around(written)
 }
 
@@ -71,6 +74,7 @@ const FREE_VISITS = 500_000
 const VISITS_PER_OBJECT = 10
 
 class Writer {
+  private readonly key: string
   private readonly classes: Classes
   private readonly budget: SizeBudget
   private readonly report: ReportLoss
@@ -91,7 +95,10 @@ class Writer {
    */
   private instances = 0
 
-  constructor (classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip?: RoundTrip, table?: ClassTable) {
+  constructor (
+    key: string, classes: Classes, budget: SizeBudget, report: ReportLoss, roundTrip?: RoundTrip, table?: ClassTable
+  ) {
+    this.key = key
     this.table = table
     this.roundTrip = roundTrip
     this.classes = classes
@@ -323,7 +330,7 @@ class Writer {
   }
 
   private where (): string {
-    const path = this.path.join('')
+    const path = this.path.map(step => step.startsWith('.') ? `.${shownName(step.slice(1), this.key)}` : step).join('')
     return `the value${path.length > 100 ? `${path.slice(0, 60)}…` : path}`
   }
 

@@ -47,17 +47,17 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
   const shapes = new RecordShapes()
   // a process that only reads needs no encoder
   let packr: Packr | undefined
-  const encode = (value: V, report: ReportLoss, budget: SizeBudget, learns = false): Uint8Array => {
+  const encode = (value: V, report: ReportLoss, budget: SizeBudget, learns = false, key = ''): Uint8Array => {
     // MessagePack's one-byte form of 48 to 57 is a digit in JSON: a member that reads JSON would take 53 for 5
     if (isDigit(value)) return Uint8Array.of(0xcc, value)
     if (isPlain(value, budget)) {
       return typeof value === 'string' && value.length >= LONG_TEXT ? packLongText(value) : pack(value)
     }
     const table = learns ? new ClassTable(learned) : undefined
-    return pack(toPlain(value, classes, budget, report, roundTripWithin(budget), table))
+    return pack(toPlain(value, classes, budget, report, roundTripWithin(budget, key), table, key))
   }
-  const roundTripWithin = ({ limit }: SizeBudget): RoundTrip =>
-    (part, report) => decode(pack(toPlain(part, classes, new SizeBudget(limit), report)))
+  const roundTripWithin = ({ limit }: SizeBudget, key: string): RoundTrip =>
+    (part, report) => decode(pack(toPlain(part, classes, new SizeBudget(limit), report, undefined, undefined, key)))
   const pack = (plain: unknown): Uint8Array => {
     packr ??= new Packr({ ...options, useRecords: shapes.isRecord })
     // copy the result, since the next value overwrites packr's buffer. Without that mode packr would return views of
