@@ -44,9 +44,12 @@ describe('the cache', () => {
     const pool = new pg.Pool({ connectionString: server.url })
     const sql = `SELECT $1::int id, $2::text AS name, $3::timestamptz born, $4::bytea photo,
       interval '1 day 2 hours' span, '{1,2}'::int[] list, '{"a": [1]}'::jsonb doc`
-    const result = cached(() => pool.query(sql, Object.values(ADA))).finally(() => pool.end().then(() => server.stop()))
-    const row = { ...ADA, span: { days: 1, hours: 2 }, list: [1, 2], doc: { a: [1] } }
-    expect(await result).to.deep.include({ rowCount: 1, rows: [row] })
+    const query = (): Promise<pg.QueryResult> => pool.query(sql, Object.values(ADA))
+    const [result, { rows }] = await Promise.all([cached(query), query()])
+      .finally(() => pool.end().then(() => server.stop()))
+    expect(rows[0]).to.deep.include({ ...ADA, list: [1, 2], doc: { a: [1] } })
+    // the interval is an instance
+    expect(result).to.deep.include({ rowCount: 1, rows })
   })
 
   for (const driver of ['mysql', 'mysql2']) {
