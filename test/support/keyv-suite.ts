@@ -199,23 +199,18 @@ export function describeKeyv (version: 5 | 6, load: () => typeof Keyv): void {
       expect(await wrap(a, 'k', make)).to.equal(1)
     })
 
-    it('keeps two namespaces that share a store apart, or refuses the second', async () => {
+    it('warns when two namespaces share a store, and clears both', async () => {
       const shared = store('a')
-      const keyvOf = (namespace: string): Keyv => new Version({ store: shared, namespace })
-      const one = keyvOf('one')
-      await one.set('k', 1)
-      expect([await b.get('k'), await keyvOf('one').get('k')]).to.deep.equal([1, 1])
-      // Keyv 6 does not put its namespace into the key
-      if (version === 6) {
-        expect(() => keyvOf('other')).to.throw('expected one namespace with Keyv 6, got "one" and "other"')
-        expect(await one.get('k')).to.equal(1)
-        return
-      }
-      const other = keyvOf('other')
-      expect(await other.get('k')).to.equal(undefined)
-      const [warning] = await warningsOf('GROUPCACHE_SHARED_STORE', () => other.clear())
-      expect(await one.get('k')).to.equal(undefined)
-      expect(warning).to.include('"one", "other" are all cleared')
+      const [warning] = await warningsOf('GROUPCACHE_SHARED_STORE', async () => {
+        const [one, other] = ['one', 'other'].map(namespace => new Version({ store: shared, namespace }))
+        await one!.set('k', 1)
+        // Keyv 6 does not put its namespace into the key
+        expect([await b.get('k'), await other!.get('k')])
+          .to.deep.equal(version === 5 ? [1, undefined] : [undefined, 1])
+        await other!.clear()
+        expect(await one!.get('k')).to.equal(undefined)
+      })
+      expect(warning).to.include(version === 5 ? '"one", "other" are all cleared' : 'all use the namespace "other"')
     })
   })
 }

@@ -1,6 +1,5 @@
 // The store interface of Keyv, backed by a group of the cluster.
 
-import { InvalidParametersError } from '@libp2p/interface'
 import { LRUCache } from 'lru-cache'
 import { EventEmitter } from 'node:events'
 import { show } from '../../base/errors.js'
@@ -21,7 +20,6 @@ import type { Groupcache } from '../../base/types/groupcache.js'
  */
 const MIN_WAIT = 5_000
 const WAIT_FACTOR = 2
-const OWN_STORE = 'give each Keyv a new KeyvGroupcache(cache)'
 /** Milliseconds for which this process does not wait again for a value that was not made in time. */
 const BACK_OFF = 60_000
 /** Milliseconds for `wrap()` of this module to make a value. */
@@ -138,9 +136,8 @@ export class KeyvGroupcache extends EventEmitter {
   }
 
   /**
-   * Set by Keyv.
-   * @throws InvalidParametersError if a second Keyv 6 brings another namespace. Keyv 6 does not put its namespace into
-   * keys, so the two would get each other's values
+   * Set by Keyv. Keyv 6 does not put its namespace into keys, so several Keyvs 6 that share a store all get the
+   * namespace of the last one.
    */
   set namespace (namespace: string | undefined) {
     // a Keyv may change its own namespace
@@ -148,8 +145,8 @@ export class KeyvGroupcache extends EventEmitter {
     this.#isTaken = false
     if (this.#namespaces.includes(namespace)) return
     if (this.#isForKeyv6 && this.#namespaces.length > 0) {
-      const both = `${show(this.namespace)} and ${show(namespace)}`
-      throw new InvalidParametersError(`store: expected one namespace with Keyv 6, got ${both}: ${OWN_STORE}`)
+      warnOfSharing(`all use the namespace ${show(namespace)}`)
+      this.#namespaces = []
     }
     this.#namespaces.push(namespace)
   }
@@ -327,8 +324,7 @@ export class KeyvGroupcache extends EventEmitter {
   async clear (): Promise<void> {
     if (this.#namespaces.length > 1 && !this.#isWarned) {
       this.#isWarned = true
-      const effect = `the namespaces ${this.#namespaces.map(show).join(', ')} are all cleared`
-      warn('GROUPCACHE_SHARED_STORE', `several Keyvs share a store, and so ${effect}: ${OWN_STORE}`)
+      warnOfSharing(`the namespaces ${this.#namespaces.map(show).join(', ')} are all cleared`)
     }
     const tags = (this.#namespaces.length > 0 ? this.#namespaces : [undefined]).map(namespace => tagsOf(namespace)[0])
     await Promise.all(tags.map(tag => tag === undefined ? this.#group.clear() : this.#group.removeByTag(tag)))
@@ -375,6 +371,11 @@ export class KeyvGroupcache extends EventEmitter {
       .sort((a = '', b = '') => b.length - a.length)
     return longest
   }
+}
+
+function warnOfSharing (effect: string): void {
+  const advice = 'give each Keyv a new KeyvGroupcache(cache)'
+  warn('GROUPCACHE_SHARED_STORE', `several Keyvs share a store, and so ${effect}: ${advice}`)
 }
 
 /** No two namespaces have an id in common, whatever their names. */
