@@ -36,10 +36,16 @@ describe('the objects of other packages:', () => {
   /** Caches a result at one member, and reads it at the other. Whatever is listed, a client gets the same JSON. */
   async function cached (result: unknown, classes: any[]): Promise<{ value: any, warning: string }> {
     const name = randomUUID()
-    const make = a.memoize(name, () => result, { classes })
-    const read = b.memoize(name, () => expect.fail('the result was not cached') as unknown, { classes })
+    let runs = 0
+    // functions with different sources would be different versions, which share no result
+    const find = (): unknown => {
+      runs++
+      return result
+    }
+    const [make, read] = [a.memoize(name, find, { classes }), b.memoize(name, find, { classes })]
     const [warning = ''] = await warningsOf('GROUPCACHE_CLASS_INSTANCE', () => make())
     const value = await read()
+    expect(runs, 'runs of the function').to.equal(1)
     expect(JSON.parse(JSON.stringify(value))).to.deep.equal(JSON.parse(JSON.stringify(result)))
     return { value, warning }
   }
