@@ -112,6 +112,16 @@ const text = async ({ url }: Server, path: string, method = 'GET'): Promise<stri
 }
 const pagesOf = (server: Server): Promise<string[]> => Promise.all(PAGES.map(path => text(server, path)))
 
+/**
+ * Requests each page from all servers at once, and returns the pages of each server. The pages take turns: on a busy
+ * machine, a new server needs longer than the driver's hedge for all of them together, and would be taken for frozen.
+ */
+async function stampede (servers: readonly Server[]): Promise<string[][]> {
+  const answers: string[][] = []
+  for (const path of PAGES) answers.push(await Promise.all(servers.map(server => text(server, path))))
+  return servers.map((_, i) => answers.map(ofPage => ofPage[i] as string))
+}
+
 for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
   describe(`servers of ${name}`, function () {
     this.timeout(600_000)
@@ -163,7 +173,7 @@ for (const [name, { packages, program, files }] of Object.entries(FRAMEWORKS)) {
       const [first, second] = [await start(), await start()]
       expect(await text(second, '/api/members')).to.equal('2')
       await writeFile(`${path()}/runs`, '')
-      const [pages, others] = await Promise.all([pagesOf(first), pagesOf(second)])
+      const [pages = [], others] = await stampede([first, second])
       expect(others).to.deep.equal(pages)
       const livePort = await freePort()
       const third = await start({ GROUPCACHE_HTTP_PORT: `${livePort}` })
