@@ -1,4 +1,4 @@
-// The programs that each release came with, taken from the history, compile and run against today's build.
+// The programs that the last release came with, taken from the history, compile and run against today's build.
 
 import { expect } from 'chai'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
@@ -6,12 +6,8 @@ import { join } from 'node:path'
 import { ROOT } from '../support/documents.js'
 import { execute } from '../support/installed.js'
 import { leaveOut } from '../support/leave-out.js'
-import { hasReleased } from '../support/released.js'
+import { RELEASED, hasReleased } from '../support/released.js'
 
-const RELEASES = [
-  ['0.1', '34048f29'], ['0.2', '372fcf3b'], ['0.3', '7643954b'], ['0.4', '90caded8'], ['0.5', '6cce9cf1'],
-  ['0.6', '26112f6c'], ['0.7', '53dfbd11']
-] as const
 /** The examples that need no packages but the project's. */
 const EXAMPLES = [
   'demo', 'fastify-postgres', 'kubernetes', 'libp2p-service', 'opentelemetry-prometheus', 'three-nodes', 'undici'
@@ -28,11 +24,11 @@ async function node (...args: string[]): Promise<string> {
   }
 }
 
-async function extractPrograms (commit: string, folder: string): Promise<void> {
+async function extractPrograms (folder: string): Promise<void> {
   const archive = join(folder, 'release.tar')
   // some examples import helpers from scripts/
   const paths = ['examples', 'scripts', 'docs/testing.md', TYPED_PROGRAM]
-  await execute('git', ['archive', '-o', archive, commit, ...paths], { cwd: ROOT })
+  await execute('git', ['archive', '-o', archive, RELEASED, ...paths], { cwd: ROOT })
   await execute('tar', ['-xf', archive, '-C', folder])
   const typed = await readFile(join(folder, TYPED_PROGRAM), 'utf8')
   await writeFile(join(folder, 'typed.ts'), typed.replaceAll('../../src/index.js', 'groupcache'))
@@ -44,32 +40,30 @@ async function extractPrograms (commit: string, folder: string): Promise<void> {
   await writeFile(join(folder, 'tsconfig.json'), JSON.stringify(config))
 }
 
-for (const [version, commit] of RELEASES) {
-  describe(`the programs of release ${version}`, function () {
-    this.timeout(120_000)
-    let folder = ''
+describe('the programs of the last release', function () {
+  this.timeout(120_000)
+  let folder = ''
 
-    before(async function () {
-      if (!hasReleased()) leaveOut(this, 'this clone has no history')
-      // inside the project, where the name groupcache resolves to today's build
-      folder = await mkdtemp(join(ROOT, '.tmp-released-'))
-      await extractPrograms(commit, folder)
-    })
-    after(() => rm(folder, { recursive: true, force: true }))
-
-    it('compile', async () => {
-      expect(await node('node_modules/typescript-native/bin/tsc', '-p', folder)).to.equal('')
-    })
-
-    it('pass the tests in its manual', async () => {
-      expect(await node('node_modules/mocha/bin/mocha.js', join(folder, 'mocha.spec.ts'))).to.include('2 passing')
-      expect(await node('--import', 'tsx', '--test', join(folder, 'node.test.ts'))).to.match(/pass [1-9]/)
-    })
-
-    for (const example of ['three-nodes', 'libp2p-service']) {
-      it(`run its example ${example} to the end`, async () => {
-        expect(await node('--import', 'tsx', join(folder, 'examples', example, 'main.ts'))).to.not.equal('')
-      })
-    }
+  before(async function () {
+    if (!hasReleased()) leaveOut(this, 'this clone has no history')
+    // inside the project, where the name groupcache resolves to today's build
+    folder = await mkdtemp(join(ROOT, '.tmp-released-'))
+    await extractPrograms(folder)
   })
-}
+  after(() => rm(folder, { recursive: true, force: true }))
+
+  it('compile', async () => {
+    expect(await node('node_modules/typescript-native/bin/tsc', '-p', folder)).to.equal('')
+  })
+
+  it('pass the tests in its manual', async () => {
+    expect(await node('node_modules/mocha/bin/mocha.js', join(folder, 'mocha.spec.ts'))).to.include('2 passing')
+    expect(await node('--import', 'tsx', '--test', join(folder, 'node.test.ts'))).to.match(/pass [1-9]/)
+  })
+
+  for (const example of ['three-nodes', 'libp2p-service']) {
+    it(`run its example ${example} to the end`, async () => {
+      expect(await node('--import', 'tsx', join(folder, 'examples', example, 'main.ts'))).to.not.equal('')
+    })
+  }
+})

@@ -12,7 +12,7 @@ import type { Clock } from '../../src/util/clock.js'
 import type * as today from '../../src/index.js'
 
 /** The commit of the last release. */
-const RELEASED = '53dfbd11'
+export const RELEASED = '53dfbd11'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 
