@@ -97,11 +97,12 @@ async function request (id: number, init?: RequestInit): Promise<string> {
   return response.text()
 }
 
-/** Reads TypeORM's query log. */
-async function queriesForUnchangedRows (): Promise<number> {
+/** Reads TypeORM's query log. A `findOne` with a relation sends two statements, of which the first is counted. */
+async function productQueries (): Promise<Array<{ id: number, pid: number }>> {
   const files = await readdir(join(home, 'logs'))
   const logs = await Promise.all(files.map(file => readFile(join(home, 'logs', file), 'utf8')))
-  return [...logs.join().matchAll(/\/\* product (\d+) /g)].filter(([, id]) => Number(id) > CHANGED).length
+  return [...logs.join().matchAll(/DISTINCT.*\/\* product (\d+) for (\d+) /g)]
+    .map(([, id, pid]) => ({ id: Number(id), pid: Number(pid) }))
 }
 
 async function reloadUnderTraffic (): Promise<void> {
@@ -134,7 +135,8 @@ async function reloadUnderTraffic (): Promise<void> {
 
   // PM2 writes the workers' output in order, so the log is complete when it has answered
   await pm2('ping')
-  const before = await queriesForUnchangedRows()
+  const earlier = await productQueries()
+  const before = earlier.filter(({ id }) => id > CHANGED).length
   assert(before >= PRODUCTS - CHANGED)
   // fetch keeps its connections alive
   await Promise.all([reload(), repeat(write, 200), ...Array.from({ length: CLIENTS }, () => repeat(read, 40))])
@@ -142,7 +144,11 @@ async function reloadUnderTraffic (): Promise<void> {
   for (let id = 1; id <= PRODUCTS; id++) await request(id)
   await pm2('ping')
   const killed = (await readFile(join(home, 'pm2.log'), 'utf8')).split('SIGKILL').length - 1
-  console.log(`${RELOADS} reloads: ${killed} workers killed, ${stale} of ${reads} reads stale, ` +
-    `${await queriesForUnchangedRows() - before} queries for unchanged rows`)
+  const unchanged = (await productQueries()).filter(({ id }) => id > CHANGED)
+  // a new worker may run one query, to learn the classes of the entities
+  const learners = new Set(unchanged.map(({ pid }) => pid).filter(pid => !earlier.some(query => query.pid === pid)))
+  console.log(`${RELOADS} reloads: ${killed} workers killed, ${stale} of ${reads} reads stale`)
+  console.log(`${learners.size} new workers ran one query to learn the classes, ` +
+    `${unchanged.length - before - learners.size} other queries for unchanged rows`)
   console.log(`${resent} requests met a closing connection, and were sent again`)
 }

@@ -11,7 +11,7 @@ export class ProductsService {
 
   @Cached({ ttl: '1h', tags: product => [`product:${product.id}`] })
   async findOne (id: number): Promise<Product> {
-    const product = await this.products.findOne({ where: { id }, comment: `product ${id}` })
+    const product = await this.products.findOne({ where: { id }, comment: `product ${id} for ${process.pid}` })
     if (product === null) throw new NotFoundException(`There is no product ${id}`)
     return product
   }
