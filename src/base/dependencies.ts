@@ -74,7 +74,7 @@ export function isDependency (tag: string): boolean {
 export function kindOf (tag: string): DependencyKind | undefined {
   if (!isDependency(tag)) return undefined
   // this runs several times for each inherited dependency, and a table is much slower
-  switch (tag[1]) {
+  switch (tag.charAt(1)) {
     case 'k': return 'key'
     case 'w': return 'any key'
     case 'g': return 'group'
