@@ -140,6 +140,12 @@ describe('members of the last release and of today', function () {
     const newer = define(second, key => `${origin.get(key)} in the second`)
     for (const fn of [older, newer]) await Promise.all(keys.map(key => fn(key)))
     const released = define(await join('released', 'released'), key => `${origin.get(key)}`)
+    // a value that is made while the group's ring changes may be made again
+    const owners = (fn: Memoized<[string], string>): string => KEYS.map(key => fn.group.owner(fn.key(key))?.name).join()
+    await until(
+      () => owners(released).includes('released') && [older, newer].every(fn => owners(fn) === owners(released)),
+      { what: 'all agree on the owners' }
+    )
     for (const key of keys) origin.set(key, 'changed')
     await Promise.all(keys.map(key => released.remove(key)))
     for (const fn of [released, older, newer]) {
