@@ -92,22 +92,30 @@ describe('the NestJS module', () => {
     expect(Reflect.getMetadata('role', Reflect.get(rows, 'find'))).to.equal('admin')
   })
 
+  /** Calls methods on the real instance, as Nest's own agent does whenever it records no trace. */
+  const traced = (instance: unknown): unknown => new Proxy(instance as object, {
+    get (real, name): unknown {
+      const value: unknown = Reflect.get(real, name)
+      return typeof value === 'function' && name !== 'constructor' ? value.bind(real) : value
+    }
+  })
+
+  async function startWithAgent (
+    instanceDecorator: (instance: unknown) => unknown, ...providers: Provider[]
+  ): Promise<INestApplicationContext> {
+    const root = { module: class Root {}, imports: [GroupcacheModule.forRoot(optionsOfNext())], providers }
+    const app = await NestFactory.createApplicationContext(root, { logger: false, instrument: { instanceDecorator } })
+    apps.push(app)
+    return app
+  }
+
   it('caches the methods of providers that an agent has put behind proxies, also with private fields', async () => {
     class Private {
       readonly #table = 'private'
       async find (): Promise<string> { return `${this.#table} ${++queries}` }
     }
     decorate(Private, 'find', Cached())
-    const get = (real: object, name: string | symbol): unknown => {
-      const value: unknown = Reflect.get(real, name)
-      return typeof value === 'function' && name !== 'constructor' ? value.bind(real) : value
-    }
-    const instanceDecorator = (instance: unknown): unknown => new Proxy(instance as object, { get })
-    const imports = [GroupcacheModule.forRoot(optionsOfNext())]
-    const providers = [Rows, { provide: Private, useFactory: () => new Private() }]
-    const root = { module: class Root {}, imports, providers }
-    const app = await NestFactory.createApplicationContext(root, { logger: false, instrument: { instanceDecorator } })
-    apps.push(app)
+    const app = await startWithAgent(traced, Rows, { provide: Private, useFactory: () => new Private() })
     const [rows, other] = [app.get(Rows), app.get(Private)]
     expect([await rows.find(1), await rows.find(1), await other.find(), await other.find()])
       .to.deep.equal(['rows 1', 'rows 1', 'private 2', 'private 2'])
@@ -115,13 +123,28 @@ describe('the NestJS module', () => {
     expect(await rows.find(1)).to.equal('rows 3')
   })
 
-  it("shares no result between a factory's own proxy and its target", async () => {
-    const target = new Rows()
-    const get = (real: Rows, name: string | symbol): unknown => name === 'table' ? 'archive' : Reflect.get(real, name)
-    const proxy = (await start({ provide: Rows, useFactory: () => new Proxy(target, { get }) })).get(Rows)
-    expect([await proxy.find(1), await target.find(1), await proxy.find(1), await proxy.find(2)])
-      .to.deep.equal(['archive 1', 'rows 2', 'archive 1', 'archive 3'])
+  it('caches the methods of factories and values if an agent wraps nothing else', async () => {
+    const app = await startWithAgent(
+      instance => instance instanceof Rows ? traced(instance) : instance,
+      { provide: 'factory', useFactory: () => new Rows() }, { provide: 'value', useValue: new Rows() }
+    )
+    const found = []
+    for (const token of ['factory', 'factory', 'value', 'value']) found.push(await app.get<Rows>(token).find(1))
+    expect(found).to.deep.equal(['rows 1', 'rows 1', 'rows 2', 'rows 2'])
   })
+
+  for (const [hasAgent, suffix] of [[false, ''], [true, ', next to an agent']] as const) {
+    it(`shares no result between a factory's own proxy and its target${suffix}`, async () => {
+      class Other {}
+      const target = new Rows()
+      const get = (real: Rows, name: string | symbol): unknown => name === 'table' ? 'archive' : Reflect.get(real, name)
+      const provider = { provide: Rows, useFactory: () => new Proxy(target, { get }) }
+      const agent = (instance: unknown): unknown => instance instanceof Other ? traced(instance) : instance
+      const proxy = (await (hasAgent ? startWithAgent(agent, provider, Other) : start(provider))).get(Rows)
+      expect([await proxy.find(1), await target.find(1), await proxy.find(1), await proxy.find(2)])
+        .to.deep.equal(['archive 1', 'rows 2', 'archive 1', 'archive 3'])
+    })
+  }
 
   it('lets a request-scoped provider remove tags, but not cache its results', async () => {
     class Mine extends Rows {}

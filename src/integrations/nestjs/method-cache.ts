@@ -2,8 +2,8 @@
 
 import { isProxy } from 'node:util/types'
 import { warnOnce } from '../../util/warnings.js'
-import { bindingsOf, checkBindings, registeredIn, type Binding } from './group-names.js'
-import { METHOD_CACHE, PROXY, type CachedMethod, type Method, type MethodOptions } from './metadata.js'
+import { bindingsOf, checkBindings, registeredIn, type Binding, type Registered } from './group-names.js'
+import { METHOD_CACHE, PROXY, cachedMethodsOf, type CachedMethod, type Method, type MethodOptions } from './metadata.js'
 import type { ModulesContainer } from '@nestjs/core'
 import type { InternalCache } from '../internals.js'
 
@@ -51,12 +51,20 @@ function proxyOf (instance: object): object {
   return !isProxy(instance) && Object.hasOwn(instance, PROXY) ? Reflect.get(instance, PROXY) as object : instance
 }
 
-/** Whether an instance that Nest has constructed is behind a proxy. A factory or a value may bring its own. */
-function isInstrumented (modules: ModulesContainer): boolean {
-  return [...modules.values()]
-    .flatMap(({ providers, controllers, injectables }) => [providers, controllers, injectables])
-    .flatMap(wrappers => [...wrappers.values()])
-    .some(wrapper => isProxy(wrapper.instance) && typeof wrapper.metatype === 'function' && !wrapper.isFactory)
+/** The part of a module that has the options of its application. Nest has no public way to read them. */
+interface ModuleInternals { readonly container?: { readonly contextOptions?: { readonly instrument?: unknown } } }
+
+/**
+ * Whether an agent has made this proxy. A factory or a value may bring its own, with other data than its target. So
+ * there it also takes the option `instrument`, and a proxy that has replaced a cached method.
+ */
+function isInstrumented ({ instance, wrapper }: Registered): boolean {
+  if (!isProxy(instance)) return false
+  if (typeof wrapper.metatype === 'function' && !wrapper.isFactory) return true
+  if ((wrapper.host as ModuleInternals | undefined)?.container?.contextOptions?.instrument === undefined) return false
+  const prototype = Object.getPrototypeOf(instance) as object
+  return (cachedMethodsOf(instance) ?? [])
+    .some(({ property }) => Reflect.get(instance, property) !== Reflect.get(prototype, property))
 }
 
 /**
@@ -164,11 +172,8 @@ export class MethodCache {
 
   #scan (): Binding[] {
     const registered = registeredIn(this.#modules)
-    // without an agent, a proxy is the application's own, and may have other data than its target
-    const hasAgent = isInstrumented(this.#modules)
-    for (const { instance } of registered) {
-      Reflect.set(instance, METHOD_CACHE, this)
-      if (!hasAgent || !isProxy(instance)) continue
+    for (const { instance } of registered) Reflect.set(instance, METHOD_CACHE, this)
+    for (const { instance } of registered.filter(isInstrumented)) {
       Reflect.defineProperty(instance, PROXY, { value: instance, configurable: true })
     }
     const bindings = bindingsOf(registered)
