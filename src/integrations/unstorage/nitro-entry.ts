@@ -20,6 +20,8 @@ export interface StoredEntry {
   readonly text: string
   /** Milliseconds that its function took. */
   readonly took?: number | undefined
+  /** When Nitro read the key before it ran the function, in milliseconds since 1970. */
+  readonly readAt?: number | undefined
   /** When Nitro begins to renew it, in milliseconds since 1970. */
   readonly staleAt?: number | undefined
   /** Nitro does not serve it while it renews it: it has no `swr`, or a `staleMaxAge` of 0. */

@@ -76,7 +76,8 @@ export class NitroItems extends Items {
     }
     const id = this.#idOf(key)
     const pace = paceOf(key)
-    const entry = found as StoredEntry | undefined ?? await this.#runs.waitFor(id, () => this.#read(key), pace)
+    const entry = this.#unlessPurged(key, found) ??
+      this.#unlessPurged(key, await this.#runs.waitFor(id, () => this.#read(key), pace))
     if (entry === undefined) {
       this.#noteRead(key, false)
       currentRequest()?.onFailure.push(() => { this.#runs.fail(id) })
@@ -95,7 +96,7 @@ export class NitroItems extends Items {
     const others = keys.filter(key => this.#mayBeOfBuild(key))
     const [values, entries] =
       await Promise.all([super.getMany(keys), this.group.getMany(others.map(key => this.#idOf(key)))])
-    const texts = new Map(others.map((key, i) => [key, (entries[i] as StoredEntry | undefined)?.text]))
+    const texts = new Map(others.map((key, i) => [key, this.#unlessPurged(key, entries[i])?.text]))
     return keys.map((key, i) => values[i] ?? texts.get(key))
   }
 
@@ -152,8 +153,13 @@ export class NitroItems extends Items {
     return found
   }
 
-  #read (key: string): Promise<StoredEntry | undefined> {
-    return this.group.get(this.#idOf(key)) as Promise<StoredEntry | undefined>
+  async #read (key: string): Promise<StoredEntry | undefined> {
+    return this.#unlessPurged(key, await this.group.get(this.#idOf(key)))
+  }
+
+  #unlessPurged (key: string, found: unknown): StoredEntry | undefined {
+    const entry = found as StoredEntry | undefined
+    return entry !== undefined && this.#purges.outdate(entry, () => this.tagsOf(key)) ? undefined : entry
   }
 
   /**
@@ -198,19 +204,20 @@ export class NitroItems extends Items {
       this.#runs.passOn(id)
       return
     }
-    const { entry, ttl } = storedOf(text, fields, given, read && Math.max(0, fields.mtime - read.at))
+    const { entry: made, ttl } = storedOf(text, fields, given, read && Math.max(0, fields.mtime - read.at))
+    const entry = { ...made, readAt: read?.at }
     this.#runs.noteDuration(id, paceOf(key).category, entry.took)
     // the response need not wait until the others have dropped the stale entry, which Nitro would serve anyway
     await this.#runs.store(id, entry, this.#store(key, entry, ttl, 'owner'))
-    if (read !== undefined) this.#removeIfPurged(key, entry.staleAt, tags, read.purges)
+    if (read !== undefined) this.#removeIfPurged(key, tags, read)
   }
 
   /** Usually the purge has removed the entry itself, and the key may have a newer one. */
-  #removeIfPurged (key: string, staleAt: number | undefined, tags: readonly string[], since: number): void {
+  #removeIfPurged (key: string, tags: readonly string[], { at, purges: since }: EntryRead): void {
     const id = this.#idOf(key)
     const remove = async (): Promise<void> => {
-      const present = await (this.group.steps?.get(id, 'nothing') ?? this.#read(key)) as StoredEntry | undefined
-      if (present !== undefined && present.staleAt === staleAt) await this.group.remove(id)
+      const present = await (this.group.steps?.get(id, 'nothing') ?? this.group.get(id)) as StoredEntry | undefined
+      if (present?.readAt === at) await this.group.remove(id)
     }
     this.#purges.watch(() => this.#purges.concern(tags, since), () => { outside(remove).catch(warnOfOutdated) })
   }

@@ -8,6 +8,7 @@ import { inNextRound, systemClock } from '../../util/clock.js'
 import { dropOldest } from '../../util/limits.js'
 import { ofProcess } from '../../util/of-process.js'
 import { LEASE } from '../../util/time-windows.js'
+import type { StoredEntry } from './nitro-entry.js'
 import type { Invalidation } from '../../base/removal.js'
 import type { InternalGroup } from '../internals.js'
 
@@ -16,6 +17,13 @@ const MAX_TAGS = 10_000
 const MAX_WATCHED = 1_000
 
 const byGroup = ofProcess('unstorage purges', () => new WeakMap<object, Purges>())
+
+interface Purge {
+  /** {@link Purges.count} with this purge. */
+  readonly count: number
+  /** When this process heard of it, in milliseconds since 1970. */
+  readonly at: number
+}
 
 interface WatchedEntry {
   readonly isPurged: () => boolean
@@ -27,12 +35,13 @@ interface WatchedEntry {
 export class Purges {
   /** How many purges this process has heard of. */
   count = 0
-  /** The count at the last purge of everything, or at the last one that is forgotten. */
-  #ofAll = 0
-  readonly #ofTag = new LRUCache<string, number>({
+  #lastAt = 0
+  /** The last purge of everything, or the last one that is forgotten. */
+  #ofAll: Purge = { count: 0, at: 0 }
+  readonly #ofTag = new LRUCache<string, Purge>({
     max: MAX_TAGS,
     noDisposeOnSet: true,
-    dispose: count => { this.#ofAll = Math.max(this.#ofAll, count) }
+    dispose: purge => { if (purge.count > this.#ofAll.count) this.#ofAll = purge }
   })
 
   readonly #watched = new Set<WatchedEntry>()
@@ -49,7 +58,17 @@ export class Purges {
 
   /** Whether a value with these tags was purged since {@link count} had this value. */
   concern (tags: readonly string[], since: number): boolean {
-    return this.#ofAll > since || tags.some(tag => (this.#ofTag.peek(tag) ?? 0) > since)
+    return this.#of(tags).some(({ count }) => count > since)
+  }
+
+  /**
+   * Whether a new entry began before a purge of its tags. Its maker then removes it (see {@link watch}), but the purge
+   * does not wait for that, so readers skip it meanwhile. This compares the clocks of two processes. If they differ, an
+   * entry is made once more, or is served until its maker has removed it.
+   */
+  outdate ({ readAt, took = 0 }: StoredEntry, tagsOf: () => readonly string[]): boolean {
+    return readAt !== undefined && readAt < this.#lastAt && Date.now() <= readAt + took + LEASE &&
+      this.#of(tagsOf()).some(({ at }) => at > readAt)
   }
 
   /**
@@ -61,6 +80,10 @@ export class Purges {
   watch (isPurged: () => boolean, onPurge: () => void): void {
     if (isPurged()) onPurge()
     else dropOldest(this.#watched.add({ isPurged, onPurge, until: systemClock.now() + LEASE }), MAX_WATCHED)
+  }
+
+  #of (tags: readonly string[]): Purge[] {
+    return [this.#ofAll, ...tags.flatMap(tag => this.#ofTag.peek(tag) ?? [])]
   }
 
   readonly #check = (): void => {
@@ -75,9 +98,12 @@ export class Purges {
 
   /** The driver removes an entry by a tag. The removal of a key belongs to a set. */
   #note (removal: Invalidation): void {
-    if (removal.kind === 'all') this.#ofAll = ++this.count
-    else if (removal.kind === 'tag') this.#ofTag.set(removal.tag, ++this.count)
-    if (removal.kind === 'keys' || this.#isDue || this.#watched.size === 0) return
+    if (removal.kind === 'keys') return
+    this.#lastAt = Date.now()
+    const purge = { count: ++this.count, at: this.#lastAt }
+    if (removal.kind === 'tag') this.#ofTag.set(removal.tag, purge)
+    else this.#ofAll = purge
+    if (this.#isDue || this.#watched.size === 0) return
     this.#isDue = true
     inNextRound(systemClock, this.#check)
   }

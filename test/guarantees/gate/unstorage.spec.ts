@@ -227,6 +227,32 @@ describe('the driver for unstorage', () => {
     }
   })
 
+  it('in Nitro, serves no such entry between the end of the purge and its removal', async () => {
+    const { a, b, c } = await drivers(newBuild())
+    for (let i = 0; i < 24; i++) {
+      const key = `nitro:routes:_:${i}.json`
+      await a.getItem(key)
+      await sleep(5)
+      const deliver = cluster.hold('b', 'a')
+      const purging = i % 2 === 0 ? b.clear('nitro:routes') : b.removeItem(key)
+      await sleep(5)
+      const setting = a.setItem(key, entryOf('old'))
+      await sleep(20)
+      const deliverRemoval = cluster.hold('a', 'c')
+      deliver()
+      await purging
+      const reading = Promise.all([b.getItems([{ key }]), c.getItem(key)])
+      await sleep(20)
+      deliverRemoval()
+      expect(await reading).to.deep.equal([[{ key, value: null }], null])
+      await setting
+      // the maker's removal would also end a page that is stored before it arrives
+      await sleep(20)
+      await c.setItem(key, entryOf('new'))
+      for (const driver of [a, b, c]) expect(await driver.getItem(key), key).to.include('new')
+    }
+  })
+
   it('in Nitro, stores an entry after the purge of others, and an own item after any purge', async () => {
     const { a, b } = await drivers(newBuild())
     await Promise.all([call(a, PAGE), sleep(20).then(() => Promise.all([b.clear('blog'), b.removeItem(FUNCTION)]))])
