@@ -13,6 +13,7 @@ import { putLast } from '../util/limits.js'
 import { Timers } from '../util/timers.js'
 import { Deployments } from './deployment.js'
 import { FoundPeers } from './found-peers.js'
+import { hasUnreadPackets } from './unread-packets.js'
 import type { DiscoverySource } from '../base/types/groupcache.js'
 import type { Clock } from '../util/clock.js'
 import type { SourceContext } from './context.js'
@@ -31,6 +32,8 @@ const ANSWER_INTERVAL = 1_000
 const REPEATS = { loopback: [100, 300, 600, 1_000], network: [1_000] }
 /** Milliseconds for which a process without NODE_ENV waits for an answer from its own machine. */
 const LOCAL_ANSWER_TIME = 300
+/** The same while a process there has not read the question. Some programs never read theirs. */
+const MAX_LOCAL_ANSWER_TIME = 5_000
 /** Milliseconds after an answer within which its sender has become a member, and has announced any change. */
 const CHECK_DELAY = 2 * ANSWER_INTERVAL
 
@@ -56,6 +59,8 @@ export function multicastSource (
   const modules: MdnsModule[] = []
   /** The answers that wait until this process has an environment. At most MAX_MEMBERS. */
   const postponed = new Map<string, () => void>()
+  /** Resolves when the wait for an answer from this machine is over. */
+  const localSearch = Promise.withResolvers<void>()
   /** Another process has answered. */
   let isAnswered = false
   let isStopped = false
@@ -97,7 +102,11 @@ export function multicastSource (
       if (isSame === true) {
         isAnswered = true
         peers.found(id, addresses)
-      } else if (deployments.isUndecided) putLast(postponed, String(id), () => { onPeer(peer, sender) }, MAX_MEMBERS)
+      } else if (isSame === undefined && deployments.isUndecided) {
+        // the first search must not end while a peer may still have to be dialled
+        if (postponed.size === 0) void context.follow?.(localSearch.promise)
+        putLast(postponed, String(id), () => { onPeer(peer, sender) }, MAX_MEMBERS)
+      }
     })
     if (timers.has('check')) return
     timers.after(CHECK_DELAY, () => { deployments.checkMembers(id => context.connected(id)) }, 'check')
@@ -112,6 +121,21 @@ export function multicastSource (
     const retries = [...postponed.values()]
     postponed.clear()
     for (const retry of retries) retry()
+  }
+
+  /**
+   * Waits longer for a process that is behind with its packets. Otherwise:
+   * 1. The event loop of this machine's server is blocked, so this process finds no environment to take over.
+   * 2. It dials a laptop of the same user.
+   * 3. The server answers, and this process connects the two.
+   */
+  function awaitLocalAnswer (waited: number): void {
+    if (deployments.isUndecided && (waited === 0 || (waited < MAX_LOCAL_ANSWER_TIME && hasUnreadPackets()))) {
+      waits.after(LOCAL_ANSWER_TIME, () => { awaitLocalAnswer(waited + LOCAL_ANSWER_TIME) })
+    } else {
+      updating(() => { deployments.decide() })
+      localSearch.resolve()
+    }
   }
 
   function repeatQuery (): void {
@@ -153,15 +177,16 @@ export function multicastSource (
         : [IPV4, ...interfacesWithIPv6().map(zone => ({ ...IPV6, via: `::%${zone}` }))]
       for (const delay of isLocal ? REPEATS.loopback : REPEATS.network) waits.after(delay, repeatQuery)
       await Promise.all(links.map(link => run(mdns({ ...init, ip: link.group })(components) as MdnsModule, link)))
-      if (isStopped || !deployments.isUndecided) return
-      for (const { mdns } of modules) mdns.query(localTag, 'PTR')
-      waits.after(LOCAL_ANSWER_TIME, () => { updating(() => { deployments.decide() }) })
+      if (isStopped) return
+      if (deployments.isUndecided) for (const { mdns } of modules) mdns.query(localTag, 'PTR')
+      awaitLocalAnswer(0)
     },
     async stop () {
       isStopped = true
       peers.stop()
       timers.clear()
       waits.clear()
+      localSearch.resolve()
       await Promise.all(modules.splice(0).map(module => module.stop()))
     }
   }

@@ -79,6 +79,20 @@ describe('processes with default options', function () {
     expect(await sizes(server, job, laptop)).to.deep.equal([2, 2, 1])
   })
 
+  it('join the server of their machine and no laptop, also if the event loop of the server is blocked', async () => {
+    const [server, laptop, job] = [await start(a, PRODUCTION), await start(b), run(a)]
+    // the job has loaded its modules when it answers
+    await job('warnings')
+    await Promise.all([server('block', 3_000), job('start', {})])
+    expect(await sizes(server, job, laptop)).to.deep.equal([2, 2, 1])
+  })
+
+  it('find the other machines before they are ready, also beside a process that stays frozen', async () => {
+    await start(a, { NODE_ENV: 'test' })
+    children.at(-1)?.kill('SIGSTOP')
+    expect(await sizes(await start(b), await start(a))).to.deep.equal([2, 2])
+  })
+
   it('warn if one of them connects two deployments', async () => {
     await start(a, PRODUCTION)
     await start(b, { NODE_ENV: 'development' })

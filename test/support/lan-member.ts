@@ -12,13 +12,18 @@ let cache: Groupcache.StandaloneGroupcache
 process.removeAllListeners('warning').on('disconnect', () => { process.exit() })
   .on('warning', ({ code = '' }: Error & { code?: string }) => { warnings.push(code) })
 
+function block (ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
+}
+
 answerCalls({
   async start ({ seed, blocksFor = 0, ...options }: Options) {
     if (seed !== undefined) options.discovery = [bootstrap([seed])]
     cache = await createGroupcache({ cluster: 'shop', ...options })
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, blocksFor)
+    block(blocksFor)
     await cache.ready({ allowAlone: true })
   },
+  block,
   stop: () => cache.stop(),
   write: () => cache.removeByTag('rows'),
   members: () => cache.members.length,
