@@ -20,14 +20,17 @@ export class Backlog {
   /** {@link Clock.now} when one of its calls last had a result, if its users record that. */
   succeededAt = -Infinity
   readonly #budget: CallBudget
+  readonly #hasFreeSlot: () => boolean
   readonly #waiting = new Set<() => void>()
   /** Is kept, because a new iterator would have to skip all deleted entries. */
   #oldest: Iterator<() => void> | undefined
   #running = 0
   #isDue = false
 
-  constructor (budget: CallBudget) {
+  /** @param hasFreeSlot - whether one more call would wait in no other queue. Then only memory holds it back */
+  constructor (budget: CallBudget, hasFreeSlot = (): boolean => false) {
     this.#budget = budget
+    this.#hasFreeSlot = hasFreeSlot
   }
 
   /** Calls `begin` in a later round of the event loop. It must not throw, and must be followed by {@link end}. */
@@ -73,6 +76,10 @@ export class Backlog {
     }
   }
 
+  #mayRelease (): boolean {
+    return this.#running < limitAt(this.#budget.released) || (this.#budget.hasAmpleRoom && this.#hasFreeSlot())
+  }
+
   readonly #releaseSoon = (): void => {
     if (!this.#isDue) inNextRound(this.#budget.clock, this.#release)
     this.#isDue = true
@@ -81,7 +88,7 @@ export class Backlog {
   readonly #release = (): void => {
     const budget = this.#budget
     this.#isDue = false
-    while (this.#waiting.size > 0 && this.#running < limitAt(budget.released)) {
+    while (this.#waiting.size > 0 && this.#mayRelease()) {
       const begin = (this.#oldest ??= this.#waiting.values()).next().value as () => void
       this.#waiting.delete(begin)
       this.#running++

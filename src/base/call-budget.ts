@@ -32,6 +32,8 @@ export const COST = {
 const HEAP_SHARE = 2 / 3
 /** New calls may fill only this share of the budget, so that those in progress have room to finish. */
 const FOR_NEW_CALLS = 0.85
+/** Below this share of the budget, even calls that grow severalfold once they run need no pacing for their memory. */
+const AMPLE_ROOM = 1 / 8
 /** A burst begins when the calls take this many bytes, and this many more come in one round of the event loop. */
 const BURST = { bytes: 8_000_000, calls: 1_024 }
 
@@ -67,6 +69,10 @@ export class CallBudget {
     if (isStep && this.bytes < this.limit) return undefined
     const problem = `the calls in progress take ${Math.round(this.bytes / 1e6)} MB, and the heap has no room for more`
     return (this.#refusal ??= new OverloadedError(problem))
+  }
+
+  get hasAmpleRoom (): boolean {
+    return this.bytes < AMPLE_ROOM * this.limit
   }
 
   /** Counts a new call. @returns whether it is part of a burst, and so has to go through a backlog */

@@ -11,7 +11,7 @@ import { OVER_ANY_TAGS, type Bar } from '../invalidation/broadcast/bars.js'
 import { LoadTimes, type Usage } from '../usage/index.js'
 import { namesClasses } from '../memory/codec/index.js'
 import { GroupMemory } from '../memory/group-memory.js'
-import { DEFAULT_TTL, MAX_ASKED, UNSET_TTL } from '../util/constants.js'
+import { DEFAULT_TTL, MAX_ASKED, MAX_WAITING_GETS, UNSET_TTL } from '../util/constants.js'
 import { ANY_TAG } from '../util/reserved-tags.js'
 import { MOMENT } from '../util/time-windows.js'
 import { CycleDetector } from './loads/cycle-detector.js'
@@ -140,7 +140,7 @@ export class GroupState<V> {
     peers.groupsById.set(groupId(name), this)
     this.round = new Round(host.clock)
     this.budget = CallBudget.of(host.clock)
-    this.backlogs = { gets: new Backlog(this.budget), questions: new Backlog(this.budget) }
+    this.backlogs = { gets: new Backlog(this.budget, this.hasFreeSlot), questions: new Backlog(this.budget) }
     this.memory = new GroupMemory({
       ...settings,
       clock: host.clock,
@@ -160,6 +160,14 @@ export class GroupState<V> {
       onTooLarge: bytes => { this.times.wasTooLarge(bytes, host.clock.now()) },
       onDropped: (key, freshUntil) => { this.times.evicted.add(key, freshUntil, this.memory.size) }
     })
+  }
+
+  /** Whether the members can load more keys at a time than are waited for here. Leaves room for gets outside a burst. */
+  readonly hasFreeSlot = (): boolean => {
+    const { load, loadMany, maxBatch, maxConcurrentLoads } = this.settings
+    const keysPerLoad = load === undefined && loadMany !== undefined ? maxBatch : 1
+    const members = this.hasLoader ? this.ring.current.ids.length : 1
+    return this.gets.waiting < Math.min(members * maxConcurrentLoads * keysPerLoad, 0.75 * MAX_WAITING_GETS)
   }
 
   /** A member of 0.7 cannot decode the instances of learned classes, and would not remove these other values. */

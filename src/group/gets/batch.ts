@@ -11,6 +11,7 @@ import { MISS } from '../../memory/group-memory.js'
 import { abortReason, onAbortOf } from '../../util/abort-signal.js'
 import { inNextRound, rightAfter, type Timer } from '../../util/clock.js'
 import { MAX_BATCH_KEYS, MAX_LOAD_WAIT, MAX_WAITING_GETS } from '../../util/constants.js'
+import { getOrInsert } from '../../util/limits.js'
 import { currentLoad } from '../loads/cycle-detector.js'
 import { currentDependencies, noteRead, type Dependencies } from '../tags/dependencies.js'
 import { NOTHING, wasCached, type FlightResult, type Wait, type Waiter } from '../flights.js'
@@ -182,14 +183,15 @@ export class Batch<V> {
 
   /**
    * The backlog in which a get waits, if it is part of a burst and cannot share a flight. A loader's get must not wait
-   * behind gets that wait for its load, so a load with many gets has a backlog of its own.
+   * behind gets that wait for its load, so a load with many gets has backlogs of its own.
    */
   private backlogOfBurst (): Backlog | undefined {
-    const { load, group: { budget, backlogs, gets } } = this
+    const { load, group: { budget, backlogs, gets, hasFreeSlot } } = this
     if (this.yields !== 'value' || !budget.isBurst() || gets.all(this.keys as string[]).length > 0) return undefined
     if (load === undefined) return backlogs.gets
     load.burstGets = (load.burstGets ?? 0) + 1
-    return load.burstGets > FEW_GETS ? (load.backlog ??= new Backlog(budget)) : undefined
+    if (load.burstGets <= FEW_GETS) return undefined
+    return getOrInsert(load.backlogs ??= new Map<object, Backlog>(), this.group, () => new Backlog(budget, hasFreeSlot))
   }
 
   private beginQueued (backlog: Backlog): void {

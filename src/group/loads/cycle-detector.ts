@@ -68,9 +68,9 @@ export interface WatchedLoad {
   hasAsked: boolean
   /** Another load runs under its slot; see nested-loads.ts. */
   isLending: boolean
-  /** How many of its gets have come in a burst, and the backlog that paces them if they are many. */
+  /** How many of its gets have come in a burst, and for each group the backlog that paces them if they are many. */
   burstGets?: number
-  backlog?: Backlog
+  backlogs?: Map<object, Backlog>
 }
 
 /** Cycle detection is disabled for a loader after this many loads in a row without a nested get. */

@@ -62,7 +62,7 @@ export class LoadCalls<V> {
   private goodKey: string | undefined = undefined
 
   constructor (group: GroupState<V>, backOff: BackOff<V>) {
-    this.queue = new LoadQueue(group.settings, group.clock)
+    this.queue = new LoadQueue(group.settings, group.clock, group.budget)
     this.nested = new NestedLoads(group, this.queue)
     this.group = group
     this.backOff = backOff

@@ -9,6 +9,7 @@
 
 import { MAX_LOAD_WAIT, MAX_QUEUED_LOADS, OVERLOADED_WAIT } from '../../util/constants.js'
 import { OverloadedError } from '../../base/errors.js'
+import type { CallBudget } from '../../base/call-budget.js'
 import type { Clock, Timer } from '../../util/clock.js'
 
 /** The queue counts as overloaded when it has grown for twice this time, or has refused loads for this time. */
@@ -30,9 +31,22 @@ export interface QueuedLoad {
   refuse (err: Error): void
 }
 
+/** A stretch of at least OVERLOAD_WINDOW. Its lengths leave out the calls that a backlog paces. */
+interface Span {
+  readonly since: number
+  /** The length of the queue when the span began. */
+  readonly length: number
+  /** The greatest length in the span before, and in this one. */
+  readonly lastPeak: number
+  peak: number
+  /** In how many spans before this one the queue grew. */
+  readonly grown: number
+}
+
 export class LoadQueue {
   private readonly settings: { readonly maxConcurrentLoads: number }
   private readonly clock: Clock
+  private readonly budget: Pick<CallBudget, 'released'>
   private running = 0
   /** The waiting loads in order of arrival, each with its time of arrival. */
   private readonly waiting = new Map<QueuedLoad, number>()
@@ -41,15 +55,15 @@ export class LoadQueue {
   /** Milliseconds that a load takes; undefined = none has ended yet. */
   private average: number | undefined = undefined
   private isOverloaded = false
-  /** When the present span began, how many loads waited then, and in how many spans before it the queue grew. */
-  private span: { since: number, size: number, grown: number } | undefined = undefined
+  private span: Span | undefined = undefined
   /** The times of the first and the latest refusal since the queue was last healthy. */
   private refusesSince: number | undefined = undefined
   private refusedAt = -Infinity
 
-  constructor (settings: { readonly maxConcurrentLoads: number }, clock: Clock) {
+  constructor (settings: { readonly maxConcurrentLoads: number }, clock: Clock, budget: Pick<CallBudget, 'released'>) {
     this.settings = settings
     this.clock = clock
+    this.budget = budget
   }
 
   /** More than half of the slots are taken. */
@@ -119,10 +133,21 @@ export class LoadQueue {
     }
     this.waiting.set(load, now)
     this.timer ??= this.clock.setTimeout(this.refuseLate, MAX_LOAD_WAIT)
-    const span = this.span ??= { since: now, size: 0, grown: 0 }
+    this.watchGrowth(now, wait)
+  }
+
+  /**
+   * A paced burst must not count as growth, because its backlog would replace each refused call until all are refused.
+   * So its calls are left out. Those of another member's backlog cannot be, but they reach the same peak in each wave.
+   */
+  private watchGrowth (now: number, wait: number): void {
+    const length = Math.max(0, this.waiting.size - this.budget.released)
+    const span = this.span ??= { since: now, length: 0, lastPeak: 0, peak: 0, grown: 0 }
+    span.peak = Math.max(span.peak, length)
     if (now - span.since < OVERLOAD_WINDOW) return
-    const grown = wait > 2 * OVERLOADED_WAIT && size + 1 >= span.size * (1 + GROWTH) ? span.grown + 1 : 0
-    this.span = { since: now, size: size + 1, grown }
+    const isLonger = length > 0 && length >= span.length * (1 + GROWTH) && span.peak >= span.lastPeak * (1 + GROWTH)
+    const grown = isLonger && wait > 2 * OVERLOADED_WAIT ? span.grown + 1 : 0
+    this.span = { since: now, length, lastPeak: span.peak, peak: length, grown }
     if (grown >= SPANS) this.shorten()
   }
 

@@ -3,8 +3,9 @@
 import { expect } from 'chai'
 import { Backlog } from '../../../src/base/backlog.js'
 import { CallBudget } from '../../../src/base/call-budget.js'
-import { OverloadedError } from '../../../src/index.js'
+import { OverloadedError, type Group } from '../../../src/index.js'
 import { systemClock } from '../../../src/util/clock.js'
+import { getOrInsert } from '../../../src/util/limits.js'
 import { rejection } from '../../support/thrown.js'
 import { sharedCluster, useVirtualTime } from '../../support/virtual-cluster.js'
 import { sleep } from '../../support/virtual-time.js'
@@ -43,12 +44,48 @@ describe('a burst of calls', () => {
     const keys = numbers(3_500)
     const load = async (): Promise<string> => (await Promise.all(keys.map(key => rows.get(key)))).join()
     const { a: lists } = await cluster.group({ load })
-    // as if other calls were in progress
+    // as if other calls took much of a small heap
+    budget.limit = before + 50e6
     budget.bytes += 10e6
     const getting = lists.get('all').finally(() => { budget.bytes -= 10e6 })
     const early = await sleep(50).then(() => begun)
     expect(await getting).to.equal(keys.join())
     expect(early).to.be.within(2_000, 3_200)
+  })
+
+  describe('of slow queries', () => {
+    const durationOf = (key: string): number => Number(key) % 4 === 0 ? 2_500 : 1_500
+    const load = (key: string): Promise<string> => sleep(durationOf(key)).then(() => key)
+    const loadMany = (keys: readonly string[]): Promise<string[]> => Promise.all(keys.map(load))
+    const keys = numbers(5_000)
+    const getAll = async (group: Group<string>, timeout?: number): Promise<string> =>
+      (await Promise.all(keys.map(key => group.get(key, { timeout })))).join()
+
+    // as if other calls were in progress, so that the burst begins early
+    beforeEach(() => { budget.bytes += 10e6 })
+    afterEach(() => { budget.bytes -= 10e6 })
+
+    it('is not taken for a lasting overload if the answers come in waves', async () => {
+      const waves = new Map<number, Promise<unknown>>()
+      const inWave = (key: string): Promise<string> => {
+        const end = Math.round((systemClock.now() + durationOf(key)) / 500) * 500
+        return getOrInsert(waves, end, () => sleep(end - systemClock.now())).then(() => key)
+      }
+      const { a } = await (await sharedCluster('a')).group({ load: inWave })
+      expect(await getAll(a)).to.equal(keys.join())
+    })
+
+    it('runs as many at a time as `maxConcurrentLoads` allows, while the heap has room', async () => {
+      const { a } = await (await sharedCluster('a')).group({ load, maxConcurrentLoads: keys.length })
+      expect(await getAll(a, 3_000)).to.equal(keys.join())
+    })
+
+    it('runs all its batches of `loadMany` at a time, also inside a loader', async () => {
+      const cluster = await sharedCluster('a')
+      const { a: rows } = await cluster.group({ load: undefined, loadMany })
+      const { a: lists } = await cluster.group({ load: () => getAll(rows), loadTimeout: 3_000 })
+      expect(await lists.get('all')).to.equal(keys.join())
+    })
   })
 
   it('over many groups begins only some of its calls, and the others when any group makes room', async () => {

@@ -13,11 +13,12 @@ class Line {
   readonly refused: number[] = []
   /** When each was refused. */
   readonly refusedAt = new Map<number, number>()
+  readonly budget = { released: 0 }
   took: number
   #count = 0
 
   constructor (limit: number, took: number) {
-    this.queue = new LoadQueue({ maxConcurrentLoads: limit }, this.clock)
+    this.queue = new LoadQueue({ maxConcurrentLoads: limit }, this.clock, this.budget)
     this.took = took
   }
 
@@ -110,6 +111,28 @@ describe('the load queue', () => {
     line.come(2_000)
     await line.clock.advance(MAX_LOAD_WAIT)
     expect(line.refused.length).to.equal(length)
+  })
+
+  it('refuses none of a burst that is paced, although that fills the queue in steps', async () => {
+    const line = new Line(10, 500)
+    line.come(100)
+    for (let step = 0; step < 3; step++) {
+      await line.clock.advance(1_000)
+      line.budget.released += 100
+      line.come(100)
+    }
+    expect(line.refused).to.deep.equal([])
+  })
+
+  it('refuses none of the callers of another member, who fill it up to the same length in waves', async () => {
+    const line = new Line(10, 500)
+    line.come(100)
+    for (const pause of [3_000, 2_000, 1_000]) {
+      const { length } = line.done
+      await line.clock.advance(pause)
+      line.come(line.done.length - length)
+    }
+    expect(line.refused).to.deep.equal([])
   })
 
   it('refuses none of a steady number of waiting callers', async () => {
