@@ -15,6 +15,11 @@ const TESTS_THIS = /\bthis\s*(?:\?|&&|[!=]==?\s*(?:null|void|undefined))|(?:!|\b
 const BYPASSES_PROXY = /\bthis\s*\.\s*#|(?:private\w*|\.get|\.has)\(this\b(?!\s*[.[?])/i
 /** Finds a helper that gets only `this`, and may look it up in a WeakMap, as in `stateOf(this)`. */
 const ASKS_HELPER = /(?<=[\w$])(?<!\.(?:call|apply|bind))\(this\)/
+/** Finds one that gets more, as in `rowsOf(this, year)`. A compiler's helper gets the body of the function too. */
+const ASKS_HELPER_WITH_MORE =
+  /(?<=[\w$])(?<!\.call|\.bind|[aA]pply)\((?:[^()]*,\s*)?this\s*(?:\)|,(?![^)]*\b(?:function|void|null|undefined)\b))/
+/** Finds a wrapper, which passes its `this` on with all of its arguments, as in `invoke(fn, this, args)`. */
+const FORWARDS_ARGUMENTS = /^[^)]*\.\.\.|\barguments\b/
 /** What runtimes and compilers say when a proxy lacks a private field or an internal slot of its target. */
 const WRONG_RECEIVER = /private|receiver|illegal invocation/i
 
@@ -29,7 +34,8 @@ function uses (fn: AnyFunction, pattern: RegExp): boolean {
 }
 
 function bypassesProxy (fn: AnyFunction): boolean {
-  return uses(fn, BYPASSES_PROXY) || uses(fn, ASKS_HELPER)
+  return uses(fn, BYPASSES_PROXY) || uses(fn, ASKS_HELPER) ||
+    (uses(fn, ASKS_HELPER_WITH_MORE) && !uses(fn, FORWARDS_ARGUMENTS))
 }
 
 function isWrongReceiver (err: unknown): boolean {

@@ -10,7 +10,10 @@ import { warningsOf } from '../support/warnings.js'
 type Method = (this: Invoices, year: number) => Promise<unknown>
 
 const tenants = new WeakMap<object, string>()
-const tenantOf = (invoices: object): string => tenants.get(invoices) ?? 'nobody'
+const tenantOf = (invoices: object, _year?: number): string => tenants.get(invoices) ?? 'nobody'
+const tenantIn = (_year: number, invoices: object): string => tenantOf(invoices)
+const invoke = <T>(self: unknown, args: unknown[] | undefined, fn: (...args: never[]) => T): T =>
+  Reflect.apply(fn, self, args ?? []) as T
 
 class Invoices {
   readonly tenant: string
@@ -32,6 +35,8 @@ class Invoices {
   async caught (): Promise<string> { await sleep(10); try { return this.#tenant } catch { return 'nobody' } }
   async weakMap (): Promise<unknown> { await sleep(10); return tenants.get(this) }
   async helper (): Promise<string> { await sleep(10); return tenantOf(this) }
+  async helperWithYear (year: number): Promise<string> { await sleep(10); return tenantOf(this, year) }
+  async helperAfterYear (year: number): Promise<string> { await sleep(10); return tenantIn(year, this) }
   inTimer (): Promise<string> { return new Promise(resolve => { setTimeout(() => { resolve(this.tenant) }, 10) }) }
 }
 
@@ -48,6 +53,8 @@ describe('a memoized method', () => {
   const methods = {
     ...Object.fromEntries(['property', 'getter', 'method', 'spread', 'hidden', 'caught', 'weakMap', 'helper', 'inTimer']
       .map(name => [name, methodOf(name)])),
+    'helper with more arguments': methodOf('helperWithYear'),
+    'helper with other arguments first': methodOf('helperAfterYear'),
     'wrapped and hidden': passingThisTo(methodOf('hidden'))
   }
 
@@ -81,7 +88,11 @@ describe('a memoized method', () => {
 
   it('is cached if it only passes `this` on, is bound, or has `key` or `context`', async () => {
     const cache = (await sharedCluster('a', 'b')).member('a')
+    const acme = (): Promise<string> => Promise.resolve('acme')
     const functions: Method[] = [
+      cache.memoize('forwarded', function (this: unknown, ...all: unknown[]) { return invoke(this, all, acme) }),
+      cache.memoize('compiled', function (this: unknown) { return invoke(this, undefined, acme) }),
+      cache.memoize('applied', function (this: unknown) { return Reflect.apply(acme, this, []) }),
       cache.memoize('wrapped', passingThisTo(() => Promise.resolve('acme'))),
       cache.memoize('called', function (this: unknown) { return (() => Promise.resolve('acme')).call(this) }),
       cache.memoize('promisified', promisify((_: number, done: (err: null, tenant: string) => void) => {
@@ -95,7 +106,7 @@ describe('a memoized method', () => {
       for (const tenant of ['acme', 'bolt']) expect(await fn.call(new Invoices(tenant), 2026)).to.equal('acme')
     }
     expect(Object.values(cache.stats().groups).map(({ mainHits, hotHits }) => mainHits + hotHits))
-      .to.deep.equal([1, 1, 1, 1, 1, 1])
+      .to.deep.equal(functions.map(() => 1))
   })
 
   it('does not run again for a TypeError of its own', async () => {
