@@ -5,6 +5,7 @@ import { TimeoutError } from '@libp2p/interface'
 import { LoadError } from '../base/errors.js'
 import { sourcesOf } from '../base/removal.js'
 import { isValidKey, lifetime, tagsOption } from '../base/validation.js'
+import { classVariantOf } from '../group/gets/class-learner.js'
 import { currentDependencies, hasTags, noteRead } from '../group/tags/dependencies.js'
 import { untilAborted } from '../util/abort-signal.js'
 import { MakerCaller } from '../util/caller.js'
@@ -25,7 +26,7 @@ const LOOK_UP_TIMEOUT = 1_000
  */
 export async function findCached<V> (group: GroupState<V>, key: string): Promise<Content | undefined> {
   const found = await findAnyVersion(group, key)
-  const variant = found && group.versions.variantFor(key, found.tags, true)
+  const variant = found && (group.versions.variantFor(key, found.tags, true) ?? classVariantOf(group, key, found.bytes))
   if (variant === undefined) return found
   return isValidKey(variant) ? findCached(group, variant) : undefined
 }
@@ -90,7 +91,7 @@ export function getUnshared<V> (
     group.checkOpen()
     const dependencies = currentDependencies()
     const cached = cachedValues === 'none' ? undefined : await findCached(group, key)
-    const isWhole = cached !== undefined && !group.encoder.lacksClass(cached.bytes)
+    const isWhole = cached !== undefined && !group.encoder.lacksClass(key, cached.bytes)
     if (isWhole && (cachedValues === 'all' || isUntouchedByWrite(group, cached.tags))) {
       noteRead(group.reads, dependencies, key, cached)
       return decodeResult(group, key, cached)

@@ -1,7 +1,8 @@
 // Encodes values, with errors that name the key, and decides whether this member can read the bytes of other members.
 
 import {
-  AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, onlyReads, adviceFor, SizeBudget
+  AnyCodec, encodeWith, formatOf, isFresh, learnedBy, namesClasses, onlyReads, adviceFor, SizeBudget,
+  type LearnedClasses
 } from '../memory/codec/index.js'
 import { CodecError, ValueTooLargeError, show, showType, type KeyErrorInit } from '../base/errors.js'
 import { DEFAULT_FORMAT } from '../util/constants.js'
@@ -80,8 +81,12 @@ export class Encoder<V> {
   }
 
   /** Whether a value has instances of a class that this group has not learned. They decode to plain objects. */
-  lacksClass (bytes: Uint8Array): boolean {
-    return namesClasses(bytes) && learnedBy(this.codec)?.lacks(bytes) === true
+  lacksClass (key: string, bytes: Uint8Array): boolean {
+    return namesClasses(bytes) && this.learned?.lacks(key, bytes) === true
+  }
+
+  get learned (): LearnedClasses | undefined {
+    return learnedBy(this.codec)
   }
 
   /** Whether another member's format is this group's. A store adopts the first format that it expects. */

@@ -106,7 +106,7 @@ export class ValueDecoder<V> {
       if (table.slotOf(id) === slot) table.delete(slot)
       throw err
     }
-    this.lacksClass = this.learned?.lacks(bytes) === true
+    this.lacksClass = this.learned?.lacks(key, bytes) === true
     // the user's codec may have used the cache
     const isUnchanged = table.slotOf(id) === slot && table.decoded[slot] === undefined
     const reads = isUnchanged ? this.countRead(slot, usedAt) : NEVER_KEPT

@@ -107,8 +107,80 @@ describe('an instance of an unlisted class', () => {
       for (const name of ['a', 'b', 'b', 'a', 'b'] as const) {
         assert.deepEqual(await groups[name].get(key), new classes[name]())
       }
+      expect(groups.b.peek(key)).to.be.instanceOf(classes.b)
       expect(loads).to.equal(expected)
       await groups.a.remove(key)
+    }
+  })
+
+  for (const way of ['memoize', 'getOrSet', 'load'] as const) {
+    it(`costs no more runs of ${way} once each build has its values, also without local copies`, async () => {
+      const cluster = await sharedCluster('a', 'b', 'c')
+      const database = { failures: 9, isDown: false, queries: 0 }
+      const members = cluster.names.map(name => {
+        const [cache, Account] = [cluster.member(name), accountClass('Account', name === 'a' ? 5 : 50)]
+        const make = (): Account => {
+          if (database.isDown) throw new Error('the database is down')
+          database.queries++
+          return Object.assign(new Account(), { failures: database.failures })
+        }
+        if (way === 'memoize') {
+          const get = cache.memoize('builds', (_key: string) => make(), { hot: false })
+          return { Account, get, remove: get.remove }
+        }
+        const options = way === 'load' ? { load: make, loadAt: 'caller' as const } : {}
+        const group = cache.group<Account>(`builds ${way}`, { ...options, hot: false })
+        const get = (key: string): Promise<Account> => way === 'load' ? group.get(key) : group.getOrSet(key, make)
+        return { Account, get, remove: (key: string) => group.remove(key) }
+      })
+      const [old, next] = members
+      assert(old !== undefined && next !== undefined)
+      await sleep(2_000)
+      const keys = Array.from({ length: 10 }, (_, i) => `key ${i}`)
+      const queriesOfRound = async (): Promise<number> => {
+        database.queries = 0
+        for (const { Account, get } of members) {
+          const expected = Object.assign(new Account(), { failures: database.failures })
+          for (const account of await Promise.all(keys.map(key => get(key)))) assert.deepEqual(account, expected)
+        }
+        return database.queries
+      }
+      // one for each key and build, and one for each unknown class that a process meets: c may meet both
+      expect(await queriesOfRound() + await queriesOfRound() + await queriesOfRound()).to.be.within(20, 24)
+      expect(await queriesOfRound()).to.equal(0)
+      database.failures++
+      for (const key of keys) await old.remove(key)
+      expect([await queriesOfRound(), await queriesOfRound()]).to.deep.equal([20, 0])
+      await old.get('only old')
+      database.isDown = true
+      assert.deepEqual(await next.get('only old'), { ...DATA, failures: 10 })
+    })
+  }
+
+  it('never gets the methods of another class from the same factory', async () => {
+    const moneyIn = (unit: string): new () => object => class Money { cents = 1; get unit (): string { return unit } }
+    const classes = new Map(['EUR', 'USD', 'GBP'].map(unit => [unit, moneyIn(unit)]))
+    const { a } = await (await sharedCluster('a')).group<{ unit?: string }>({
+      load: unit => new (classes.get(unit) as new () => object)()
+    })
+    for (const unit of classes.keys()) expect((await a.get(unit)).unit).to.equal(unit)
+    const warnings = await warningsOf('GROUPCACHE_CLASS_INSTANCE', async () => {
+      for (const unit of ['USD', 'EUR', 'GBP', 'USD', 'EUR']) assert.deepEqual(await a.get(unit), { cents: 1 })
+    })
+    expect([a.stats().loads, warnings.length]).to.deep.equal([4, 1])
+  })
+
+  it('costs one run if its class is evaluated again, be it once or in each run', async () => {
+    for (const isPerRun of [false, true]) {
+      let Account = accountClass()
+      const { a } = await (await sharedCluster('a')).group({ load: () => new (isPerRun ? accountClass() : Account)() })
+      for (const key of ['1', '2']) await a.get(key)
+      Account = accountClass()
+      for (const key of ['3', '1', '2', '4', '3', '2', '1']) {
+        const account = await a.get(key)
+        expect([account.isLocked, account instanceof Account]).to.deep.equal([true, !isPerRun])
+      }
+      expect(a.stats().loads).to.equal(5)
     }
   })
 

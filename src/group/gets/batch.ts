@@ -15,6 +15,7 @@ import { getOrInsert } from '../../util/limits.js'
 import { currentLoad } from '../loads/cycle-detector.js'
 import { currentDependencies, noteRead, type Dependencies } from '../tags/dependencies.js'
 import { NOTHING, wasCached, type FlightResult, type Wait, type Waiter } from '../flights.js'
+import { classVariantOf, type ClassLearner } from './class-learner.js'
 import { GetFlight } from './get-flight.js'
 import { NO_TURN, Unshared } from '../turns/makers.js'
 import { MakeOffer, contextOf, type Candidate, type Taker } from '../turns/offer.js'
@@ -24,7 +25,6 @@ import type { GetTrace } from '../../base/tracing.js'
 import type { Turn } from '../../rpc/turns.js'
 import type { Enter } from '../../util/outside.js'
 import type { GroupState } from '../group-state.js'
-import type { ClassLearner } from './class-learner.js'
 
 /** A caller that has waited less than this many milliseconds runs its closure, however many others have failed. */
 const SHORT_WAIT = 50
@@ -34,6 +34,15 @@ const MAX_REFUSALS = 8
 
 /** In a burst, this many gets of one load begin at once. */
 const FEW_GETS = 4
+
+/** The key that is sought in place of another. */
+interface Variant {
+  readonly key: string
+  /** How many answers were refused. */
+  readonly refusals: number
+  /** An answer that was refused only for its classes, and its key. It is used if the variant fails. */
+  readonly fallback?: { readonly key: string, readonly result: FlightResult } | undefined
+}
 
 export interface WaitOptions extends SignalOptions {
   /** Milliseconds. */
@@ -95,8 +104,8 @@ export class Batch<V> {
   /** Whether the statistics count the get. False for a renewal, and when the batch's only key is retried. */
   private isCounted: boolean
   private readonly values: V[]
-  /** By index: the variant that is sought in place of a key, and how many answers were refused. */
-  private variants: Map<number, { readonly key: string, readonly refusals: number }> | undefined = undefined
+  /** By the index of the key. */
+  private variants: Map<number, Variant> | undefined = undefined
   private failures: Map<number, unknown> | undefined = undefined
   /** Holds, at a key's index, the batch's place in the flight that it is waiting for. */
   private readonly waits: Array<Wait | undefined>
@@ -337,7 +346,8 @@ export class Batch<V> {
     }
     if (result !== undefined && mayLearn && this.refusesVersion(index, result)) return
     if (result === undefined && err instanceof Unshared) ({ result, err } = err)
-    if (result !== undefined && mayLearn && this.learnsClassOf(index, result)) return
+    if (result === undefined) result = this.fallbackAt(index)
+    else if (this.seeksClassOf(index, result, mayLearn)) return
     if (result !== undefined) {
       if (this.window < MAX_BATCH_KEYS) this.window++
       noteRead(this.group.reads, this.dependencies, this.keyAt(index), result)
@@ -403,18 +413,43 @@ export class Batch<V> {
     return true
   }
 
-  /** Waits again if a result has a class that this process can learn by making it. @returns whether it does */
-  private learnsClassOf (index: number, result: FlightResult): boolean {
-    const { group, maker, load } = this
-    if (!group.encoder.lacksClass(result.bytes)) return false
+  /**
+   * Waits again if a result has a class that this process lacks: for a variant if the class is of another build, and
+   * else for a run that may bring it.
+   * @returns whether it does
+   */
+  private seeksClassOf (index: number, result: FlightResult, mayLearn: boolean): boolean {
+    const { group, maker, load, reader: { learner } } = this
+    const key = this.keyAt(index)
+    if (!group.encoder.lacksClass(key, result.bytes)) return false
     const candidate = maker?.make === undefined ? undefined : this.candidate(maker)
     if (candidate === undefined && !group.isReadThrough) return false
+    const variant = classVariantOf(group, key, result.bytes)
+    const refusals = (this.variants?.get(index)?.refusals ?? 0) + 1
+    if (variant !== undefined && refusals <= MAX_REFUSALS) {
+      (this.variants ??= new Map()).set(index, { key: variant, refusals, fallback: { key, result } })
+      // the loader of another member may bring that class again
+      if (maker !== undefined) this.purpose ??= maker.purpose ?? 'make'
+      this.underWay++
+      this.fetch([index], group.clock.now(), false, false)
+      return true
+    }
+    if (!mayLearn) return false
     const offer = new MakeOffer(candidate?.maker ?? {}, 'make', candidate)
-    const flight = this.reader.learner.start(this.keyAt(index), result, offer, load !== undefined)
+    const flight = learner.start(key, result, offer, load !== undefined)
     const wait = this.waits[index] = flight.join((learned, err) => { this.settle(index, learned, err) })
     this.underWay++
     if (load !== undefined) group.cycles.follow(load, wait)
     return true
+  }
+
+  /** Goes back to the {@link Variant.fallback} of a key, if it has one. */
+  private fallbackAt (index: number): FlightResult | undefined {
+    const fallback = this.variants?.get(index)?.fallback
+    if (fallback === undefined) return undefined
+    this.variants?.set(index, { key: fallback.key, refusals: Infinity })
+    this.reader.learner.warnOfFailure()
+    return fallback.result
   }
 
   /** Decides whether a caller with a maker needs another flight, and sets its purpose. */

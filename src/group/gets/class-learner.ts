@@ -4,8 +4,12 @@
 //   the class is known now ──► the cached value, like everybody else
 //   it is still unknown ─────► the own result: another build made the cached one. It replaces the entry in this member
 //   the run has failed ──────► the cached value, with plain objects in place of those instances
+//
+// From then on, a value with that other build's class counts as one of another version: the caller seeks a variant.
 
 import { show } from '../../base/errors.js'
+import { isValidKey } from '../../base/validation.js'
+import { variantOf } from '../../base/variants.js'
 import { within } from '../../util/clock.js'
 import { DEFAULT_HEDGE } from '../../util/constants.js'
 import { warnOnce } from '../../util/warnings.js'
@@ -16,6 +20,13 @@ import type { FlightResult } from '../flights.js'
 import type { GroupState } from '../group-state.js'
 import type { MakeOffer } from '../turns/offer.js'
 
+/** The key to seek instead, if a value has a class of another build. All who lack that class compute the same. */
+export function classVariantOf<V> (group: GroupState<V>, key: string, bytes: Uint8Array): string | undefined {
+  const id = group.peers.hasMetPreviousRelease ? undefined : group.encoder.learned?.foreignIn(bytes)
+  const variant = id === undefined ? undefined : variantOf(key, id)
+  return variant !== undefined && isValidKey(variant) ? variant : undefined
+}
+
 export class ClassLearner<V> {
   private readonly group: GroupState<V>
   private readonly makers: Makers<V>
@@ -25,6 +36,14 @@ export class ClassLearner<V> {
   constructor (group: GroupState<V>, makers: Makers<V>) {
     this.group = group
     this.makers = makers
+  }
+
+  /** Call this when a caller gets a value without its classes, because making it here has failed. */
+  warnOfFailure (): void {
+    const { name } = this.group
+    const message = `group ${show(name)}: a cached value has an instance of a class that this process has not ` +
+      'seen, and making the value here has failed: callers get a plain object, without methods and decorators'
+    warnOnce('GROUPCACHE_CLASS_INSTANCE', message, `${name} unseen`)
   }
 
   /**
@@ -51,22 +70,22 @@ export class ClassLearner<V> {
   private async choose (
     flight: GetFlight, get: GetFlight, cached: FlightResult, isNested: boolean
   ): Promise<FlightResult> {
-    const { name, clock, encoder, memory } = this.group
+    const { clock, encoder, memory } = this.group
     const { key } = flight
     const other = isNested ? this.runs.get(key) : this.runs.values().next().value
     // the wait is limited, because the caller may hold a lock or connection that the other run needs
     if (other !== undefined) await within(clock, DEFAULT_HEDGE, other, () => {})
-    if (flight.isOver || !encoder.lacksClass(cached.bytes)) return cached
+    if (flight.isOver || !encoder.lacksClass(key, cached.bytes)) return cached
     const held = memory.peek(key, clock.now(), 'fresh')
-    if (held !== undefined && !encoder.lacksClass(held.bytes)) return held
+    if (held !== undefined && !encoder.lacksClass(key, held.bytes)) return held
+    if (other !== undefined && classVariantOf(this.group, key, cached.bytes) !== undefined) return cached
     const running = this.run(get)
     if (!this.runs.has(key)) this.runs.set(key, running.then(() => this.runs.delete(key)))
     const { made, isShared } = await running
-    if (flight.isOver || !encoder.lacksClass(cached.bytes)) return cached
+    if (made !== undefined) encoder.learned?.noteRun(key, cached.bytes)
+    if (flight.isOver || !encoder.lacksClass(key, cached.bytes)) return cached
     if (made === undefined) {
-      const message = `group ${show(name)}: a cached value has an instance of a class that this process has not ` +
-        'seen, and making the value here has failed: callers get a plain object, without methods and decorators'
-      warnOnce('GROUPCACHE_CLASS_INSTANCE', message, `${name} unseen`)
+      this.warnOfFailure()
       return cached
     }
     if (held !== undefined && isShared && flight.mayKeep(made.tags)) this.replace(key, held, made)

@@ -18,7 +18,7 @@ import { DEFAULT_HEDGE, MAX_BATCH_KEYS } from '../../util/constants.js'
 import { MAX_COPY_TTL } from '../../util/time-windows.js'
 import { currentDependencies, noteRead, type Dependencies } from '../tags/dependencies.js'
 import { Batch, reportHit, type BatchReader, type GetReport, type WaitOptions } from './batch.js'
-import { ClassLearner } from './class-learner.js'
+import { ClassLearner, classVariantOf } from './class-learner.js'
 import { withoutLoader, type GetAttempt } from './failover.js'
 import { NOTHING, type OnResult } from '../flights.js'
 import { Gathering } from '../turns/gathering.js'
@@ -89,10 +89,11 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
     let value
     try {
       value = memory.get(key, now, isWatched, canMake)
+      if (value !== MISS && memory.hitLacksClass && canMake) value = this.getWithOwnClasses(now, isWatched)
     } catch (cause) {
       throw new CodecError({ action: 'decode', ...group.subject(key), cause })
     }
-    if (value === MISS || (memory.hitLacksClass && canMake)) {
+    if (value === MISS) {
       dependencies?.beginRead(reads)
       return MISS
     }
@@ -104,6 +105,15 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
       if (!group.isMemoized) this.loads.refresh(memory.hitKey)
     } else if (isWatched) noteRead(reads, dependencies, key, { tags: memory.hitTags })
     return value
+  }
+
+  /** Looks for a variant in memory, after a hit whose value lacks a class. */
+  private getWithOwnClasses (now: number, isWatched: boolean): V | typeof MISS {
+    const { memory } = this.group
+    const held = memory.peek(memory.hitKey, now, 'servable')
+    const variant = held && classVariantOf(this.group, memory.hitKey, held.bytes)
+    const value = variant === undefined ? MISS : memory.get(variant, now, isWatched, true)
+    return value !== MISS && memory.hitLacksClass ? this.getWithOwnClasses(now, isWatched) : value
   }
 
   /** {@link lookUp} for a key whose set is in progress in this process. */

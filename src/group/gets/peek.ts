@@ -3,6 +3,7 @@
 import { MISS } from '../../memory/group-memory.js'
 import { currentDependencies, noteRead } from '../tags/dependencies.js'
 import { decodeResult } from '../decode-result.js'
+import { classVariantOf } from './class-learner.js'
 import type { Entry } from '../../memory/types.js'
 import type { GroupState } from '../group-state.js'
 
@@ -33,5 +34,7 @@ export function peek<V> (group: GroupState<V>, plain: string): V | undefined {
 
 /** A process that can make a value never hands it out without its classes. */
 function decodeWhole<V> (group: GroupState<V>, key: string, entry: Entry): V | undefined {
-  return group.hasLoader && group.encoder.lacksClass(entry.bytes) ? undefined : decodeResult(group, key, entry)
+  if (!group.hasLoader || !group.encoder.lacksClass(key, entry.bytes)) return decodeResult(group, key, entry)
+  const variant = classVariantOf(group, key, entry.bytes)
+  return variant === undefined ? undefined : peek(group, variant)
 }

@@ -94,7 +94,7 @@ export class Loader<V> {
         // unchanged
         if (entry === undefined || entry.tags[0] === BRIEF_TAG) return make(context)
         // the loader may return the previous value, which would then lose its classes for everybody
-        if (group.encoder.lacksClass(entry.bytes)) return make(context)
+        if (group.encoder.lacksClass(key, entry.bytes)) return make(context)
         if (group.versions.variantFor(key, entry.tags, true) !== undefined) return make(context)
         run.expired = {
           age: entry.age,

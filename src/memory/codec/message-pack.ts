@@ -53,7 +53,7 @@ export function messagePackWith<V> (classes: Classes): Codec<V> {
     if (isPlain(value, budget)) {
       return typeof value === 'string' && value.length >= LONG_TEXT ? packLongText(value) : pack(value)
     }
-    const table = learns ? new ClassTable(learned) : undefined
+    const table = learns ? new ClassTable(learned, key) : undefined
     return pack(toPlain(value, classes, budget, report, roundTripWithin(budget, key), table, key))
   }
   const roundTripWithin = ({ limit }: SizeBudget, key: string): RoundTrip =>
