@@ -342,7 +342,7 @@ export class GroupHandle<V> implements Group<V> {
   #removalOf (keys: readonly string[]): Removal & { kind: 'keys' } {
     const { name, ring, isOnlyNamed, makesValues } = this.#group
     const areCalls = ring.memoized === 'arguments'
-    keys = Array.from(keys, key => storedKey(key, this.#group))
+    keys = [...keys].map(key => storedKey(key, this.#group))
     if (areCalls) for (const key of keys) checkCallKey(name, key)
     const mayBeCalls = isOnlyNamed && !makesValues && ring.termsElsewhere() === undefined && ring.mayLoad().length > 0
     if (areCalls || mayBeCalls) keys = keys.flatMap(spellingsOf)

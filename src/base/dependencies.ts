@@ -34,6 +34,18 @@ function textOf (hash: number): string {
   return String.fromCharCode(digit(0), digit(5), digit(10), digit(15), digit(20), 40 + (hash >>> 25) % 52)
 }
 
+/** The part of a hash that {@link textOf} keeps. */
+function keptOf (hash: number): number {
+  return hash & 0x1ff_ffff | (hash >>> 25) % 52 << 25
+}
+
+/** The same, from the six characters at an index. */
+function keptAt (text: string, at: number): number {
+  let kept = text.charCodeAt(at + 5) - 40
+  for (let i = 4; i >= 0; i--) kept = kept << 5 | text.charCodeAt(at + i) - 93
+  return kept
+}
+
 /** Stands for the name of a group in dependencies. */
 export function groupId (group: string): string {
   let id = ids.get(group)
@@ -47,6 +59,15 @@ export function groupId (group: string): string {
 /** Any removal, expiry or set of the key covers the values that have this tag, in all groups. */
 export function keyDependency (group: string, key: string): string {
   return `${MARK}k${groupId(group)}${textOf(hash32(key, 1))}${String.fromCharCode(40 + hash32(key, 2) % 52)}`
+}
+
+/** Equals {@link hashOfKeyDependency} of the key's dependency, without building that: each removal needs it. */
+export function hashOfKey (group: string, key: string): number {
+  return hash32(groupId(group), keptOf(hash32(key, 1)))
+}
+
+export function hashOfKeyDependency (dependency: string): number {
+  return hash32(dependency.slice(2, GROUP_END), keptAt(dependency, GROUP_END))
 }
 
 export function anyKeyDependency (id: string): string {

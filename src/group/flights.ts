@@ -94,6 +94,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
     this.key = key
     this.kind = kind
     this.restart()
+    table.rules.dependents.watchers++
     table.add(this)
   }
 
@@ -221,6 +222,7 @@ export class Flight<Kind extends string = string> extends Cancellation {
     if (this.first !== undefined) notify(this.first, result, err)
     if (this.others !== undefined) for (const wait of this.others) notify(wait, result, err)
     this.log = NO_LOG
+    this.table.rules.dependents.watchers--
   }
 
   /** Stops the flight's work, and fails its waiters. */

@@ -3,7 +3,7 @@
 // See docs/internals/dependencies.md.
 
 import { groupId, isOnKeys, sourceOf } from '../base/dependencies.js'
-import { EVERY_GROUP, isExpiry, namesOf, removedSources, type Announced, type Removal } from '../base/removal.js'
+import { EVERY_GROUP, isExpiry, namesOf, removedSources, type Removal } from '../base/removal.js'
 import { addTo, deleteFrom, getOrInsert } from '../util/limits.js'
 
 /** The log has two generations of this many keys or tags. Of older removals it knows only the groups. */
@@ -23,7 +23,7 @@ interface Span { readonly from: number, until: number }
 
 interface LoggedRemoval { readonly removal: Removal, readonly position: number }
 
-/** One removal may have several bars. */
+/** One removal may have several bars, so each is an object of its own. */
 interface SourceBar { readonly removal: Removal }
 
 /** Removals in the order of their positions. Most programs never look a source up, so the index is built on demand. */
@@ -73,6 +73,11 @@ class SourceLog {
     this.#young.add(removal, position)
     if (this.#young.size >= GENERATION) this.#dropOld(position)
     if (this.#old.size >= 2 * GENERATION) this.#dropOld(position)
+  }
+
+  /** Leaves out a removal that nobody will look up. */
+  skip (position: number): void {
+    this.#allDroppedAt = position
   }
 
   raise (bar: SourceBar): void {
@@ -128,6 +133,8 @@ class SourceLog {
 export class Dependents {
   /** Grows with each removal, and when its bar is raised or lifted. */
   position = 0
+  /** How many hold a {@link position} to look up later. Without any, removals need no log. */
+  watchers = 0
   readonly #logs = { removed: new SourceLog(), stale: new SourceLog() }
   /** By the id of a group: the groups that have stored values which depend on it. */
   readonly #groups = new Map<string, Set<DependentGroup>>()
@@ -146,20 +153,18 @@ export class Dependents {
    * 2. It builds a page from the outdated total of a member that the removal has not reached yet.
    */
   invalidate (removal: Removal): void {
-    this.#logOf(removal).add(removal, ++this.position)
+    this.#log(removal)
+    if (this.#groups.size === 0) return
     for (const group of this.#groups.get(groupId(removal.group)) ?? []) group.invalidateDependents(removal)
   }
 
-  /** @returns a function that lifts the bar */
-  raise (removals: readonly Announced[]): () => void {
-    const bars = removals.map(({ removal }) => ({ removal, log: this.#logOf(removal) }))
-    for (const bar of bars) bar.log.raise(bar)
-    return () => {
-      for (const bar of bars.splice(0)) {
-        bar.log.add(bar.removal, ++this.position)
-        bar.log.lift(bar)
-      }
-    }
+  raise (bar: SourceBar): void {
+    this.#logOf(bar.removal).raise(bar)
+  }
+
+  lift (bar: SourceBar): void {
+    this.#log(bar.removal)
+    this.#logOf(bar.removal).lift(bar)
   }
 
   /** Lifts all bars. */
@@ -181,6 +186,12 @@ export class Dependents {
     const { removed, stale } = this.#logs
     if (sources.some(source => removed.has(source, since, by))) return 'removed'
     return sources.some(source => stale.has(source, since, by)) ? 'stale' : undefined
+  }
+
+  #log (removal: Removal): void {
+    this.position++
+    if (this.watchers > 0) this.#logOf(removal).add(removal, this.position)
+    else this.#logOf(removal).skip(this.position)
   }
 
   #logOf (removal: Removal): SourceLog {

@@ -6,7 +6,7 @@
 //
 // The indexes hold only numbers, so they reach much further back than the text.
 
-import { groupId, keyDependency, kindOf, sourceOf } from '../base/dependencies.js'
+import { groupId, hashOfKey, hashOfKeyDependency, kindOf, sourceOf } from '../base/dependencies.js'
 import { hash32 } from '../ring/hash-ring.js'
 import {
   EVERY_GROUP, bytesOf, namesOf, type Announced, type NewValue, type Removal, type Ticket
@@ -123,10 +123,9 @@ export class RemovalLog {
 
   /** Notes that a removal is active here now: another member may not have applied it until a moment ago. */
   touch ({ ticket, removal }: Announced, now = this.#clock.now()): void {
-    const id = groupId(removal.group)
     const hashes = removal.kind === 'keys'
       ? removal.keys.map(key => hashOfKey(removal.group, key))
-      : [hashOf(id, removal.kind === 'tag' ? removal.tag : undefined)]
+      : [hashOf(groupId(removal.group), removal.kind === 'tag' ? removal.tag : undefined)]
     if (hashes.length < MIN_BULK_KEYS) for (const hash of hashes) this.#byName.append(hash, now, ticket)
     else {
       const position = this.#byName.append(BULK, now, ticket)
@@ -202,13 +201,13 @@ export class RemovalLog {
       }
       return true
     }
-    const keys = [keyDependency(group, key)]
+    const keys = [hashOfKey(group, key)]
     const scopes = [groupId(group), groupId(EVERY_GROUP)]
     const named: string[] = []
     let wide: 'tags' | 'all' | undefined
     for (const tag of tags) {
       const kind = kindOf(tag)
-      if (kind === 'key') keys.push(tag)
+      if (kind === 'key') keys.push(hashOfKeyDependency(tag))
       else if (kind === 'group') scopes.push(sourceOf(tag) as string)
       else if (kind === 'any key') wide = 'all'
       else if (kind === 'family' || tag === ANY_TAG) wide ??= 'tags'
@@ -217,7 +216,7 @@ export class RemovalLog {
     if (wide !== undefined && !this.#areAllOlder(wide, since, isOlder)) return false
     // a bulk removal whose keys were overwritten may have named any value
     return this.isCompleteSince(since) && (this.#byBulkKey.overwrittenAt < since || areOlder(BULK)) &&
-      keys.map(each => hash32(each)).every(hash => areOlder(hash) && this.#areBulksOlder(hash, since, isOlder)) &&
+      keys.every(hash => areOlder(hash) && this.#areBulksOlder(hash, since, isOlder)) &&
       scopes.every(id => areOlder(hashOf(id)) && named.every(tag => areOlder(hashOf(id, tag))))
   }
 
@@ -352,10 +351,6 @@ export class RemovalLog {
       this.#bytes += sign * bytesOf(name)
     }
   }
-}
-
-function hashOfKey (group: string, key: string): number {
-  return hash32(keyDependency(group, key))
 }
 
 /** The row's key for the removal of a tag in the group with this id, or else of the whole group. */

@@ -90,6 +90,8 @@ export class BackOff<V> {
   private removals = 0
   private successes = 0
   private isStale = false
+  /** The group has kept an error for `errorTtl`, which ends when a source is removed. */
+  private watchesSources = false
   private timer: Timer | undefined = undefined
 
   /** @param renew - loads a key for which nobody waits, and says whether a load has begun */
@@ -161,6 +163,7 @@ export class BackOff<V> {
     this.streak.loads++
     const since = before?.since ?? now
     const backoff = count <= FREE_TRIES ? 0 : Math.min(MAX_BACKOFF, MIN_BACKOFF * 2 ** (count - FREE_TRIES - 1))
+    if (errorTtl > 0) this.watchSources(true)
     putLast(this.failures, key, {
       count,
       error,
@@ -206,10 +209,16 @@ export class BackOff<V> {
   /** Call this when the group closes or gets another loader. */
   stop (): void {
     this.invalidate()
+    this.watchSources(false)
     this.breakers.clear()
     this.group.clock.clearTimeout(this.timer)
     this.timer = undefined
     if (this.isStale) this.endStale()
+  }
+
+  private watchSources (watches: boolean): void {
+    if (watches !== this.watchesSources) this.group.dependents.watchers += watches ? 1 : -1
+    this.watchesSources = watches
   }
 
   private drop (key: string): void {

@@ -49,14 +49,15 @@ export class Bars {
   raise (removals: readonly Announced[]): () => void {
     const wide = removals.filter(({ removal }) => removal.kind !== 'keys')
     // copies, because one removal may have several bars
-    const copies = removals.map(({ ticket, removal }) => ({ ticket, removal }))
+    let copies = removals.map(({ ticket, removal }) => ({ ticket, removal }))
     if (wide.length > 0) this.#wide.set(wide, undefined)
     this.#indexKeys(copies, addTo)
-    const liftOverDependents = this.dependents.raise(removals)
+    for (const bar of copies) this.dependents.raise(bar)
     return () => {
-      liftOverDependents()
-      this.#wide.delete(wide)
+      for (const bar of copies) this.dependents.lift(bar)
+      if (wide.length > 0) this.#wide.delete(wide)
       this.#indexKeys(copies, deleteFrom)
+      copies = []
     }
   }
 

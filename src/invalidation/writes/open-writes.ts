@@ -7,6 +7,9 @@
 //
 // A set is deferred if it is part of a long `setMany` or of a burst. To later calls it seems to have begun at once.
 
+import {
+  sourcesOf, type Announced, type KeyRemoval, type NewValue, type Removal, type Ticket
+} from '../../base/removal.js'
 import { HEARD } from '../../rpc/messages/invalidation.js'
 import { within } from '../../util/clock.js'
 import { addTo, getOrInsert } from '../../util/limits.js'
@@ -15,7 +18,6 @@ import { retry } from '../../util/retry.js'
 import {
   SubjectIndex, indexOf, subjectsOf, subjectsOfValue, subjectsWithSources, wideSubjectsOf, type Subject
 } from './subjects.js'
-import type { Announced, KeyRemoval, NewValue, Removal, Ticket } from '../../base/removal.js'
 import type { OwnRemovals } from '../fills/fill-check.js'
 import type { Ports } from '../ports.js'
 import type { RemovalLog } from '../removal-log.js'
@@ -70,6 +72,8 @@ interface OwnRemoval {
   readonly ended: Promise<void>
   /** The serial at which the removal began. */
   readonly beganAt: number
+  /** Those under which it is in the index. */
+  subjects: readonly Subject[]
   /** By member: the wait until it has applied the removals, and the serial at which that became known. */
   members?: Map<string, { readonly applied: Promise<void>, appliedAt: number }>
 }
@@ -96,6 +100,8 @@ export class OpenWrites implements OwnRemovals {
   readonly #index = new SubjectIndex<OwnRemoval>()
   /** The open removals that are not in the index yet. Many end before anything is looked up, and never enter it. */
   readonly #unlisted = new Set<OwnRemoval>()
+  /** A value that was built from others has been looked up. Until then, the index leaves sources out. */
+  #listsSources = false
   /** For the removals of a subject, one promise for the end of all those that sets wait for, however many they are. */
   readonly #ends = new WeakMap<ReadonlySet<OwnRemoval>, Promise<void>>()
   /** How many of the open removals can hold up a set. */
@@ -269,7 +275,7 @@ export class OpenWrites implements OwnRemovals {
   ): void {
     const end = (): void => { this.#end(own) }
     const beganAt = ++this.#serial
-    const own: OwnRemoval = { removals, tickets, appliedBy, ended: done.then(end, end), beganAt }
+    const own: OwnRemoval = { removals, tickets, appliedBy, ended: done.then(end, end), beganAt, subjects: [] }
     this.#removals.add(own)
     this.#unlisted.add(own)
     if (appliedBy === undefined) this.#awaitedBySets++
@@ -282,7 +288,7 @@ export class OpenWrites implements OwnRemovals {
   /** Returns promises for the end of the removals that a set of this value has to wait for. They never reject. */
   endsBefore ({ group, key, tags }: NewValue): Array<Promise<void>> {
     if (this.#awaitedBySets === 0) return []
-    const index = this.#listed()
+    const index = this.#listedFor(tags)
     return subjectsOfValue(group, key, tags).flatMap(subject => {
       const removals = index.get(subject)
       return (removals && this.#ends.get(removals)) ?? []
@@ -329,7 +335,7 @@ export class OpenWrites implements OwnRemovals {
    */
   #covering (group: string, key: string, tags: readonly string[], position = Infinity, since?: Ended): OwnRemoval[] {
     const subjects = subjectsOfValue(group, key, tags)
-    const found = this.#listed().find(subjects).filter(own => own.beganAt <= position)
+    const found = this.#listedFor(tags).find(subjects).filter(own => own.beganAt <= position)
     for (let link = since?.next; link !== undefined; link = link.next) {
       const { own } = link
       if (own.beganAt <= position && (link.subjects ??= indexOf(own.removals)).hasAny(subjects)) found.push(own)
@@ -337,10 +343,15 @@ export class OpenWrites implements OwnRemovals {
     return found
   }
 
-  #listed (): SubjectIndex<OwnRemoval> {
+  #listedFor (tags: readonly string[]): SubjectIndex<OwnRemoval> {
+    if (!this.#listsSources && sourcesOf(tags).length > 0) {
+      this.#listsSources = true
+      for (const own of this.#removals) this.#unlisted.add(own)
+    }
     if (this.#unlisted.size === 0) return this.#index
     for (const own of this.#unlisted) {
-      for (const subject of subjectsWithSources(own.removals)) {
+      own.subjects = this.#listsSources ? subjectsWithSources(own.removals) : subjectsOf(own.removals)
+      for (const subject of own.subjects) {
         const removals = this.#index.add(subject, own)
         if (removals === undefined || own.appliedBy !== undefined) continue
         this.#ends.set(removals, this.#ends.get(removals)?.then(() => own.ended) ?? own.ended)
@@ -353,9 +364,8 @@ export class OpenWrites implements OwnRemovals {
   #end (own: OwnRemoval): void {
     if (!this.#removals.delete(own)) return
     if (own.appliedBy === undefined) this.#awaitedBySets--
-    if (!this.#unlisted.delete(own)) {
-      for (const subject of subjectsWithSources(own.removals)) this.#index.delete(subject, own)
-    }
+    this.#unlisted.delete(own)
+    for (const subject of own.subjects) this.#index.delete(subject, own)
     if (this.#lastEnded === undefined) return
     const link: Ended['next'] = { own }
     this.#lastEnded.next = link
