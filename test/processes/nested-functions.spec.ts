@@ -7,6 +7,7 @@ import { GraphModel, type GraphMember, type Release } from '../support/function-
 import { IpcCalls, type Answer } from '../support/ipc-calls.js'
 import { program } from '../support/program.js'
 import { SEED } from '../support/seeds.js'
+import { until } from '../support/until.js'
 
 const STEPS = 30
 
@@ -35,11 +36,13 @@ describe('a graph of nested functions in real processes', function () {
         get: (...args) => calls.call('get', args),
         remove: (...args) => calls.call('remove', args),
         update: (...args) => calls.call('update', args),
-        takeRuns: () => calls.call('takeRuns', [])
+        takeRuns: () => calls.call('takeRuns', []),
+        owners: () => calls.call('owners', [])
       }
       running.push({ member, calls })
       await Promise.all(running.map(each => each.calls.call('ready', [running.length])))
       await model.add(member, release)
+      await until(() => model.agreesOnOwners(), { what: 'all agree on the owners' })
     }
 
     await start(1)

@@ -3,7 +3,7 @@
 import { GraphModel, defineGraph, type GraphMember, type Release } from '../support/function-graph.js'
 import { SEEDS } from '../support/seeds.js'
 import { startCluster, useVirtualTime } from '../support/virtual-cluster.js'
-import { sleep } from '../support/virtual-time.js'
+import { eventually, sleep } from '../support/virtual-time.js'
 
 const OLD = ['a', 'b', 'c']
 const STEPS = 25
@@ -18,6 +18,7 @@ describe('a graph of nested functions', () => {
       const define = async (name: string, release: Release): Promise<GraphMember> => {
         const member = defineGraph(cluster.member(name), release, () => sleep(5 * Math.random()))
         await model.add(member, release)
+        await eventually(() => model.agreesOnOwners())
         return member
       }
       const old = await Promise.all(OLD.map(name => define(name, 1)))

@@ -18,6 +18,8 @@ export interface GraphMember {
   update (id: number, version: number): Promise<void>
   /** The functions that have run since the last call of this. */
   takeRuns (): Promise<string[]>
+  /** The owners of many keys of each function, as this process sees them. */
+  owners (): Promise<string>
 }
 
 function rowsOf (level: Level, id: number): number[] {
@@ -48,7 +50,9 @@ export function defineGraph (cache: Groupcache, release: Release, query: () => P
     get: (level, id) => functions[level](id),
     remove: (level, id) => functions[level].remove(id),
     async update (id, version) { database.set(id, version) },
-    takeRuns: async () => runs.splice(0)
+    takeRuns: async () => runs.splice(0),
+    owners: async () => Object.values(functions)
+      .flatMap(({ group }) => Array.from({ length: 50 }, (_, key) => group.owner(String(key)).name)).join()
   }
 }
 
@@ -66,6 +70,11 @@ export class GraphModel {
   async add (member: GraphMember, release: Release): Promise<void> {
     for (const [id, version] of this.#versions) await member.update(id, version)
     this.members.set(member, release)
+  }
+
+  /** A value that is made while the members disagree on a group's ring may be made again. */
+  async agreesOnOwners (): Promise<boolean> {
+    return new Set(await Promise.all(Array.from(this.members.keys(), member => member.owners()))).size === 1
   }
 
   /** Makes random reads and writes. @throws an AssertionError for a wrong value, or for a run without a reason */
