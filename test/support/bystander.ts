@@ -23,7 +23,7 @@ interface Rows { group: Group<number>, get: (id: string, wait?: Wait) => Promise
 
 export interface RowWay {
   /** Whether the result is discarded if the caller has left. The manual names this exception. */
-  discardsLate?: 'always' | 'with a context'
+  discardsLate?: boolean
   /** A load is cancelled when its caller aborts, as a store does it. That is an exception too. */
   cancelsAborted?: boolean
   /** The group has neither a loader nor closures, so pages do not depend on its keys. */
@@ -71,8 +71,8 @@ export const ROW_WAYS: Readonly<Record<string, RowWay>> = {
   'load at the caller': withLoader('caller', false),
   'loadMany at the caller': withLoader('caller', true),
   memoize: { open: memoized() },
-  "memoize with context: 'caller'": { open: memoized('caller'), discardsLate: 'always' },
-  getOrSet: { open: closures(), discardsLate: 'with a context' },
+  "memoize with context: 'caller'": { open: memoized('caller'), discardsLate: true },
+  getOrSet: { open: closures(), discardsLate: true },
   "getOrSet with context: 'none'": { open: closures('none') },
   claim: {
     isOnlySet: true,
@@ -258,9 +258,7 @@ export class Visit {
       this.#cached.set(`note ${id}`, { value, tags: [id] })
     }
     const leave = async ({ rows }: Service, id: string, wait: Wait): Promise<void> => {
-      const { discardsLate } = this.#way
-      const isDiscarded = discardsLate === 'always' || (discardsLate !== undefined && this.#request !== undefined)
-      if (!isDiscarded) this.#expectRow(id)
+      if (this.#way.discardsLate !== true) this.#expectRow(id)
       else if (this.#cached.get(`row ${id}`)?.isStale !== false) this.#due.push(`row ${id}`)
       await rows.get(id, wait).catch(unlessIntended)
     }
