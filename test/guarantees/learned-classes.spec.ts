@@ -160,7 +160,7 @@ describe('an instance of an unlisted class', () => {
   it('never gets the methods of another class from the same factory', async () => {
     const moneyIn = (unit: string): new () => object => class Money { cents = 1; get unit (): string { return unit } }
     const classes = new Map(['EUR', 'USD', 'GBP'].map(unit => [unit, moneyIn(unit)]))
-    const { a } = await (await sharedCluster('a')).group<{ unit?: string }>({
+    const a = (await sharedCluster('a')).member('a').group<{ unit?: string }>('twins', {
       load: unit => new (classes.get(unit) as new () => object)()
     })
     for (const unit of classes.keys()) expect((await a.get(unit)).unit).to.equal(unit)
