@@ -15,6 +15,8 @@ interface Snapshot {
   readonly at: number
   /** The processes that knew it as a member with a lease. Empty if it had not joined yet. */
   readonly knownTo: readonly SimNode[]
+  /** The processes that had it on their ring, or had granted it a lease that was still running. */
+  readonly notifiedBy: readonly SimNode[]
   /** It kept no values then, so it need not hear of the removals even if it has a lease by their end. */
   readonly hadNoLease: boolean
 }
@@ -46,12 +48,14 @@ function snapshotOf (process: SimNode): Snapshot {
   const hasJoined = view.size > 1 && lease.joining === undefined && membership.self.lease !== 'none'
   const knows = (other: SimNode): boolean => other.core.view.has(id) && other.membership.get(id)?.lease !== 'none'
   const knownTo = hasJoined ? [...network.processes.values()].filter(knows) : []
+  const notifiedBy = [...network.processes.values()].filter(other =>
+    other.core.view.has(id) || other.core.network.holders().has(id))
   const hadNoLease = lease.joining !== undefined || coherence.fence.isUnnotified
-  return { process, at: clock.now(), knownTo, hadNoLease }
+  return { process, at: clock.now(), knownTo, notifiedBy, hadNoLease }
 }
 
 function breachAt (
-  { process, at, knownTo, hadNoLease }: Snapshot, leader: SimNode, all: readonly SimNode[],
+  { process, at, knownTo, notifiedBy, hadNoLease }: Snapshot, leader: SimNode, all: readonly SimNode[],
   { removals }: Submission, { acknowledged }: BroadcastEnd
 ): string | undefined {
   const { coherence: { removalLog, fence }, network, lease: own } = process.core
@@ -73,6 +77,8 @@ function breachAt (
   if (recent.some(node => all.some(other => other !== node && other.id === node.id))) return undefined
   // The two were still meeting. A lease counts from its request, so it may have been granted after the broadcast began
   if (recent.length > 0 && !knownTo.includes(leader)) return undefined
+  // the same holds for two that are meeting again after a partition
+  if (process.network.wasCut(leader, process, since) && !notifiedBy.includes(leader)) return undefined
   const { lease } = network.peer(leader.id)
   const isLeased = lease !== undefined && lease.since < at && lease.isRunning(process.clock.now())
   return isLeased ? 'was left out while its lease was running' : undefined
