@@ -17,8 +17,9 @@ function limitAt (released: number): number {
 }
 
 export class Backlog {
-  /** {@link Clock.now} when one of its calls last had a result, if its users record that. */
+  /** {@link Clock.now} when one of its calls last had a result, and when one last failed, if its users record that. */
   succeededAt = -Infinity
+  failedAt = -Infinity
   readonly #budget: CallBudget
   readonly #hasFreeSlot: () => boolean
   readonly #waiting = new Set<() => void>()
@@ -77,7 +78,13 @@ export class Backlog {
   }
 
   #mayRelease (): boolean {
-    return this.#running < limitAt(this.#budget.released) || (this.#budget.hasAmpleRoom && this.#hasFreeSlot())
+    const budget = this.#budget
+    if (this.#running < limitAt(budget.released)) return true
+    if (!budget.hasAmpleRoom || !this.#hasFreeSlot()) return false
+    if (budget.admitsExtra()) return true
+    // answers are read in between, so only slow calls pile up
+    this.#releaseSoon()
+    return false
   }
 
   readonly #releaseSoon = (): void => {

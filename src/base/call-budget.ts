@@ -37,6 +37,9 @@ const AMPLE_ROOM = 1 / 8
 /** A burst begins when the calls take this many bytes, and this many more come in one round of the event loop. */
 const BURST = { bytes: 8_000_000, calls: 1_024 }
 
+/** The calls that backlogs may release beyond their limits in one round of the event loop. */
+const EXTRA_CALLS = 2_000
+
 const budgets = new WeakMap<Clock, CallBudget>()
 
 export class CallBudget {
@@ -49,6 +52,7 @@ export class CallBudget {
   readonly heldBack = new Set<() => void>()
   readonly clock: Clock
   #callsInRound = 0
+  #extraInRound = 0
   #refusal: OverloadedError | undefined
 
   private constructor (clock: Clock) {
@@ -73,6 +77,12 @@ export class CallBudget {
 
   get hasAmpleRoom (): boolean {
     return this.bytes < AMPLE_ROOM * this.limit
+  }
+
+  /** Counts a call beyond the limit of its backlog. @returns whether it may begin in this round of the event loop */
+  admitsExtra (): boolean {
+    if (this.#extraInRound++ === 0) inNextRound(this.clock, () => { this.#extraInRound = 0 })
+    return this.#extraInRound <= EXTRA_CALLS
   }
 
   /** Counts a new call. @returns whether it is part of a burst, and so has to go through a backlog */

@@ -207,7 +207,9 @@ export class Batch<V> {
     const now = this.group.clock.now()
     try {
       this.group.checkOpen()
-      if (now > Math.max(this.begunAt, backlog.succeededAt) + MAX_LOAD_WAIT) {
+      const since = Math.max(this.begunAt, backlog.succeededAt)
+      // without a failure, the time has gone to other groups or to a busy process, and says nothing about the loader
+      if (backlog.failedAt >= since && now > since + MAX_LOAD_WAIT) {
         throw new OverloadedError(`a get did not begin, and none before it has succeeded for ${MAX_LOAD_WAIT} ms`)
       }
     } catch (err) {
@@ -474,7 +476,8 @@ export class Batch<V> {
     this.dependencies?.readFailed(this.group.reads, typeof key === 'string' ? key : undefined, err)
     if (this.yields === 'outcomes') (this.failures ??= new Map()).set(index, err)
     else {
-      this.end()
+      const now = this.end()
+      if (this.backlog !== undefined) this.backlog.failedAt = now
       this.reject(err)
     }
   }

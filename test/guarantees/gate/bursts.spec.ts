@@ -75,6 +75,21 @@ describe('a burst of calls', () => {
       expect(await getAll(a)).to.equal(keys.join())
     })
 
+    for (const [loadTimeout, expected] of [[60_000, ['ok']], [33_000, ['LoadError', 'OverloadedError']]] as const) {
+      it(`is refused after half a minute without a result only if they have failed: ${expected.join(', ')}`, async () => {
+        const { a } = await (await sharedCluster('a'))
+          .group({ load: key => sleep(40_000).then(() => key), loadTimeout, maxConcurrentLoads: 2_000 })
+        // as if the bursts of other groups held this one back for 35 seconds, in a small heap
+        budget.limit = before + 50e6
+        budget.released += 10_000
+        const gets = numbers(1_100).map(key => a.get(key).then(() => 'ok', (err: Error) => err.name))
+        await sleep(35_000)
+        budget.released -= 10_000
+        for (const wake of budget.heldBack) wake()
+        expect([...new Set(await Promise.all(gets))]).to.deep.equal(expected)
+      })
+    }
+
     it('runs as many at a time as `maxConcurrentLoads` allows, while the heap has room', async () => {
       const { a } = await (await sharedCluster('a')).group({ load, maxConcurrentLoads: keys.length })
       expect(await getAll(a, 3_000)).to.equal(keys.join())
