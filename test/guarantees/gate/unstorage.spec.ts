@@ -140,6 +140,18 @@ describe('the driver for unstorage', () => {
     expect([...await stampede(all, PAGE), runs]).to.deep.equal([3, 3, 3, 3])
   })
 
+  it('in Nitro, runs each of many pages once if all are requested at once, also from a new member', async () => {
+    const mount = newBuild()
+    const all = Object.values(await drivers(mount))
+    await cluster.add('d')
+    const joined = groupcacheDriver({ ...mount, cache: cluster.member('d') })
+    await joined.getInstance()
+    const keys = Array.from({ length: 20 }, (_, i) => `nitro:routes:_:${i}.json`)
+    const [pages, ...others] =
+      await Promise.all([joined, ...all].map(driver => Promise.all(keys.map(key => call(driver, key)))))
+    expect([runs, ...others]).to.deep.equal([keys.length, pages, pages, pages])
+  })
+
   it('in Nitro, waits half a second for an entry that is not stored, and only once', async () => {
     const { a, b, c } = await drivers(newBuild())
     expect(await timeOf(a.getItem(PAGE))).to.be.below(50)

@@ -114,7 +114,8 @@ const pagesOf = (server: Server): Promise<string[]> => Promise.all(PAGES.map(pat
 
 /**
  * Requests each page from all servers at once, and returns the pages of each server. The pages take turns: on a busy
- * machine, a new server needs longer than the driver's hedge for all of them together, and would be taken for frozen.
+ * machine, all of them together take longer than the half second for which others wait. The guarantees of the driver
+ * request them all at once, in virtual time.
  */
 async function stampede (servers: readonly Server[]): Promise<string[][]> {
   const answers: string[][] = []
