@@ -200,7 +200,8 @@ export class Batch<V> {
     if (load === undefined) return backlogs.gets
     load.burstGets = (load.burstGets ?? 0) + 1
     if (load.burstGets <= FEW_GETS) return undefined
-    return getOrInsert(load.backlogs ??= new Map<object, Backlog>(), this.group, () => new Backlog(budget, hasFreeSlot))
+    load.backlogs ??= new Map<object, Backlog>()
+    return getOrInsert(load.backlogs, this.group, () => new Backlog(budget, hasFreeSlot))
   }
 
   private beginQueued (backlog: Backlog): void {
