@@ -296,7 +296,7 @@ export class GroupHandle<V> implements Group<V> {
     const removing = keys.length > 1 && this.#remove([{ kind: 'keys', group, keys }], { signal: options.signal })
     peers.touches.onSet(group, key)
     const onLost = this.#host.writes.recordSet(group, newValue.key)
-    if (this.#group.holdsResults) currentDependencies()?.wrote(group, [key], newValue.bytes)
+    if (this.#group.holdsResults) currentDependencies()?.wrote(group, [key])
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
     const setting = tracedRemoval([{ group, kind: 'set', keys: [key] }], () =>

@@ -170,7 +170,7 @@ describe('a value that was built from another', () => {
       return [page.runs, warnings]
     }
     const ending: Array<(id: string) => Promise<unknown>> = [
-      id => users.remove(id).then(() => users.get(id)),
+      id => users.set(id, 2).then(() => users.get(id)),
       id => users.get(id).then(() => users.set(id, 2)),
       id => users.get(id).then(() => users.remove(id))
     ]
@@ -180,26 +180,6 @@ describe('a value that was built from another', () => {
       expect(warnings[0]).to.include(`both reads and writes a key of "${users.name}"`)
     }
     expect(await outcomeOf(id => users.get(id).then(() => users.set('other', 2)))).to.deep.equal([1, []])
-  })
-
-  it('is cached if its load reads back what it has set', async () => {
-    for (const hot of [undefined, false] as const) {
-      const users = await cluster.group<number>({ load: () => version, hot })
-      const page = memoizeAll(cluster, (id, at) => users[at].set(id, 7).then(() => users[at].get(id)))
-      const keys = Array.from({ length: 12 }, (_, i) => `key ${i}`)
-      const warnings = await warningsOf('GROUPCACHE_UNCACHED_METHOD', async () => {
-        for (const at of ['a', 'b', 'c'] as const) for (const key of keys) expect(await page[at](key)).to.equal(7)
-      })
-      expect([page.runs, warnings]).to.deep.equal([keys.length, []])
-    }
-  })
-
-  it('depends on a key that its load has set if it reads another value there', async () => {
-    const users = await cluster.group<number>({ load: () => version })
-    const page = memoizeAll(cluster, id => users.a.set(id, 7).then(() => sleep(1_000)).then(() => users.a.get(id)))
-    const [first] = await Promise.all([page.a('k'), sleep(500).then(() => users.b.set('k', 8))])
-    await users.b.remove('k')
-    expect([first, await page.a('k')]).to.deep.equal([8, 7])
   })
 
   it("keeps a loader's ttl after a failed read, but depends on that key", async () => {

@@ -103,10 +103,7 @@ export class GroupReader<V> implements BatchReader<V>, ReadHandler<V> {
       counts.staleHits++
       if (isWatched) noteRead(reads, dependencies, key, { tags: memory.hitTags, ttl: 0, age: 0 })
       if (!group.isMemoized) this.loads.refresh(memory.hitKey)
-    } else if (isWatched) {
-      const bytes = dependencies.hasWritten ? memory.peek(memory.hitKey, now, 'fresh')?.bytes : undefined
-      noteRead(reads, dependencies, key, { tags: memory.hitTags, bytes })
-    }
+    } else if (isWatched) noteRead(reads, dependencies, key, { tags: memory.hitTags })
     return value
   }
 

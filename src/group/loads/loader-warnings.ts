@@ -19,6 +19,7 @@ export function warnOfCaughtError (group: string, source: string): void {
 /** @param target - the group of the key that was read and written */
 export function warnOfOwnWrite (group: string, target: string): void {
   const message = `a load of ${show(group)} both reads and writes a key of ${show(target)}. That ends its own ` +
-    'result, so each such call runs uncached. Write outside the load, or keep the key in a group that only set() fills'
+    'result, so each such call runs uncached. Use the written value without reading it, write outside the load, or ' +
+    'keep the key in a group that only set() fills'
   warnOnce('GROUPCACHE_UNCACHED_METHOD', message, `writes of ${group}`)
 }

@@ -6,7 +6,7 @@
 // inherit its tags, but not its key. A load that has caught a failed read gives no such evidence, because `Promise.all`
 // leaves the other reads running.
 
-import { groupDependency, groupId, isOnKeys, isTagLike, keyDependency, kindOf } from '../../base/dependencies.js'
+import { groupDependency, groupId, isTagLike, keyDependency, kindOf } from '../../base/dependencies.js'
 import { isAnswer, show } from '../../base/errors.js'
 import { plainKey } from '../../base/variants.js'
 import { OnDemandContext } from '../../util/on-demand-context.js'
@@ -44,8 +44,6 @@ export interface ReadValue {
   readonly tags: readonly string[]
   readonly ttl?: number
   readonly age?: number | undefined
-  /** Needed only if the load {@link Dependencies.hasWritten}. */
-  readonly bytes?: Uint8Array | undefined
 }
 
 /** Whether a value has tags that an application's removal can name. */
@@ -85,8 +83,8 @@ export class Dependencies {
   #isRunning = true
   /** The load or one of its reads has failed, which often leaves other reads running. */
   #hasFailure = false
-  /** For the dependency on each key that the load has written: the name of its group, and the value if it was set. */
-  #written: Map<string, { readonly group: string, readonly bytes: Uint8Array | undefined }> | undefined = undefined
+  /** For the dependency on each key that the load has written, the name of its group. */
+  #written: Map<string, string> | undefined = undefined
 
   /**
    * The caller must call {@link end} once.
@@ -97,10 +95,6 @@ export class Dependencies {
     this.#isStrict = isStrict
     running++
     context.retain()
-  }
-
-  get hasWritten (): boolean {
-    return this.#written !== undefined
   }
 
   /** Records that a read has begun in this load's context, and has found nothing in memory. */
@@ -124,8 +118,7 @@ export class Dependencies {
     }
     const { group } = source
     const own = [groupDependency(groupId(group.name))]
-    if (this.#hasSet(group.name, key, value?.bytes)) tags = tags.filter(tag => !isOnKeys(tag))
-    else if (group.passesOnKey(key)) {
+    if (group.passesOnKey(key)) {
       own.push(keyDependency(group.name, plainKey(key)))
       group.noteDependent()
     }
@@ -133,12 +126,6 @@ export class Dependencies {
     this.#own.addSource(source)
     this.inherit(own)
     this.inherit(tags)
-  }
-
-  /** Whether a value is the one that this load has set. The result is then built from the load's own data. */
-  #hasSet (group: string, key: string, bytes: Uint8Array | undefined): boolean {
-    const written = this.#written?.get(keyDependency(group, key))?.bytes
-    return written !== undefined && bytes !== undefined && Buffer.compare(written, bytes) === 0
   }
 
   /**
@@ -160,13 +147,9 @@ export class Dependencies {
     this.#hasFailure ||= this.#isRunning
   }
 
-  /**
-   * Records a set, removal or expiry in this load's context. It ends the result if the load depends on the key.
-   * @param bytes - the value of a set
-   */
-  wrote (group: string, keys: readonly string[], bytes?: Uint8Array): void {
-    if (!this.#isRunning) return
-    for (const key of keys) (this.#written ??= new Map()).set(keyDependency(group, key), { group, bytes })
+  /** Records a set, removal or expiry in this load's context. It ends the result if the load also reads the key. */
+  wrote (group: string, keys: readonly string[]): void {
+    if (this.#isRunning) for (const key of keys) (this.#written ??= new Map()).set(keyDependency(group, key), group)
   }
 
   inherit (tags: readonly string[]): void {
@@ -189,7 +172,7 @@ export class Dependencies {
     }
     if (this.#written !== undefined && !hasFailed) {
       const [, target] = [...this.#written].find(([dependency]) => this.inherited?.hasKey(dependency) === true) ?? []
-      if (target !== undefined) warnOfOwnWrite(own.group.name, target.group)
+      if (target !== undefined) warnOfOwnWrite(own.group.name, target)
     }
     this.#isRunning = false
     this.#hasFailure ||= hasFailed
