@@ -203,7 +203,7 @@ describe('a value that was built from another', () => {
     expect(await page.a('k')).to.equal(true)
   })
 
-  it('does not keep its error for errorTtl once the inner one is removed', async () => {
+  it('keeps its error for errorTtl until the inner one is removed', async () => {
     const row = memoizeAll(cluster, () => version)
     const hidden = Object.assign(new Error('hidden'), { status: 404 })
     const pages = await cluster.group<number>(at => ({
@@ -212,6 +212,10 @@ describe('a value that was built from another', () => {
     }))
     await rejection(pages.a.get('k'))
     version++
+    const failures = (): number => Object.values(pages).reduce((sum, page) => sum + page.stats().loadErrors, 0)
+    await cluster.member('b').group('unrelated', {}).remove('k')
+    await rejection(pages.a.get('k'))
+    expect(failures()).to.equal(1)
     await row.b.remove('k')
     expect(await pages.a.get('k')).to.equal(2)
   })
