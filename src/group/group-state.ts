@@ -162,7 +162,7 @@ export class GroupState<V> {
     })
   }
 
-  /** Whether the members can load more keys at a time than are waited for here. Leaves room for gets outside a burst. */
+  /** Whether the members can load more keys at a time than are awaited here. Leaves room for other gets. */
   readonly hasFreeSlot = (): boolean => {
     const { load, loadMany, maxBatch, maxConcurrentLoads } = this.settings
     const keysPerLoad = load === undefined && loadMany !== undefined ? maxBatch : 1

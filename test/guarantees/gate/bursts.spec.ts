@@ -76,7 +76,7 @@ describe('a burst of calls', () => {
     })
 
     for (const [loadTimeout, expected] of [[60_000, ['ok']], [33_000, ['LoadError', 'OverloadedError']]] as const) {
-      it(`is refused after half a minute without a result only if they have failed: ${expected.join(', ')}`, async () => {
+      it(`is refused after 30 s without a result only if they have failed: ${expected.join(', ')}`, async () => {
         const { a } = await (await sharedCluster('a'))
           .group({ load: key => sleep(40_000).then(() => key), loadTimeout, maxConcurrentLoads: 2_000 })
         // as if the bursts of other groups held this one back for 35 seconds, in a small heap
