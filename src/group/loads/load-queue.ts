@@ -32,7 +32,7 @@ export interface QueuedLoad {
 }
 
 /** A stretch of at least OVERLOAD_WINDOW. Its lengths leave out the calls that a backlog paces. */
-interface Span {
+interface QueueSpan {
   readonly since: number
   /** The length of the queue when the span began. */
   readonly length: number
@@ -55,7 +55,7 @@ export class LoadQueue {
   /** Milliseconds that a load takes; undefined = none has ended yet. */
   private average: number | undefined = undefined
   private isOverloaded = false
-  private span: Span | undefined = undefined
+  private span: QueueSpan | undefined = undefined
   /** The times of the first and the latest refusal since the queue was last healthy. */
   private refusesSince: number | undefined = undefined
   private refusedAt = -Infinity
