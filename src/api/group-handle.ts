@@ -327,12 +327,11 @@ export class GroupHandle<V> implements Group<V> {
 
   async removeMany (keys: readonly string[], options?: SignalOptions): Promise<void> {
     checkKeys(keys)
-    keys = Array.from(keys, key => storedKey(key, this.#group))
+    keys = [...keys].map(key => storedKey(key, this.#group))
     // one misspelt key must not leave the others outdated
-    const misspelt = new Set(this.#group.ring.memoized === 'arguments' ? keys.filter(key => !isCallKey(key)) : [])
-    const valid = keys.filter(key => !misspelt.has(key))
+    const valid = this.#group.ring.memoized === 'arguments' ? keys.filter(key => isCallKey(key)) : keys
     if (valid.length > 0) await this.#remove([this.#removalOf(valid)], options)
-    for (const key of misspelt) checkCallKey(this.name, key)
+    if (valid.length < keys.length) for (const key of keys) checkCallKey(this.name, key)
   }
 
   /**

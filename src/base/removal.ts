@@ -42,9 +42,13 @@ export function concerns (removal: Removal, { group, key, tags }: ValueName): bo
   }
 }
 
+/** The last result of {@link coveredTags}, which each group needs in turn. */
+let lastCovered: readonly string[] = []
+
 /** The removal of a tag covers the values that have one of these tags. */
 export function coveredTags ({ tag }: { readonly tag: string }): readonly string[] {
-  return [tag, ANY_TAG, familyDependency(tag)]
+  if (lastCovered[0] !== tag) lastCovered = [tag, ANY_TAG, familyDependency(tag)]
+  return lastCovered
 }
 
 /** The result of {@link removedSources} for the last removal, which passes through several indexes in a row. */

@@ -533,6 +533,7 @@ export class GroupMemory<V> {
    */
   invalidate (removal: Invalidation, onlyCopies = false): void {
     const table = this.table
+    if (removal.kind === 'tag' && table.tags.size === 0) return
     const cause = causeOf(removal)
     if (removal.kind === 'all') {
       if (onlyCopies) return this.clearList(COPY)

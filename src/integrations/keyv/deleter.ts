@@ -29,13 +29,17 @@ export class Deleter {
     const group = this.#group
     const wereThere = ids.map(() => true)
     const asked = ids.slice(0, MAX_QUESTIONS - this.#questions)
+    let unanswered = asked.length
     this.#questions += asked.length
-    const ask = async (id: string, i: number): Promise<void> => { wereThere[i] = await (group.steps ?? group).has(id) }
+    const ask = async (id: string, i: number): Promise<void> => {
+      wereThere[i] = await (group.steps ?? group).has(id)
+      unanswered--
+    }
     const asking = Promise.allSettled(asked.map(ask)).then(() => { this.#questions -= asked.length })
     // the removal starts in this tick, because the caller may go on without awaiting it
     await group.removeMany(ids)
     // an owner answers before it acknowledges the removal, but its answer may be read later in this round
-    await Promise.race([asking, new Promise<void>(nextRound)])
+    if (unanswered > 0) await Promise.race([asking, new Promise<void>(nextRound)])
     return [...wereThere]
   }
 }
