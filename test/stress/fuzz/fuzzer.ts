@@ -181,6 +181,8 @@ export class Fuzzer {
 
   async #fastestOf (input: unknown): Promise<number> {
     let fastest = Infinity
+    // finishes a garbage collection in progress, which in a large heap would slow all three runs
+    await heldMemory()
     for (let i = 0; i < 3; i++) {
       const begin = performance.now()
       await this.#alone(input)
