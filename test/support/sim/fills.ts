@@ -460,8 +460,11 @@ export class FillsRun {
     node.clock.clearTimeout(timer)
     if (outcome === 'failed') return
     entry.end = this.#now
-    const isTroubled = this.#troubles.some(({ node: other, begin, end }) =>
-      begin <= entry.end && entry.begin <= end + 2_000 && (other === node || other === owner || other?.isUp !== true))
+    const troubled = new Set(this.#troubles
+      .filter(({ begin, end }) => begin <= entry.end && entry.begin <= end + 2_000).map(trouble => trouble.node))
+    // faults overlap too if a process joins while another is busy: the owner may wait for the key's previous owner
+    const isTroubled = troubled.size > 1 ||
+      [...troubled].some(other => other === node || other === owner || other?.isUp !== true)
     const followsRemoval = this.#history.writes.some(({ kind, keys, end }) =>
       kind === 'removal' && keys.includes(key) && end >= entry.begin)
     const mayBeRemoval = outcome === 'late' && (isTroubled || followsRemoval)
