@@ -45,6 +45,13 @@ describe('processes with default options', function () {
 
   const sizes = (...members: Member[]): Promise<number[]> =>
     Promise.all(members.map(member => member<number>('members')))
+
+  /** A process that is ready has met the others, but they may list it a moment later. */
+  async function expectPair (older: Member, newer: Member): Promise<void> {
+    expect(await sizes(newer)).to.deep.equal([2])
+    await until(async () => await older<number>('members') === 2, { what: 'the older one lists the newer' })
+  }
+
   const untilWarned = (member: Member, code: string): Promise<unknown> =>
     until(async () => (await member<string[]>('warnings')).includes(code), { what: code })
 
@@ -84,13 +91,14 @@ describe('processes with default options', function () {
     // the job has loaded its modules when it answers
     await job('warnings')
     await Promise.all([server('block', 3_000), job('start', {})])
-    expect(await sizes(server, job, laptop)).to.deep.equal([2, 2, 1])
+    await expectPair(server, job)
+    expect(await sizes(laptop)).to.deep.equal([1])
   })
 
   it('find the other machines before they are ready, also beside a process that stays frozen', async () => {
     await start(a, { NODE_ENV: 'test' })
     children.at(-1)?.kill('SIGSTOP')
-    expect(await sizes(await start(b), await start(a))).to.deep.equal([2, 2])
+    await expectPair(await start(b), await start(a))
   })
 
   it('warn if one of them connects two deployments', async () => {
@@ -101,7 +109,7 @@ describe('processes with default options', function () {
 
   it('find each other on a machine without a network', async () => {
     ip(a, 'link delete eth0')
-    expect(await sizes(await start(a), await start(a))).to.deep.equal([2, 2])
+    await expectPair(await start(a), await start(a))
   })
 
   for (const env of [{}, PRODUCTION, { NODE_ENV: 'test' }]) {
