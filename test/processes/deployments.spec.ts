@@ -142,7 +142,7 @@ describe('processes with default options', function () {
       const secret = 'the same on both hosts'
       await server('start', { secret, listen: [`${address}:4002`], discovery: [] })
       await outsider('start', { secret, seed: `${address}:4002` })
-      expect(await sizes(server, outsider)).to.deep.equal([2, 2])
+      await expectPair(server, outsider)
     })
   }
 
