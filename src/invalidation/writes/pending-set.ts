@@ -10,6 +10,7 @@ import { InvalidationIncompleteError } from '../../base/errors.js'
 import {
   removalOf, type Announced, type KeyRemoval, type NewValue, type Removal, type Ticket
 } from '../../base/removal.js'
+import { whenSettled } from '../../util/clock.js'
 import { repetitionOf } from '../broadcast/machine.js'
 import type { Applier } from '../applier.js'
 import type { Completer } from './completer.js'
@@ -151,7 +152,8 @@ export class PendingSet {
       else applier.hear([sent])
       this.#stored?.resolve()
       for (const caller of callers) caller.onStored()
-      const outcome = typeof first === 'string' ? first : await this.#untilReplicated(first, sent, owner)
+      const endEntry = typeof first === 'string' ? undefined : this.#enterEarly(sent, owner)
+      const outcome = typeof first === 'string' ? first : await this.#untilReplicated(first)
       if (outcome === 'fill') return
       if (outcome === 'lost' && this.#mayRepeat && setter.isAwaited(callers)) {
         this.#storeAgain()
@@ -160,7 +162,8 @@ export class PendingSet {
       const broadcast = (callers: readonly Caller[]): Promise<void> => {
         const done = completer.complete([sent], callers)
         // a get that fails over may reach a member that still has the old value
-        open.addRemovals([removal], [sent.ticket], done, owner)
+        if (endEntry === undefined) open.addRemovals([removal], [sent.ticket], done, owner)
+        else endEntry(done)
         return done
       }
       if (this.#wait === 'owner') {
@@ -174,15 +177,24 @@ export class PendingSet {
     }
   }
 
-  #untilReplicated (
-    replicating: Promise<StoreOutcome>, { ticket, removal }: Announced, owner: string
-  ): Promise<StoreOutcome> {
-    const outcome = new Promise<StoreOutcome>(resolve => {
+  /**
+   * Enters the set's removal in the table while the replica is still missing. The entry must last until the broadcast
+   * has ended, because a get that has begun meanwhile takes its end for proof that all members have applied it.
+   *
+   * @returns a function that takes the broadcast. Without one, the entry ends with the set
+   */
+  #enterEarly ({ ticket, removal }: Announced, owner: string): (broadcast: Promise<void>) => void {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#parts.open.addRemovals([removal], [ticket], promise, owner)
+    whenSettled(this.done, () => { resolve() })
+    return resolve
+  }
+
+  #untilReplicated (replicating: Promise<StoreOutcome>): Promise<StoreOutcome> {
+    return new Promise<StoreOutcome>(resolve => {
       this.#onLeft = resolve
       void replicating.then(resolve)
     })
-    this.#parts.open.addRemovals([removal], [ticket], outcome.then(() => {}), owner)
-    return outcome
   }
 
   #storeAgain (): void {

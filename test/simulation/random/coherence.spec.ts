@@ -48,6 +48,10 @@ describe('simulated clusters under random faults', () => {
     else for (let seed = 0; seed < COUNT / 5; seed++) await expectPass(seed, { kind: 'crashes' })
   })
 
+  it('show a process its own set, if its caller leaves before the replica is stored and a get fails over', async () => {
+    await expectPass(395_203_624, { kind: 'crashes' })
+  })
+
   it('stay coherent if a firewall isolates one member, and then reopens peer by peer', async function () {
     this.timeout(0)
     if (ONE !== undefined) await expectPass(ONE, { kind: 'islands' })
