@@ -126,7 +126,7 @@ export class GroupRing {
     return this.hadMixedVersions
   }
 
-  /** Whether no member loads the group, or has announced {@link GroupTerms.forbidsFills}. */
+  /** See {@link KeyOwners.allowsFills}. */
   get allowsFills (): boolean {
     if (this.version !== this.view.version) this.update()
     const { self, own } = this.view

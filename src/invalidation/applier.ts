@@ -22,8 +22,8 @@ export class Applier {
   }
 
   /**
-   * Whether a notification has to drop this member's own values. It does so again for a tag or a group that the member
-   * had only found in a log, without a bar. Otherwise a read is outdated:
+   * Whether a notification has to drop this member's own values. It drops the results again for a tag or a group that
+   * the member had only found in a log, without a bar. Otherwise a read is outdated:
    * 1. This member wakes, and catches up on the removal of a tag.
    * 2. It builds a page from the outdated row of a member that the removal has not reached yet.
    */
@@ -43,8 +43,10 @@ export class Applier {
     for (const announced of removals) {
       const { ticket, removal } = announced
       if (part !== undefined || this.isNew(announced)) {
+        const wasMissed = removal.kind !== 'keys' && this.#removalLog.partOf(ticket) === 'missed'
         this.#removalLog.add(announced, part)
-        this.invalidate(removal)
+        if (wasMissed) this.#invalidateResults(removal)
+        else this.invalidate(removal)
         this.#onNew(announced)
         // the value of a set may be a fallback value here, and has been under a bar since it was stored
       } else if (this.#removalLog.partOf(ticket) !== 'stored') this.invalidateCopies(removal)
@@ -60,6 +62,20 @@ export class Applier {
   /** Drops only the local copies of the removed values, and what was built from those values. */
   invalidateCopies (removal: Removal): void {
     for (const group of this.#groupsOf(removal)) group.invalidateCopies(removal)
+    this.#dependents.invalidate(removal)
+  }
+
+  /**
+   * Spares the groups that only `set` fills, since their values are built from nothing. Lost otherwise:
+   * 1. A group is cleared, and filled again.
+   * 2. This member joins, finds the removal in a log, and takes values over.
+   * 3. Another member passes on what it has missed, and this member drops those values.
+   */
+  #invalidateResults (removal: Removal): void {
+    for (const group of this.#groupsOf(removal)) {
+      if (group.isOnlySet) group.invalidateCopies(removal)
+      else group.invalidate(removal)
+    }
     this.#dependents.invalidate(removal)
   }
 

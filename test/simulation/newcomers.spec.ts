@@ -44,6 +44,30 @@ describe('a set at a member that has just joined', () => {
   })
 })
 
+describe('a member that joins just after a removal, which another member passes on later', () => {
+  for (const how of ['clear', 'removeByTag'] as const) {
+    it(`keeps the values that were set after ${how}`, async () => {
+      const cluster = new CalmCluster(1, {}, 'callers')
+      const [a, b, late, newcomer] = cluster.nodes
+      cluster.start(a, b, late)
+      await cluster.run(SETTLED)
+      const heal = cluster.cut([a, b, newcomer], [late])
+      await cluster.run(SETTLED)
+      await cluster.done(how === 'clear' ? a.group.clear() : a.group.removeByTag('all'))
+      const values = KEYS.map(key => ({ key, version: 1, source: 0 }))
+      await cluster.done(Promise.all(values.map(value => a.group.set(value.key, value, { tags: ['all'] }))))
+      newcomer.skipJoining()
+      cluster.start(newcomer)
+      await cluster.run(SETTLED)
+      expect(newcomer.group.stats().items).to.be.above(0)
+      heal()
+      await cluster.run(60_000, () => late.core.view.size === 4)
+      await cluster.run(SETTLED)
+      expect(await cluster.done(b.group.getMany(KEYS))).to.deep.equal(values)
+    })
+  }
+})
+
 describe('a holder that has just joined, while another member is frozen', () => {
   for (const skipsJoin of [false, true]) {
     it(`has the replica of a set whose owner crashes${skipsJoin ? ', if it skips the join' : ''}`, async () => {
