@@ -64,12 +64,14 @@ export function ageOfOwned<V> ({ memory, clock }: GroupState<V>, key: string): A
 }
 
 /** As {@link ageOfOwned}, but also finds a value that is moving to or from this member. */
-export async function findAge<V> (group: GroupState<V>, key: string): Promise<Age | undefined> {
+export function findAge<V> (group: GroupState<V>, key: string): Age | undefined | Promise<Age | undefined> {
   const { memory, clock, transfer } = group
-  const resyncing = group.resync(clock.now())
-  if (resyncing !== undefined) await resyncing
-  const moving = memory.roleOf(key) === 'moving' ? memory.describe(key, clock.now(), 'fresh') : undefined
-  return ageOfOwned(group, key) ?? toAge(moving ?? (await transfer.fetch([key], clock.now(), new Set()))?.[0])
+  const elsewhere = (): Age | undefined | Promise<Age | undefined> => {
+    const moving = memory.roleOf(key) === 'moving' ? memory.describe(key, clock.now(), 'fresh') : undefined
+    return toAge(moving) ?? transfer.fetch([key], clock.now(), new Set())?.then(([value]) => toAge(value))
+  }
+  const find = (): Age | undefined | Promise<Age | undefined> => ageOfOwned(group, key) ?? elsewhere()
+  return group.resync(clock.now())?.then(find) ?? find()
 }
 
 function toAge (value: Pick<Content, 'age' | 'ttl'> | undefined): Age | undefined {
@@ -83,10 +85,11 @@ export async function ageOf<V> (group: GroupState<V>, key: string): Promise<Age 
   const unstored = group.unstoredValue(key)
   if (typeof unstored === 'object') return toAge(unstored)
   if (unstored === 'overtaken' && await openWrites.untilDecided(name, key, hedging.delay) === false) return undefined
-  const ask = (member = self): Promise<Age | undefined> =>
-    member === self ? findAge(group, key) : network.peer(member).call(HOW_OLD, { group: name, key })
+  const ask = (member = self): Promise<Age | undefined> => member === self
+    ? new Promise(resolve => { resolve(findAge(group, key)) })
+    : network.peer(member).call(HOW_OLD, { group: name, key })
   const owner = ring.owner(key) ?? self
-  const asking = ask(owner).catch(() => ask(inPlaceOf(ring, key, owner))).catch(() => undefined)
+  const asking = ask(owner).catch(() => ask(inPlaceOf(ring, key, owner)).catch(() => undefined))
   const age = await (owner !== self && hedging.missesIfStalled(key) ? hedging.unlessStalled(owner, asking) : asking)
   return age === 'stalled' ? undefined : age
 }

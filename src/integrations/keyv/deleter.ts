@@ -31,15 +31,19 @@ export class Deleter {
     const asked = ids.slice(0, MAX_QUESTIONS - this.#questions)
     let unanswered = asked.length
     this.#questions += asked.length
-    const ask = async (id: string, i: number): Promise<void> => {
-      wereThere[i] = await (group.steps ?? group).has(id)
-      unanswered--
+    let onAnswered: (() => void) | undefined
+    const answer = (i: number, wasThere: boolean): void => {
+      wereThere[i] = wasThere
+      this.#questions--
+      if (--unanswered === 0) onAnswered?.()
     }
-    const asking = Promise.allSettled(asked.map(ask)).then(() => { this.#questions -= asked.length })
+    for (const [i, id] of asked.entries()) {
+      (group.steps ?? group).has(id).then(wasThere => { answer(i, wasThere) }, () => { answer(i, true) })
+    }
     // the removal starts in this tick, because the caller may go on without awaiting it
     await group.removeMany(ids)
     // an owner answers before it acknowledges the removal, but its answer may be read later in this round
-    if (unanswered > 0) await Promise.race([asking, new Promise<void>(nextRound)])
+    if (unanswered > 0) await new Promise<void>(resolve => { nextRound(onAnswered = resolve) })
     return [...wereThere]
   }
 }
