@@ -52,6 +52,7 @@ export class GroupRing {
   private last: LastTerms | undefined
   private othersAllowFills = false
   private hadMakers = false
+  private wereFillsForbidden = false
   private wasSource = false
   private hadMixedVersions = false
   private loaderVersions: readonly string[] = []
@@ -126,7 +127,12 @@ export class GroupRing {
     return this.hadMixedVersions
   }
 
-  /** See {@link KeyOwners.allowsFills}. */
+  /** See {@link KeyOwners.isOnlySet}. A member that has left counts too, because its values stay. */
+  get isOnlySet (): boolean {
+    return this.allowsFills && !this.hadMakers && !this.wereFillsForbidden
+  }
+
+  /** Whether no member loads the group, or has announced {@link GroupTerms.forbidsFills}. */
   get allowsFills (): boolean {
     if (this.version !== this.view.version) this.update()
     const { self, own } = this.view
@@ -268,6 +274,7 @@ export class GroupRing {
       allowFills(all[i + 1]) && (all[i + 1] !== undefined || view.groupsOf(id)?.announced?.has(this.digest) !== true))
     const loaders = all.filter(terms => terms?.hasLoader)
     this.hadMakers ||= [...all, ...adopted].some(terms => terms?.hasLoader === true || terms?.hasClosures)
+    this.wereFillsForbidden ||= !all.every(allowFills)
     this.wasSource ||= [...all, ...adopted].some(terms => terms?.isSource)
     this.loaderVersions = [...new Set(loaders.map(terms => terms?.version ?? ''))].sort()
     this.hadMixedVersions ||= this.loaderVersions.length > 1

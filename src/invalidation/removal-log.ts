@@ -83,6 +83,8 @@ export class RemovalLog {
   readonly #byBulkKey = new RowIndex(MAX_RECENT_REMOVALS, REMOVALS_KEPT_FOR)
   /** This member does not know what was removed up to this time. */
   #incompleteUntil = -Infinity
+  /** When it last found the removal of a tag or a group in another member's log. */
+  #wideMissedAt = -Infinity
 
   /**
    * @param mayAge - false = this process was frozen lately, and the others are about to ask for what it logged before
@@ -99,6 +101,7 @@ export class RemovalLog {
     const now = this.#clock.now()
     this.addTicket(announced.ticket, part, now)
     this.touch(announced, now)
+    if (part === 'missed' && announced.removal.kind !== 'keys') this.#wideMissedAt = now
     this.#entries.push({ at: now, announced })
     this.#count(announced.removal, 1)
     // drops many entries at once, because taking the first off an array moves all the others
@@ -179,6 +182,12 @@ export class RemovalLog {
     const since = this.#byTicket.get(row, TIME)
     const isOlder = (other: Ticket): boolean => this.#byTicket.find(other) <= row
     return this.isCurrent(group, key, tags, since, isOlder) && this.areForgottenOlder(since, isOlder)
+  }
+
+  /** Whether this member has missed a removal of a value's tags or group since a time, and has had no BAR of it. */
+  hasMissedWide ({ group, tags }: NewValue, since: number): boolean {
+    return this.#wideMissedAt >= since &&
+      !this.isCurrent(group, '', tags, since, ticket => this.partOf(ticket) !== 'missed')
   }
 
   // ---- by value ----

@@ -60,7 +60,8 @@ export class SetHolder {
     const { removalLog, applier, bars, notices } = this.#parts
     const { ticket, newValue } = replica.setting
     const announced = { ticket, removal: removalOf(newValue) }
-    const transfer = this.#ports.groups.get(newValue.group)?.transfer
+    const group = this.#ports.groups.get(newValue.group)
+    const transfer = group?.transfer
     // the holder sends a notice too, or nobody would if the owner died
     if (replica.isFill && !removalLog.has(ticket)) notices.add(announced, transfer?.steadyMark() ?? 0)
     applier.hear([announced])
@@ -69,6 +70,9 @@ export class SetHolder {
     // the owner may hear of such a removal after the set, and then the value must not survive here
     const isContested = bars.all(newValue.key).some(({ ticket, removal }) =>
       concerns(removal, newValue) && removalLog.partOf(ticket) !== 'replaced')
+    // the same goes for a removal that this member has only found in a log, since its BAR would spare the replica
+    const isUnbarred = group?.isOnlySet === true &&
+      removalLog.hasMissedWide(newValue, this.#ports.clock.now() - INVALIDATION_TIMEOUT)
     // a set that was discarded may have been stored after its call was over, and so after any removal
     const isDiscarded = removalLog.has(repetitionOf(announced).ticket)
     // Missed writes count too. Otherwise a read is outdated:
@@ -76,7 +80,7 @@ export class SetHolder {
     // 2. The set resolves, and the key is removed.
     // 3. This member wakes, hears of the set from a third member, and catches up on the removal.
     // 4. The value arrives, and is back.
-    if (isContested || isDiscarded || !removalLog.isLatest(ticket, newValue)) return 'refused'
+    if (isContested || isUnbarred || isDiscarded || !removalLog.isLatest(ticket, newValue)) return 'refused'
     if (isChecked && !this.#followsAllRemovals(replica)) return 'unordered'
     return transfer?.keep(from, newValue) === true ? 'kept' : 'refused'
   }

@@ -43,7 +43,8 @@ export class CalmCluster {
     isUnnamed = false,
     places: readonly Place[] = IDS.map(() => ({})),
     hasFolder = false,
-    timing: keyof typeof TIMINGS = 'lan'
+    timing: keyof typeof TIMINGS = 'lan',
+    announcesTerms = false
   ) {
     const scheduler = this.#scheduler
     const random = seeded(seed)
@@ -76,6 +77,7 @@ export class CalmCluster {
         origin,
         options,
         ...(makers === undefined ? {} : { makers }),
+        ...(announcesTerms ? { otherGroups: {} } : {}),
         isUnnamed,
         rpcTimeout: 10_000,
         timing: TIMINGS[timing],
