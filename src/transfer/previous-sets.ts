@@ -39,7 +39,9 @@ export class PreviousSets {
     const hash = hash32(key)
     const now = clock.now()
     const isRecent = now - history.changedAt(now) < UNSETTLED_FOR
-    const previous = isRecent ? history.previousOwners(hash, 1, now, id => view.has(id)) : []
+    // a change that has not moved the key is no reason to wait for a member that has lost it earlier, and may be busy
+    const previous = (isRecent ? history.previousOwners(hash, 1, now, id => view.has(id)) : [])
+      .filter(id => !history.hasOwnedBeside(id, hash, now - UNSETTLED_FOR))
     // a set that was forwarded may come before the news that its key has moved here
     const ids = [history.current.owner(hash) ?? view.self, ...previous]
       .filter(id => id !== view.self && !sources.setsHeard.has(id))

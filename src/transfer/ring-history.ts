@@ -115,6 +115,12 @@ export class RingHistory {
     return rings.length <= MAX_PAST_RINGS && new Set(rings.map(ring => placement(ring, hash, copies).join())).size === 1
   }
 
+  /** Whether this member has owned a key since a time, without joining anew, and `id` has been on all those rings. */
+  hasOwnedBeside (id: string, hash: number, time: number): boolean {
+    return this.#joinedAt < time && this.current.owner(hash) === this.#self && this.hasKeptPlacement(hash, 1, time) &&
+      this.since(time).every(ring => ring.has(id))
+  }
+
   /** Whether this member owned a key until less than {@link LEASE} ago. */
   ownedLately (key: string, now: number): boolean {
     const lately = this.#past.filter(({ until }) => now - until < LEASE)

@@ -68,6 +68,25 @@ describe('a member that joins just after a removal, which another member passes 
   }
 })
 
+describe('a set of a key that a join has not moved', () => {
+  it('does not wait for a frozen member that has owned the key before', async () => {
+    const cluster = new CalmCluster(1, {}, 'callers')
+    const [owner, frozen, newcomer] = cluster.nodes
+    cluster.start(owner, frozen)
+    await cluster.run(SETTLED)
+    newcomer.skipJoining()
+    cluster.start(newcomer)
+    await cluster.run(SETTLED, () => owner.core.view.ownerCount === 3)
+    frozen.freeze()
+    const key = KEYS.find(
+      key => owner.group.owner(key).self && owner.core.view.ringOf('g').successor(key) === frozen.id
+    ) as string
+    const begin = cluster.now
+    await cluster.done(owner.group.set(key, { key, version: 1, source: 0 }, { wait: 'owner' }))
+    expect(cluster.now - begin).to.be.below(200)
+  })
+})
+
 describe('a holder that has just joined, while another member is frozen', () => {
   for (const skipsJoin of [false, true]) {
     it(`has the replica of a set whose owner crashes${skipsJoin ? ', if it skips the join' : ''}`, async () => {
