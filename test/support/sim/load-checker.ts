@@ -9,6 +9,8 @@ const LONGEST_SPIKE = 3_000
 const LONGEST_CATCH_UP = 4_000
 /** A flight asks the previous owner for so long before its load begins. */
 const LONGEST_MOVE = 1_100
+/** No load is overdue before this time. */
+const OVERDUE = 1_500
 
 export interface LoadCheckerInit {
   origin: Origin
@@ -37,6 +39,8 @@ export class LoadChecker {
   readonly #removedAt = new Map<string, number>()
   /** When a caller of each key last timed out, which lets a load go on. */
   readonly #timedOutAt = new Map<string, number>()
+  /** When a caller of each key last aborted. */
+  readonly #abortedAt = new Map<string, number>()
   /** The back-off's retries in the background, for which nobody is meant to wait. */
   readonly #retries = new Set<Load>()
 
@@ -58,6 +62,7 @@ export class LoadChecker {
 
   getFails (key: string, err: Error): void {
     if (err.name === 'TimeoutError') this.#timedOutAt.set(key, this.#init.now())
+    if (err.name === 'AbortError') this.#abortedAt.set(key, this.#init.now())
   }
 
   removalBegins (what: string, keys: readonly string[]): void {
@@ -90,7 +95,10 @@ export class LoadChecker {
       // a hedge loads at another member, while the request that it has overtaken may still reach the owner
       const isHedged = hasSpikes && load.node !== other.node && [...load.node.network.processes.values()]
         .some(({ stallSeenAt }) => stallSeenAt >= other.beganAt - LONGEST_SPIKE)
-      if (!isRemoved && !isNotified && !isTurnedAway && !isHedged) {
+      // later callers do not wait for an overdue load whose own caller has aborted
+      const isOverdue =
+        (this.#abortedAt.get(load.key) ?? -Infinity) >= other.beganAt && load.beganAt >= other.beganAt + OVERDUE
+      if (!isRemoved && !isNotified && !isTurnedAway && !isHedged && !isOverdue) {
         fail(
           `second load: ${load.node.name} loads ${load.key}, ` +
             `which ${other.node.name} loads since ${other.beganAt.toFixed(2)}`
