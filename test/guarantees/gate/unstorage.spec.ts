@@ -174,6 +174,8 @@ describe('the driver for unstorage', () => {
   it('in Nitro, runs an entry once although its owner is silent, and waits for that owner once', async () => {
     const { a, b } = await drivers(newBuild())
     const keys = Array.from({ length: 24 }, (_, i) => `nitro:routes:_:${i}.json`)
+    // for three seconds after the members have joined, a set also waits for the previous owner of its key
+    await sleep(3_000)
     cluster.isolate('c')
     const read = async (driver: UnstorageDriver, key: string): Promise<void> => {
       if (await driver.getItem(key) !== null) return
