@@ -40,7 +40,7 @@ const MOST_GAINED = 15_000
 const LONGEST_ECHO = 35_000
 export interface CheckerInit extends Pick<
   LoadCheckerInit,
-  'hasFailures' | 'goOn' | 'queues' | 'hasSpikes' | 'keys' | 'origin'
+  'hasFailures' | 'goOn' | 'queues' | 'hasSpikes' | 'mayRepeat' | 'keys' | 'origin'
 > {
   /** Members that have the loader come and go, apart from those that own keys. */
   loadersGo: boolean
@@ -188,7 +188,8 @@ export class Checker {
   }
 
   getFailed (get: Get, err: Error): void {
-    this.loads.getFails(get.key, err)
+    const others = [...this.gets].filter(other => other !== get && other.key === get.key)
+    this.loads.getFails(get.key, err, Math.min(...others.map(other => other.beganAt)))
     if (!this.#end(get)) return
     this.#init.trace.add(get.node.name, `get ${get.key} failed: ${err.name}: ${err.message}`)
     if (err.name === 'NotStartedError' && get.node.isStopped) return

@@ -11,6 +11,8 @@ const LONGEST_CATCH_UP = 4_000
 const LONGEST_MOVE = 1_100
 /** No load is overdue before this time. */
 const OVERDUE = 1_500
+/** Without spikes, a get has reached its key's load within this time. */
+const LONGEST_TRANSIT = 100
 
 export interface LoadCheckerInit {
   origin: Origin
@@ -26,6 +28,8 @@ export interface LoadCheckerInit {
   queues: boolean
   /** Messages may take so long that a member is silent though nothing is wrong: then a get goes on elsewhere. */
   hasSpikes: boolean
+  /** The group does not have `hedge: false`, so it may repeat an overdue load. */
+  mayRepeat: boolean
   fail: (what: string) => void
 }
 
@@ -39,7 +43,7 @@ export class LoadChecker {
   readonly #removedAt = new Map<string, number>()
   /** When a caller of each key last timed out, which lets a load go on. */
   readonly #timedOutAt = new Map<string, number>()
-  /** When a caller of each key last aborted. */
+  /** When the last caller of each key's load last aborted. */
   readonly #abortedAt = new Map<string, number>()
   /** The back-off's retries in the background, for which nobody is meant to wait. */
   readonly #retries = new Set<Load>()
@@ -60,9 +64,12 @@ export class LoadChecker {
     }
   }
 
-  getFails (key: string, err: Error): void {
-    if (err.name === 'TimeoutError') this.#timedOutAt.set(key, this.#init.now())
-    if (err.name === 'AbortError') this.#abortedAt.set(key, this.#init.now())
+  /** @param othersSince - when the oldest other get of the key began; Infinity if there is none */
+  getFails (key: string, err: Error, othersSince: number): void {
+    const now = this.#init.now()
+    const isLast = othersSince >= now - (this.#init.hasSpikes ? LONGEST_SPIKE : LONGEST_TRANSIT)
+    if (err.name === 'TimeoutError') this.#timedOutAt.set(key, now)
+    if (err.name === 'AbortError' && isLast) this.#abortedAt.set(key, now)
   }
 
   removalBegins (what: string, keys: readonly string[]): void {
@@ -79,7 +86,7 @@ export class LoadChecker {
 
   /** To be called when a load begins. */
   begins (load: Load): void {
-    const { origin, hasFailures, queues, hasSpikes, isCalmSince, fail } = this.#init
+    const { origin, hasFailures, queues, hasSpikes, mayRepeat, isCalmSince, fail } = this.#init
     if (hasFailures && this.#isRetry(load)) this.#retries.add(load)
     for (const other of origin.running) {
       if (other === load || other.key !== load.key || other.isLeft) continue
@@ -95,8 +102,8 @@ export class LoadChecker {
       // a hedge loads at another member, while the request that it has overtaken may still reach the owner
       const isHedged = hasSpikes && load.node !== other.node && [...load.node.network.processes.values()]
         .some(({ stallSeenAt }) => stallSeenAt >= other.beganAt - LONGEST_SPIKE)
-      // later callers do not wait for an overdue load whose own caller has aborted
-      const isOverdue =
+      // later callers do not wait for an overdue load once all its callers have aborted
+      const isOverdue = mayRepeat &&
         (this.#abortedAt.get(load.key) ?? -Infinity) >= other.beganAt && load.beganAt >= other.beganAt + OVERDUE
       if (!isRemoved && !isNotified && !isTurnedAway && !isHedged && !isOverdue) {
         fail(

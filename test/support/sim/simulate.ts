@@ -191,6 +191,7 @@ class Run {
       goOn: makers === 'callers' || 'loadAt' in options || options.staleWhileRevalidate !== undefined,
       answersOld: (options.staleWhileRevalidate ?? options.staleIfError) !== undefined,
       hasSpikes: plan.weather.spikes > 0,
+      mayRepeat: options.hedge !== false,
       queues: options.maxConcurrentLoads !== undefined || (makers === 'callers' && plan.weather.spikes > 0),
       trace
     }))
