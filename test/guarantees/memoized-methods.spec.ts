@@ -116,4 +116,17 @@ describe('a memoized method', () => {
     expect(await rejection(rate.call({}))).to.include({ message: 'fetch failed' })
     expect([await rate.call({}), await rate.call({}), runs]).to.deep.equal([7, 7, 2])
   })
+
+  it('does not run again for such an error after it has used its `this`', async () => {
+    const cache = (await sharedCluster('a', 'b')).member('a')
+    let runs = 0
+    const rate = cache.memoize('rate', function (this: { url: string }) {
+      runs++
+      throw new TypeError(`fetch failed: ${this.url}`)
+    })
+    await warningsOf('GROUPCACHE_UNCACHED_METHOD', async () => {
+      expect(await rejection(rate.call({ url: '/rates' }))).to.include({ message: 'fetch failed: /rates' })
+    })
+    expect(runs).to.equal(1)
+  })
 })
