@@ -1,6 +1,7 @@
 // Memoized calls in the async context of `cache.write`, whose functions may see a transaction.
 
 import { warnOfInference } from '../base/context-option.js'
+import { keyDependency } from '../base/dependencies.js'
 import { noteRead } from '../group/tags/dependencies.js'
 import { GroupHandle } from './group-handle.js'
 import { getUnshared } from './uncached.js'
@@ -10,7 +11,8 @@ import type { MemoizedCall, CallMakers } from './memoize-maker.js'
  * Only a function without tags that cannot see the transaction, through its context, its `this` or an argument
  * that `key` ignores, takes the cached route in a write scope. Inherited tags show only when it runs, so the writer
  * stops waiting at their first sign: the load may be waiting for the writer's connection or locks.
- * Nor does a function take it if the write has removed keys of a group that it reads.
+ * Nor does a call take it if the write has removed its key, or any key of a group that the function reads: only a run
+ * shows which keys it reads.
  */
 export async function callInWrite<V> (
   group: GroupHandle<V>, makers: CallMakers<V>, call: MemoizedCall, signal?: AbortSignal
@@ -22,7 +24,8 @@ export async function callInWrite<V> (
   const maker = makers.declared(call)
   const mayHoldTransaction = context !== 'none' && keys === 'custom'
   noteRead(reads, undefined, key, state.memory.describe(key, state.clock.now(), 'servable'))
-  const mayBeRemoved = (): boolean => state.host.isRemovedByWrite?.(state.presumedSources(key)) === true
+  const mayBeRemoved = (): boolean =>
+    state.host.isRemovedByWrite?.([keyDependency(state.name, key), ...state.presumedSources(key)]) === true
   if (reads.hasTags || mayHoldTransaction || mayBeRemoved() || maker.makeInBackground === undefined) {
     return getUnshared(state, key, maker, reads.hasTags ? 'none' : 'untagged', { signal })
   }
