@@ -206,7 +206,7 @@ export class GroupState<V> {
     this.host.onTerms?.()
   }
 
-  /** Call this at each `getOrSet`. */
+  /** Call this at each `getOrSet`, and when a value shows that there has been one. */
   noteClosure (): void {
     if (this.hasClosures || this.hasLoader) return
     this.hasClosures = true
@@ -223,9 +223,12 @@ export class GroupState<V> {
   /**
    * Whether a load that reads a key depends on it. A group that only `set` fills holds tokens and quotas, which
    * functions read and set at each call, and its fills are not broadcast.
+   *
+   * @param tags - those of its value. A result may arrive before the terms of its maker, and may outlive them
    */
-  passesOnKey (key: string): boolean {
+  passesOnKey (key: string, tags: readonly string[]): boolean {
     const { ring } = this
+    if (!this.holdsResults && tags.some(tag => kindOf(tag) === 'version')) this.noteClosure()
     return this.holdsResults || ring.mayLoad().includes(ring.owner(key) ?? '')
   }
 

@@ -31,12 +31,15 @@ export class Versions {
   readonly #group: VersionedGroup
   readonly #id: string
   readonly #openedAt: number
+  /** Stands in the place of a version, and passes every check. */
+  readonly #unversioned: string
   #known: { version?: string | undefined, dependency?: string | undefined } = {}
 
   constructor (group: VersionedGroup) {
     this.#group = group
     this.#id = groupId(group.name)
     this.#openedAt = group.clock.now()
+    this.#unversioned = versionDependency(group.name, '')
   }
 
   /** The dependency of the results that this process makes now. */
@@ -46,6 +49,12 @@ export class Versions {
       this.#known = { version, dependency: version === undefined ? undefined : versionDependency(name, version) }
     }
     return peers.hasMetPreviousRelease ? undefined : this.#known.dependency
+  }
+
+  /** As {@link own}, but a closure's result always has one, by which readers tell it from a value that was set. */
+  get ofResults (): string | undefined {
+    const { hasLoader, peers } = this.#group
+    return this.own ?? (hasLoader || peers.hasMetPreviousRelease ? undefined : this.#unversioned)
   }
 
   /**
@@ -86,12 +95,12 @@ export class Versions {
   variantFor (key: string, tags: readonly string[], canMake: boolean): string | undefined {
     const { own } = this
     const group = this.#group
-    if (tags.length === 0 || (tags.length === 1 && tags[0] === own)) return undefined
+    if (tags.length === 0 || (tags.length === 1 && tags[0] === (own ?? this.#unversioned))) return undefined
     if (group.peers.hasMetPreviousRelease) return undefined
     const runs = group.hasLoader || (canMake && group.ring.versions.length === 0)
     let wanted: string | undefined
     for (const tag of tags) {
-      if (tag === own || kindOf(tag) !== 'version') continue
+      if (tag === own || tag === this.#unversioned || kindOf(tag) !== 'version') continue
       const id = sourceOf(tag) as string
       if (id === this.#id) wanted = runs ? digestOfVersion(group.settings.version) : this.#wantedByKey(key, tag)
       else if (runs && !group.isReadThrough && tag !== this.#ownOf(id)) wanted ??= this.#ownOf(id) ?? id

@@ -64,7 +64,7 @@ export function heldOf (group: CacheGroup<unknown> | undefined, key: string): He
   const { age, ttl } = ageOfOwned(group, key) ?? { age: 0, ttl: entry.ttl }
   const { name, peers: { groupsById } } = group
   const versions = entry.tags.filter(tag => kindOf(tag) === 'version')
-  const own = versions.find(tag => sourceOf(tag) === groupId(name))
+  const own = versions.find(tag => sourceOf(tag) === groupId(name) && versionOf(tag) !== '')
   const sources = entry.tags.filter(tag => kindOf(tag) === 'group').map(tag => sourceOf(tag) as string)
   return {
     where: tierOf(entry),

@@ -235,6 +235,38 @@ describe('a value that was built from another', () => {
     expect([...found, await page.c('1')]).to.deep.equal(['new', 'old', 1, 'new'])
   })
 
+  it('is built from the transaction inside the cache.write that has removed its source', async () => {
+    const table = new Table()
+    const row = memoizeAll(cluster, table.select, { context: 'none' })
+    const page = memoizeAll(cluster, (id, at) => row[at](id), { context: 'none' })
+    await page.a('tea')
+    const found = await cluster.member('a').write(() => table.transaction(async () => {
+      table.update('tea')
+      await row.a.remove('tea')
+      return page.a('tea')
+    }))
+    table.close()
+    expect(found).to.equal('new')
+  })
+
+  it('ends with the result of a closure that it has read with get, though no member has met its maker', async () => {
+    const fleet = await startCluster<Name>(['a'])
+    const rows = (at: Name): Group<number, undefined> => fleet.member(at).group<number>('rows')
+    await rows('a').getOrSet('k', () => 1)
+    for (const [leaving, joining] of [['a', 'b'], ['b', 'c']] as const) {
+      await fleet.add(joining)
+      rows(joining)
+      await sleep(500)
+      await fleet.stop(leaving)
+    }
+    const page = fleet.member('c').memoize('page', (id: string) => rows('c').get(id))
+    expect(await page('k')).to.equal(1)
+    for (const value of [2, 3]) {
+      await rows('c').set('k', value)
+      expect(await page('k')).to.equal(value)
+    }
+  })
+
   it('ends with any tag if one of its own was made of an object', async () => {
     const product = memoizeAll(cluster, () => version, { tags: () => ['product:[object Object]'] })
     const guest = memoizeAll(cluster, () => version, { tags: () => ['user:undefined'] })

@@ -64,7 +64,7 @@ export class LoadRun<V> {
   constructor (group: GroupState<V>, keys: readonly string[], callers: Abortable, onSignal: () => void) {
     this.group = group
     this.keys = keys.map(plainKey)
-    this.version = group.versions.own
+    this.version = group.versions.ofResults
     this.callers = callers
     this.onSignal = onSignal
     for (const key of this.keys) {

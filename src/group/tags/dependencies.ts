@@ -118,7 +118,7 @@ export class Dependencies {
     }
     const { group } = source
     const own = [groupDependency(groupId(group.name))]
-    if (group.passesOnKey(key)) {
+    if (group.passesOnKey(key, tags)) {
       own.push(keyDependency(group.name, plainKey(key)))
       group.noteDependent()
     }

@@ -6,7 +6,7 @@ import { anyKeyDependency, groupDependency } from '../../base/dependencies.js'
 interface ReadGroup {
   readonly name: string
   readonly versions: { readonly own: string | undefined, inherits (dependency: string): boolean }
-  passesOnKey (key: string): boolean
+  passesOnKey (key: string, tags: readonly string[]): boolean
   noteDependent (): void
 }
 
