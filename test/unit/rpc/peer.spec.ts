@@ -40,7 +40,7 @@ describe('requests between two members', () => {
     const outcomes: string[] = []
     for (let i = 0; i < 200; i++) outcomes.push(await ask())
     expect([outcomes[0], outcomes.at(-1)]).to.deep.equal(['answered', 'PeerUnreachableError'])
-    // a member of version 0.1 refuses a peer that opens 128 at once
+    // libp2p limits the streams that a peer may have open at once
     expect(pair.near.streams.length).to.be.lessThan(64)
     await pair.clock.advance(10_000)
     expect(await ask()).to.equal('answered')
