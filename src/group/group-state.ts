@@ -117,9 +117,8 @@ export class GroupState<V> {
   isLoadedElsewhere = false
   /** The group was closed for good. */
   isEnded = false
-  /** A caller of this node has offered to make a value; see {@link GroupTerms.forbidsFills}. */
-  protected hasMakers = false
-  /** See {@link GroupTerms.hasClosures} and {@link GroupTerms.isSource}. */
+  /** See {@link GroupTerms.forbidsFills}, {@link GroupTerms.hasClosures} and {@link GroupTerms.isSource}. */
+  protected forbidsFills = false
   protected hasClosures = false
   protected isSource = false
   /** See {@link GroupTerms.readsPrevious}. */
@@ -201,6 +200,7 @@ export class GroupState<V> {
 
   /** Call this when a value depends on a key of this group. */
   noteDependent (): void {
+    if (this.holdsResults) this.forbidFills()
     if (this.isSource) return
     this.isSource = true
     this.host.onTerms?.()
@@ -210,6 +210,7 @@ export class GroupState<V> {
   noteClosure (): void {
     if (this.hasClosures || this.hasLoader) return
     this.hasClosures = true
+    this.forbidFills()
     this.host.onTerms?.()
   }
 
@@ -310,10 +311,10 @@ export class GroupState<V> {
     return this.settings.privateKeys || this.ring.hasPrivateKeys
   }
 
-  /** Call this before a caller offers to make a value. */
-  noteMaker (): void {
-    if (this.hasMakers || this.hasLoader || !this.peers.isEnabled) return
-    this.hasMakers = true
+  /** Call this before a caller offers to make a value, or a value comes to depend on a key. */
+  forbidFills (): void {
+    if (this.forbidsFills || this.hasLoader || !this.peers.isEnabled) return
+    this.forbidsFills = true
     this.transfer.termsChanged()
     this.host.onTerms?.()
   }

@@ -267,6 +267,35 @@ describe('a value that was built from another', () => {
     }
   })
 
+  it('ends with the set of a key that it has found missing, though no running member has run a closure', async () => {
+    const groups = await cluster.group<number>({ load: undefined })
+    await groups.a.getOrSet('k', () => 1)
+    await sleep(500)
+    await cluster.stop('a')
+    const page = cluster.member('b').memoize('page', async (id: string) => await groups.b.get(id) ?? 0)
+    await sleep(60_000)
+    const keys = cluster.keys(4, 'c')
+    expect(await Promise.all(keys.map(key => page(key)))).to.deep.equal([0, 0, 0, 0])
+    await sleep(500)
+    for (const key of keys) {
+      await groups.c.set(key, 2)
+      expect(await page(key)).to.equal(2)
+    }
+  })
+
+  it('ends with such a set at once if the closures of the running members have only had hits', async () => {
+    const groups = await cluster.group<number>({ load: undefined })
+    await groups.a.set(cluster.key('b'), 1)
+    await groups.b.getOrSet(cluster.key('b'), () => 1)
+    const page = cluster.member('b').memoize('page', async (id: string) => await groups.b.get(id) ?? 0)
+    await sleep(60_000)
+    for (const key of cluster.keys(4, 'c')) {
+      expect(await page(key)).to.equal(0)
+      await groups.c.set(key, 2)
+      expect(await page(key)).to.equal(2)
+    }
+  })
+
   it('ends with any tag if one of its own was made of an object', async () => {
     const product = memoizeAll(cluster, () => version, { tags: () => ['product:[object Object]'] })
     const guest = memoizeAll(cluster, () => version, { tags: () => ['user:undefined'] })

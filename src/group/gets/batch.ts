@@ -151,7 +151,7 @@ export class Batch<V> {
     this.report = report
     this.maker = maker
     this.enter = maker && contextOf(maker)
-    if (maker !== undefined) this.group.noteMaker()
+    if (maker !== undefined) this.group.forbidFills()
     const isRenewal = maker?.purpose === 'renew'
     this.isCounted = !isRenewal && report?.counted !== 'nothing'
     // if only other members have a loader, that comes before the caller's function

@@ -36,7 +36,7 @@ export const FILL_MUTATIONS: Array<[name: string, failure: string, apply: () => 
   ['members keep the copies from previous owners', 'unsafe fill', () =>
     patch(FillPeriod, 'dropLeftovers', () => nothing)],
   ['a member keeps what it has made while the owner was silent', 'unsafe fill', () => all(
-    patch(GroupState, 'noteMaker', () => nothing),
+    patch(GroupState, 'forbidFills', () => nothing),
     patch(GroupState, 'mayBeFilledElsewhere', () => () => false)
   )],
   ['a get shares an earlier miss', 'lost set', () =>
