@@ -23,9 +23,6 @@ const FORWARDS_ARGUMENTS = /^[^)]*\.\.\.|\barguments\b/
 /** What runtimes and compilers say when a proxy lacks a private field or an internal slot of its target. */
 const WRONG_RECEIVER = /private|receiver|illegal invocation/i
 
-/** What they say when a function uses the outcome of a look-up that has found nothing for a proxy. */
-const NOTHING_FOUND = /undefined/
-
 /** False for an arrow function and a bound one, which ignore the `this` of their call. */
 export function receivesThis (fn: AnyFunction): boolean {
   const source = sourceOf(fn)
@@ -41,9 +38,9 @@ function bypassesProxy (fn: AnyFunction): boolean {
     (uses(fn, ASKS_HELPER_WITH_MORE) && !uses(fn, FORWARDS_ARGUMENTS))
 }
 
-function isTypeError (err: unknown, pattern: RegExp): boolean {
+function isWrongReceiver (err: unknown): boolean {
   const { name, message } = Object(err) as Partial<Error>
-  return name === 'TypeError' && pattern.test(String(message))
+  return name === 'TypeError' && WRONG_RECEIVER.test(String(message))
 }
 
 /** A proxy that calls `onUse` before each operation. The methods of `target` get the target itself as their `this`. */
@@ -97,7 +94,9 @@ export class ThisWatcher {
         // a primitive can have no proxy
         if (!this.#isUsed && Object(self) === self) return await run(proxyOf(self as object, onUse))
       } catch (err) {
-        if (!isTypeError(err, WRONG_RECEIVER) && !(state.isUsed && isTypeError(err, NOTHING_FOUND))) throw err
+        // a TypeError with a cause reports another failure, as that of `fetch` does
+        const mayBeFromProxy = state.isUsed && err instanceof TypeError && err.cause === undefined
+        if (!isWrongReceiver(err) && !mayBeFromProxy) throw err
       }
       onUse()
       return await run(self)
@@ -125,7 +124,7 @@ export async function runWithoutThis<V> (fn: AnyFunction, run: RunWithThis<V>, u
     const value = await run(isOptional ? undefined : proxyOf({}, refuse))
     if (!self.isUsed) return value
   } catch (err) {
-    if (!self.isUsed && !isTypeError(err, WRONG_RECEIVER) && !(isUnobservable && err instanceof TypeError)) throw err
+    if (!self.isUsed && !isWrongReceiver(err) && !(isUnobservable && err instanceof TypeError)) throw err
   } finally {
     if (isUnobservable) unshare()
   }

@@ -37,6 +37,13 @@ class Invoices {
   async helper (): Promise<string> { await sleep(10); return tenantOf(this) }
   async helperWithYear (year: number): Promise<string> { await sleep(10); return tenantOf(this, year) }
   async helperAfterYear (year: number): Promise<string> { await sleep(10); return tenantIn(year, this) }
+  async checked (): Promise<string> {
+    const { tenant } = this
+    await sleep(10)
+    if (!tenants.has(this)) throw new TypeError('expected invoices')
+    return tenant
+  }
+
   inTimer (): Promise<string> { return new Promise(resolve => { setTimeout(() => { resolve(this.tenant) }, 10) }) }
 }
 
@@ -55,7 +62,8 @@ describe('a memoized method', () => {
       .map(name => [name, methodOf(name)])),
     'helper with more arguments': methodOf('helperWithYear'),
     'helper with other arguments first': methodOf('helperAfterYear'),
-    'wrapped and hidden': passingThisTo(methodOf('hidden'))
+    'wrapped and hidden': passingThisTo(methodOf('hidden')),
+    'wrapped, with a check of its class': passingThisTo(methodOf('checked'))
   }
 
   for (const [name, method] of Object.entries(methods)) {
@@ -117,12 +125,12 @@ describe('a memoized method', () => {
     expect([await rate.call({}), await rate.call({}), runs]).to.deep.equal([7, 7, 2])
   })
 
-  it('does not run again for such an error after it has used its `this`', async () => {
+  it('does not run again for a failed fetch after it has used its `this`', async () => {
     const cache = (await sharedCluster('a', 'b')).member('a')
     let runs = 0
     const rate = cache.memoize('rate', function (this: { url: string }) {
       runs++
-      throw new TypeError(`fetch failed: ${this.url}`)
+      throw new TypeError(`fetch failed: ${this.url}`, { cause: new Error('connection refused') })
     })
     await warningsOf('GROUPCACHE_UNCACHED_METHOD', async () => {
       expect(await rejection(rate.call({ url: '/rates' }))).to.include({ message: 'fetch failed: /rates' })
