@@ -1,7 +1,7 @@
 // Memoized calls in the async context of `cache.write`, whose functions may see a transaction.
 
 import { warnOfInference } from '../base/context-option.js'
-import { keyDependency } from '../base/dependencies.js'
+import { groupDependency, groupId, keyDependency } from '../base/dependencies.js'
 import { noteRead } from '../group/tags/dependencies.js'
 import { GroupHandle } from './group-handle.js'
 import { getUnshared } from './uncached.js'
@@ -24,8 +24,8 @@ export async function callInWrite<V> (
   const maker = makers.declared(call)
   const mayHoldTransaction = context !== 'none' && keys === 'custom'
   noteRead(reads, undefined, key, state.memory.describe(key, state.clock.now(), 'servable'))
-  const mayBeRemoved = (): boolean =>
-    state.host.isRemovedByWrite?.([keyDependency(state.name, key), ...state.presumedSources(key)]) === true
+  const own = [keyDependency(state.name, key), groupDependency(groupId(state.name))]
+  const mayBeRemoved = (): boolean => state.host.isRemovedByWrite?.([...own, ...state.presumedSources(key)]) === true
   if (reads.hasTags || mayHoldTransaction || mayBeRemoved() || maker.makeInBackground === undefined) {
     return getUnshared(state, key, maker, reads.hasTags ? 'none' : 'untagged', { signal })
   }

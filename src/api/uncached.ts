@@ -92,7 +92,7 @@ export function getUnshared<V> (
     const dependencies = currentDependencies()
     const cached = cachedValues === 'none' ? undefined : await findCached(group, key)
     const isWhole = cached !== undefined && !group.encoder.lacksClass(key, cached.bytes)
-    if (isWhole && (cachedValues === 'all' || isUntouchedByWrite(group, cached.tags))) {
+    if (isWhole && (cachedValues === 'all' || isUntouchedByWrite(group, key, cached.tags))) {
       noteRead(group.reads, dependencies, key, cached)
       return decodeResult(group, key, cached)
     }
@@ -106,8 +106,11 @@ export function getUnshared<V> (
   return patiently(group, get(), wait).finally(() => { caller.isWaiting = false })
 }
 
-function isUntouchedByWrite<V> ({ host }: GroupState<V>, tags: readonly string[]): boolean {
-  return !hasTags(tags) && host.isRemovedByWrite?.(sourcesOf(tags)) !== true
+/** The other spellings of the key do not count, since the write removes them when it sets this value. */
+function isUntouchedByWrite<V> (group: GroupState<V>, key: string, tags: readonly string[]): boolean {
+  const spellings = group.ownDependencies(key)
+  const sources = sourcesOf(tags).filter(source => !spellings.includes(source))
+  return !hasTags(tags) && group.host.isRemovedByWrite?.(sources) !== true
 }
 
 /** Waits for `work` until the caller's timeout or signal. The work goes on. */

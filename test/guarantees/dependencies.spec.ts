@@ -235,18 +235,41 @@ describe('a value that was built from another', () => {
     expect([...found, await page.c('1')]).to.deep.equal(['new', 'old', 1, 'new'])
   })
 
-  it('is built from the transaction inside the cache.write that has removed its source', async () => {
-    const table = new Table()
-    const row = memoizeAll(cluster, table.select, { context: 'none' })
-    const page = memoizeAll(cluster, (id, at) => row[at](id), { context: 'none' })
-    await page.a('tea')
-    const found = await cluster.member('a').write(() => table.transaction(async () => {
-      table.update('tea')
-      await row.a.remove('tea')
-      return page.a('tea')
-    }))
-    table.close()
-    expect(found).to.equal('new')
+  for (const how of ['remove', 'clear'] as const) {
+    it(`is built from the transaction inside the cache.write that has removed its source: ${how}`, async () => {
+      const table = new Table()
+      const row = memoizeAll(cluster, table.select, { context: 'none' })
+      const page = memoizeAll(cluster, (id, at) => row[at](id), { context: 'none' })
+      await page.a('tea')
+      const found = await cluster.member('a').write(() => table.transaction(async () => {
+        table.update('tea')
+        await (how === 'remove' ? row.a.remove('tea') : row.a.clear())
+        return page.a('tea')
+      }))
+      table.close()
+      expect(found).to.equal('new')
+    })
+  }
+
+  it('stays cached if its load sets a call that has other spellings', async () => {
+    const cache = cluster.member('a')
+    const row = cache.memoize('row', (id: string) => id)
+    let runs = 0
+    const list = cache.memoize('list', async () => {
+      await row.group.set(row.key('7'), '7')
+      return ++runs
+    })
+    expect([await list(), await list(), await cache.write(() => list())]).to.deep.equal([1, 1, 1])
+  })
+
+  it('is found inside the cache.write that has set it, although that removes its other spellings', async () => {
+    const cache = cluster.member('a')
+    const search = cache.memoize('search', (_filter: object) => 'loaded')
+    const found = await cache.write(async () => {
+      await search.group.set(search.key({ size: 1, colour: 2 }), 'set')
+      return search({ size: 1, colour: 2 })
+    })
+    expect(found).to.equal('set')
   })
 
   it('ends with the result of a closure that it has read with get, though no member has met its maker', async () => {

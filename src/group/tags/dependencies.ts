@@ -62,11 +62,11 @@ export function noteRead (
   reader?.read(source, key, value)
 }
 
-/** Call this for every value that the application gives to a group. */
+/** Call this for every value that the application gives to a group. The spellings of its key are not inherited. */
 export function noteWritten (target: Reads, tags: readonly string[]): void {
-  if (tags.length === 0) return
+  if (!hasTags(tags)) return
   target.noteTags()
-  context.current?.inherit(tags)
+  context.current?.inherit(tags.filter(isTagLike))
 }
 
 export class Dependencies {
