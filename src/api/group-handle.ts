@@ -293,9 +293,9 @@ export class GroupHandle<V> implements Group<V> {
     if (!peers.isEnabled) return this.#remove([removalOf(newValue)], { signal: options.signal })
     // the new value depends on the other spellings. Their removal names its key too, so the set waits for that
     const keys = this.#group.ring.memoized === undefined ? [] : this.#spellings.namesOf(newValue.key)
-    const removing = keys.length > 1 && this.#remove([{ kind: 'keys', group, keys }], { signal: options.signal })
+    const removing = keys.length > 1 && this.#removeOnce([{ kind: 'keys', group, keys }], options.signal)
     peers.touches.onSet(group, key)
-    const onLost = this.#host.writes.recordSet(group, newValue.key)
+    const onLost = this.#host.writes.recordSet(group, newValue.key, keys)
     if (this.#group.holdsResults) currentDependencies()?.wrote(group, [key])
     this.#group.reader.sendAll()
     // not awaited: this call would keep the value in memory after a later set has replaced it
@@ -361,13 +361,18 @@ export class GroupHandle<V> implements Group<V> {
 
   #remove (removals: readonly Removal[], options?: SignalOptions): Promise<void> {
     if (options !== undefined) checkOptions(options, ['signal'])
-    const { reader, peers } = this.#group
     this.#group.checkOpen()
-    reader.sendAll()
     this.#host.writes.record(removals)
+    return this.#removeOnce(removals, options?.signal)
+  }
+
+  /** As {@link #remove}, but a `cache.write` around the call does not repeat it. */
+  #removeOnce (removals: readonly Removal[], signal: AbortSignal | undefined): Promise<void> {
+    const { reader, peers } = this.#group
+    reader.sendAll()
     const load = this.#group.holdsResults ? currentDependencies() : undefined
     for (const removal of removals) if (removal.kind === 'keys') load?.wrote(removal.group, removal.keys)
-    return tracedRemoval(removals, () => peers.removals.remove(removals, options?.signal))
+    return tracedRemoval(removals, () => peers.removals.remove(removals, signal))
   }
 
   async close (): Promise<void> {

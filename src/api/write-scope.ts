@@ -131,12 +131,13 @@ export class WriteScopes {
 
   /**
    * Call this for each set.
+   * @param spellings - if there are any, the key and all others that its removal names
    * @returns a function to call if the value may not be stored. The set then counts as a removal, which is repeated
    */
-  recordSet (group: string, key: string): (() => void) | undefined {
+  recordSet (group: string, key: string, spellings: readonly string[]): (() => void) | undefined {
     const hasCancelled = this.#late.cancel(group, key)
     if (!hasCancelled && this.#context.current === undefined) return undefined
-    const due: Due = { removal: { kind: 'keys', group, keys: [key] }, isSet: true }
+    const due: Due = { removal: { kind: 'keys', group, keys: spellings.length > 0 ? spellings : [key] }, isSet: true }
     this.#add([due])
     return () => {
       due.isSet = false

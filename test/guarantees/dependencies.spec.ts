@@ -262,14 +262,27 @@ describe('a value that was built from another', () => {
     expect([await list(), await list(), await cache.write(() => list())]).to.deep.equal([1, 1, 1])
   })
 
-  it('is found inside the cache.write that has set it, although that removes its other spellings', async () => {
+  it('is found in and after the cache.write that has set it, although that removes its other spellings', async () => {
     const cache = cluster.member('a')
     const search = cache.memoize('search', (_filter: object) => 'loaded')
     const found = await cache.write(async () => {
       await search.group.set(search.key({ size: 1, colour: 2 }), 'set')
       return search({ size: 1, colour: 2 })
     })
-    expect(found).to.equal('set')
+    expect([found, await search({ size: 1, colour: 2 })]).to.deep.equal(['set', 'set'])
+  })
+
+  it('ends in all spellings if the cache.write that has set it fails', async () => {
+    const cache = cluster.member('a')
+    const select = (_id: string | number): number => version
+    const [row, elsewhere] = [cache.memoize('row', select), cluster.member('b').memoize('row', select)]
+    await rejection(cache.write(async () => {
+      await row.group.set(row.key('7'), 2)
+      await elsewhere(7)
+      version = 3
+      throw new Error('after the commit')
+    }))
+    expect([await row('7'), await row(7)]).to.deep.equal([3, 3])
   })
 
   it('ends with the result of a closure that it has read with get, though no member has met its maker', async () => {
