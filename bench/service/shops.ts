@@ -8,6 +8,7 @@ import { RunningShop } from './running-shop.js'
 import { Visitors } from './visitors.js'
 import type { CacheName } from './caches.js'
 import type { Target, Traffic } from './traffic.js'
+import type { ShopSettings } from './workers.js'
 
 export interface Shops {
   /** In the order of the names. */
@@ -22,11 +23,11 @@ interface ShopKind {
   /** A program that calls `runShop`. */
   source: URL
   /** Passed to each worker, with the addresses of the servers. */
-  settings: { workers: number }
+  settings: Pick<ShopSettings, 'workers' | 'priority'>
   Visitors: new (target: Target, seed: number) => Traffic
 }
 
-const WITH_LOADERS: ShopKind = {
+export const WITH_LOADERS: ShopKind = {
   source: new URL('./shop-server.ts', import.meta.url),
   settings: { workers: WORKERS },
   Visitors

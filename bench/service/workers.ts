@@ -3,6 +3,7 @@
 import cluster from 'node:cluster'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
+import { setPriority } from 'node:os'
 import type { Cache, CacheName, CacheSettings } from './caches.js'
 import type { Worker } from 'node:cluster'
 import type { RequestListener } from 'node:http'
@@ -12,6 +13,8 @@ export interface ShopSettings extends CacheSettings {
   cache: CacheName
   databaseUrl: string
   workers: number
+  /** As `os.setPriority` takes it, for the primary and its workers. */
+  priority?: number
 }
 
 export type Order = { start: ShopSettings } | { replace: number } | 'kill one' | 'report'
@@ -61,6 +64,7 @@ function primary (): void {
   const follow = async (order: Order): Promise<void> => {
     if (typeof order === 'object' && 'start' in order) {
       settings = order.start
+      if (settings.priority !== undefined) setPriority(settings.priority)
       await Promise.all(Array.from({ length: settings.workers }, (_, i) => start(i)))
     } else if (typeof order === 'object') {
       for (const [i, old] of workers.slice(0, order.replace).entries()) {

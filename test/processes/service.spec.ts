@@ -1,10 +1,11 @@
 // A deploy of a whole service, as npm run bench -- service measures it: what its visitors notice.
 
 import { expect } from 'chai'
+import { constants } from 'node:os'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { MissingError } from '../../bench/contestants/contestant.js'
 import { during, throughput } from '../../bench/service/plan.js'
-import { WORKERS, openShops } from '../../bench/service/shops.js'
+import { WITH_LOADERS, WORKERS, openShops } from '../../bench/service/shops.js'
 import { leaveOut } from '../support/leave-out.js'
 import { SEEDS } from '../support/seeds.js'
 import type { RunningShop } from '../../bench/service/running-shop.js'
@@ -14,13 +15,15 @@ const SEED = SEEDS.at(-1) as number
 // A swap is the time that this machine takes to replace a worker of the same shop without a cache. A load that is the
 // same on all machines would leave a fast one idle, and overload a slow one.
 const REQUESTS_PER_SWAP = 100
+// Real visitors do not wait for the shop's CPU. These would, and would then send all their overdue requests at once.
+const SHOP = { ...WITH_LOADERS, settings: { workers: WORKERS, priority: constants.priority.PRIORITY_BELOW_NORMAL } }
 
 describe('a web shop whose four workers are replaced while it has visitors', function () {
   this.timeout(240_000)
   let opened: Shops | undefined
 
   before(async function () {
-    opened = await openShops(['no cache', 'groupcache'], SEED).catch((err: unknown) => {
+    opened = await openShops(['no cache', 'groupcache'], SEED, SHOP).catch((err: unknown) => {
       if (!(err instanceof MissingError)) throw err
       return leaveOut(this, err.message)
     })
